@@ -13,7 +13,10 @@ export declare class ThreadAgent extends HttpAgent {
   /** The last run that the agent has loaded or followed. If `messages` lacks a turn up to that run, the user has removed it. */
   shownRunId: string | undefined;
   /** Sends a message without following its reply, also while the agent runs. The same message id never makes two runs. */
-  enqueue(message: Message, input?: Partial<Pick<RunAgentInput, "tools" | "context" | "state" | "forwardedProps">>): Promise<{ runId: string; threadId: string }>;
+  enqueue(
+    message: Message,
+    input?: Partial<Pick<RunAgentInput, "tools" | "context" | "state" | "forwardedProps">>,
+  ): Promise<{ runId: string; threadId: string }>;
   /** Also cancels the run of `runAgent()`. To leave it running, call `detachActiveRun()`. */
   abortRun(): void;
   /** The clone has the same client, and its own messages and state. It cannot cancel the run of this agent. */

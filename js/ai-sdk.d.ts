@@ -1,4 +1,13 @@
-import type { ChatTransport, ModelMessage, OutputInterface, StreamTextResult, ToolLoopAgent, ToolSet, UIMessage, streamText } from "ai";
+import type {
+  ChatTransport,
+  ModelMessage,
+  OutputInterface,
+  StreamTextResult,
+  ToolLoopAgent,
+  ToolSet,
+  UIMessage,
+  streamText,
+} from "ai";
 import type { AgentEvent, AskOptions, History, LoopOptions, RecordContext, Step } from "./index.js";
 import type { PageClient } from "./page.js";
 
@@ -14,17 +23,21 @@ type Messages = Array<Record<string, any>>;
 type Conversation = Messages | { messages: Messages; interrupts: History["interrupts"] };
 
 /** The options of the SDK without those that `invoke` rejects. `prompt` and `messages` are optional. */
-export type InvokeOptions<Options, Tools extends ToolSet> = Omit<Options, "prompt" | "messages" | "experimental_transform" | "experimental_steering"> & LoopOptions & {
-  prompt?: string | ModelMessage[];
-  /** The default is the history of the run. */
-  messages?: ModelMessage[];
-  /** The tools that must not run again if a host was lost while they ran. */
-  noRepeat?: Array<NoInfer<keyof Tools & string>>;
-  /** Reads the inbox before each model call. So the model gets the messages that the user sends during the answer. */
-  steer?: boolean;
-  /** Also applies `editedArgs` that come from a credential without `write`, through `submit`, or with the `input` of `record`. So a browser can choose the input of a tool. */
-  allowUntrustedEdits?: boolean;
-};
+export type InvokeOptions<Options, Tools extends ToolSet> = Omit<
+  Options,
+  "prompt" | "messages" | "experimental_transform" | "experimental_steering"
+> &
+  LoopOptions & {
+    prompt?: string | ModelMessage[];
+    /** The default is the history of the run. */
+    messages?: ModelMessage[];
+    /** The tools that must not run again if a host was lost while they ran. */
+    noRepeat?: Array<NoInfer<keyof Tools & string>>;
+    /** Reads the inbox before each model call. So the model gets the messages that the user sends during the answer. */
+    steer?: boolean;
+    /** Also applies `editedArgs` that come from a credential without `write`, through `submit`, or with the `input` of `record`. So a browser can choose the input of a tool. */
+    allowUntrustedEdits?: boolean;
+  };
 
 /**
  * Runs the loop of the AI SDK in the agent of `serve` or `record`. Each model call, tool call and `repairToolCall` is a step.
@@ -33,12 +46,21 @@ export type InvokeOptions<Options, Tools extends ToolSet> = Omit<Options, "promp
  * The result of a tool is stored as JSON. Readers get bytes as base64, and a BigInt as a string. `toModelOutput` gets both
  * back, and also `Date`, `URL`, `Map` and `Set`. An instance of another class becomes a plain object.
  */
-export declare function invoke<Tools extends ToolSet, Runtime extends Context = Context, Output extends OutputInterface = OutputInterface<string, string, never>>(
+export declare function invoke<
+  Tools extends ToolSet,
+  Runtime extends Context = Context,
+  Output extends OutputInterface = OutputInterface<string, string, never>,
+>(
   run: RecordContext,
   agent: typeof streamText,
   options: InvokeOptions<Parameters<typeof streamText<Tools, Runtime, Output>>[0], Tools>,
 ): Promise<StreamTextResult<Tools, Runtime, Output>>;
-export declare function invoke<CallOptions, Tools extends ToolSet, Runtime extends Context, Output extends OutputInterface>(
+export declare function invoke<
+  CallOptions,
+  Tools extends ToolSet,
+  Runtime extends Context,
+  Output extends OutputInterface,
+>(
   run: RecordContext,
   agent: ToolLoopAgent<CallOptions, Tools, Runtime, Output>,
   options?: InvokeOptions<Parameters<ToolLoopAgent<CallOptions, Tools, Runtime, Output>["stream"]>[0], Tools>,
@@ -55,7 +77,10 @@ export declare function fromUIMessages(messages: readonly UIMessage[]): import("
  * `developer` messages that a ticket without `write` has sent are left out, unless you allow them.
  * The result of a provider's own tool comes directly after its call, although the provider may have used another order.
  */
-export declare function toModelMessages(history: Conversation, options?: { tools?: ToolSet; allowUntrustedInstructions?: boolean }): Promise<ModelMessage[]>;
+export declare function toModelMessages(
+  history: Conversation,
+  options?: { tools?: ToolSet; allowUntrustedInstructions?: boolean },
+): Promise<ModelMessage[]>;
 
 /** A `Chat`, or what React's `useChat` returns. */
 export interface WatchedChat {
@@ -109,7 +134,9 @@ export interface RunlogTransport {
  * Without `watch`, the chat does not show the messages of other tabs, and the SDK puts each answer behind all messages that
  * were sent before it began.
  */
-export declare function chatTransport<Message extends UIMessage = UIMessage>(log: PageClient): ChatTransport<Message> & RunlogTransport;
+export declare function chatTransport<Message extends UIMessage = UIMessage>(
+  log: PageClient,
+): ChatTransport<Message> & RunlogTransport;
 
 /** What the page does not get, as in the SDK's `toUIMessageStream`. By default it gets everything. The log and the model always do. */
 export interface HidingOptions {
@@ -146,7 +173,8 @@ export interface SavedAnswer<Message extends UIMessage = UIMessage> {
   startedAt: number;
 }
 
-export interface ChatResponseOptions extends HidingOptions, WaitOptions, Omit<AskOptions, "threadId" | "parentRunId" | "newBranch"> {
+export interface ChatResponseOptions
+  extends HidingOptions, WaitOptions, Omit<AskOptions, "threadId" | "parentRunId" | "newBranch"> {
   /** The id of the answer to a question. Resumes and approvals keep it. The default is a new UUID. */
   answerId?: string;
   /** Becomes `run.input.forwardedProps`. */
@@ -170,7 +198,11 @@ export interface ChatResponseOptions extends HidingOptions, WaitOptions, Omit<As
  * the open answer. A mistake of the page gives the status 400, 403 or 413.
  * If `messages` come from your table, give those of the page as `posted`. Only the outputs of the page's tools are read from them.
  */
-export declare function chatResponse(log: PageClient, request: { id: string; messages?: readonly UIMessage[]; message?: UIMessage; posted?: readonly UIMessage[] }, options?: ChatResponseOptions): Promise<Response>;
+export declare function chatResponse(
+  log: PageClient,
+  request: { id: string; messages?: readonly UIMessage[]; message?: UIMessage; posted?: readonly UIMessage[] },
+  options?: ChatResponseOptions,
+): Promise<Response>;
 
 /** Streams an answer from its start. Without `lacks`, it is the newest one, until `endedWithinMs` after its end (default: 60,000). Otherwise the status is 204. */
 export declare function resumeResponse(log: PageClient, id: string, options?: ResumeResponseOptions): Promise<Response>;
@@ -182,7 +214,11 @@ export declare function stopChat(log: PageClient, id: string, options?: WaitOpti
  * Returns the answer as a run has left it, or `null` if it is empty, replaced or deleted. It takes `run.callerRunId`, and throws
  * if that is undefined. `previous` is a new version of the answer before, if the question has ended its open calls.
  */
-export declare function answerOf<Message extends UIMessage = UIMessage>(log: PageClient, runId: string | undefined, options?: HidingOptions): Promise<(SavedAnswer<Message> & { threadId: string; previous?: SavedAnswer<Message> }) | null>;
+export declare function answerOf<Message extends UIMessage = UIMessage>(
+  log: PageClient,
+  runId: string | undefined,
+  options?: HidingOptions,
+): Promise<(SavedAnswer<Message> & { threadId: string; previous?: SavedAnswer<Message> }) | null>;
 
 /**
  * Returns the UI message stream of the Vercel AI SDK as AG-UI events for `record`. The message ids begin with the id of
@@ -194,6 +230,7 @@ export declare function answerOf<Message extends UIMessage = UIMessage>(log: Pag
  * events. The id of a data part is in `metadata["ai-sdk"].id`.
  */
 export declare function agentEvents(
-  stream: AsyncIterable<{ type: string }> | ReadableStream<{ type: string }> | { toUIMessageStream(options: any): unknown },
+  stream:
+    AsyncIterable<{ type: string }> | ReadableStream<{ type: string }> | { toUIMessageStream(options: any): unknown },
   runId: string,
 ): AsyncGenerator<AgentEvent & Record<string, any>, void, void>;

@@ -5,20 +5,45 @@ export type AgentEvent = { type: string };
  * What arrives of a value that passes through JSON. A Date is a string, `undefined` is `null` unless it is a member, and an object
  * loses its methods. A Map, a Set or a Response is empty. Bytes and BigInt keep their types.
  */
-export type Stored<T> =
-  unknown extends T ? T
-  : T extends string | number | boolean | bigint | null | Uint8Array ? T
-  : T extends undefined | symbol | Function ? null
-  : T extends void ? T
-  : T extends { toJSON(...key: any[]): infer Json } ? Stored<Json>
-  : T extends ArrayBufferView ? Record<string, number>
-  : T extends ArrayBuffer ? T
-  : T extends readonly (infer Item)[] ? (Item[] extends T ? (T extends unknown[] ? Stored<Item>[] : readonly Stored<Item>[]) : { [I in keyof T]: Stored<T[I]> })
-  : T extends Emptied ? {}
-  : T extends Error ? ("stack" extends keyof T ? StoredMembers<Omit<T, keyof Error>> : StoredMembers<T>)
-  : StoredMembers<T>;
+export type Stored<T> = unknown extends T
+  ? T
+  : T extends string | number | boolean | bigint | null | Uint8Array
+    ? T
+    : T extends undefined | symbol | Function
+      ? null
+      : T extends void
+        ? T
+        : T extends { toJSON(...key: any[]): infer Json }
+          ? Stored<Json>
+          : T extends ArrayBufferView
+            ? Record<string, number>
+            : T extends ArrayBuffer
+              ? T
+              : T extends readonly (infer Item)[]
+                ? Item[] extends T
+                  ? T extends unknown[]
+                    ? Stored<Item>[]
+                    : readonly Stored<Item>[]
+                  : { [I in keyof T]: Stored<T[I]> }
+                : T extends Emptied
+                  ? {}
+                  : T extends Error
+                    ? "stack" extends keyof T
+                      ? StoredMembers<Omit<T, keyof Error>>
+                      : StoredMembers<T>
+                    : StoredMembers<T>;
 
-type Emptied = ReadonlyMap<any, any> | ReadonlySet<any> | PromiseLike<any> | RegExp | Response | Request | Headers | Blob | ReadableStream | AsyncIterable<any>;
+type Emptied =
+  | ReadonlyMap<any, any>
+  | ReadonlySet<any>
+  | PromiseLike<any>
+  | RegExp
+  | Response
+  | Request
+  | Headers
+  | Blob
+  | ReadableStream
+  | AsyncIterable<any>;
 type StoredMembers<T> = { [K in keyof T]: StoredMember<T[K]> };
 type StoredMember<T> = unknown extends T ? T : T extends undefined | symbol | Function ? undefined : Stored<T>;
 
@@ -26,7 +51,13 @@ type StoredMember<T> = unknown extends T ? T : T extends undefined | symbol | Fu
  * Selects an overload if JSON certainly changes a type. The compiler cannot decide this for a type parameter, so a generic function
  * around a step still gets its own type back. So does a function without a result.
  */
-type IfChanged<T> = unknown extends T ? unknown : [T] extends [void] ? never : [Stored<T>] extends [T] ? never : unknown;
+type IfChanged<T> = unknown extends T
+  ? unknown
+  : [T] extends [void]
+    ? never
+    : [Stored<T>] extends [T]
+      ? never
+      : unknown;
 
 declare const types: unique symbol;
 
@@ -49,7 +80,9 @@ export interface Agent<Input extends object = any, Result = any> {
  * const { runId } = await log.ask({ topic: "tides" }, { agent: research });
  * const { pages } = await log.result(runId);
  */
-export declare function defineAgent<Input extends object = ChatInput, Result = void>(name: string): Agent<Input, Result>;
+export declare function defineAgent<Input extends object = ChatInput, Result = void>(
+  name: string,
+): Agent<Input, Result>;
 
 /** The id of a run, with the type of its result. Every string is one. */
 export type RunId<Result = any> = string & { readonly [types]?: Result };
@@ -63,10 +96,21 @@ export type ChatInput = {
 };
 
 /** The answer to a question. With `"runlog.askedBy"` in `metadata`, it counts only for the question of the run with that id. */
-export type Answer = { interruptId: string; status: "resolved" | "cancelled"; payload?: unknown; metadata?: Record<string, unknown> };
+export type Answer = {
+  interruptId: string;
+  status: "resolved" | "cancelled";
+  payload?: unknown;
+  metadata?: Record<string, unknown>;
+};
 
 /** An AG-UI message. Its `role` says which members it has. */
-export type Message = { id: string; name?: string; subagentRunId?: string; encryptedValue?: string; metadata?: Record<string, any> } & (
+export type Message = {
+  id: string;
+  name?: string;
+  subagentRunId?: string;
+  encryptedValue?: string;
+  metadata?: Record<string, any>;
+} & (
   | { role: "user"; content: string | ContentPart[] }
   | { role: "assistant"; content?: string; toolCalls?: ToolCall[] }
   | { role: "tool"; content: string | ContentPart[]; toolCallId: string; error?: string }
@@ -82,7 +126,13 @@ export type ContentPart = { metadata?: Record<string, any> } & (
 );
 
 /** A call in a message of the assistant. `arguments` is JSON. */
-export type ToolCall = { id: string; type: "function"; function: { name: string; arguments: string }; encryptedValue?: string; metadata?: Record<string, any> };
+export type ToolCall = {
+  id: string;
+  type: "function";
+  function: { name: string; arguments: string };
+  encryptedValue?: string;
+  metadata?: Record<string, any>;
+};
 
 /** A message with any members, because a page can add its own. For all checks, write `message as Message`. */
 export type LooseMessage = { [Member in MemberOf<Message>]?: any } & Record<string, any>;
@@ -251,7 +301,11 @@ export interface StepRunner {
    * before. A new host gets the stored results in their old order. The result passes through JSON, also the first time: see `Stored`.
    * Rejects with `StepFailed` if `fn` throws.
    */
-  step<T>(name: string, fn: ((step: Step) => T | PromiseLike<T>) & IfChanged<T>, options?: StepOptions): Promise<Stored<T>>;
+  step<T>(
+    name: string,
+    fn: ((step: Step) => T | PromiseLike<T>) & IfChanged<T>,
+    options?: StepOptions,
+  ): Promise<Stored<T>>;
   /** The same for a result that JSON does not change. */
   step<T>(name: string, fn: (step: Step) => T | PromiseLike<T>, options?: StepOptions): Promise<T>;
   /** What `step` has in common with `tool`. Only a call of either of them, such as `run[kind](…)`, selects it. */
@@ -260,7 +314,11 @@ export interface StepRunner {
    * A step whose result or error is also the TOOL_CALL_RESULT of a call. If it was cut off and has `repeat: false`, the
    * result is the text `{"status":"interrupted","reason":"host_lost"}`. After a timeout, the reason is `timeout`.
    */
-  tool<T>(callId: string, fn: ((step: Step) => T | PromiseLike<T>) & IfChanged<T>, options?: StepOptions): Promise<Stored<T> | string>;
+  tool<T>(
+    callId: string,
+    fn: ((step: Step) => T | PromiseLike<T>) & IfChanged<T>,
+    options?: StepOptions,
+  ): Promise<Stored<T> | string>;
   /** The same for a result that JSON does not change. */
   tool<T>(callId: string, fn: (step: Step) => T | PromiseLike<T>, options?: StepOptions): Promise<T | string>;
   /**
@@ -285,14 +343,22 @@ export interface StepRunner {
    * Creates a child run with this input, once, and waits for it as `sleep` does. Returns what the child's agent returns, as JSON.
    * Rejects with `StepFailed` if the child does not complete.
    */
-  call<Input extends object, Result>(name: string, input: NoInfer<Input & ChatInput>, options: Declared<CallOptions, Input, Result>): Promise<Stored<Result>>;
+  call<Input extends object, Result>(
+    name: string,
+    input: NoInfer<Input & ChatInput>,
+    options: Declared<CallOptions, Input, Result>,
+  ): Promise<Stored<Result>>;
   /** The same for an agent with a plain name. */
   call<T = any>(name: string, input?: Record<string, any>, options?: CallOptions): Promise<T>;
   /**
    * Creates a child run, once, that waits until this run has ended. Use it to clean up, also after a cancel. Call it before the
    * step that creates the thing. It needs a cluster with level 10.
    */
-  defer<Input extends object>(name: string, input: NoInfer<Input & ChatInput>, options: Declared<DeferOptions, Input, any>): Promise<void>;
+  defer<Input extends object>(
+    name: string,
+    input: NoInfer<Input & ChatInput>,
+    options: Declared<DeferOptions, Input, any>,
+  ): Promise<void>;
   /** The same for an agent with a plain name. */
   defer(name: string, input?: Record<string, any>, options?: DeferOptions): Promise<void>;
 }
@@ -367,7 +433,10 @@ export interface RunListOptions<Name = string> extends Omit<RunFilter<Name>, "to
 }
 
 /** The filters apply to a thread's id, its metadata, its last activity, and the agent of its newest run. */
-export type ThreadListOptions<Name = string> = Omit<RunListOptions<Name>, "threadPrefix" | "threadId" | "status" | "minDurationMs"> & {
+export type ThreadListOptions<Name = string> = Omit<
+  RunListOptions<Name>,
+  "threadPrefix" | "threadId" | "status" | "minDurationMs"
+> & {
   /** `false` leaves out the threads of child runs, such as sub-agents and deferred work. It needs a cluster with level 15. */
   children?: boolean;
 };
@@ -384,7 +453,14 @@ export interface ListedThread {
 }
 
 /** What a list says about a run or a thread, with the option `summary`. */
-export type Summary = { title: string; toolCalls: number; failedToolCalls: number; inputTokens: number; outputTokens: number; cachedInputTokens?: number };
+export type Summary = {
+  title: string;
+  toolCalls: number;
+  failedToolCalls: number;
+  inputTokens: number;
+  outputTokens: number;
+  cachedInputTokens?: number;
+};
 
 /** A credential of a secure cluster: the id of its key, and the `sub` of a ticket. */
 export interface Creator {
@@ -437,7 +513,8 @@ export interface InterruptOptions {
 /** Something that has happened to a run. */
 export interface Change {
   offset: number;
-  change: "created" | "ready" | "acquired" | "lapsed" | "released" | "sleeping" | "cancelRequested" | "waiting" | "ended";
+  change:
+    "created" | "ready" | "acquired" | "lapsed" | "released" | "sleeping" | "cancelRequested" | "waiting" | "ended";
   runId: string;
   threadId: string;
   status: RunStatus;
@@ -522,14 +599,16 @@ export interface Stats {
 export interface History {
   messages: LooseMessage[];
   /** The questions that the runs of the branch have asked, with their answers. */
-  interrupts: Array<ThreadInfo["interrupts"][number] & {
-    /**
-     * Tells an agent that an earlier run got an answer, began its steps and did not finish.
-     *
-     * @deprecated Use `run.tool`, which knows what that run has done.
-     */
-    cutOff?: boolean;
-  }>;
+  interrupts: Array<
+    ThreadInfo["interrupts"][number] & {
+      /**
+       * Tells an agent that an earlier run got an answer, began its steps and did not finish.
+       *
+       * @deprecated Use `run.tool`, which knows what that run has done.
+       */
+      cutOff?: boolean;
+    }
+  >;
 }
 
 /** What an agent gets. It either uses steps, or returns events. */
@@ -620,7 +699,10 @@ export interface SubmitOptions extends Omit<AskOptions, "runId" | "onBusy" | "st
   shownRunId?: string;
 }
 
-export interface ScheduleOptions<Name = string> extends Pick<AskOptions<Name>, "agent" | "limit" | "priority" | "timeoutMs" | "retainMs" | "metadata" | "signal"> {
+export interface ScheduleOptions<Name = string> extends Pick<
+  AskOptions<Name>,
+  "agent" | "limit" | "priority" | "timeoutMs" | "retainMs" | "metadata" | "signal"
+> {
   /** Five fields, such as `0 7 * * MON-FRI`. Or `@hourly`, `@daily`, `@weekly`, `@monthly`, or `@every 90s` with at least one second. */
   cron: string;
   /** A name such as `Europe/Berlin`. Default: `UTC`. */
@@ -666,7 +748,8 @@ export interface ServeContext<Input = Record<string, any>, M = LooseMessage> ext
 }
 
 /** What the function of a declared agent gets: `AgentContext<typeof research>`. */
-export type AgentContext<A extends Agent> = A extends Agent<infer Input> ? ServeContext<Stored<Input> & ChatInput, Message> : never;
+export type AgentContext<A extends Agent> =
+  A extends Agent<infer Input> ? ServeContext<Stored<Input> & ChatInput, Message> : never;
 
 export interface ServeOptions<Name = string> {
   /** Only threads whose id begins with this text. The default is all threads. */
@@ -907,7 +990,10 @@ export declare class Runlog {
    * Writes the events of an agent into a run, each of them once. Resolves when this process has the run. Otherwise it
    * rejects with `lease_held`, `thread_busy`, `run_ended`, `run_exists` or `unreachable`.
    */
-  record<E extends AgentEvent>(source: Source<E> | Promise<Source<E>> | ((context: RecordContext) => Source<E> | Promise<Source<E>>), options?: RecordOptions): Promise<Recording>;
+  record<E extends AgentEvent>(
+    source: Source<E> | Promise<Source<E>> | ((context: RecordContext) => Source<E> | Promise<Source<E>>),
+    options?: RecordOptions,
+  ): Promise<Recording>;
   /** The same for an agent that uses steps. */
   record(agent: (context: RecordContext) => unknown, options?: RecordOptions): Promise<Recording>;
   /**
@@ -915,7 +1001,10 @@ export declare class Runlog {
    * AG-UI RunAgentInput: `{ messages }` is what the user said, and `{ resume }` answers questions of the agent.
    * `agent`, `startAt`, `limit`, `keepWaiting`, `priority`, `enqueue` and `interrupt` reject with `upgrade_pending` while the cluster has an older node.
    */
-  ask<Input extends object, Result>(input: NoInfer<Input & ChatInput>, options: Declared<AskOptions, Input, Result>): Promise<{ runId: RunId<Stored<Result>>; threadId: string }>;
+  ask<Input extends object, Result>(
+    input: NoInfer<Input & ChatInput>,
+    options: Declared<AskOptions, Input, Result>,
+  ): Promise<{ runId: RunId<Stored<Result>>; threadId: string }>;
   /** The same for an agent with a plain name, or with none. */
   ask(input: Record<string, any>, options?: AskOptions): Promise<{ runId: string; threadId: string }>;
   /**
@@ -931,18 +1020,28 @@ export declare class Runlog {
   retry<T = any>(
     runId: RunId<T>,
     options?: { force?: boolean; from?: string; retryKept?: boolean; signal?: AbortSignal },
-  ): Promise<{ runId: RunId<T>; threadId: string; passedRunIds?: string[]; keptFailures?: { names: string[]; omitted: number } }>;
+  ): Promise<{
+    runId: RunId<T>;
+    threadId: string;
+    passedRunIds?: string[];
+    keptFailures?: { names: string[]; omitted: number };
+  }>;
   /**
    * Claims the runs that were created without a host, and answers them, also if the process that began an answer has died. Any
    * number of processes can serve. Resolves after `drain`, `close` or `idleMs`, or when the signal aborts. Rejects if the
    * cluster does not accept the credential or an option, or if the credential allows to answer none of these runs.
    */
   serve<Input extends object, Result>(
-    agent: (context: ServeContext<NoInfer<Stored<Input> & ChatInput>, Message>) => NoInfer<Result | PromiseLike<Result> | (void extends Result ? unknown : never)>,
+    agent: (
+      context: ServeContext<NoInfer<Stored<Input> & ChatInput>, Message>,
+    ) => NoInfer<Result | PromiseLike<Result> | (void extends Result ? unknown : never)>,
     options: Declared<ServeOptions, Input, Result>,
   ): Promise<void>;
   /** The same for an agent with a plain name, or with none, that returns events. */
-  serve<E extends AgentEvent>(agent: (context: ServeContext) => Source<E> | Promise<Source<E>>, options?: ServeOptions): Promise<void>;
+  serve<E extends AgentEvent>(
+    agent: (context: ServeContext) => Source<E> | Promise<Source<E>>,
+    options?: ServeOptions,
+  ): Promise<void>;
   /** The same for an agent that uses steps. */
   serve(agent: (context: ServeContext) => unknown, options?: ServeOptions): Promise<void>;
   /**
@@ -954,7 +1053,9 @@ export declare class Runlog {
    * `maxTakeovers` invocations in a row cut its step off.
    */
   handler<Input extends object, Result>(
-    agent: (context: ServeContext<NoInfer<Stored<Input> & ChatInput>, Message>) => NoInfer<Result | PromiseLike<Result> | (void extends Result ? unknown : never)>,
+    agent: (
+      context: ServeContext<NoInfer<Stored<Input> & ChatInput>, Message>,
+    ) => NoInfer<Result | PromiseLike<Result> | (void extends Result ? unknown : never)>,
     options: Declared<HandlerOptions, Input, Result>,
   ): WakeHandler;
   /** The same for an agent with a plain name, or with none. */
@@ -963,7 +1064,10 @@ export declare class Runlog {
    * Finds the open runs that new code cannot continue. It calls the agent for each run, up to the end of the run's records. It
    * takes no lease, writes nothing, and calls no function of a step. So it does not see the steps inside other steps. It needs `write`.
    */
-  check<Input extends object>(agent: (context: ServeContext<NoInfer<Stored<Input> & ChatInput>, Message>) => unknown, options: Declared<CheckOptions, Input, any>): Promise<Checked>;
+  check<Input extends object>(
+    agent: (context: ServeContext<NoInfer<Stored<Input> & ChatInput>, Message>) => unknown,
+    options: Declared<CheckOptions, Input, any>,
+  ): Promise<Checked>;
   /** The same for an agent with a plain name, or with none. */
   check(agent: (context: ServeContext) => unknown, options?: CheckOptions): Promise<Checked>;
   /**
@@ -975,35 +1079,53 @@ export declare class Runlog {
   /** The same for an id from `ask`, which has the type of the result if the agent is declared. */
   result<T = any>(runId: RunId<T>, options?: { agent?: string; signal?: AbortSignal }): Promise<T>;
   /** Yields each event after the offset `after` once and in order, through any node. Ends with the run. */
-  tail<E extends AgentEvent = AgentEvent & Record<string, any>>(runId: string, options?: { after?: number; live?: boolean; signal?: AbortSignal }): AsyncGenerator<{ offset: number; event: E }, void, void>;
+  tail<E extends AgentEvent = AgentEvent & Record<string, any>>(
+    runId: string,
+    options?: { after?: number; live?: boolean; signal?: AbortSignal },
+  ): AsyncGenerator<{ offset: number; event: E }, void, void>;
   /**
    * Yields the events of a conversation after a cursor, one run after the other, through any node. It does not end by
    * itself. `thread` returns a cursor. Without one, you get all events.
    */
-  follow<E extends AgentEvent = AgentEvent & Record<string, any>>(threadId: string, options?: { after?: string; signal?: AbortSignal }): AsyncGenerator<{ cursor: string; event: E }, void, void>;
+  follow<E extends AgentEvent = AgentEvent & Record<string, any>>(
+    threadId: string,
+    options?: { after?: string; signal?: AbortSignal },
+  ): AsyncGenerator<{ cursor: string; event: E }, void, void>;
   /**
    * Joins a conversation like an AG-UI client, with the RunAgentInput that it sends: the conversation as a snapshot, and the
    * answer in progress. For the option `fetch` of `HttpAgent`. The default `scope` is `thread`, which includes replaced turns.
    */
-  connect(input: { threadId: string }, options?: { scope?: "thread" | "branch"; signal?: AbortSignal | null }): Promise<Response>;
+  connect(
+    input: { threadId: string },
+    options?: { scope?: "thread" | "branch"; signal?: AbortSignal | null },
+  ): Promise<Response>;
   /**
    * `ask` for a page that has the whole conversation as AG-UI messages. The user messages at its end are sent. New ones join
    * the queue. One whose id the conversation has replaces that message and all later ones, and cancels their runs and interrupts.
    * With `shownRunId`, a page can also cut its list, or return to an older branch.
    * The results of the page's tools are sent, too. An empty thread also gets the earlier messages, except instructions.
    */
-  submit<Input extends { messages: ReadonlyArray<{ id: string; role: string }> }>(input: Input, options: SubmitOptions): Promise<{ runId: string; threadId: string }>;
+  submit<Input extends { messages: ReadonlyArray<{ id: string; role: string }> }>(
+    input: Input,
+    options: SubmitOptions,
+  ): Promise<{ runId: string; threadId: string }>;
   /** The run, or null if there is none with this id. */
   run(runId: string, options?: { signal?: AbortSignal }): Promise<RunDetails | null>;
   /** The messages of a run. With the scope `branch` or `thread`, those of earlier runs come first. */
-  transcript(runId: string, options?: { scope?: "run" | "branch" | "thread"; signal?: AbortSignal }): Promise<{ runId: string; offset: number; messages: Message[] } & Record<string, any>>;
+  transcript(
+    runId: string,
+    options?: { scope?: "run" | "branch" | "thread"; signal?: AbortSignal },
+  ): Promise<{ runId: string; offset: number; messages: Message[] } & Record<string, any>>;
   /** A conversation: its messages, the open run, and the questions that wait for an answer. */
   thread(threadId: string, options?: { signal?: AbortSignal }): Promise<ThreadDetails>;
   /**
    * The branch of the newest run of a conversation: without the answers that the user has replaced. With `turns`, only so many
    * of the newest questions, with their answers. If there are older ones, pass `nextCursor` as `before` to get them.
    */
-  history(threadId: string, options?: { turns?: number; before?: string; signal?: AbortSignal }): Promise<History & { nextCursor?: string }>;
+  history(
+    threadId: string,
+    options?: { turns?: number; before?: string; signal?: AbortSignal },
+  ): Promise<History & { nextCursor?: string }>;
   /**
    * One page of the messages that contain all words, in the newest runs first. Words in double quotes must stand together.
    * A page can have a `cursor` although it has no hits. Repeat the call with that cursor until there is none.
@@ -1016,7 +1138,13 @@ export declare class Runlog {
   /** Yields runs, the newest first. */
   runs(options?: RunListOptions<string | Agent>): AsyncGenerator<RunDetails & RunInfo, void, void>;
   /** Yields the questions of all threads whose id begins with `prefix`, the newest first. The default status is `pending`. `threadId` and `agent` need level 10. */
-  interrupts(options?: { prefix?: string; threadId?: string; agent?: string | Agent; status?: Interrupt["status"]; signal?: AbortSignal }): AsyncGenerator<ListedInterrupt, void, void>;
+  interrupts(options?: {
+    prefix?: string;
+    threadId?: string;
+    agent?: string | Agent;
+    status?: Interrupt["status"];
+    signal?: AbortSignal;
+  }): AsyncGenerator<ListedInterrupt, void, void>;
   /** With `edits`, it also yields deletions, purges and patches. They and the prefixes need a cluster with level 12. */
   changes(options: ChangesOptions & { edits: boolean }): AsyncGenerator<Change | Edit, void, void>;
   /**
@@ -1034,7 +1162,11 @@ export declare class Runlog {
    * Creates or replaces a schedule, so a program can call it at each start. At each time, the cluster creates a run with this input
    * and `keepWaiting`, unless the last one is open. It needs a key with `write` on a prefix of the id, and a cluster with level 11.
    */
-  schedule<Input extends object>(id: string, input: NoInfer<Input & ChatInput>, options: Declared<ScheduleOptions, Input, any>): Promise<Schedule>;
+  schedule<Input extends object>(
+    id: string,
+    input: NoInfer<Input & ChatInput>,
+    options: Declared<ScheduleOptions, Input, any>,
+  ): Promise<Schedule>;
   /** The same for an agent with a plain name, or with none. */
   schedule(id: string, input: Record<string, any>, options: ScheduleOptions): Promise<Schedule>;
   /** Yields the schedules in order of their ids. */
@@ -1045,14 +1177,23 @@ export declare class Runlog {
    * Merges members into the metadata of a run, also after its end. `null` removes a member. `retainMs` is how long the run is kept
    * after its end: `Infinity` or -1 is for ever, and `null` leaves it to the cluster's retention.
    */
-  patchRun(runId: string, patch: { metadata?: Record<string, any>; retainMs?: number | null; signal?: AbortSignal }): Promise<RunDetails>;
+  patchRun(
+    runId: string,
+    patch: { metadata?: Record<string, any>; retainMs?: number | null; signal?: AbortSignal },
+  ): Promise<RunDetails>;
   /** Merges members into the metadata of a thread, and returns all of it. `null` removes a member. */
-  patchThread(threadId: string, patch: { metadata: Record<string, any> | null; signal?: AbortSignal }): Promise<{ threadId: string; metadata: Record<string, any> }>;
+  patchThread(
+    threadId: string,
+    patch: { metadata: Record<string, any> | null; signal?: AbortSignal },
+  ): Promise<{ threadId: string; metadata: Record<string, any> }>;
   /**
    * Deletes all runs of a thread. Rejects if one of them is open, unless `cancel` ends them first. `children` also deletes the
    * threads of all descendants. With both, deferred children are dropped: they do not run. After an error, call it again.
    */
-  deleteThread(threadId: string, options?: { cancel?: boolean; children?: boolean; signal?: AbortSignal }): Promise<void>;
+  deleteThread(
+    threadId: string,
+    options?: { cancel?: boolean; children?: boolean; signal?: AbortSignal },
+  ): Promise<void>;
   /** Requests the end of a run, wherever its host is. If the host does not end it within `withinMs`, the cluster does. */
   cancel(runId: string, options?: { reason?: string; withinMs?: number; signal?: AbortSignal }): Promise<void>;
   /**

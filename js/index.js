@@ -71,9 +71,17 @@ export class Runlog extends PageClient {
    */
   constructor(urls, options) {
     super(urls, options);
-    const { holder, leaseMs = 15_000, maxTakeovers = 5, tenant, globalHooks } = options ?? {}, takeoverMs = this._takeoverMs;
+    const { holder, leaseMs = 15_000, maxTakeovers = 5, tenant, globalHooks } = options ?? {},
+      takeoverMs = this._takeoverMs;
     if (!(maxTakeovers >= 0)) throw new TypeError("runlog: maxTakeovers must be a number that is 0 or more");
-    this.#settings = { holder, leaseMs, takeoverMs, maxTakeovers, tenant, globalHooks: flagOf("globalHooks", globalHooks ?? true) ?? false };
+    this.#settings = {
+      holder,
+      leaseMs,
+      takeoverMs,
+      maxTakeovers,
+      tenant,
+      globalHooks: flagOf("globalHooks", globalHooks ?? true) ?? false,
+    };
     this.#isInvocation = urls instanceof Runlog;
     this.#root = urls instanceof Runlog ? urls : this;
     this._leases = new Leases(this._nodes, { holder, leaseMs, takeoverMs });
@@ -91,15 +99,23 @@ export class Runlog extends PageClient {
   async record(source, given = {}) {
     const options = { ...given, signal: shared(given.signal) };
     const { threadId, signal, onBusy } = options;
-    if (["enqueue", "interrupt"].includes(onBusy ?? "")) throw wrong("onBusy of record", '"allow" or "reject" (only a run of `ask` can wait)', onBusy);
-    if ("keepWaiting" in options && options.keepWaiting) throw new TypeError("runlog: record has no keepWaiting, because no `serve` takes its runs. Use `ask`, or a long takeoverMs");
+    if (["enqueue", "interrupt"].includes(onBusy ?? ""))
+      throw wrong("onBusy of record", '"allow" or "reject" (only a run of `ask` can wait)', onBusy);
+    if ("keepWaiting" in options && options.keepWaiting)
+      throw new TypeError(
+        "runlog: record has no keepWaiting, because no `serve` takes its runs. Use `ask`, or a long takeoverMs",
+      );
     checkOptions("record", given);
     checkTakeover(options.onTakeover);
     this.#acquiring++;
     try {
       const runId = options.runId ?? (await this._tenant.newRun(threadId, crypto.randomUUID(), signal));
       signal?.throwIfAborted();
-      return this._start(await this._leases.acquire(this._tenant.sent({ ...options, runId, retries: true })), source, options);
+      return this._start(
+        await this._leases.acquire(this._tenant.sent({ ...options, runId, retries: true })),
+        source,
+        options,
+      );
     } finally {
       this.#acquiring--;
     }
@@ -115,21 +131,54 @@ export class Runlog extends PageClient {
   _start(hold, source, options, more) {
     const unfollow = onAbort(options.signal, (cause) => hold.stop(givenUp(cause)));
     const { epoch, takenOver, createdBy, scheduledAt, agent, metadata = {} } = hold;
-    const { runId, threadId, retryOf } = this._tenant.received({ runId: hold.runId, threadId: hold.threadId, retryOf: hold.retryOf });
+    const { runId, threadId, retryOf } = this._tenant.received({
+      runId: hold.runId,
+      threadId: hold.threadId,
+      retryOf: hold.retryOf,
+    });
     const maxTakeovers = hold.served ? Infinity : this.#settings.maxTakeovers;
     const maxCutOffs = this.#isInvocation ? this.#settings.maxTakeovers : Infinity;
-    const steps = new Steps(this._nodes, hold, { input: options.input, maxTakeovers, maxCutOffs, globalHooks: this.#settings.globalHooks, draining: this.#draining.signal, level: this._level, tenant: this._tenant });
-    const history = (/** @type {unknown} */ caller) => steps.keep(async () => {
-      const { messages, interrupts } = await readQuestion(this._nodes, hold, { input: options.input, forAdapter: caller === steps.approved });
-      return this._tenant.received({ messages: await steps.completed(messages), interrupts });
+    const steps = new Steps(this._nodes, hold, {
+      input: options.input,
+      maxTakeovers,
+      maxCutOffs,
+      globalHooks: this.#settings.globalHooks,
+      draining: this.#draining.signal,
+      level: this._level,
+      tenant: this._tenant,
     });
-    const context = { signal: hold.signal, runId, threadId, epoch, takenOver, retryOf, createdBy, scheduledAt, agent, metadata, tail: hold.tail, history, ...steps.context() };
-    const complete = async () => Object.defineProperties(context, Object.getOwnPropertyDescriptors((await more?.(steps)) ?? {})); // a getter may throw
+    const history = (/** @type {unknown} */ caller) =>
+      steps.keep(async () => {
+        const { messages, interrupts } = await readQuestion(this._nodes, hold, {
+          input: options.input,
+          forAdapter: caller === steps.approved,
+        });
+        return this._tenant.received({ messages: await steps.completed(messages), interrupts });
+      });
+    const context = {
+      signal: hold.signal,
+      runId,
+      threadId,
+      epoch,
+      takenOver,
+      retryOf,
+      createdBy,
+      scheduledAt,
+      agent,
+      metadata,
+      tail: hold.tail,
+      history,
+      ...steps.context(),
+    };
+    const complete = async () =>
+      Object.defineProperties(context, Object.getOwnPropertyDescriptors((await more?.(steps)) ?? {})); // a getter may throw
     const start = () => (typeof source === "function" ? steps.call(steps.spans.around(source), complete) : source);
-    const done = recordRun(this._nodes, hold, steps, start, { ...options, maxCutOffs, tenant: this._tenant }).finally(() => {
-      unfollow();
-      drop(hold);
-    });
+    const done = recordRun(this._nodes, hold, steps, start, { ...options, maxCutOffs, tenant: this._tenant }).finally(
+      () => {
+        unfollow();
+        drop(hold);
+      },
+    );
     return { runId, threadId, epoch, takenOver, signal: hold.signal, done };
   }
 
@@ -147,21 +196,29 @@ export class Runlog extends PageClient {
    * @returns {(request: Request) => Promise<Response>}
    */
   handler(answer, given) {
-    const options = this.#checkServing("handler", answer, given), { workMs } = given, withinMs = given.withinMs ?? defaultWithinMs;
+    const options = this.#checkServing("handler", answer, given),
+      { workMs } = given,
+      withinMs = given.withinMs ?? defaultWithinMs;
     checkCount("workMs", workMs);
     checkDuration("withinMs", withinMs);
-    if (workMs + withinMs >= longestInvocationMs) throw wrong("the sum of workMs and withinMs", "less than an hour", workMs + withinMs);
+    if (workMs + withinMs >= longestInvocationMs)
+      throw wrong("the sum of workMs and withinMs", "less than an hour", workMs + withinMs);
     return async (request) => {
-      if (typeof request?.headers?.get !== "function") throw wrong("the argument of a handler", "a Request of the Fetch API", request?.constructor?.name);
+      if (typeof request?.headers?.get !== "function")
+        throw wrong("the argument of a handler", "a Request of the Fetch API", request?.constructor?.name);
       const times = { arrivedAt: performance.now(), workMs, withinMs };
       return respond(async () => {
         const signal = AbortSignal.timeout(workMs);
-        await this.#wakes.take(request, options, signal).catch((error) => Promise.reject(error === signal.reason ? tooLate() : error));
+        await this.#wakes
+          .take(request, options, signal)
+          .catch((error) => Promise.reject(error === signal.reason ? tooLate() : error));
         if (this.#drained) throw new Refusal(503, "this process drains");
         // An invocation has a client of its own, so that its drain affects no other one.
         const invocation = new Runlog(this, this.#settings);
         this.#invocations.add(invocation);
-        return invocation.#work(answer, { ...options, idleMs: given.idleMs ?? 1000 }, times).finally(() => this.#invocations.delete(invocation));
+        return invocation
+          .#work(answer, { ...options, idleMs: given.idleMs ?? 1000 }, times)
+          .finally(() => this.#invocations.delete(invocation));
       });
     };
   }
@@ -177,8 +234,11 @@ export class Runlog extends PageClient {
     if (typeof answer !== "function") throw wrong(`the first argument of ${method}`, "a function", answer);
     if (typeof given !== "object") throw wrong(`the second argument of ${method}`, "an object with options", given);
     const { agent: named, prefix, ...options } = checkOptions(method, given);
-    const agent = agentOf(named), declared = isDeclared(named), result = options.result ?? declared;
-    const concurrency = options.concurrency ?? 1000, idleMs = options.idleMs ?? Infinity;
+    const agent = agentOf(named),
+      declared = isDeclared(named),
+      result = options.result ?? declared;
+    const concurrency = options.concurrency ?? 1000,
+      idleMs = options.idleMs ?? Infinity;
     for (const [option, ms] of Object.entries({ leaseMs: this.#settings.leaseMs, takeoverMs: this._takeoverMs })) {
       if (typeof ms === "number" && !Number.isFinite(ms)) throw wrong(option, "a finite number of milliseconds", ms);
     }
@@ -195,10 +255,20 @@ export class Runlog extends PageClient {
    */
   async #serve(answer, options) {
     if (this.#drained) return pause(10); // a loop around `serve` must not block the steps that still run
-    const claims = new Claims(this._nodes, this._level, {
-      holder: this.holder, agent: options.agent, prefix: options.prefix,
-      leaseMs: this.#settings.leaseMs, takeoverMs: this._takeoverMs, maxTakeovers: Math.floor(Math.min(this.#settings.maxTakeovers, mostTakeovers)),
-    }, (lease) => this.#worksUnder(lease), options.summarize?.aboveChars);
+    const claims = new Claims(
+      this._nodes,
+      this._level,
+      {
+        holder: this.holder,
+        agent: options.agent,
+        prefix: options.prefix,
+        leaseMs: this.#settings.leaseMs,
+        takeoverMs: this._takeoverMs,
+        maxTakeovers: Math.floor(Math.min(this.#settings.maxTakeovers, mostTakeovers)),
+      },
+      (lease) => this.#worksUnder(lease),
+      options.summarize?.aboveChars,
+    );
     const serving = new Serving(this.#client, claims, answer, options);
     const ended = serving.run().finally(() => this.#servings.delete(serving));
     this.#servings.set(serving, ended);
@@ -242,7 +312,11 @@ export class Runlog extends PageClient {
   async check(agent, given) {
     if (typeof (given ?? {}) !== "object") throw wrong("the second argument of check", "an object with options", given);
     const options = checkOptions("check", given);
-    return check(this.#client, agent, { ...options, agent: agentOf(options.agent), declared: isDeclared(options.agent) });
+    return check(this.#client, agent, {
+      ...options,
+      agent: agentOf(options.agent),
+      declared: isDeclared(options.agent),
+    });
   }
 
   /** @param {{ withinMs?: number }} [options] */
@@ -253,7 +327,9 @@ export class Runlog extends PageClient {
     this.#drained = true;
     const over = new AbortController();
     void avoidSilentNodes(this._nodes, over.signal);
-    await Promise.all([this, ...this.#invocations].map((client) => client.#drain(withinMs))).finally(() => over.abort());
+    await Promise.all([this, ...this.#invocations].map((client) => client.#drain(withinMs))).finally(() =>
+      over.abort(),
+    );
   }
 
   /** @param {number} withinMs */
@@ -263,7 +339,12 @@ export class Runlog extends PageClient {
     for (const hold of this._leases.all) hold.onDrain?.();
     for (const serving of this.#servings.keys()) serving.stop();
     const end = performance.now() + withinMs;
-    while (draining === this.#draining && (this._leases.kept.length > 0 || this.#acquiring > 0) && performance.now() < end) await pause(10);
+    while (
+      draining === this.#draining &&
+      (this._leases.kept.length > 0 || this.#acquiring > 0) &&
+      performance.now() < end
+    )
+      await pause(10);
     if (this.#isInvocation) for (const hold of this._leases.all) hold.isCutOff = !hold.signal.aborted;
     const closed = draining === this.#draining ? this.#close() : this.#closed;
     if (await endsInTime(closed, end - performance.now(), () => this._leases.kept.length)) return;

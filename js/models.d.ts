@@ -132,4 +132,8 @@ export interface HistoryOptions {
  * @example
  * await anthropic.messages.create({ model, max_tokens: 1000, ...(await historyFor(run, "anthropic")) });
  */
-export declare function historyFor<Api extends keyof Histories>(run: RecordContext, api: Api, options?: HistoryOptions): Promise<Histories[Api]>;
+export declare function historyFor<Api extends keyof Histories>(
+  run: RecordContext,
+  api: Api,
+  options?: HistoryOptions,
+): Promise<Histories[Api]>;

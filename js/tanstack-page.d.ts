@@ -10,7 +10,13 @@ export interface RunlogConnection {
   /** Follows a reply in progress from its beginning. */
   joinRun(runId: string, signal?: AbortSignal): AsyncIterable<Any>;
   /** Loads the conversation, the reply in progress, and the open interrupts. */
-  hydrate(threadId: string): Promise<{ messages: Any[]; activeRun: { runId: string } | null; interrupts: { runId: string; pending: Any[] } | null }>;
+  hydrate(
+    threadId: string,
+  ): Promise<{
+    messages: Any[];
+    activeRun: { runId: string } | null;
+    interrupts: { runId: string; pending: Any[] } | null;
+  }>;
   cancelRun(run: { runId: string }): Promise<void>;
 }
 

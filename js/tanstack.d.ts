@@ -21,19 +21,30 @@ export interface InvokeOptions extends LoopOptions {
  * Runs TanStack's `chat` with steps: each call of the model and of a tool is one. If the host dies, the next one continues,
  * and no finished call runs again. The context of a tool has its `step`. Resolves with the text of the model.
  */
-export declare function invoke(run: RecordContext, chat: (options: Any) => unknown, options: InvokeOptions): Promise<string>;
+export declare function invoke(
+  run: RecordContext,
+  chat: (options: Any) => unknown,
+  options: InvokeOptions,
+): Promise<string>;
 
 /**
  * Yields the events of a run for a connection of TanStack's client. This client does not know withdrawn messages, so it
  * gets a MESSAGES_SNAPSHOT without them. It also gets failed tools in its own form.
  */
-export declare function tailChunks<E extends AgentEvent = AgentEvent & Record<string, any>>(log: PageClient, runId: string, options?: { signal?: AbortSignal }): AsyncGenerator<E, void, void>;
+export declare function tailChunks<E extends AgentEvent = AgentEvent & Record<string, any>>(
+  log: PageClient,
+  runId: string,
+  options?: { signal?: AbortSignal },
+): AsyncGenerator<E, void, void>;
 
 /**
  * Returns the messages of a history for `chat` and `modelMessagesToUIMessages`, with failed tools in TanStack's form. The
  * `system` and `developer` messages that a ticket without `write` has sent are left out, unless you allow them.
  */
-export declare function toChatMessages(messages: Array<Record<string, any>>, options?: { allowUntrustedInstructions?: boolean }): Any[];
+export declare function toChatMessages(
+  messages: Array<Record<string, any>>,
+  options?: { allowUntrustedInstructions?: boolean },
+): Any[];
 
 export interface RunlogPersistence {
   readonly log: Runlog;
@@ -52,7 +63,13 @@ export interface RunlogPersistence {
      * dies, the cluster ends the run after `takeoverMs`. The end of the run in the log determines the record's status.
      */
     readonly runs: {
-      createOrResume(input: { runId: string; threadId: string; startedAt: number; status?: Any; [field: string]: Any }): Promise<Any>;
+      createOrResume(input: {
+        runId: string;
+        threadId: string;
+        startedAt: number;
+        status?: Any;
+        [field: string]: Any;
+      }): Promise<Any>;
       update(runId: string, fields: { [field: string]: Any }): Promise<void>;
       get(runId: string): Promise<Any>;
       listByThread(threadId: string): Promise<Any[]>;
@@ -61,7 +78,13 @@ export interface RunlogPersistence {
       findActiveRun(threadId: string): Promise<Any>;
     };
     readonly interrupts: {
-      create(record: { interruptId: string; runId: string; threadId: string; requestedAt: number; payload: Record<string, unknown> }): Promise<void>;
+      create(record: {
+        interruptId: string;
+        runId: string;
+        threadId: string;
+        requestedAt: number;
+        payload: Record<string, unknown>;
+      }): Promise<void>;
       resolve(interruptId: string, response?: unknown): Promise<void>;
       cancel(interruptId: string): Promise<void>;
       get(interruptId: string): Promise<Any>;
@@ -86,7 +109,10 @@ export interface RunlogPersistence {
    * The log of a run, for the transports. `attach: true` is for `withSandbox` of a host that takes the run over: the
    * engine then sees the whole run, and the log gets only what it lacks.
    */
-  durability(run: string | Request, options?: { attach?: boolean; offset?: string }): {
+  durability(
+    run: string | Request,
+    options?: { attach?: boolean; offset?: string },
+  ): {
     resumeFrom(): string | null;
     append(chunks: Any[]): Promise<string[]>;
     read(offset: string, signal?: AbortSignal): AsyncIterable<{ offset: string; chunk: Any }>;
@@ -102,4 +128,7 @@ export interface RunlogPersistence {
  * `prefix` begins the names of what the stores keep beside the runs. `runlog erase` deletes the messages and questions of a
  * user's threads. Metadata names no thread, so it stays unless `tenant` or `prefix` names the user.
  */
-export declare function runlogPersistence(urls: string | readonly string[] | Runlog, options?: Options & { prefix?: string }): RunlogPersistence;
+export declare function runlogPersistence(
+  urls: string | readonly string[] | Runlog,
+  options?: Options & { prefix?: string },
+): RunlogPersistence;

@@ -70,4 +70,7 @@ export interface CrashTestOptions {
  * Rejects with the first point after which the status, the result, the transcript or the effects differ. If the crash interrupts
  * a step with `repeat: false`, the run only has to end without repeating that step's effects. `points` is the number of crashes.
  */
-export declare function crashTest(create: (effect: Effect) => Agent | Promise<Agent>, options?: CrashTestOptions): Promise<{ points: number }>;
+export declare function crashTest(
+  create: (effect: Effect) => Agent | Promise<Agent>,
+  options?: CrashTestOptions,
+): Promise<{ points: number }>;

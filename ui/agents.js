@@ -12,14 +12,20 @@ import { awaited } from "./waiting.js";
 
 /** @param {Frame} frame */
 export async function open(frame) {
-  if (!hasJobs()) return frame.show("Agents", () => html`<div class="bar"><h1>Agents</h1></div><p class="note" role="alert">${needsUpgrade("This page", jobsLevel)}</p>`);
+  if (!hasJobs())
+    return frame.show(
+      "Agents",
+      () =>
+        html`<div class="bar"><h1>Agents</h1></div><p class="note" role="alert">${needsUpgrade("This page", jobsLevel)}</p>`,
+    );
   /** @type {{paused?: boolean, agents: Agent[]} | Problem} */
   let listed;
   /** @type {SchedulePage | Problem} */
   let scheduled;
   let requests = 0;
   const load = async () => {
-    const request = ++requests, answers = await Promise.all([allowed("/v1/agents"), allowed(schedules.path)]);
+    const request = ++requests,
+      answers = await Promise.all([allowed("/v1/agents"), allowed(schedules.path)]);
     if (request !== requests) return; // somebody has paused, resumed or filtered meanwhile
     [listed, scheduled] = answers;
     if (listed instanceof Problem && scheduled instanceof Problem) throw listed;
@@ -29,13 +35,20 @@ export async function open(frame) {
   const schedules = new Schedules(frame.query, () => load().catch(frame.fail));
   /** The button for one agent, or for all. @param {boolean} paused @param {string} [name] */
   const toggle = (paused, name) => {
-    const verb = paused ? "Resume" : "Pause", change = async () => {
-      if (name === undefined && !confirm(paused ? resumeAll : pauseAll)) return;
-      await post(name === undefined ? "/v1/agents" : `/v1/agents/${encodeURIComponent(name)}`, JSON.stringify({ paused: !paused }), "PATCH");
-      await load();
-    };
-    return !mayAnywhere("operate") ? nothing : html`<button aria-label=${name === undefined ? nothing : `${verb} ${name || "the runs without a name"}`}
-      @click=${() => change().catch((e) => e instanceof Problem ? frame.notice(e.message) : frame.fail(e))}>${verb}${name === undefined ? " all" : ""}</button>`;
+    const verb = paused ? "Resume" : "Pause",
+      change = async () => {
+        if (name === undefined && !confirm(paused ? resumeAll : pauseAll)) return;
+        await post(
+          name === undefined ? "/v1/agents" : `/v1/agents/${encodeURIComponent(name)}`,
+          JSON.stringify({ paused: !paused }),
+          "PATCH",
+        );
+        await load();
+      };
+    return !mayAnywhere("operate")
+      ? nothing
+      : html`<button aria-label=${name === undefined ? nothing : `${verb} ${name || "the runs without a name"}`}
+      @click=${() => change().catch((e) => (e instanceof Problem ? frame.notice(e.message) : frame.fail(e)))}>${verb}${name === undefined ? " all" : ""}</button>`;
   };
   await load();
   frame.show("Agents", () => {
@@ -48,22 +61,27 @@ export async function open(frame) {
   });
   for (;;) {
     await new Promise((next) => setTimeout(next, 2000));
-    if (!document.hidden) await load().catch((e) => isTemporary(e) ? frame.live(false) : frame.fail(e));
+    if (!document.hidden) await load().catch((e) => (isTemporary(e) ? frame.live(false) : frame.fail(e)));
   }
 }
 
-const pauseAll = "Pause all agents? Until you resume them, no host gets a run, no schedule creates one, and no webhook is sent. Runs that have a host go on.";
-const resumeAll = "Resume all agents? Their waiting runs start, and schedules create runs again. An agent with a pause of its own stays paused.";
+const pauseAll =
+  "Pause all agents? Until you resume them, no host gets a run, no schedule creates one, and no webhook is sent. Runs that have a host go on.";
+const resumeAll =
+  "Resume all agents? Their waiting runs start, and schedules create runs again. An agent with a pause of its own stays paused.";
 
 /** Returns JSON, or the problem if the reader may not see it. @param {string} path */
-const allowed = (path) => get(path).catch((e) => e instanceof Problem && e.status === 403 ? e : Promise.reject(e));
+const allowed = (path) => get(path).catch((e) => (e instanceof Problem && e.status === 403 ? e : Promise.reject(e)));
 
 /** @param {Agent[]} agents @param {boolean} allPaused @param {(paused: boolean, name: string) => unknown} toggle */
 function table(agents, allPaused, toggle) {
   if (agents.length === 0) return html`<p class="empty">No agent has open runs, a host or settings.</p>`;
   return html`<table aria-label="Agents">
     <thead><tr><th scope="col">Agent</th><th scope="col" class="number">Hosts</th><th scope="col" class="number">Running</th><th scope="col">Waiting</th><th scope="col" class="number wide">Oldest wait</th><td></td></tr></thead>
-    <tbody>${repeat(agents, (a) => a.agent, (a) => html`<tr data-agent=${a.agent} data-paused=${String(Boolean(a.paused))}>
+    <tbody>${repeat(
+      agents,
+      (a) => a.agent,
+      (a) => html`<tr data-agent=${a.agent} data-paused=${String(Boolean(a.paused))}>
       <td>${a.agent ? html`<a class="id" href=${runsOf(a, {})}>${a.agent}</a>` : html`<span class="dim">no name</span>`}
         ${a.paused || allPaused ? html`<span class="pill" data-wait="pause">paused</span>` : nothing}
         ${a.keepWaiting ? html`<span class="below" title="Its runs never end as lost">keeps waiting</span>` : nothing}</td>
@@ -71,7 +89,8 @@ function table(agents, allPaused, toggle) {
       <td class="number">${number(a.running)}${a.concurrency ? html`<span class="below">at most ${number(a.concurrency)}</span>` : nothing}</td>
       <td>${waiting(a)}${a.oldestReadyMs ? html`<span class="narrow dim">oldest ${counting(a.oldestReadyMs)}</span>` : nothing}</td>
       <td class="number wide" title="How long the oldest ready run has waited for a host">${a.oldestReadyMs ? counting(a.oldestReadyMs) : none}</td>
-      <td class="action">${toggle(Boolean(a.paused), a.agent)}</td></tr>`)}</tbody></table>`;
+      <td class="action">${toggle(Boolean(a.paused), a.agent)}</td></tr>`,
+    )}</tbody></table>`;
 }
 
 const none = html`<span class="dim">–</span>`;
@@ -81,7 +100,13 @@ const runsOf = ({ agent }, filter) => `/ui/?${new URLSearchParams({ agent, ...fi
 
 /** The number of waiting runs for each reason. No filter selects the runs without a name, so those have no link. @param {Agent} a */
 function waiting(a) {
-  const reasons = Object.entries(a.waiting ?? {}).filter(([, n]) => n > 0).sort(([, x], [, y]) => y - x);
-  return reasons.length === 0 ? none : reasons.map(([wait, n]) => html`<div data-wait=${wait}>
-    ${a.agent ? html`<a href=${runsOf(a, { wait })}>${number(n)} for ${awaited(wait)}</a>` : `${number(n)} for ${awaited(wait)}`}</div>`);
+  const reasons = Object.entries(a.waiting ?? {})
+    .filter(([, n]) => n > 0)
+    .sort(([, x], [, y]) => y - x);
+  return reasons.length === 0
+    ? none
+    : reasons.map(
+        ([wait, n]) => html`<div data-wait=${wait}>
+    ${a.agent ? html`<a href=${runsOf(a, { wait })}>${number(n)} for ${awaited(wait)}</a>` : `${number(n)} for ${awaited(wait)}`}</div>`,
+      );
 }

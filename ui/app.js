@@ -26,14 +26,19 @@ const frame = {
   },
   draw() {
     // A long text that grows is expensive to format. Drawing takes at most about a third of the time.
-    due ??= setTimeout(() => requestAnimationFrame(() => {
-      due = undefined;
-      const start = performance.now(), focused = /** @type {HTMLElement | null} */ (document.activeElement);
-      render(shell(), root);
-      if (focused !== document.activeElement) focused?.focus({ preventScroll: true }); // an element loses the focus when its list moves it
-      page.drawn?.();
-      rest = start + 3 * (performance.now() - start);
-    }), Math.max(0, rest - performance.now()));
+    due ??= setTimeout(
+      () =>
+        requestAnimationFrame(() => {
+          due = undefined;
+          const start = performance.now(),
+            focused = /** @type {HTMLElement | null} */ (document.activeElement);
+          render(shell(), root);
+          if (focused !== document.activeElement) focused?.focus({ preventScroll: true }); // an element loses the focus when its list moves it
+          page.drawn?.();
+          rest = start + 3 * (performance.now() - start);
+        }),
+      Math.max(0, rest - performance.now()),
+    );
   },
   live(connected) {
     if (page.live === connected) return;
@@ -93,7 +98,8 @@ function failure(error) {
   const status = error instanceof Problem ? error.status : 0;
   if (status === 401) return signIn(/** @type {Problem} */ (error));
   if (isOfArchive(error)) return archiveFailure(error);
-  const title = { 403: "Not allowed", 404: "Not found", 410: "Deleted", 416: "Not found" }[status] ?? "That did not work";
+  const title =
+    { 403: "Not allowed", 404: "Not found", 410: "Deleted", 416: "Not found" }[status] ?? "That did not work";
   const needs = status === 403 ? /** @type {Problem} */ (error).body?.needs : undefined;
   return html`<section class="problem" role="alert"><h1>${title}</h1><p>${error instanceof Error ? error.message : String(error)}</p>
     ${needs ? html`<p>It needs this permission: <code>${JSON.stringify(needs)}</code></p>` : nothing}
@@ -107,14 +113,18 @@ const archiveFailure = (problem) => html`<section class="problem" role="alert">
 
 /** @param {string} part */
 function decode(part) {
-  try { return decodeURIComponent(part); } catch { return part; }
+  try {
+    return decodeURIComponent(part);
+  } catch {
+    return part;
+  }
 }
 
 /** @type {{[section: string]: () => Promise<{open: (frame: Frame) => unknown}>}} */
 const views = {
   "": () => import("./runs.js"),
-  runs: () => id ? import("./run/view.js") : import("./runs.js"),
-  threads: () => id ? import("./thread.js") : import("./threads.js"),
+  runs: () => (id ? import("./run/view.js") : import("./runs.js")),
+  threads: () => (id ? import("./thread.js") : import("./threads.js")),
   interrupts: () => import("./question/list.js"),
   agents: () => import("./agents.js"),
   search: () => import("./find/search.js"),
@@ -124,5 +134,8 @@ const views = {
 
 listenForSlash();
 frame.draw();
-if (Object.hasOwn(views, section)) Promise.all([views[section](), section === "cluster" || learnCaller()]).then(([view]) => view.open(frame)).catch(frame.fail);
+if (Object.hasOwn(views, section))
+  Promise.all([views[section](), section === "cluster" || learnCaller()])
+    .then(([view]) => view.open(frame))
+    .catch(frame.fail);
 else frame.fail(new Problem(404, { detail: `There is no page at ${location.pathname}.` }));

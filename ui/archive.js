@@ -6,11 +6,13 @@ import { ago, bytes, count, duration, number, roundDuration } from "./text/words
 /** @import { Archive } from "./types.d.ts" */
 
 /** The archive promises that the backup is at most this many ms behind, and that deleted runs leave it within a day. */
-const mostLag = 5000, mostErasure = 86_400_000;
+const mostLag = 5000,
+  mostErasure = 86_400_000;
 
 /** What a problem means for an operator. */
 const problems = /** @type {{[code: string]: string}} */ ({
-  archive_unavailable: "The bucket does not answer. Runs that only the archive has cannot be read, and the backup falls behind.",
+  archive_unavailable:
+    "The bucket does not answer. Runs that only the archive has cannot be read, and the backup falls behind.",
   archive_damaged: "An object in the bucket is missing or changed. “runlog verify --archive” checks every object.",
   archive_conflict: "Another cluster writes to the same folder. This cluster has stopped writing and deleting there.",
   archive_mismatch: "The nodes do not see the same archive.",
@@ -19,7 +21,8 @@ const problems = /** @type {{[code: string]: string}} */ ({
 /** @param {Archive} a */
 export function archive(a) {
   const manual = html`<a href="/docs/howto/backup.md">How to use the archive</a>`;
-  if (!a.url) return html`<section data-archive="none"><h2>There is no archive</h2><p class="dim">Ended runs stay on the nodes. ${manual}.</p></section>`;
+  if (!a.url)
+    return html`<section data-archive="none"><h2>There is no archive</h2><p class="dim">Ended runs stay on the nodes. ${manual}.</p></section>`;
   const state = a.enabled ? "on" : "off";
   return html`<section data-archive=${state}>
     <h2>The archive is ${state}${a.problem ? html`, and <span class="bad">has a problem</span>` : nothing}</h2>
@@ -28,14 +31,23 @@ export function archive(a) {
     ${a.warnings?.map((warning) => html`<p class="note">${warning}</p>`)}
     ${a.inheritedPacks > 0 ? html`<p class="note">${count(a.inheritedPacks, "pack is", "packs are")} still in the folder of an earlier cluster. Do not delete that folder yet.</p>` : nothing}
     ${a.oldestErasureAt ? html`<p class=${Date.now() - a.oldestErasureAt > mostErasure ? "note" : "dim"}>The bucket may still have runs that were deleted ${ago(a.oldestErasureAt)}.</p>` : nothing}
-    ${a.enabled || a.packs > 0 ? html`<dl class="figures">
+    ${
+      a.enabled || a.packs > 0
+        ? html`<dl class="figures">
       ${figure("Archived runs", number(a.archivedRuns))}
       ${figure("Runs that wait", number(a.waitingRuns))}
       ${figure("Packs", html`${number(a.packs)} <small>(${bytes(a.bytes)})</small>`)}
       ${a.damagedPacks > 0 ? figure("Damaged packs", html`<span class="bad">${number(a.damagedPacks)}</span>`) : nothing}
       ${figure("Backup is behind by", a.enabled ? html`<span class=${a.backupLagMs > mostLag ? "warn" : ""}>${duration(a.backupLagMs)}</span>` : "–")}
-      ${figure("Newest base", a.baseAt ? ago(a.baseAt) : "none yet")}</dl>` : nothing}</section>`;
+      ${figure("Newest base", a.baseAt ? ago(a.baseAt) : "none yet")}</dl>`
+        : nothing
+    }</section>`;
 }
 
 /** @param {number} ms */
-const kept = (ms) => ms < 0 ? "Nodes keep their copies for ever." : ms === 0 ? "Nodes drop their copy of a run as soon as it is archived." : `Nodes keep their copy of an ended run for ${roundDuration(ms)}.`;
+const kept = (ms) =>
+  ms < 0
+    ? "Nodes keep their copies for ever."
+    : ms === 0
+      ? "Nodes drop their copy of a run as soon as it is archived."
+      : `Nodes keep their copy of an ended run for ${roundDuration(ms)}.`;

@@ -10,7 +10,8 @@ import { getExact, runPath } from "./node/request.js";
 const hadTurn = ({ skipped, wait }) => !skipped && wait?.for !== "thread";
 
 /** Reads the newest messages up to a run. @param {string | undefined} head @param {number} most @returns {Promise<Branch>} */
-export const readBranch = async (head, most) => head ? getExact(`${runPath(head)}/transcript?scope=branch&messages=${most}`) : { messages: [], runIds: [] };
+export const readBranch = async (head, most) =>
+  head ? getExact(`${runPath(head)}/transcript?scope=branch&messages=${most}`) : { messages: [], runIds: [] };
 
 /** @param {Message} m */
 export const isSummary = (m) => m.activityType === "runlog.summary";
@@ -20,7 +21,9 @@ export async function startOfView({ messages, runIds }) {
   if (!messages.some(isSummary)) return undefined;
   /** @type {Branch} */
   const short = await getExact(`${runPath(runIds[runIds.length - 1])}/transcript?scope=branch&summarized=true`);
-  const summary = messages.findLast((m) => isSummary(m) && short.messages.some(({ id, role }) => id === m.id && role === "user"));
+  const summary = messages.findLast(
+    (m) => isSummary(m) && short.messages.some(({ id, role }) => id === m.id && role === "user"),
+  );
   return Object(summary?.content).before;
 }
 
@@ -32,7 +35,8 @@ export async function startOfView({ messages, runIds }) {
 export function turnsOf({ messages, messagesOmitted, messageRunIds = [], runIds }) {
   const places = new Map(runIds.map((id, i) => [id, i]));
   const placeOf = (/** @type {number} */ message) => places.get(messageRunIds[message]) ?? -1;
-  const firstFrom = (/** @type {number} */ place) => messages.find((m, i) => m.role !== "tool" && placeOf(i) >= place)?.id ?? "";
+  const firstFrom = (/** @type {number} */ place) =>
+    messages.find((m, i) => m.role !== "tool" && placeOf(i) >= place)?.id ?? "";
   const shown = [...places].filter(([, place]) => !messagesOmitted || place >= placeOf(0));
   return new Map(shown.map(([runId, place]) => [runId, { before: firstFrom(place), next: firstFrom(place + 1) }]));
 }
@@ -56,14 +60,15 @@ export class Versions {
     }
     for (const [runId, { before }] of turnsOf(branch)) {
       if (this.#versionsOf(runId).length < 2) continue;
-      this.#marks.set(before, [...this.#marks.get(before) ?? [], runId]);
+      this.#marks.set(before, [...(this.#marks.get(before) ?? []), runId]);
     }
   }
 
   /** @param {string} messageId */
   above(messageId) {
     return this.#marks.get(messageId)?.map((runId) => {
-      const versions = this.#versionsOf(runId), at = versions.indexOf(runId);
+      const versions = this.#versionsOf(runId),
+        at = versions.indexOf(runId);
       return html`<p class="turning" role="note" data-version-of=${runId}>Version ${at + 1} of ${versions.length}
         ${this.#link(versions[at - 1], "Older version")}${this.#link(versions[at + 1], "Newer version")}</p>`;
     });
@@ -79,7 +84,8 @@ export class Versions {
     if (!runId) return nothing;
     const later = new Set([runId]);
     for (const [id, followed] of this.#follows) if (later.has(followed)) later.add(id);
-    const head = [...later].at(-1) ?? runId, isNewest = head === [...this.#follows.keys()].at(-1);
+    const head = [...later].at(-1) ?? runId,
+      isNewest = head === [...this.#follows.keys()].at(-1);
     return html`<a href=${isNewest ? location.pathname : `?${new URLSearchParams({ head })}`}>${text}</a>`;
   }
 }

@@ -29,10 +29,14 @@ export class Causes {
   #busy = false;
 
   /** @param {() => void} changed */
-  constructor(changed) { this.changed = changed; }
+  constructor(changed) {
+    this.changed = changed;
+  }
 
   /** The error of a run in one line, or "". @param {Run} run */
-  of({ runId }) { return this.#known.get(runId) ?? ""; }
+  of({ runId }) {
+    return this.#known.get(runId) ?? "";
+  }
 
   /** Reads the causes of the first failed runs, one after the other. @param {Run[]} runs */
   async read(runs) {
@@ -44,7 +48,9 @@ export class Causes {
         this.#known.set(run.runId, await readCause(run));
         this.changed();
       }
-    } catch { /* the list asks again when it changes */ }
+    } catch {
+      /* the list asks again when it changes */
+    }
     this.#busy = false;
   }
 }

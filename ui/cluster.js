@@ -27,7 +27,7 @@ export async function open(frame) {
   const load = async () => {
     [cluster, readiness, retention, archived] = await Promise.all([
       get("/v1/cluster"),
-      get("/readyz").catch((e) => e instanceof Problem && e.body?.checks ? e.body : null), // a node that is not ready answers 503
+      get("/readyz").catch((e) => (e instanceof Problem && e.body?.checks ? e.body : null)), // a node that is not ready answers 503
       get("/v1/cluster/retention").catch(() => null),
       get("/v1/cluster/archive").catch(() => null),
     ]);
@@ -35,19 +35,26 @@ export async function open(frame) {
     frame.draw();
   };
   await load();
-  frame.show("Cluster", () => html`
+  frame.show(
+    "Cluster",
+    () => html`
     <div class="bar"><h1>Cluster</h1>
       ${cluster.leader ? nothing : html`<b class="bad">There is no leader. Writes wait.</b>`}
       <span class="space"></span>${copyCurl(() => curl("/v1/cluster"))}</div>
     <table aria-label="Nodes">
       <thead><tr><th scope="col">Node</th><th scope="col">Role</th><th scope="col" class="number">Behind</th><th scope="col" class="number wide">Applied entries</th><th scope="col" class="wide">State</th><th scope="col" class="wide">Version</th></tr></thead>
       <tbody>${cluster.nodes.map(node)}</tbody></table>
-    ${readiness ? html`<h2>This node is ${readiness.ready ? "ready" : html`<span class="bad">not ready</span>`}</h2>
-    <ul class="checks">${readiness.checks.map((c) => html`<li data-check=${c.name} data-ok=${String(c.ok)}><b>${c.name}</b>${c.detail}${c.ok ? "" : html` <b class="bad">failed</b>`}</li>`)}</ul>` : nothing}
+    ${
+      readiness
+        ? html`<h2>This node is ${readiness.ready ? "ready" : html`<span class="bad">not ready</span>`}</h2>
+    <ul class="checks">${readiness.checks.map((c) => html`<li data-check=${c.name} data-ok=${String(c.ok)}><b>${c.name}</b>${c.detail}${c.ok ? "" : html` <b class="bad">failed</b>`}</li>`)}</ul>`
+        : nothing
+    }
     ${archived ? archive(archived) : nothing}
-    ${retention ? html`<p class="dim">${kept(retention)} Cluster ${cluster.clusterId}.</p>` : nothing}`);
+    ${retention ? html`<p class="dim">${kept(retention)} Cluster ${cluster.clusterId}.</p>` : nothing}`,
+  );
   setInterval(() => {
-    if (!document.hidden) load().catch((e) => isTemporary(e) ? frame.live(false) : frame.fail(e));
+    if (!document.hidden) load().catch((e) => (isTemporary(e) ? frame.live(false) : frame.fail(e)));
   }, 2000);
 }
 
@@ -66,6 +73,7 @@ function node(n) {
 /** @param {Retention} r */
 function kept({ maxAgeMs, maxRuns }) {
   if (maxAgeMs === null && maxRuns === null) return "Ended runs are kept for ever.";
-  const age = maxAgeMs === null ? "" : ` for ${roundDuration(maxAgeMs)}`, runs = maxRuns === null ? "" : `, at most ${number(maxRuns)} of them`;
+  const age = maxAgeMs === null ? "" : ` for ${roundDuration(maxAgeMs)}`,
+    runs = maxRuns === null ? "" : `, at most ${number(maxRuns)} of them`;
   return `Ended runs are kept${age}${runs}.`;
 }

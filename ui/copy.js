@@ -15,15 +15,19 @@ export function curl(path, body) {
 }
 
 /** A button that copies the command for a request. @param {() => string} command */
-export const copyCurl = (command) => html`<button type="button" class="quiet" title="Copies a command that prints this as JSON${authorization().authorization
-  ? ". It reads your key from the variable RUNLOG_KEY" : ""}" @click=${(/** @type {MouseEvent} */ e) => copy(e, command())}>Copy curl</button>`;
+export const copyCurl = (command) =>
+  html`<button type="button" class="quiet" title="Copies a command that prints this as JSON${
+    authorization().authorization ? ". It reads your key from the variable RUNLOG_KEY" : ""
+  }" @click=${(/** @type {MouseEvent} */ e) => copy(e, command())}>Copy curl</button>`;
 
 /** A button that copies any text. @param {string} name @param {() => string} text */
-export const copyText = (name, text) => html`<button type="button" class="quiet" @click=${(/** @type {MouseEvent} */ e) => copy(e, text())}>${name}</button>`;
+export const copyText = (name, text) =>
+  html`<button type="button" class="quiet" @click=${(/** @type {MouseEvent} */ e) => copy(e, text())}>${name}</button>`;
 
 /** @param {MouseEvent} e @param {string} text */
 async function copy(e, text) {
-  const button = /** @type {HTMLElement} */ (e.currentTarget), label = [...button.childNodes].find((node) => node instanceof Text);
+  const button = /** @type {HTMLElement} */ (e.currentTarget),
+    label = [...button.childNodes].find((node) => node instanceof Text);
   try {
     await navigator.clipboard.writeText(text);
   } catch {
@@ -33,5 +37,7 @@ async function copy(e, text) {
   if (!label || label.nodeValue === "Copied") return;
   const name = label.nodeValue;
   label.nodeValue = "Copied";
-  setTimeout(() => { label.nodeValue = name; }, 1200);
+  setTimeout(() => {
+    label.nodeValue = name;
+  }, 1200);
 }

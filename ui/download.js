@@ -12,7 +12,10 @@ export function downloadMarkdown(frame, path, name) {
   const download = async () => {
     try {
       const file = await (await send(path, { headers: { accept: "text/markdown" } })).blob();
-      const link = Object.assign(document.createElement("a"), { href: URL.createObjectURL(file), download: `${name.replace(/[^\p{L}\p{N}_-]+/gu, "-").slice(0, 60)}.md` });
+      const link = Object.assign(document.createElement("a"), {
+        href: URL.createObjectURL(file),
+        download: `${name.replace(/[^\p{L}\p{N}_-]+/gu, "-").slice(0, 60)}.md`,
+      });
       link.click();
       setTimeout(() => URL.revokeObjectURL(link.href), 60_000); // the browser reads it later
     } catch (e) {

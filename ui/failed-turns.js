@@ -14,14 +14,20 @@ export class FailedTurns {
   /** @param {Branch} branch @param {Run[]} runs of the thread, the newest first */
   constructor(branch, runs) {
     this.#turns = turnsOf(branch);
-    const shown = runs.filter((r) => this.#turns.has(r.runId)), retried = new Set(shown.map((r) => r.retryOf));
+    const shown = runs.filter((r) => this.#turns.has(r.runId)),
+      retried = new Set(shown.map((r) => r.retryOf));
     this.runs = shown.filter((r) => (r.status === "failed" || r.status === "lost") && !retried.has(r.runId));
   }
 
   /** @param {string} messageId "" is the end of the branch @param {Causes} causes */
   above(messageId, causes) {
-    return this.runs.filter((r) => this.#turns.get(r.runId)?.next === messageId).reverse().map((run) =>
-      html`<p class="failed-turn" role="note" data-failed-run=${run.runId}><a href="/ui/runs/${encodeURIComponent(run.runId)}">Show the run</a>
-        <b class="bad">This turn ${run.status === "lost" ? "was lost" : "failed"}.</b> ${causes.of(run)}</p>`);
+    return this.runs
+      .filter((r) => this.#turns.get(r.runId)?.next === messageId)
+      .reverse()
+      .map(
+        (run) =>
+          html`<p class="failed-turn" role="note" data-failed-run=${run.runId}><a href="/ui/runs/${encodeURIComponent(run.runId)}">Show the run</a>
+        <b class="bad">This turn ${run.status === "lost" ? "was lost" : "failed"}.</b> ${causes.of(run)}</p>`,
+      );
   }
 }

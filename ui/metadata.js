@@ -9,7 +9,7 @@ import { bare } from "./text/markup.js";
 const most = 12;
 
 /** The title that somebody has given to a thread, or "". @param {Metadata | null | undefined} metadata */
-export const titleIn = (metadata) => typeof metadata?.title === "string" ? bare(metadata.title).trim() : "";
+export const titleIn = (metadata) => (typeof metadata?.title === "string" ? bare(metadata.title).trim() : "");
 
 /**
  * Shows the short values. Each one leads to a list with this filter.
@@ -18,10 +18,15 @@ export const titleIn = (metadata) => typeof metadata?.title === "string" ? bare(
 export function metadataChips(metadata, list, except) {
   const bytes = (/** @type {string} */ text) => new TextEncoder().encode(text).length;
   const members = Object.entries(metadata ?? {}).flatMap(([name, value]) => {
-    const text = typeof value === "string" ? value : JSON.stringify(value), scalar = typeof value === "string" || !/^([[{]|null$)/.test(text);
+    const text = typeof value === "string" ? value : JSON.stringify(value),
+      scalar = typeof value === "string" || !/^([[{]|null$)/.test(text);
     return scalar && name !== except && bytes(name) <= 128 && bytes(text) <= 256 ? [[name, text]] : [];
   });
-  return members.length === 0 ? nothing : html`<ul class="metadata" aria-label="Metadata">${members.slice(0, most).map(([name, text]) => html`<li><a
-    href=${isUpgraded() ? `${list}?${new URLSearchParams([[`metadata.${name}`, text]])}` : nothing}>${name} <b>${text}</b></a></li>`)}
+  return members.length === 0
+    ? nothing
+    : html`<ul class="metadata" aria-label="Metadata">${members.slice(0, most).map(
+        ([name, text]) => html`<li><a
+    href=${isUpgraded() ? `${list}?${new URLSearchParams([[`metadata.${name}`, text]])}` : nothing}>${name} <b>${text}</b></a></li>`,
+      )}
     ${members.length > most ? html`<li class="dim">and ${members.length - most} more</li>` : nothing}</ul>`;
 }

@@ -16,14 +16,19 @@ export class EndKeeper {
   constructor(box, changed) {
     this.box = box;
     this.changed = changed;
-    document.addEventListener("scroll", (e) => {
-      const el = box();
-      if (!el || (e.target === document ? document.scrollingElement : e.target) !== el) return;
-      const was = this.atEnd, low = el.scrollHeight - el.scrollTop - el.clientHeight < near;
-      this.atEnd = low || (was && el.scrollTop >= this.#top - 1); // a text that grows is no reason to leave the end
-      this.#top = el.scrollTop;
-      if (was !== this.atEnd) changed();
-    }, true);
+    document.addEventListener(
+      "scroll",
+      (e) => {
+        const el = box();
+        if (!el || (e.target === document ? document.scrollingElement : e.target) !== el) return;
+        const was = this.atEnd,
+          low = el.scrollHeight - el.scrollTop - el.clientHeight < near;
+        this.atEnd = low || (was && el.scrollTop >= this.#top - 1); // a text that grows is no reason to leave the end
+        this.#top = el.scrollTop;
+        if (was !== this.atEnd) changed();
+      },
+      true,
+    );
   }
 
   /** Keeps what is in view in its place while something is added above it. */

@@ -16,9 +16,10 @@ export function named(href, id, summary, beside = nothing) {
 }
 
 /** @param {string | undefined} agent */
-export const agentCell = (agent) => agent
-  ? html`<td class="ids agent"><a href="/ui/?${new URLSearchParams({ agent })}" aria-label="agent ${agent}" title="All runs of ${agent}">${agent}</a></td>`
-  : html`<td class="none dim">–</td>`;
+export const agentCell = (agent) =>
+  agent
+    ? html`<td class="ids agent"><a href="/ui/?${new URLSearchParams({ agent })}" aria-label="agent ${agent}" title="All runs of ${agent}">${agent}</a></td>`
+    : html`<td class="none dim">–</td>`;
 
 /** The heads of the columns that summaryCells fills. */
 export const summaryHeads = html`<th scope="col" class="number wide">Tool calls</th><th scope="col" class="number wide">Tokens in / out</th>`;
@@ -28,9 +29,13 @@ const none = html`<span class="dim">–</span>`;
 /** @param {Summary | undefined} s */
 export const summaryCells = (s) => html`
   <td class="number wide">${s?.toolCalls ? html`${s.failedToolCalls ? html`<span class="bad">${number(s.failedToolCalls)} failed</span> of ` : nothing}${number(s.toolCalls)}` : none}</td>
-  <td class="number wide">${s?.inputTokens || s?.outputTokens
-    ? html`<span title=${tokensInWords([s])}>${short(s.inputTokens)} / ${short(s.outputTokens)}</span>${s.cachedInputTokens
-      ? html`<span class="below">${short(s.cachedInputTokens)} cached</span>` : nothing}` : none}</td>`;
+  <td class="number wide">${
+    s?.inputTokens || s?.outputTokens
+      ? html`<span title=${tokensInWords([s])}>${short(s.inputTokens)} / ${short(s.outputTokens)}</span>${
+          s.cachedInputTokens ? html`<span class="below">${short(s.cachedInputTokens)} cached</span>` : nothing
+        }`
+      : none
+  }</td>`;
 
 /** A large number with its name, for a list of the class "figures". @param {string} name @param {unknown} value */
 export const figure = (name, value) => html`<div data-figure=${name}><dt>${name}</dt><dd>${value}</dd></div>`;

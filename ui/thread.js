@@ -26,20 +26,26 @@ import { queue, status } from "./waiting.js";
 
 /** @import { Frame, Message, Question, Run, Summary, Thread } from "./types.d.ts" */
 
-const first = 60, further = 200;
+const first = 60,
+  further = 200;
 
 const viewMark = html`<p class="turning" role="note" data-summarized>The model's view begins here. It gets a summary of the messages above.</p>`;
 
 /** @param {Frame} frame */
 export async function open(frame) {
-  const path = threadPath(frame.id), head = frame.query.get("head");
-  const calls = new AskedCalls(frame.id), causes = new Causes(frame.draw);
+  const path = threadPath(frame.id),
+    head = frame.query.get("head");
+  const calls = new AskedCalls(frame.id),
+    causes = new Causes(frame.draw);
   let most = first;
   const read = async () => {
     /** @type {Thread} */
     const thread = await getExact(`${path}?messages=false`);
     thread.interrupts = await calls.addTo(thread);
-    return { thread, branch: await readBranch(head ?? (inTurnOrder(thread.runs).at(-1) ?? thread.activeRun)?.runId, most) };
+    return {
+      thread,
+      branch: await readBranch(head ?? (inTurnOrder(thread.runs).at(-1) ?? thread.activeRun)?.runId, most),
+    };
   };
   let { thread, branch } = await read();
   const summaries = new Latest((/** @type {string} */ _) => summariesOf(frame.id), frame.draw, frame.fail);
@@ -48,14 +54,25 @@ export async function open(frame) {
     ({ thread, branch } = await read());
     frame.draw();
   };
-  const again = soon(load, frame.fail), cards = new Cards(frame, again), title = new Title(frame, load);
+  const again = soon(load, frame.fail),
+    cards = new Cards(frame, again),
+    title = new Title(frame, load);
   let { cursor } = thread;
-  follow(() => `${path}/events?after=${encodeURIComponent(cursor)}`, (events) => {
-    cursor = events[events.length - 1].id;
-    again();
-  }, frame.live).catch(frame.fail);
+  follow(
+    () => `${path}/events?after=${encodeURIComponent(cursor)}`,
+    (events) => {
+      cursor = events[events.length - 1].id;
+      again();
+    },
+    frame.live,
+  ).catch(frame.fail);
   // No event tells that a run is ready or has got a host, or that a question has expired.
-  setInterval(() => (thread.activeRun?.wait || thread.interrupts.some((i) => i.status === "pending" && i.interrupt.expiresAt)) && again(), 3000);
+  setInterval(
+    () =>
+      (thread.activeRun?.wait || thread.interrupts.some((i) => i.status === "pending" && i.interrupt.expiresAt)) &&
+      again(),
+    3000,
+  );
 
   const scroll = new EndKeeper(() => document.querySelector(".transcript"), frame.draw);
   const more = async () => {
@@ -64,19 +81,27 @@ export async function open(frame) {
     scroll.hold();
     frame.draw();
   };
-  frame.show(frame.id, () => {
-    const run = /** @type {Run} */ ({ ended: !thread.activeRun, tail: 0 }), questions = questionsOf(thread.interrupts, frame.id, branch.messages);
-    const open = questions.filter((q) => !isAnswered(q)), isCurrent = (/** @type {Question} */ q) => q.status === "pending" || q.runId === thread.runs[0]?.runId;
-    const pending = (/** @type {Run} */ r) => r.pendingInterrupts ?? open.filter((q) => q.runId === r.runId).length;
-    const known = summaries.want(thread.runs.map((r) => r.runId + r.status).join()); // they are read again when a run begins or ends
-    const { messages, messagesOmitted: omitted = 0, messageRunIds = [], missingRunId } = branch, versions = new Versions(branch, known?.runs ?? thread.runs);
-    const runIds = new Map(messageRunIds.map((runId, i) => [messages[i].id, runId]));
-    const firstSeen = viewStart.want(messages.flatMap((m, i) => isSummary(m) ? [m.id, messageRunIds[i]] : []).join());
-    const failed = new FailedTurns(branch, known?.runs ?? thread.runs);
-    void causes.read(failed.runs);
-    const above = (/** @type {Message} */ m) => html`${failed.above(m.id, causes)}${versions.above(m.id)}${m.id === firstSeen ? viewMark : nothing}`;
-    const silent = messages.length === 0 && inTurnOrder(thread.runs).some((r) => r.ended); // until then, it can be a chat that has only begun
-    return html`<section class="run" data-thread-id=${frame.id} ?data-silent=${silent}>
+  frame.show(
+    frame.id,
+    () => {
+      const run = /** @type {Run} */ ({ ended: !thread.activeRun, tail: 0 }),
+        questions = questionsOf(thread.interrupts, frame.id, branch.messages);
+      const open = questions.filter((q) => !isAnswered(q)),
+        isCurrent = (/** @type {Question} */ q) => q.status === "pending" || q.runId === thread.runs[0]?.runId;
+      const pending = (/** @type {Run} */ r) => r.pendingInterrupts ?? open.filter((q) => q.runId === r.runId).length;
+      const known = summaries.want(thread.runs.map((r) => r.runId + r.status).join()); // they are read again when a run begins or ends
+      const { messages, messagesOmitted: omitted = 0, messageRunIds = [], missingRunId } = branch,
+        versions = new Versions(branch, known?.runs ?? thread.runs);
+      const runIds = new Map(messageRunIds.map((runId, i) => [messages[i].id, runId]));
+      const firstSeen = viewStart.want(
+        messages.flatMap((m, i) => (isSummary(m) ? [m.id, messageRunIds[i]] : [])).join(),
+      );
+      const failed = new FailedTurns(branch, known?.runs ?? thread.runs);
+      void causes.read(failed.runs);
+      const above = (/** @type {Message} */ m) =>
+        html`${failed.above(m.id, causes)}${versions.above(m.id)}${m.id === firstSeen ? viewMark : nothing}`;
+      const silent = messages.length === 0 && inTurnOrder(thread.runs).some((r) => r.ended); // until then, it can be a chat that has only begun
+      return html`<section class="run" data-thread-id=${frame.id} ?data-silent=${silent}>
       <div class="bar">${title.draw(thread)}${thread.activeRun ? status(thread.activeRun) : nothing}<span class="space"></span>
         ${head ? nothing : downloadMarkdown(frame, `${path}/markdown`, frame.id)}${copyCurl(() => curl(path))}</div>
       ${metadataChips(thread.metadata, "/ui/threads", "title")}
@@ -89,28 +114,44 @@ export async function open(frame) {
           ${transcript({ messages, omitted, tools: [], statuses: statusesInThread(thread, branch), run, now: Date.now(), runIds, above, more })}
           ${versions.above("")}${failed.above("", causes)}
           ${head ? html`<p class="turning" role="note">This version ends here. <a href=${location.pathname}>Show the newest one</a></p>` : queue(thread.queued ?? [])}
-          ${scroll.atEnd ? nothing : html`<button class="newest" @click=${() => { scroll.atEnd = true; frame.draw(); }}>↓ Newest</button>`}</div>
+          ${
+            scroll.atEnd
+              ? nothing
+              : html`<button class="newest" @click=${() => {
+                  scroll.atEnd = true;
+                  frame.draw();
+                }}>↓ Newest</button>`
+          }</div>
         <div class="panel" tabindex="0">${answered(questions.filter(isAnswered))}<table class="list" aria-label="Runs">
           <thead><tr><th scope="col">Run</th><th scope="col">Status</th><th scope="col">Last event</th></tr></thead>
-          <tbody>${thread.runs.map((r) => html`<tr data-run-id=${r.runId} data-status=${r.status}>
+          <tbody>${thread.runs.map(
+            (r) => html`<tr data-run-id=${r.runId} data-status=${r.status}>
             ${named(`/ui/runs/${encodeURIComponent(r.runId)}`, r.runId, known?.byRun.get(r.runId), html`${relatives(r)}${r.createdBy ? html`<span class="below">created by ${whoIs(r.createdBy)}</span>` : nothing}`)}
-            <td>${status({ ...r, pendingInterrupts: pending(r) })}</td><td>${ago(r.updatedAt)}</td></tr>`)}</tbody></table></div>
+            <td>${status({ ...r, pendingInterrupts: pending(r) })}</td><td>${ago(r.updatedAt)}</td></tr>`,
+          )}</tbody></table></div>
       </div></section>`;
-  }, () => {
-    scroll.drawn();
-    title.drawn();
-  });
+    },
+    () => {
+      scroll.drawn();
+      title.drawn();
+    },
+  );
 }
 
 /** Returns the summaries of a thread's newest runs. @param {string} threadId */
 async function summariesOf(threadId) {
   /** @type {{runs: Run[], nextCursor?: string}} */
-  const { runs, nextCursor } = await get(`/v1/runs?${new URLSearchParams({ threadId, summary: "true", limit: "1000" })}`);
+  const { runs, nextCursor } = await get(
+    `/v1/runs?${new URLSearchParams({ threadId, summary: "true", limit: "1000" })}`,
+  );
   return { runs, byRun: new Map(runs.map((r) => [r.runId, r.summary])), complete: !nextCursor };
 }
 
 /** @param {(Summary | undefined)[]} summaries of all runs */
 function totals(summaries) {
   const calls = summaries.reduce((total, s) => total + (s?.toolCalls ?? 0), 0);
-  return [count(summaries.length, "run"), count(calls, "tool call"), tokensInWords(summaries)].filter(Boolean).join(" · ") + " · ";
+  return (
+    [count(summaries.length, "run"), count(calls, "tool call"), tokensInWords(summaries)].filter(Boolean).join(" · ") +
+    " · "
+  );
 }

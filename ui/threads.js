@@ -24,17 +24,20 @@ export async function open(frame) {
   /** @type {Run[]} */
   let runs = [];
   let choices = 0;
-  const path = () => `/v1/threads?${new URLSearchParams([...filters.forRequest(), ["summary", "true"], ["limit", "100"]])}`;
+  const path = () =>
+    `/v1/threads?${new URLSearchParams([...filters.forRequest(), ["summary", "true"], ["limit", "100"]])}`;
   /** @param {string} asked @param {Row[]} before */
   const read = async (asked, before) => {
-    const choice = choices, [page, labelled] = await Promise.all([get(asked), runsWithMetadata(filters.forRequest())]);
+    const choice = choices,
+      [page, labelled] = await Promise.all([get(asked), runsWithMetadata(filters.forRequest())]);
     if (choice !== choices) return; // somebody has changed the filters
     runs = labelled;
     threads = [...before, ...page.threads];
     next = withCursor(asked, page.nextCursor);
     frame.draw();
   };
-  const load = () => read(path(), []), older = () => read(next ?? "", threads ?? []);
+  const load = () => read(path(), []),
+    older = () => read(next ?? "", threads ?? []);
   const filters = new Filters(query, { labels: {}, controlled: ["prefix"], hidesChildren: true, usual: "all" }, () => {
     choices++;
     threads = next = undefined;
@@ -42,22 +45,37 @@ export async function open(frame) {
     load().catch(frame.fail);
   });
 
-  frame.show("Threads", () => html`
+  frame.show(
+    "Threads",
+    () => html`
     <div class="bar"><h1>Threads</h1>
       <input aria-label="Thread id begins with" placeholder="Thread id begins with…" .value=${query.get("prefix") ?? ""}
         @input=${(/** @type {InputEvent} */ e) => filters.set({ prefix: /** @type {HTMLInputElement} */ (e.target).value })}>
       ${filters.periodMenu()}${filters.children()}${filters.toggle(frame.draw)}<span class="space"></span>${copyCurl(() => curl(path()))}</div>
     ${filters.others()}
-    ${!threads ? html`<p class="empty">Loading…</p>` : threads.length > 0 ? html`<table class="list" aria-label="Threads">
+    ${
+      !threads
+        ? html`<p class="empty">Loading…</p>`
+        : threads.length > 0
+          ? html`<table class="list" aria-label="Threads">
       <thead><tr><th scope="col">Thread</th><th scope="col">Agent</th><th scope="col" class="number wide">Runs</th>${summaryHeads}<th scope="col" class="wide">Open run</th><th scope="col">Last activity</th></tr></thead>
-      <tbody>${repeat(threads, (t) => t.threadId, (t) => html`<tr data-thread-id=${t.threadId}>
+      <tbody>${repeat(
+        threads,
+        (t) => t.threadId,
+        (t) => html`<tr data-thread-id=${t.threadId}>
         ${named(`/ui/threads/${encodeURIComponent(t.threadId)}`, t.threadId, { title: titleIn(t.metadata) || t.summary?.title })}
         ${agentCell(t.agent)}<td class="number wide">${number(t.runs)}</td>
         ${summaryCells(t.summary)}
         <td class="ids wide">${t.activeRuns.map((id) => html`<a href="/ui/runs/${encodeURIComponent(id)}">${id}</a> `)}</td>
-        <td>${ago(t.lastActivity)}</td></tr>`)}</tbody></table>` : runs.length > 0 ? nothing : html`<p class="empty">${next ? "None of the newest threads matches." : query.size > 0 ? "No thread matches." : "No thread yet."}</p>`}
+        <td>${ago(t.lastActivity)}</td></tr>`,
+      )}</tbody></table>`
+          : runs.length > 0
+            ? nothing
+            : html`<p class="empty">${next ? "None of the newest threads matches." : query.size > 0 ? "No thread matches." : "No thread yet."}</p>`
+    }
     ${next ? html`<button @click=${() => older().catch(frame.fail)}>Older threads</button>` : nothing}
-    ${threads ? threadsOf(runs, threads) : nothing}`);
+    ${threads ? threadsOf(runs, threads) : nothing}`,
+  );
   await followChanges(frame, soon(load, frame.fail));
   await load();
 }

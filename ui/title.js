@@ -18,11 +18,17 @@ export class Title {
 
   /** @param {Thread} thread */
   draw({ threadId, metadata, runs }) {
-    const title = titleIn(metadata), heading = title ? html`<h1 class="worded" dir="auto">${title}</h1><span class="thread">${threadId}</span>` : html`<h1>${threadId}</h1>`;
+    const title = titleIn(metadata),
+      heading = title
+        ? html`<h1 class="worded" dir="auto">${title}</h1><span class="thread">${threadId}</span>`
+        : html`<h1>${threadId}</h1>`;
     if (!isUpgraded() || !may("create", { threadId }) || runs.length === 0) return heading;
-    return html`${heading}${!this.#editing ? html`<button class="quiet" @click=${() => this.#edit(true)}>Rename</button>`
-      : html`<form class="rename" @submit=${(/** @type {SubmitEvent} */ e) => this.#save(e)}><input name="title" aria-label="Title" value=${title}>
-        <button class="primary">Save</button><button type="button" class="quiet" @click=${() => this.#edit(false)}>Cancel</button></form>`}`;
+    return html`${heading}${
+      !this.#editing
+        ? html`<button class="quiet" @click=${() => this.#edit(true)}>Rename</button>`
+        : html`<form class="rename" @submit=${(/** @type {SubmitEvent} */ e) => this.#save(e)}><input name="title" aria-label="Title" value=${title}>
+        <button class="primary">Save</button><button type="button" class="quiet" @click=${() => this.#edit(false)}>Cancel</button></form>`
+    }`;
   }
 
   /** @param {boolean} editing */

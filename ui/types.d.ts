@@ -33,7 +33,7 @@ export interface Run {
   timeoutAt?: number;
   stoppedBy?: string;
   open?: { messages: string[]; toolCalls: string[] };
-  metadata?: Metadata & { import?: { file?: string; digest?: string; durationMs?: number } } | null;
+  metadata?: (Metadata & { import?: { file?: string; digest?: string; durationMs?: number } }) | null;
   summary?: Summary;
   usage?: Usage[] | null;
   createdBy?: Creator;
@@ -72,12 +72,20 @@ export interface Schedule {
   expiresAt?: number;
 }
 
-export interface SchedulePage { schedules: Schedule[]; nextCursor?: string }
+export interface SchedulePage {
+  schedules: Schedule[];
+  nextCursor?: string;
+}
 
-export interface Metadata { [name: string]: unknown }
+export interface Metadata {
+  [name: string]: unknown;
+}
 
 /** The credential that has created a run. */
-export interface Creator { key: string; sub?: string }
+export interface Creator {
+  key: string;
+  sub?: string;
+}
 
 /** The credential of the page, and the level of the cluster. */
 export interface Caller {
@@ -89,15 +97,32 @@ export interface Caller {
   grants?: { may: string[]; prefix?: string; thread?: string; run?: string }[];
 }
 
-export interface StepsAnswer { steps: Step[]; stepsOmitted?: number; failure?: Failure; told?: Record<string, Told>; returned?: string }
+export interface StepsAnswer {
+  steps: Step[];
+  stepsOmitted?: number;
+  failure?: Failure;
+  told?: Record<string, Told>;
+  returned?: string;
+}
 
 /** What a model got beside the conversation. */
-export interface Told { instructions: string; tools: string[]; settings?: Record<string, unknown> }
+export interface Told {
+  instructions: string;
+  tools: string[];
+  settings?: Record<string, unknown>;
+}
 
-export interface ModelAnswer { text: string; calls?: { name: string; arguments: string }[] }
+export interface ModelAnswer {
+  text: string;
+  calls?: { name: string; arguments: string }[];
+}
 
 /** An exception of an agent. */
-export interface Failure { name?: string; message: string; stack?: string }
+export interface Failure {
+  name?: string;
+  message: string;
+  stack?: string;
+}
 
 export interface Step {
   name: string;
@@ -123,19 +148,41 @@ export interface Step {
   answer?: ModelAnswer;
 }
 
-export interface Attempt { epoch: number; host?: string; startedAt: number; endedAt?: number; error?: string }
+export interface Attempt {
+  epoch: number;
+  host?: string;
+  startedAt: number;
+  endedAt?: number;
+  error?: string;
+}
 
 /** The input tokens include the cached ones. */
-export interface Tokens { inputTokens: number; outputTokens: number; cachedInputTokens?: number }
+export interface Tokens {
+  inputTokens: number;
+  outputTokens: number;
+  cachedInputTokens?: number;
+}
 
 /** A run that waits for its turn in a thread. */
-export interface Queued extends Run { messages?: Message[] }
+export interface Queued extends Run {
+  messages?: Message[];
+}
 
 /** What a list says about a run or a thread. */
-export interface Summary extends Tokens { title?: string; toolCalls: number; failedToolCalls: number }
+export interface Summary extends Tokens {
+  title?: string;
+  toolCalls: number;
+  failedToolCalls: number;
+}
 
 /** A message that a search has found. */
-export interface Hit { runId: string; threadId: string; messageId: string; role: string; snippet: string }
+export interface Hit {
+  runId: string;
+  threadId: string;
+  messageId: string;
+  role: string;
+  snippet: string;
+}
 
 export interface Stats {
   runs: { [status: string]: number };
@@ -148,9 +195,19 @@ export interface Stats {
   archivedRuns?: number;
 }
 
-export interface ToolStats { name: string; calls: number; failed: number; interrupted: number; p50Ms?: number | null; p99Ms?: number | null }
+export interface ToolStats {
+  name: string;
+  calls: number;
+  failed: number;
+  interrupted: number;
+  p50Ms?: number | null;
+  p99Ms?: number | null;
+}
 
-export interface Usage extends Tokens { provider?: string; model?: string }
+export interface Usage extends Tokens {
+  provider?: string;
+  model?: string;
+}
 
 export interface Archive {
   url: string;
@@ -171,7 +228,13 @@ export interface Archive {
 }
 
 /** A part of a message's content, for example a text or a picture. */
-export interface Part { type?: string; text?: string; mimeType?: string; url?: string; filename?: string }
+export interface Part {
+  type?: string;
+  text?: string;
+  mimeType?: string;
+  url?: string;
+  filename?: string;
+}
 
 export interface Message {
   id: string;
@@ -183,7 +246,12 @@ export interface Message {
   toolCallId?: string;
   error?: string;
   activityType?: string;
-  metadata?: { failed?: unknown; interrupted?: unknown; denied?: unknown; tanstack?: { toolResultOutcome?: unknown } | null } | null;
+  metadata?: {
+    failed?: unknown;
+    interrupted?: unknown;
+    denied?: unknown;
+    tanstack?: { toolResultOutcome?: unknown } | null;
+  } | null;
 }
 
 /** What the label of a call says. With "approval" it waits for one. "unfinished" has no result, and no host works on it. */
@@ -208,7 +276,8 @@ export interface Call {
 }
 
 /** What the steps need to know of a tool call. A call of an earlier run has no offsets. */
-export type NamedCall = Pick<Call, "toolCallId" | "name" | "arguments"> & Partial<Pick<Call, "startedOffset" | "resultOffset">>;
+export type NamedCall = Pick<Call, "toolCallId" | "name" | "arguments"> &
+  Partial<Pick<Call, "startedOffset" | "resultOffset">>;
 
 export interface OutlineAnswer {
   epochs: Epoch[];
@@ -217,10 +286,26 @@ export interface OutlineAnswer {
 }
 
 /** When an epoch began to write. With waitsFor, its host has released the run at waitOffset to let it wait. */
-export interface Epoch { epoch: number; startedOffset: number; startedAt: number; holder?: string; waitsFor?: string; waitOffset?: number; waitAt?: number }
+export interface Epoch {
+  epoch: number;
+  startedOffset: number;
+  startedAt: number;
+  holder?: string;
+  waitsFor?: string;
+  waitOffset?: number;
+  waitAt?: number;
+}
 
 /** When a message was written. If it is withdrawn, its last event did that. */
-export interface Writing { messageId: string; role: string; startedOffset: number; startedAt: number; lastOffset: number; lastAt: number; withdrawn?: boolean }
+export interface Writing {
+  messageId: string;
+  role: string;
+  startedOffset: number;
+  startedAt: number;
+  lastOffset: number;
+  lastAt: number;
+  withdrawn?: boolean;
+}
 
 export interface Event {
   type: string;
@@ -240,13 +325,24 @@ export interface Event {
 }
 
 /** An event with its place in the run. */
-export interface Record { offset: number; epoch: number; time: number; event: Event }
+export interface Record {
+  offset: number;
+  epoch: number;
+  time: number;
+  event: Event;
+}
 
 export interface Interrupt {
   interruptId: string;
   runId: string;
   status: "pending" | "resolved" | "cancelled" | "expired";
-  interrupt: { message?: unknown; reason?: unknown; toolCallId?: unknown; expiresAt?: unknown; metadata?: Metadata | null };
+  interrupt: {
+    message?: unknown;
+    reason?: unknown;
+    toolCallId?: unknown;
+    expiresAt?: unknown;
+    metadata?: Metadata | null;
+  };
   response?: unknown;
   byRunId?: string;
   answeredBy?: Creator;

@@ -47,7 +47,11 @@ export async function measureChats({ log, host }, chats, seconds) {
   /** @param {number} begin */
   async function chat(begin) {
     await reach(begin);
-    const chat = { firstAt: now(), everyMs: 1000 / tokensPerSecond, tokens: Math.ceil(((until - begin) * tokensPerSecond) / 1000) };
+    const chat = {
+      firstAt: now(),
+      everyMs: 1000 / tokensPerSecond,
+      tokens: Math.ceil(((until - begin) * tokensPerSecond) / 1000),
+    };
     const { runId } = await log.ask({ chat });
     let tokens = 0;
     for await (const { event } of log.tail(runId)) {

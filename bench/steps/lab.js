@@ -35,11 +35,17 @@ export class Lab {
    */
   start(program, args, options) {
     const log = join(this.dir, "errors.log");
-    const child = spawn(program, args, { cwd: this.dir, detached: true, stdio: ["ignore", "ignore", openSync(log, "a")], ...options });
+    const child = spawn(program, args, {
+      cwd: this.dir,
+      detached: true,
+      stdio: ["ignore", "ignore", openSync(log, "a")],
+      ...options,
+    });
     child.on("spawn", () => running.add(child));
     return child.on("exit", (code, signal) => {
       running.delete(child);
-      if (!this.#closing && !this.#stopped.has(child)) throw new Error(`${program} has ended with ${code ?? signal}: see ${log}`);
+      if (!this.#closing && !this.#stopped.has(child))
+        throw new Error(`${program} has ended with ${code ?? signal}: see ${log}`);
     });
   }
 
@@ -109,7 +115,10 @@ export function cpuMs(processes) {
   for (const pid of readdirSync("/proc").filter((name) => /^\d+$/.test(name))) {
     try {
       const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
-      const [, parent, , , , , , , , , , ...times] = stat.slice(stat.lastIndexOf(")") + 2).split(" ").map(Number);
+      const [, parent, , , , , , , , , , ...times] = stat
+        .slice(stat.lastIndexOf(")") + 2)
+        .split(" ")
+        .map(Number);
       if (wanted.has(Number(pid)) || wanted.has(parent)) ticks += times[0] + times[1] + times[2] + times[3];
     } catch {
       // the process has ended
@@ -120,7 +129,11 @@ export function cpuMs(processes) {
 
 /** Returns the ms of CPU that a process uses during some work. The ticks of `cpuMs` are too long for that. @param {{ pid?: number }} child @param {() => Promise<unknown>} work */
 export async function cpuDuring({ pid }, work) {
-  const read = () => readdirSync(`/proc/${pid}/task`).reduce((ns, task) => ns + parseInt(readFileSync(`/proc/${pid}/task/${task}/schedstat`, "utf8")), 0);
+  const read = () =>
+    readdirSync(`/proc/${pid}/task`).reduce(
+      (ns, task) => ns + parseInt(readFileSync(`/proc/${pid}/task/${task}/schedstat`, "utf8")),
+      0,
+    );
   const before = read();
   await work();
   return (read() - before) / 1e6;

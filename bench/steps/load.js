@@ -38,5 +38,12 @@ export async function measureRuns({ servers, host, call }, { clients, steps, sec
   const count = results.length * steps;
   const perSecond = (1000 * count) / (now() - began);
   const [serversCpuMs, hostCpuMs, clientCpuMs] = used().map((ms, i) => (ms - before[i]) / count);
-  return { perSecond, startMs: quantile(starts, 0.5), resultMs: quantile(results, 0.5), serversCpuMs, hostCpuMs, clientCpuMs };
+  return {
+    perSecond,
+    startMs: quantile(starts, 0.5),
+    resultMs: quantile(results, 0.5),
+    serversCpuMs,
+    hostCpuMs,
+    clientCpuMs,
+  };
 }

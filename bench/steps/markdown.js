@@ -30,5 +30,8 @@ export function replaceTable(page, name, text) {
   const between = new RegExp(`(?<=<!-- ${name} -->\\n)[^]*?(?=\\n<!-- /${name} -->)`);
   const old = readFileSync(page, "utf8");
   if (!between.test(old)) throw new Error(`${page} has no comments <!-- ${name} --> and <!-- /${name} -->`);
-  writeFileSync(page, old.replace(between, () => text));
+  writeFileSync(
+    page,
+    old.replace(between, () => text),
+  );
 }

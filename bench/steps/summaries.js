@@ -25,14 +25,21 @@ export async function measureSummaries({ lab, node, url, log }) {
   for (const turns of lengths) await fill(url, `chat-${turns}`, turns);
   /** @type {Record<string, number[]>} */
   const rows = {};
-  for (let round = -10; round < rounds; round++) { // the first rounds catch up, and warm the caches
+  for (let round = -10; round < rounds; round++) {
+    // the first rounds catch up, and warm the caches
     for (const [i, turns] of lengths.entries()) {
-      const count = async (/** @type {string} */ name, /** @type {{ pid?: number }} */ who, /** @type {() => Promise<unknown>} */ work) => {
+      const count = async (
+        /** @type {string} */ name,
+        /** @type {{ pid?: number }} */ who,
+        /** @type {() => Promise<unknown>} */ work,
+      ) => {
         const ms = await cpuDuring(who, work);
         if (round >= 0) (rows[name] ??= lengths.map(() => 0))[i] += ms / rounds;
       };
-      const runId = crypto.randomUUID(), message = { id: crypto.randomUUID(), role: "user", parts: [{ type: "text", text: "Go on." }] };
-      const turn = async () => (await chatResponse(log, { id: `chat-${turns}`, message }, { agent: "summary", runId })).text();
+      const runId = crypto.randomUUID(),
+        message = { id: crypto.randomUUID(), role: "user", parts: [{ type: "text", text: "Go on." }] };
+      const turn = async () =>
+        (await chatResponse(log, { id: `chat-${turns}`, message }, { agent: "summary", runId })).text();
       await count("the host", host, () => count("the node", node, () => count("chatResponse", process, turn)));
       await log.result(runId);
       await count("the node for answerOf", node, () => count("answerOf", process, () => answerOf(log, runId)));

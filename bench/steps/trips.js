@@ -11,23 +11,43 @@ import { quantile } from "./load.js";
 
 /** @typedef {import("../../js/index.js").Runlog} Runlog */
 
-const tripMs = Number(process.argv[2] ?? 200), rounds = 7;
+const tripMs = Number(process.argv[2] ?? 200),
+  rounds = 7;
 if (!(tripMs >= 20 && tripMs <= 500)) throw new Error("a round trip must take 20 to 500 ms");
 
 /** Starts three nodes, and returns the URLs of the leader and of a follower. @param {Lab} lab */
 async function startCluster(lab) {
-  const nodes = await Promise.all(["n1", "n2", "n3"].map(async (id) => {
-    const port = freePort();
-    return { id, raft: `127.0.0.1:${port}`, advertised: `127.0.0.1:${await delayed(port, tripMs)}`, http: `127.0.0.1:${freePort()}` };
-  }));
+  const nodes = await Promise.all(
+    ["n1", "n2", "n3"].map(async (id) => {
+      const port = freePort();
+      return {
+        id,
+        raft: `127.0.0.1:${port}`,
+        advertised: `127.0.0.1:${await delayed(port, tripMs)}`,
+        http: `127.0.0.1:${freePort()}`,
+      };
+    }),
+  );
   const members = nodes.map(({ id, advertised, http }) => `${id}=${advertised}@${http}`).join(",");
   const timeouts = ["--heartbeat-timeout=5s", "--election-timeout=5s", "--commit-timeout=3s"]; // they grow with the delay
   for (const { id, raft, advertised, http } of nodes) {
     const addresses = ["--raft", raft, "--advertise-raft", advertised, "--http", http];
-    lab.start(String(process.env.RUNLOG_BINARY), ["serve", "--id", id, "--data", id, "--bootstrap", members, ...addresses, ...timeouts]);
+    lab.start(String(process.env.RUNLOG_BINARY), [
+      "serve",
+      "--id",
+      id,
+      "--data",
+      id,
+      "--bootstrap",
+      members,
+      ...addresses,
+      ...timeouts,
+    ]);
   }
   for (const { http } of nodes) await whenReady(() => request(`http://${http}/readyz`));
-  const { leader } = /** @type {{ leader: string }} */ (await (await request(`http://${nodes[0].http}/v1/cluster`)).json());
+  const { leader } = /** @type {{ leader: string }} */ (
+    await (await request(`http://${nodes[0].http}/v1/cluster`)).json()
+  );
   const first = nodes.findIndex(({ id }) => id === leader);
   return [first, (first + 1) % nodes.length].map((i) => `http://${nodes[i].http}`);
 }
@@ -81,7 +101,10 @@ async function chat(_url, log) {
   const model = new MockLanguageModelV4({
     async doStream() {
       calledAt = performance.now();
-      const usage = { inputTokens: { total: 1, noCache: 1, cacheRead: 0, cacheWrite: 0 }, outputTokens: { total: 1, text: 1, reasoning: 0 } };
+      const usage = {
+        inputTokens: { total: 1, noCache: 1, cacheRead: 0, cacheWrite: 0 },
+        outputTokens: { total: 1, text: 1, reasoning: 0 },
+      };
       const chunks = /** @type {const} */ ([
         { type: "text-start", id: "0" },
         { type: "text-delta", id: "0", delta: `It is ${calledAt}.` },
@@ -91,13 +114,20 @@ async function chat(_url, log) {
       return { stream: simulateReadableStream({ chunks: [...chunks] }) };
     },
   });
-  void log.serve(async (run) => {
-    await run.defer("save", {}, { agent: "save", on: ["completed", "waiting", "cancelled"] });
-    await invoke(run, streamText, { model });
-  }, { agent: id });
+  void log.serve(
+    async (run) => {
+      await run.defer("save", {}, { agent: "save", on: ["completed", "waiting", "cancelled"] });
+      await invoke(run, streamText, { model });
+    },
+    { agent: id },
+  );
   const turn = async () => {
     calledAt = NaN;
-    const response = await chatResponse(log, { id, messages: [{ id: crypto.randomUUID(), role: "user", parts: [{ type: "text", text: "Hi" }] }] }, { agent: id });
+    const response = await chatResponse(
+      log,
+      { id, messages: [{ id: crypto.randomUUID(), role: "user", parts: [{ type: "text", text: "Hi" }] }] },
+      { agent: id },
+    );
     await response.text();
   };
   return tripsOf(turn, () => calledAt);
@@ -110,7 +140,8 @@ const rows = [
   { title: "from a chat's route to its model", measure: chat, least: [3, 4] },
 ];
 
-const lab = new Lab("trips"), urls = await startCluster(lab);
+const lab = new Lab("trips"),
+  urls = await startCluster(lab);
 console.log("| | through the leader | minimum | through a follower | minimum |\n|---|---|---|---|---|");
 for (const { title, measure, least } of rows) {
   const cells = [];

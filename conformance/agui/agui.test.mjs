@@ -37,12 +37,14 @@ async function comparePrefixes(runs) {
     const { rows } = await prefixes(run.events);
     for (const [n, row] of rows.entries()) {
       const { messages, state } = ours[i].prefixes[n];
-      if (repeatsAnId(JSON.parse(row).messages)) { // from here on, the transcript differs on purpose
+      if (repeatsAnId(JSON.parse(row).messages)) {
+        // from here on, the transcript differs on purpose
         assert.ok(!repeatsAnId(messages), `${run.name}: an id stands twice after event ${n}`);
         break;
       }
-      const [got, want] = [{ messages: known(messages), state }, JSON.parse(row)]
-        .map((one) => comparable(one, run.events.slice(0, n + 1), splitsResults(messages)));
+      const [got, want] = [{ messages: known(messages), state }, JSON.parse(row)].map((one) =>
+        comparable(one, run.events.slice(0, n + 1), splitsResults(messages)),
+      );
       assert.deepEqual(got, want, `${run.name}: after event ${n}, ${JSON.stringify(run.events[n])}`);
       compared++;
     }
@@ -99,7 +101,17 @@ async function compareThreads(list, every) {
     const seeds = [];
     for (const end of ends) seeds.push(JSON.parse((await whole(events.slice(0, end), { verify: true })).row));
     // Activities exist only in the client. It does not send them.
-    const toSeeds = ends.length === 0 ? [] : fold(seeds.map((s) => ({ name, events: flat[i].events, held: s.messages.filter((m) => m.role !== "activity").map((m) => m.id) })), "-preludes");
+    const toSeeds =
+      ends.length === 0
+        ? []
+        : fold(
+            seeds.map((s) => ({
+              name,
+              events: flat[i].events,
+              held: s.messages.filter((m) => m.role !== "activity").map((m) => m.id),
+            })),
+            "-preludes",
+          );
     for (const [n, prelude] of ours[i].preludes.entries()) {
       if (/RUN_(FINISHED|ERROR)/.test(events[n].type) || (n + 1 < last ? n % 7 !== 0 : n % every !== 0)) continue;
       const rest = [...prelude, ...events.slice(n + 1)];
@@ -146,7 +158,11 @@ test("every prefix of random runs", async (t) => {
 });
 test("a run in which the client repeats an id", async () => {
   const events = generate(704, 60);
-  assert.ok((await prefixes(unique([{ name: "repeats", events }])[0].events)).rows.some((row) => repeatsAnId(JSON.parse(row).messages)));
+  assert.ok(
+    (await prefixes(unique([{ name: "repeats", events }])[0].events)).rows.some((row) =>
+      repeatsAnId(JSON.parse(row).messages),
+    ),
+  );
   await comparePrefixes([{ name: "repeats", events }]);
 });
 test("joining the corpus anywhere", async (t) => {
@@ -162,10 +178,19 @@ test("joining threads of the corpus", async (t) => {
   t.diagnostic(await compareThreads(threads(), Number(process.env.AGUI_EVERY ?? 5)));
 });
 test("joining our own threads anywhere", async (t) => {
-  t.diagnostic(await compareThreads(own().map(split).filter((r) => r.runs.length > 1), 1));
+  t.diagnostic(
+    await compareThreads(
+      own()
+        .map(split)
+        .filter((r) => r.runs.length > 1),
+      1,
+    ),
+  );
 });
 test("connectAgent at the end of a thread", async () => {
-  for (const thread of unique(own()).map(split).filter((r) => r.runs.length > 1)) {
+  for (const thread of unique(own())
+    .map(split)
+    .filter((r) => r.runs.length > 1)) {
     const events = thread.runs.flat();
     const all = await whole(events, { verify: true });
     if (all.error !== null) continue;

@@ -1,6 +1,13 @@
 // The published AG-UI client as a function. The input is events, and the output is the client's content after
 // each of them.
-import { CompatibilityBoundary, defaultApplyEvents, enforceEvents, HttpAgent, transformChunks, verifyEvents } from "@ag-ui/client";
+import {
+  CompatibilityBoundary,
+  defaultApplyEvents,
+  enforceEvents,
+  HttpAgent,
+  transformChunks,
+  verifyEvents,
+} from "@ag-ui/client";
 import { from, Subject } from "rxjs";
 
 process.env.SUPPRESS_TRANSFORMATION_WARNINGS = "true";
@@ -67,9 +74,18 @@ const sources = ["data", "url", "file"];
 // known removes what the client ignores from messages: roles and parts that AG-UI does not know. runlog shows
 // them.
 export function known(messages) {
-  return messages.filter((m) => roles.includes(m.role)).map((m) => (Array.isArray(m.content)
-    ? { ...m, content: m.content.filter((p) => parts.includes(p.type) && (p.source === undefined || sources.includes(p.source.type))) }
-    : m));
+  return messages
+    .filter((m) => roles.includes(m.role))
+    .map((m) =>
+      Array.isArray(m.content)
+        ? {
+            ...m,
+            content: m.content.filter(
+              (p) => parts.includes(p.type) && (p.source === undefined || sources.includes(p.source.type)),
+            ),
+          }
+        : m,
+    );
 }
 
 // Most clients of one run end with the same messages, so arranged keeps its results.
@@ -80,7 +96,11 @@ const arrangements = new Map();
 // where it arrived.
 export async function arranged(messages) {
   const key = JSON.stringify(messages);
-  if (!arrangements.has(key)) arrangements.set(key, (await whole([{ type: "MESSAGES_SNAPSHOT", messages }], { seed: { messages, state: {} } })).row);
+  if (!arrangements.has(key))
+    arrangements.set(
+      key,
+      (await whole([{ type: "MESSAGES_SNAPSHOT", messages }], { seed: { messages, state: {} } })).row,
+    );
   return JSON.parse(arrangements.get(key)).messages;
 }
 

@@ -27,7 +27,9 @@ export function digest(value) {
       head("a", v.length);
       v.forEach(put);
     } else {
-      const names = Object.keys(v).filter((n) => v[n] !== undefined).sort();
+      const names = Object.keys(v)
+        .filter((n) => v[n] !== undefined)
+        .sort();
       head("o", names.length);
       for (const n of names) {
         put(n);

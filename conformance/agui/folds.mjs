@@ -16,7 +16,10 @@ execFileSync("go", ["build", "-o", binary, "."], { cwd: here, stdio: "inherit" }
 export function fold(runs, ...flags) {
   if (runs.length === 0) return [];
   const input = runs.map((r) => JSON.stringify({ name: r.name, events: r.events, held: r.held })).join("\n") + "\n";
-  const out = execFileSync(binary, flags, { input, maxBuffer: 1 << 30 }).toString().trim().split("\n");
+  const out = execFileSync(binary, flags, { input, maxBuffer: 1 << 30 })
+    .toString()
+    .trim()
+    .split("\n");
   return out.map((line) => JSON.parse(line));
 }
 

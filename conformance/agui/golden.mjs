@@ -9,7 +9,17 @@ import { digest } from "./digest.mjs";
 import { unique } from "./folds.mjs";
 import { generateLegal } from "./generate.mjs";
 import { habits } from "./habits.mjs";
-import { corpus, corpusDigests, digests, generatedRuns, own, readLines, recordedRuns, threads, writeOwn } from "./runs.mjs";
+import {
+  corpus,
+  corpusDigests,
+  digests,
+  generatedRuns,
+  own,
+  readLines,
+  recordedRuns,
+  threads,
+  writeOwn,
+} from "./runs.mjs";
 
 const writeLines = (file, lines) => writeFileSync(file, lines.map((line) => JSON.stringify(line) + "\n").join(""));
 
@@ -27,13 +37,18 @@ function plain(events) {
   return events.flatMap((e) => {
     if (e.type === "TEXT_MESSAGE_START" && e.role === "assistant") assistants.add(e.messageId);
     if (e.type === "TOOL_CALL_RESULT") return [];
-    if (e.type === "TOOL_CALL_END") return [e, { type: "TOOL_CALL_RESULT", messageId: `result-${e.toolCallId}`, toolCallId: e.toolCallId, content: "r" }];
+    if (e.type === "TOOL_CALL_END")
+      return [
+        e,
+        { type: "TOOL_CALL_RESULT", messageId: `result-${e.toolCallId}`, toolCallId: e.toolCallId, content: "r" },
+      ];
     return assistants.has(e.parentMessageId) ? [e] : [{ ...e, parentMessageId: undefined }];
   });
 }
 
 // Each agent has six runs. The first three agents have no habits.
-const generated = [], changes = [...Array(18).fill((events) => events), ...Object.values(habits)];
+const generated = [],
+  changes = [...Array(18).fill((events) => events), ...Object.values(habits)];
 for (const [seed, change] of changes.entries()) {
   const events = change(plain(generateLegal(1000 + seed)));
   const { error } = await whole(events, { verify: true });
@@ -61,7 +76,9 @@ const lines = [];
 for (const thread of unique(threads().map((t) => ({ ...t, events: t.runs.flat() })))) {
   const ends = [];
   for (let n = 1; n <= thread.runs.length; n++) {
-    const { row, error } = await whole(thread.events.slice(0, thread.runs.slice(0, n).flat().length), { enforce: false });
+    const { row, error } = await whole(thread.events.slice(0, thread.runs.slice(0, n).flat().length), {
+      enforce: false,
+    });
     if (error !== null) break;
     ends.push(digest(JSON.parse(row)));
   }

@@ -19,7 +19,11 @@ after(() => cluster?.stop());
 const node = (n) => cluster.urls[n % cluster.urls.length];
 let turn = 0;
 async function call(method, path, body, at = turn++) {
-  const r = await fetch(node(at) + path, { method, body: body && JSON.stringify(body), headers: { "Content-Type": "application/json" } });
+  const r = await fetch(node(at) + path, {
+    method,
+    body: body && JSON.stringify(body),
+    headers: { "Content-Type": "application/json" },
+  });
   const text = await r.text();
   return { status: r.status, body: text && JSON.parse(text) };
 }
@@ -31,7 +35,8 @@ async function ok(method, path, body) {
 const create = (threadId, runId, more) => ok("POST", "/v1/runs", { threadId, runId, ...more });
 const append = (run, ...events) => ok("POST", `/v1/runs/${run}/events`, events);
 const threadOf = (id) => ok("GET", `/v1/threads/${id}?consistency=linearizable`);
-const log = async (run) => (await ok("GET", `/v1/runs/${run}/events?consistency=linearizable`)).events.map((e) => e.event);
+const log = async (run) =>
+  (await ok("GET", `/v1/runs/${run}/events?consistency=linearizable`)).events.map((e) => e.event);
 
 // say returns an assistant's message in n parts.
 const say = (messageId, n) => [
@@ -45,7 +50,13 @@ const use = (toolCallId, parentMessageId) => [
   { type: "TOOL_CALL_ARGS", toolCallId, delta: '"logs"}' },
   { type: "TOOL_CALL_END", toolCallId },
 ];
-const result = (toolCallId) => ({ type: "TOOL_CALL_RESULT", messageId: toolCallId + "-result", toolCallId, content: "found", role: "tool" });
+const result = (toolCallId) => ({
+  type: "TOOL_CALL_RESULT",
+  messageId: toolCallId + "-result",
+  toolCallId,
+  content: "found",
+  role: "tool",
+});
 const ask = (id, text) => ({ input: { messages: [{ id, role: "user", content: text }] } });
 // finish returns the end of a run. The published client requires the ids.
 const finish = (threadId, runId, outcome = { type: "success" }) => ({ type: "RUN_FINISHED", threadId, runId, outcome });
@@ -63,51 +74,81 @@ class Agent extends HttpAgent {
 // a run.
 async function follow(threadId, url, { get = false, held = [] } = {}) {
   const agent = new Agent({
-    url, threadId, initialMessages: structuredClone(held),
+    url,
+    threadId,
+    initialMessages: structuredClone(held),
     fetch: get ? (to, { headers, signal }) => fetch(to, { headers, signal }) : undefined,
   });
   let joined;
-  const told = new Promise((resolve) => { joined = resolve; });
+  const told = new Promise((resolve) => {
+    joined = resolve;
+  });
   const done = agent.connectAgent({}, { onMessagesSnapshotEvent: () => joined() });
   await Promise.race([told, done]);
   return { agent, done };
 }
 // The last write went to another node, so this node can be behind.
-const connectTo = (threadId, n, held) => follow(threadId, `${node(n)}/v1/threads/${threadId}/connect?consistency=linearizable`, { held });
-const joinRun = (threadId, run, n, held) => follow(threadId, `${node(n)}/v1/runs/${run}/events?join=snapshot&consistency=linearizable`, { get: true, held });
+const connectTo = (threadId, n, held) =>
+  follow(threadId, `${node(n)}/v1/threads/${threadId}/connect?consistency=linearizable`, { held });
+const joinRun = (threadId, run, n, held) =>
+  follow(threadId, `${node(n)}/v1/runs/${run}/events?join=snapshot&consistency=linearizable`, { get: true, held });
 
 // past creates two runs in a thread. One succeeds and leaves a state. The other fails while messages and calls
 // are open.
 async function past(thread) {
   await create(thread, thread + "-1", ask(thread + "-u1", "one"));
-  await append(thread + "-1", { type: "STATE_SNAPSHOT", snapshot: { page: 1 } }, ...say(thread + "-a1", 3),
-    ...use(thread + "-c1", thread + "-a1"), result(thread + "-c1"), finish(thread, thread + "-1"));
+  await append(
+    thread + "-1",
+    { type: "STATE_SNAPSHOT", snapshot: { page: 1 } },
+    ...say(thread + "-a1", 3),
+    ...use(thread + "-c1", thread + "-a1"),
+    result(thread + "-c1"),
+    finish(thread, thread + "-1"),
+  );
   const { messages } = await threadOf(thread);
   await create(thread, thread + "-2", ask(thread + "-u2", "two"));
-  await append(thread + "-2", ...say(thread + "-a2", 3).slice(0, -1), ...use(thread + "-c2", thread + "-a2").slice(0, 2),
-    { type: "RUN_ERROR", message: "out of tokens", code: "limit" });
+  await append(
+    thread + "-2",
+    ...say(thread + "-a2", 3).slice(0, -1),
+    ...use(thread + "-c2", thread + "-a2").slice(0, 2),
+    { type: "RUN_ERROR", message: "out of tokens", code: "limit" },
+  );
   return messages;
 }
 
 test("the AG-UI agent joins a live run behind a failed one, at every offset", async (t) => {
-  const held = await past("live"), run = "live-3";
+  const held = await past("live"),
+    run = "live-3";
   await create("live", run, ask("live-u3", "three"));
   const events = [
     { type: "STEP_STARTED", stepName: "think" },
     { type: "STATE_DELTA", delta: [{ op: "add", path: "/open", value: [1] }] },
-    ...say("live-a3", 3), ...use("live-c3", "live-a3"), result("live-c3"),
+    ...say("live-a3", 3),
+    ...use("live-c3", "live-a3"),
+    result("live-c3"),
     { type: "STEP_FINISHED", stepName: "think" },
     { type: "STATE_DELTA", delta: [{ op: "replace", path: "/page", value: 2 }] },
-    ...say("live-a4", 2), finish("live", run),
+    ...say("live-a4", 2),
+    finish("live", run),
   ];
   const agents = [];
   for (const [i, e] of events.entries()) {
-    agents.push(...await Promise.all([connectTo("live", i, held), connectTo("live", i + 1), joinRun("live", run, i + 2, held), joinRun("live", run, i)]));
+    agents.push(
+      ...(await Promise.all([
+        connectTo("live", i, held),
+        connectTo("live", i + 1),
+        joinRun("live", run, i + 2, held),
+        joinRun("live", run, i),
+      ])),
+    );
     await append(run, e);
   }
   await Promise.all(agents.map((a) => a.done));
   const { messages } = await threadOf("live");
-  assert.deepEqual(messages.map((m) => m.id), ["live-u1", "live-a1", "live-c1-result", "live-u2", "live-a2", "live-u3", "live-a3", "live-c3-result", "live-a4"]);
+  assert.deepEqual(
+    messages.map((m) => m.id),
+    ["live-u1", "live-a1", "live-c1-result", "live-u2", "live-a2", "live-u3", "live-a3", "live-c3-result", "live-a4"],
+  );
   assert.deepEqual((await ok("GET", "/v1/threads/live/transcript?consistency=linearizable")).messages, messages);
   for (const [i, { agent }] of agents.entries()) {
     assert.deepEqual(agent.messages, messages, `joined before event ${Math.floor(i / 4)}, way ${i % 4}`);
@@ -122,28 +163,40 @@ test("the AG-UI agent joins a live run behind a failed one, at every offset", as
 });
 
 test("the AG-UI agent drops what a new host withdraws, wherever it joined", async () => {
-  const run = "again-1", withdrawn = { metadata: { "runlog.withdrawn": true } };
+  const run = "again-1",
+    withdrawn = { metadata: { "runlog.withdrawn": true } };
   await create("again", run, ask("again-u", "one"));
   const events = [
     { type: "RAW", source: "runlog.record", event: { begin: "model#1" } },
     { type: "REASONING_MESSAGE_START", messageId: "why", role: "reasoning" },
     { type: "REASONING_MESSAGE_CONTENT", messageId: "why", delta: "half a thought" },
-    ...say("half", 2).slice(0, -1), ...use("cut", "half").slice(0, 2),
+    ...say("half", 2).slice(0, -1),
+    ...use("cut", "half").slice(0, 2),
     { type: "REASONING_MESSAGE_END", messageId: "why", ...withdrawn },
     { type: "TEXT_MESSAGE_END", messageId: "half", ...withdrawn },
     { type: "TOOL_CALL_END", toolCallId: "cut", ...withdrawn },
-    ...say("half", 3), ...use("cut", "half"), result("cut"), finish("again", run),
+    ...say("half", 3),
+    ...use("cut", "half"),
+    result("cut"),
+    finish("again", run),
   ];
   const agents = [];
   for (const [i, e] of events.entries()) {
-    agents.push(...await Promise.all([connectTo("again", i), joinRun("again", run, i + 1)]));
+    agents.push(...(await Promise.all([connectTo("again", i), joinRun("again", run, i + 1)])));
     await append(run, e);
   }
   await Promise.all(agents.map((a) => a.done));
   const { messages } = await threadOf("again");
-  assert.deepEqual(messages.map((m) => [m.id, m.content, m.toolCalls?.[0].function.arguments]),
-    [["again-u", "one", undefined], ["half", "0 1 2 ", '{"q":"logs"}'], ["cut-result", "found", undefined]]);
-  for (const [i, { agent }] of agents.entries()) assert.deepEqual(agent.messages, messages, `joined before event ${Math.floor(i / 2)}`);
+  assert.deepEqual(
+    messages.map((m) => [m.id, m.content, m.toolCalls?.[0].function.arguments]),
+    [
+      ["again-u", "one", undefined],
+      ["half", "0 1 2 ", '{"q":"logs"}'],
+      ["cut-result", "found", undefined],
+    ],
+  );
+  for (const [i, { agent }] of agents.entries())
+    assert.deepEqual(agent.messages, messages, `joined before event ${Math.floor(i / 2)}`);
 });
 
 test("the AG-UI agent connects to a thread without a live run", async () => {
@@ -220,7 +273,10 @@ test("a finished run stops an EventSource", async () => {
   await until("the end", () => seen.source.readyState === EventSource.CLOSED);
   assert.deepEqual(seen.events, await log("stop-1"));
   await sleep(2500); // enough time for two more reconnections, if there were any
-  assert.deepEqual(seen.requests.map((r) => r.status), [200, 204]);
+  assert.deepEqual(
+    seen.requests.map((r) => r.status),
+    [200, 204],
+  );
 });
 
 test("a thread's EventSource goes on after cuts, across runs and nodes", async (t) => {
@@ -237,7 +293,7 @@ test("a thread's EventSource goes on after cuts, across runs and nodes", async (
   await until("all events", () => seen.events.length >= want.length);
   await create("cut", "cut-5", ask("cut-5-u", "still there?"));
   await append("cut-5", ...say("cut-5-a", 2), finish("cut", "cut-5"));
-  want.push(...await log("cut-5"));
+  want.push(...(await log("cut-5")));
   await until("the last run", () => seen.events.length >= want.length);
   assert.deepEqual(seen.events, want);
   assert.equal(new Set(seen.ids).size, want.length);
@@ -253,8 +309,18 @@ test("an interrupt is answered once, and again when the answer is lost", async (
   const one = async (thread) => {
     const id = thread + "-i";
     const pending = async () => (await threadOf(thread)).interrupts.map((i) => [i.interrupt?.id ?? i.id, i.status]);
-    const answer = (run, n, more) => call("POST", "/v1/runs",
-      { threadId: thread, runId: run, input: { resume: [{ interruptId: id, status: "resolved", payload: { approved: true } }] }, ...more }, n);
+    const answer = (run, n, more) =>
+      call(
+        "POST",
+        "/v1/runs",
+        {
+          threadId: thread,
+          runId: run,
+          input: { resume: [{ interruptId: id, status: "resolved", payload: { approved: true } }] },
+          ...more,
+        },
+        n,
+      );
     const connected = async () => {
       const { agent, done } = await connectTo(thread, turn++);
       await done;
@@ -262,19 +328,30 @@ test("an interrupt is answered once, and again when the answer is lost", async (
       return agent.pendingInterrupts.map((i) => i.id);
     };
     await create(thread, thread + "-1", ask(thread + "-u1", "refund"));
-    await append(thread + "-1", ...say(thread + "-a1", 1), ...use(thread + "-c1", thread + "-a1"),
-      finish(thread, thread + "-1", { type: "interrupt", interrupts: [{ id, reason: "approval", toolCallId: thread + "-c1" }] }));
+    await append(
+      thread + "-1",
+      ...say(thread + "-a1", 1),
+      ...use(thread + "-c1", thread + "-a1"),
+      finish(thread, thread + "-1", {
+        type: "interrupt",
+        interrupts: [{ id, reason: "approval", toolCallId: thread + "-c1" }],
+      }),
+    );
     assert.deepEqual(await pending(), [[id, "pending"]]);
     assert.deepEqual(await connected(), [id]);
 
     const tabs = ["left", "right"].map((tab) => `${thread}-${tab}`);
     const answers = await Promise.all(tabs.map((run, n) => answer(run, n, { holder: run, leaseMs: 1500 })));
-    const won = answers.findIndex((a) => a.status === 201), lost = answers[1 - won];
+    const won = answers.findIndex((a) => a.status === 201),
+      lost = answers[1 - won];
     assert.deepEqual(answers.map((a) => a.status).sort(), [201, 409], JSON.stringify(answers));
     assert.equal(lost.body.code, "interrupt_not_pending");
     assert.equal(lost.body.byRunId, tabs[won]);
     assert.equal((await call("GET", "/v1/runs/" + tabs[1 - won])).status, 404);
-    assert.deepEqual((await pending()).filter(([, status]) => status === "pending"), []);
+    assert.deepEqual(
+      (await pending()).filter(([, status]) => status === "pending"),
+      [],
+    );
 
     // The client that acquired the run disappears.
     await until("its loss", async () => (await ok("GET", "/v1/runs/" + tabs[won])).status === "lost");
@@ -282,9 +359,17 @@ test("an interrupt is answered once, and again when the answer is lost", async (
     assert.deepEqual(await connected(), [id]);
     const again = await answer(thread + "-again", 2);
     assert.equal(again.status, 201);
-    await append(thread + "-again", result(thread + "-c1"), ...say(thread + "-a2", 1), finish(thread, thread + "-again"));
+    await append(
+      thread + "-again",
+      result(thread + "-c1"),
+      ...say(thread + "-a2", 1),
+      finish(thread, thread + "-again"),
+    );
     const late = await answer(thread + "-late", 0);
-    assert.deepEqual([late.status, late.body.code, late.body.byRunId], [409, "interrupt_not_pending", thread + "-again"]);
+    assert.deepEqual(
+      [late.status, late.body.code, late.body.byRunId],
+      [409, "interrupt_not_pending", thread + "-again"],
+    );
     assert.deepEqual(await connected(), []);
   };
   await Promise.all(Array.from({ length: 5 }, (_, n) => one("approve" + n)));

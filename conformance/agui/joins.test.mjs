@@ -44,12 +44,24 @@ async function survive(runs, ...flags) {
         continue;
       }
       if (run.refused !== undefined) continue;
-      const [got, want] = (await Promise.all([JSON.parse(row).messages, known(run.messages)].map(arranged))).map(unattributed);
+      const [got, want] = (await Promise.all([JSON.parse(row).messages, known(run.messages)].map(arranged))).map(
+        unattributed,
+      );
       const first = [...got, undefined].findIndex((m, k) => !isDeepStrictEqual(m, want[k]));
-      if (first >= 0) wrong.push(`${what}: message ${first} is ${JSON.stringify(got[first])}, not ${JSON.stringify(want[first])}`.slice(0, 800));
+      if (first >= 0)
+        wrong.push(
+          `${what}: message ${first} is ${JSON.stringify(got[first])}, not ${JSON.stringify(want[first])}`.slice(
+            0,
+            800,
+          ),
+        );
     }
   }
-  assert.equal(wrong.length, 0, `${wrong.length} of ${clients} clients:\n${wrong.slice(0, Number(process.env.AGUI_SHOW ?? 20)).join("\n")}`);
+  assert.equal(
+    wrong.length,
+    0,
+    `${wrong.length} of ${clients} clients:\n${wrong.slice(0, Number(process.env.AGUI_SHOW ?? 20)).join("\n")}`,
+  );
   assert.ok(clients > 0);
   return `${clients} clients of ${runs.length} runs, ${strict} of them strict`;
 }
@@ -63,7 +75,8 @@ test("clients join legal runs", async (t) => t.diagnostic(await survive(numbered
 test("clients join strict runs whose steps, spans and subagents do not pair up", async (t) => {
   t.diagnostic(await survive(numbered(2 * seeds, anySequence), "-strict"));
 });
-test("clients join lenient runs", async (t) => t.diagnostic(await survive(numbered(seeds, (i) => generate(i, 60)).map(firstRun))));
+test("clients join lenient runs", async (t) =>
+  t.diagnostic(await survive(numbered(seeds, (i) => generate(i, 60)).map(firstRun))));
 
 test("a client keeps nothing of a first message whose role it does not know", async () => {
   const question = { id: "q", role: "user", content: "Hello" };
@@ -77,13 +90,23 @@ test("a client keeps nothing of a first message whose role it does not know", as
 // withdrawing makes about half of a run's END events withdraw their message or call.
 function withdrawing({ name, events }, seed) {
   const chosen = (e, i) => /^(TEXT_MESSAGE|REASONING_MESSAGE|TOOL_CALL)_END$/.test(e.type) && (i * 7 + seed) % 5 < 3;
-  return { name, events: events.map((e, i) => (chosen(e, i) ? { ...e, metadata: { ...e.metadata, "runlog.withdrawn": true } } : e)) };
+  return {
+    name,
+    events: events.map((e, i) => (chosen(e, i) ? { ...e, metadata: { ...e.metadata, "runlog.withdrawn": true } } : e)),
+  };
 }
 test("clients join runs that withdraw messages and calls", async (t) => {
   const some = Math.ceil(seeds / 2);
   t.diagnostic(await survive([...own().map(firstRun), ...numbered(some, generateLegal)].map(withdrawing)));
   // The client remembers the agent of a withdrawn call. So here, no other agent starts a call with the same id.
-  const oneAgent = (i) => anySequence(i).map((e) => (e.type.startsWith("SUBAGENT") ? e : { ...e, subagentRunId: undefined }));
+  const oneAgent = (i) =>
+    anySequence(i).map((e) => (e.type.startsWith("SUBAGENT") ? e : { ...e, subagentRunId: undefined }));
   t.diagnostic(await survive(numbered(some, oneAgent).map(withdrawing), "-strict"));
-  t.diagnostic(await survive(numbered(some, (i) => generate(i, 60)).map(firstRun).map(withdrawing)));
+  t.diagnostic(
+    await survive(
+      numbered(some, (i) => generate(i, 60))
+        .map(firstRun)
+        .map(withdrawing),
+    ),
+  );
 });

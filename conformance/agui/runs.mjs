@@ -11,7 +11,11 @@ export const corpusDigests = here("../../projection/testdata/corpus-runs.ndjson"
 export const generatedRuns = here("../../internal/test/corpus/generated-runs.ndjson");
 export const recordedRuns = process.env.RUNLOG_CORPUS ? [join(process.env.RUNLOG_CORPUS, "real-runs.ndjson")] : [];
 
-export const readLines = (file) => readFileSync(file, "utf8").trim().split("\n").map((line) => JSON.parse(line));
+export const readLines = (file) =>
+  readFileSync(file, "utf8")
+    .trim()
+    .split("\n")
+    .map((line) => JSON.parse(line));
 
 export function corpus() {
   return [here("../../internal/test/corpus/ag-ui-golden.ndjson"), generatedRuns, ...recordedRuns].flatMap(readLines);
@@ -19,11 +23,12 @@ export function corpus() {
 
 // withIds adds the fields that enforcement requires to runs without them. Otherwise the client would fail at
 // their first event.
-export const withIds = (events) => events.map((e) => {
-  if (e.type === "RUN_STARTED" || e.type === "RUN_FINISHED") return { threadId: "t", runId: "r", ...e };
-  if (e.type === "RUN_ERROR") return { message: "", ...e };
-  return e;
-});
+export const withIds = (events) =>
+  events.map((e) => {
+    if (e.type === "RUN_STARTED" || e.type === "RUN_FINISHED") return { threadId: "t", runId: "r", ...e };
+    if (e.type === "RUN_ERROR") return { message: "", ...e };
+    return e;
+  });
 
 // threads joins runs of the same agent stack to threads of three runs. Each run ends with its first
 // terminal event, as in a log. The ids are unchanged: some stacks use the same ids in every run.
@@ -38,7 +43,11 @@ export function threads() {
   for (let i = 2; i < recorded.length; i++) {
     const runs = recorded.slice(i - 2, i + 1);
     if (runs.some((r) => stack(r) !== stack(runs[0]))) continue;
-    out.push({ names: runs.map((r) => r.name), name: runs.map((r) => r.name).join(" + "), runs: runs.map((r) => withIds(ended(r.events))) });
+    out.push({
+      names: runs.map((r) => r.name),
+      name: runs.map((r) => r.name).join(" + "),
+      runs: runs.map((r) => withIds(ended(r.events))),
+    });
   }
   return out;
 }
@@ -52,11 +61,25 @@ export function sections(text) {
 }
 
 export function own() {
-  return testdata.flatMap((dir) => readdirSync(dir).filter((n) => n.endsWith(".txtar")).sort().map((name) => {
-    const { comment, files } = sections(readFileSync(dir + name, "utf8"));
-    const text = files.get("events");
-    return { name, path: dir + name, comment, files, events: text.trim().split("\n").map((l) => JSON.parse(l)) };
-  }));
+  return testdata.flatMap((dir) =>
+    readdirSync(dir)
+      .filter((n) => n.endsWith(".txtar"))
+      .sort()
+      .map((name) => {
+        const { comment, files } = sections(readFileSync(dir + name, "utf8"));
+        const text = files.get("events");
+        return {
+          name,
+          path: dir + name,
+          comment,
+          files,
+          events: text
+            .trim()
+            .split("\n")
+            .map((l) => JSON.parse(l)),
+        };
+      }),
+  );
 }
 
 // writeOwn replaces the client's part of a run. The rest of the file stays.

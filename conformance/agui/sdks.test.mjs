@@ -17,9 +17,14 @@ const python = execFileSync(check, ["newest", "sh", "-c", "command -v python"], 
 
 /** rejections returns the type and the wrong fields of each event that the SDKs reject. Both must agree. */
 function rejections(events) {
-  const describe = (fields) => fields.flatMap((wrong, i) => (wrong.length > 0 ? `${events[i].type}: ${wrong.toSorted().join(" ")}` : []));
-  const inTypeScript = describe(events.map((event) => EventSchema.safeParse(event).error?.issues.map(({ path }) => path.join(".")) ?? []));
-  const inPython = describe(JSON.parse(execFileSync(python, [join(import.meta.dirname, "validate.py")], { input: JSON.stringify(events) })));
+  const describe = (fields) =>
+    fields.flatMap((wrong, i) => (wrong.length > 0 ? `${events[i].type}: ${wrong.toSorted().join(" ")}` : []));
+  const inTypeScript = describe(
+    events.map((event) => EventSchema.safeParse(event).error?.issues.map(({ path }) => path.join(".")) ?? []),
+  );
+  const inPython = describe(
+    JSON.parse(execFileSync(python, [join(import.meta.dirname, "validate.py")], { input: JSON.stringify(events) })),
+  );
   assert.deepEqual(inPython, inTypeScript);
   return inPython;
 }
@@ -30,13 +35,15 @@ async function request(method, path, body, headers) {
   return response;
 }
 
-const send = async (...args) => JSON.parse(await (await request(...args)).text() || "null");
+const send = async (...args) => JSON.parse((await (await request(...args)).text()) || "null");
 const pathOf = (runId) => `/runs/${encodeURIComponent(runId)}`;
 const create = (runId, more) => send("POST", "/runs", { runId, ...more });
-const asHost = (method, runId, below, body, epoch = 1) => send(method, pathOf(runId) + below, body, { "Run-Epoch": String(epoch) });
+const asHost = (method, runId, below, body, epoch = 1) =>
+  send(method, pathOf(runId) + below, body, { "Run-Epoch": String(epoch) });
 const append = (runId, ...events) => asHost("POST", runId, "/events", events);
 const stored = async (runId) => (await send("GET", `${pathOf(runId)}/events`)).events.map(({ event }) => event);
-const claim = (agent, more) => send("POST", "/claims", { holder: agent, agent, leaseMs: 600_000, waitMs: 60_000, ...more });
+const claim = (agent, more) =>
+  send("POST", "/claims", { holder: agent, agent, leaseMs: 600_000, waitMs: 60_000, ...more });
 
 async function ended(runId) {
   await until(`the end of ${runId}`, async () => (await send("GET", pathOf(runId))).ended);
@@ -46,7 +53,11 @@ async function ended(runId) {
 /** open starts a stream, and returns a function that reads its events to the end. */
 async function open(method, path, body) {
   const response = await request(method, path, body, { Accept: "text/event-stream" });
-  return async () => (await response.text()).split("\n").filter((line) => line.startsWith("data: ")).map((line) => JSON.parse(line.slice(6)));
+  return async () =>
+    (await response.text())
+      .split("\n")
+      .filter((line) => line.startsWith("data: "))
+      .map((line) => JSON.parse(line.slice(6)));
 }
 
 const streamed = async (...args) => (await open(...args))();
@@ -54,7 +65,10 @@ const streamed = async (...args) => (await open(...args))();
 /** accepted requires that both SDKs accept all events, and that these include some types, names or codes. */
 function accepted(events, ...kinds) {
   const present = new Set(events.flatMap(({ type, name, code }) => [type, name, code]));
-  assert.deepEqual(kinds.filter((kind) => !present.has(kind)), []);
+  assert.deepEqual(
+    kinds.filter((kind) => !present.has(kind)),
+    [],
+  );
   assert.deepEqual(rejections(events), []);
 }
 
@@ -77,9 +91,19 @@ const openings = [
     { type: "TEXT_MESSAGE_CHUNK", messageId: "sm", delta: "a" },
     { type: "REASONING_MESSAGE_CHUNK", messageId: "sr", delta: "a" },
     { type: "TOOL_CALL_CHUNK", toolCallId: "sc", toolCallName: "find", delta: "{" },
-  ].flatMap((chunk, n) => [{ type: "SUBAGENT_STARTED", subagentRunId: `s${n}`, name: "helper" }, { ...chunk, subagentRunId: `s${n}` }]),
+  ].flatMap((chunk, n) => [
+    { type: "SUBAGENT_STARTED", subagentRunId: `s${n}`, name: "helper" },
+    { ...chunk, subagentRunId: `s${n}` },
+  ]),
 ];
-const closers = ["TEXT_MESSAGE_END", "REASONING_MESSAGE_END", "REASONING_END", "TOOL_CALL_END", "TOOL_CALL_RESULT", "STEP_FINISHED"];
+const closers = [
+  "TEXT_MESSAGE_END",
+  "REASONING_MESSAGE_END",
+  "REASONING_END",
+  "TOOL_CALL_END",
+  "TOOL_CALL_RESULT",
+  "STEP_FINISHED",
+];
 
 test("the events with which the cluster ends a run", async () => {
   await create("cancelled", holder);
@@ -118,37 +142,78 @@ test("the events of waits, queues, inboxes and step records", async () => {
   const thread = await request("GET", "/threads/inbox/events", undefined, { Accept: "text/event-stream" });
   await append("inbox", { type: "RAW", source: "runlog.record", event: { step: "a#1", value: 1 } });
   await asHost("POST", "inbox", "/wait", { message: true });
-  await create("taken", { threadId: "inbox", agent: "inbox", onBusy: "enqueue", input: { threadId: "inbox", runId: "taken", messages } });
+  await create("taken", {
+    threadId: "inbox",
+    agent: "inbox",
+    onBusy: "enqueue",
+    input: { threadId: "inbox", runId: "taken", messages },
+  });
   let live = "";
-  for await (const text of thread.body.pipeThrough(new TextDecoderStream())) if (/runlog\.queued.*\n\n/.test(live += text)) break;
+  for await (const text of thread.body.pipeThrough(new TextDecoderStream()))
+    if (/runlog\.queued.*\n\n/.test((live += text))) break;
   const [{ epoch }] = (await claim("inbox")).runs;
   const { events } = await asHost("POST", "inbox", "/inbox", {}, epoch);
   await asHost("POST", "inbox", "/events", [...events.map((text) => JSON.parse(text)), finish("inbox")], epoch);
-  accepted([
-    JSON.parse(live.match(/^data: (.*runlog\.queued.*)/m)[1]), ...await stored("inbox"), ...await ended("taken"), ...await streamed("GET", "/threads/inbox/events?live=false"),
-  ], "RAW", "runlog.waiting", "runlog.queued", "runlog.taken", "TEXT_MESSAGE_CONTENT");
+  accepted(
+    [
+      JSON.parse(live.match(/^data: (.*runlog\.queued.*)/m)[1]),
+      ...(await stored("inbox")),
+      ...(await ended("taken")),
+      ...(await streamed("GET", "/threads/inbox/events?live=false")),
+    ],
+    "RAW",
+    "runlog.waiting",
+    "runlog.queued",
+    "runlog.taken",
+    "TEXT_MESSAGE_CONTENT",
+  );
 });
 
 test("the events for clients that join or connect", async () => {
   await create("joined", { ...holder, input: { messages } });
   await append("joined", ...openings);
-  const readers = [await open("GET", "/runs/joined/events?join=snapshot"), await open("POST", "/threads/joined/connect", { messages })];
+  const readers = [
+    await open("GET", "/runs/joined/events?join=snapshot"),
+    await open("POST", "/threads/joined/connect", { messages }),
+  ];
   await append("joined", { type: "TEXT_MESSAGE_END", messageId: "m", metadata: { "runlog.withdrawn": true } });
   await send("POST", "/runs/joined/cancel", { withinMs: 0 });
-  for (const read of readers) accepted(await read(), "RUN_STARTED", "STATE_SNAPSHOT", "MESSAGES_SNAPSHOT", ...openings.map(({ type }) => type).filter((type) => type !== "TEXT_MESSAGE_CONTENT"));
+  for (const read of readers)
+    accepted(
+      await read(),
+      "RUN_STARTED",
+      "STATE_SNAPSHOT",
+      "MESSAGES_SNAPSHOT",
+      ...openings.map(({ type }) => type).filter((type) => type !== "TEXT_MESSAGE_CONTENT"),
+    );
 
   await create("asks", { ...holder, input: { messages } });
-  await append("asks", { type: "RUN_FINISHED", outcome: { type: "interrupt", interrupts: [{ id: "i", reason: "approval" }] } });
+  await append("asks", {
+    type: "RUN_FINISHED",
+    outcome: { type: "interrupt", interrupts: [{ id: "i", reason: "approval" }] },
+  });
   const waiting = await streamed("POST", "/threads/asks/connect");
   await send("POST", "/runs/asks/cancel", { questions: true });
-  accepted([...waiting, ...await streamed("POST", "/threads/asks/connect"), ...await streamed("POST", "/threads/empty/connect")], "RUN_FINISHED");
+  accepted(
+    [
+      ...waiting,
+      ...(await streamed("POST", "/threads/asks/connect")),
+      ...(await streamed("POST", "/threads/empty/connect")),
+    ],
+    "RUN_FINISHED",
+  );
 });
 
 /** startedInEachWay creates a run in each way in which a node writes RUN_STARTED. It returns their ids. */
 async function startedInEachWay(name, input) {
   await create(name, { agent: name, input, keepWaiting: true });
   await claim(name);
-  const { calls } = await asHost("POST", name, "/calls", { calls: [{ key: "child", input }, { key: "deferred", input, defer: { on: ["completed"] } }] });
+  const { calls } = await asHost("POST", name, "/calls", {
+    calls: [
+      { key: "child", input },
+      { key: "deferred", input, defer: { on: ["completed"] } },
+    ],
+  });
   await append(name, failure);
   const retry = await send("POST", `/runs/${name}/retry`);
   const [copy] = (await send("GET", `/runs?callerRunId=${retry.runId}&wait=caller`)).runs;
@@ -163,17 +228,29 @@ async function startedInEachWay(name, input) {
 const firstEvents = (runIds) => Promise.all(runIds.map(async (runId) => (await stored(runId))[0]));
 
 test("a RUN_STARTED without an input, or with a complete one", async () => {
-  const runIds = [...await startedInEachWay("none"), ...await startedInEachWay("complete", { threadId: "any", runId: "any", messages })];
+  const runIds = [
+    ...(await startedInEachWay("none")),
+    ...(await startedInEachWay("complete", { threadId: "any", runId: "any", messages })),
+  ];
   accepted(await firstEvents(runIds), "RUN_STARTED");
 });
 
 // docs/reference/events.md states this limit.
 test("a RUN_STARTED keeps an input without ids, and only clients that join get it completed", async () => {
-  for (const [name, input, lacks] of [["chat", { messages }, "input.runId input.threadId"], ["job", { order: 7 }, "input.messages input.runId input.threadId"]]) {
-    const runIds = await startedInEachWay(name, input), started = await firstEvents(runIds);
+  for (const [name, input, lacks] of [
+    ["chat", { messages }, "input.runId input.threadId"],
+    ["job", { order: 7 }, "input.messages input.runId input.threadId"],
+  ]) {
+    const runIds = await startedInEachWay(name, input),
+      started = await firstEvents(runIds);
     assert.deepEqual(started[0].input, input);
-    assert.deepEqual(rejections(started), runIds.map(() => `RUN_STARTED: ${lacks}`));
-    const joined = await Promise.all(runIds.map((runId) => streamed("GET", `${pathOf(runId)}/events?join=snapshot&live=false`)));
+    assert.deepEqual(
+      rejections(started),
+      runIds.map(() => `RUN_STARTED: ${lacks}`),
+    );
+    const joined = await Promise.all(
+      runIds.map((runId) => streamed("GET", `${pathOf(runId)}/events?join=snapshot&live=false`)),
+    );
     accepted(joined.flat(), "RUN_STARTED");
   }
 });

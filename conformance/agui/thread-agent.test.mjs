@@ -19,7 +19,10 @@ const client = (access) => runlog(cluster.urls, { tenant: "acme", access, fetch:
 
 /** tab returns the agent of a page that has just loaded. `expires` gives the lifetime of its next ticket. */
 const tab = (thread, expires = () => "1h") =>
-  new ThreadAgent(client(() => cluster.ticket("--thread", `acme:${thread}`, "--may", "read,create", "--expires", expires())), thread);
+  new ThreadAgent(
+    client(() => cluster.ticket("--thread", `acme:${thread}`, "--may", "read,create", "--expires", expires())),
+    thread,
+  );
 
 const said = (content) => ({ id: crypto.randomUUID(), role: "user", content });
 const shown = ({ messages }) => messages.flatMap(({ content }) => content || []).join("|");
@@ -44,10 +47,14 @@ function serve(t, prefix) {
 async function echo(run, rest) {
   const [decision] = run.input.resume ?? [];
   const question = run.messages.at(-1).content;
-  if (decision?.status === "resolved") return run.step("order", (step) => step.emit({ type: "STATE_DELTA", delta: [{ op: "add", path: "/ordered", value: decision.payload.approved }] }));
+  if (decision?.status === "resolved")
+    return run.step("order", (step) =>
+      step.emit({ type: "STATE_DELTA", delta: [{ op: "add", path: "/ordered", value: decision.payload.approved }] }),
+    );
   await run.step("answer", async (step) => {
     step.text("re:");
-    if (question.includes("slow")) await new Promise((resolve) => (rest.then(resolve), step.signal.addEventListener("abort", resolve)));
+    if (question.includes("slow"))
+      await new Promise((resolve) => (rest.then(resolve), step.signal.addEventListener("abort", resolve)));
     step.signal.throwIfAborted();
     step.text(question);
   });
@@ -71,7 +78,10 @@ test("a second tab joins the answer, and messages during an answer wait for thei
   assert.equal(shown(first), "slow|re:slow");
   const reloaded = tab("talk");
   for (const agent of [first, second, reloaded]) await agent.connectAgent();
-  assert.deepEqual([first, second, third, reloaded].map(shown), Array(4).fill("slow|re:slow|again|re:again|more|re:more"));
+  assert.deepEqual(
+    [first, second, third, reloaded].map(shown),
+    Array(4).fill("slow|re:slow|again|re:again|more|re:more"),
+  );
 });
 
 test("another tab answers a question, and gets the shared state", async (t) => {
@@ -79,11 +89,15 @@ test("another tab answers a question, and gets the shared state", async (t) => {
   const [first, second] = [tab("pizza"), tab("pizza")];
   await ask(first, "pizza");
   await second.connectAgent();
-  assert.deepEqual(second.pendingInterrupts.map(({ message }) => message), ["Order it?"]);
+  assert.deepEqual(
+    second.pendingInterrupts.map(({ message }) => message),
+    ["Order it?"],
+  );
   await second.runAgent({ resume: [{ interruptId: "order", status: "resolved", payload: { approved: true } }] });
   const reloaded = tab("pizza");
   await reloaded.connectAgent();
-  for (const { state, pendingInterrupts } of [second, reloaded]) assert.deepEqual([state, pendingInterrupts], [{ ordered: true }, []]);
+  for (const { state, pendingInterrupts } of [second, reloaded])
+    assert.deepEqual([state, pendingInterrupts], [{ ordered: true }, []]);
 });
 
 test("a message during an answer cancels the question at its end", async (t) => {
@@ -95,7 +109,9 @@ test("a message during an answer cancels the question at its end", async (t) => 
   proceed();
   await answered;
   const reloaded = tab("other");
-  await until("the second answer", () => first.log.history("other").then((history) => shown(history) === "slow pizza|re:slow pizza|no|re:no"));
+  await until("the second answer", () =>
+    first.log.history("other").then((history) => shown(history) === "slow pizza|re:slow pizza|no|re:no"),
+  );
   await reloaded.connectAgent();
   assert.deepEqual([shown(reloaded), reloaded.pendingInterrupts], ["slow pizza|re:slow pizza|no|re:no", []]);
 });
@@ -114,7 +130,8 @@ test("an edit replaces a turn with its question, also in a tab that has the old 
 });
 
 test("an edit with a new id replaces a message that was stopped before its first event", async (t) => {
-  const page = tab("early"), connect = page.log.connect.bind(page.log);
+  const page = tab("early"),
+    connect = page.log.connect.bind(page.log);
   page.log.connect = (...request) => (page.abortRun(), connect(...request));
   await ask(page, "900");
   page.log.connect = connect;
@@ -130,7 +147,10 @@ test("a tab gets the open question of an earlier run", async (t) => {
   await ask(first, "pizza");
   await host.result((await first.enqueue(said("soon"))).runId);
   await second.connectAgent();
-  assert.deepEqual(second.pendingInterrupts.map(({ id }) => id), ["order"]);
+  assert.deepEqual(
+    second.pendingInterrupts.map(({ id }) => id),
+    ["order"],
+  );
 });
 
 test("a cancel keeps the text so far", async (t) => {
@@ -199,7 +219,12 @@ test("a stream ends with its ticket, and the next one has the whole answer", asy
   let expires = "2s";
   const page = tab("expires", () => expires);
   // On a slow machine, a ticket can expire before its first use.
-  await until("the end of a stream", () => page.connectAgent().then(() => true, (error) => assert.equal(error.code, "unauthenticated")));
+  await until("the end of a stream", () =>
+    page.connectAgent().then(
+      () => true,
+      (error) => assert.equal(error.code, "unauthenticated"),
+    ),
+  );
   expires = "1h";
   proceed();
   await until("the whole answer", () => page.connectAgent().then(() => shown(page) === "slow|re:slow"));
@@ -209,7 +234,8 @@ test("a clone has its own conversation, and knows which turns its user has remov
   serve(t, "clone");
   const first = tab("clone");
   await ask(first, "one");
-  const { shownRunId } = first, clone = first.clone();
+  const { shownRunId } = first,
+    clone = first.clone();
   clone.setMessages([]);
   await ask(clone, "two");
   assert.deepEqual([shown(clone), shown(first), first.shownRunId], ["two|re:two", "one|re:one", shownRunId]);
@@ -217,7 +243,8 @@ test("a clone has its own conversation, and knows which turns its user has remov
 
 test("a clone can have another thread and ticket, and does not stop the original", async (t) => {
   const { proceed } = serve(t, "twin");
-  const first = tab("twin-1"), answered = ask(first, "slow");
+  const first = tab("twin-1"),
+    answered = ask(first, "slow");
   await shows(first, "slow|re:");
   const clone = first.clone();
   clone.abortRun();
@@ -230,7 +257,8 @@ test("a clone can have another thread and ticket, and does not stop the original
 
 test("a stop before the request creates no run, and the agent can still connect", async (t) => {
   serve(t, "sudden");
-  const page = tab("sudden"), stopped = ask(page, "no");
+  const page = tab("sudden"),
+    stopped = ask(page, "no");
   page.abortRun();
   await stopped;
   await ask(tab("sudden"), "yes");
@@ -252,19 +280,32 @@ test("wrong arguments are named", () => {
   assert.throws(() => new ThreadAgent(client(access), { threadId: "chat" }), /second argument of ThreadAgent/);
 });
 
-const [stateLine] = readFileSync(new URL("../../docs/howto/chat.md", import.meta.url), "utf8").match(/^if \(run\.input\.state\).*/m);
-const { takeState } = await import(`data:text/javascript,${encodeURIComponent(`export async function takeState(run) { ${stateLine} }`)}`);
+const [stateLine] = readFileSync(new URL("../../docs/howto/chat.md", import.meta.url), "utf8").match(
+  /^if \(run\.input\.state\).*/m,
+);
+const { takeState } = await import(
+  `data:text/javascript,${encodeURIComponent(`export async function takeState(run) { ${stateLine} }`)}`
+);
 
-for (const [host, agrees, items] of [["with", true, ["milk", "eggs", "tea", "rice"]], ["without", false, ["milk", "tea", "rice"]]]) {
+for (const [host, agrees, items] of [
+  ["with", true, ["milk", "eggs", "tea", "rice"]],
+  ["without", false, ["milk", "tea", "rice"]],
+]) {
   test(`a host ${host} the guide's line has the shared state ${items}`, async (t) => {
-    const thread = `state-${agrees}`, log = client(access), page = tab(thread), reloaded = tab(thread);
+    const thread = `state-${agrees}`,
+      log = client(access),
+      page = tab(thread),
+      reloaded = tab(thread);
     t.after(() => log.close());
-    void log.serve(async (run) => {
-      if (agrees) await takeState(run);
-      const value = run.input.forwardedProps.item;
-      const change = run.messages.length === 1 ? { path: "/items", value: [value] } : { path: "/items/-", value };
-      await run.step("add", (step) => step.emit({ type: "STATE_DELTA", delta: [{ op: "add", ...change }] }));
-    }, { prefix: thread, onEnd() {} });
+    void log.serve(
+      async (run) => {
+        if (agrees) await takeState(run);
+        const value = run.input.forwardedProps.item;
+        const change = run.messages.length === 1 ? { path: "/items", value: [value] } : { path: "/items/-", value };
+        await run.step("add", (step) => step.emit({ type: "STATE_DELTA", delta: [{ op: "add", ...change }] }));
+      },
+      { prefix: thread, onEnd() {} },
+    );
     const add = (item) => (page.addMessage(said("add")), page.runAgent({ forwardedProps: { item } }));
     await add("milk");
     page.setState({ items: [...page.state.items, "eggs"] });

@@ -24,13 +24,24 @@ before(async () => {
 after(() => stage.stop());
 
 const headers = { cookie: "user=ana", "content-type": "application/json" };
-const rowsOf = (/** @type {string} */ chat) => stage.db.prepare("SELECT text FROM messages WHERE chat = ? ORDER BY rowid").all(chat).map(({ text }) => text);
+const rowsOf = (/** @type {string} */ chat) =>
+  stage.db
+    .prepare("SELECT text FROM messages WHERE chat = ? ORDER BY rowid")
+    .all(chat)
+    .map(({ text }) => text);
 
 /** begin returns the model's response when the page has its first word. @param {string} chat @param {string} text */
 async function begin(chat, text) {
-  const { body } = await fetch(`${stage.url}/chats/${chat}`, { method: "POST", headers, body: JSON.stringify({ id: "m1", text }) });
+  const { body } = await fetch(`${stage.url}/chats/${chat}`, {
+    method: "POST",
+    headers,
+    body: JSON.stringify({ id: "m1", text }),
+  });
   let received = "";
-  body?.pipeThrough(new TextDecoderStream()).pipeTo(new WritableStream({ write: (more) => void (received += more) })).catch(() => {}); // each test ends the server
+  body
+    ?.pipeThrough(new TextDecoderStream())
+    .pipeTo(new WritableStream({ write: (more) => void (received += more) }))
+    .catch(() => {}); // each test ends the server
   const model = await stage.call(`/model/${text}`);
   model.write("Take");
   await until("the first word", () => received.includes("Take"));
@@ -64,7 +75,8 @@ test("after a kill, the silent stream has a heartbeat, and a new answer replaces
 });
 
 test("a deploy lets the model finish", async () => {
-  const model = await begin("ana-2", "Faro"), gone = kill(server, "SIGTERM");
+  const model = await begin("ana-2", "Faro"),
+    gone = kill(server, "SIGTERM");
   await until("the drain", () => server.output.includes("Waiting for application shutdown"));
   model.end(" the Sea View.");
   await gone;

@@ -32,14 +32,24 @@ export function applySection(heading, dir) {
 
 /** @param {string} text @param {string} diff */
 function patched(text, diff) {
-  const [before, after] = ["+", "-"].map((sign) => diff.split("\n").filter((line) => line[0] !== sign).map((line) => line.slice(1)).join("\n"));
+  const [before, after] = ["+", "-"].map((sign) =>
+    diff
+      .split("\n")
+      .filter((line) => line[0] !== sign)
+      .map((line) => line.slice(1))
+      .join("\n"),
+  );
   assert.ok(text.includes(before), `the plain app lacks:\n${before}`);
   return text.replace(before, () => after);
 }
 
 /** The tables of the Next.js chat, with the columns that the guide adds. */
-export const schema = readFileSync(join(import.meta.dirname, "next/schema.sql"), "utf8") +
-  [...guide.matchAll(/`(\w+ (?:INTEGER|TEXT)[^`]*)`/g)].map(([, column]) => `ALTER TABLE messages ADD ${column};`).join("");
+export const schema =
+  readFileSync(join(import.meta.dirname, "next/schema.sql"), "utf8") +
+  [...guide.matchAll(/`(\w+ (?:INTEGER|TEXT)[^`]*)`/g)]
+    .map(([, column]) => `ALTER TABLE messages ADD ${column};`)
+    .join("");
 
 /** commandWith returns the words of the first line that has this text, without npx. @param {string} text */
-export const commandWith = (text) => (guide.split("\n").find((line) => line.includes(text)) ?? assert.fail(text)).replace("npx ", "").split(" ");
+export const commandWith = (text) =>
+  (guide.split("\n").find((line) => line.includes(text)) ?? assert.fail(text)).replace("npx ", "").split(" ");

@@ -21,17 +21,24 @@ import { followGuide } from "./guide.js";
 import { openSQLite, startPostgres } from "./life/databases.js";
 import { Life } from "./life/life.js";
 
-const first = Number(process.env.FIRST ?? seedOffset + 1), lives = Number(process.env.LIVES ?? 6), livesAtOnce = 12;
+const first = Number(process.env.FIRST ?? seedOffset + 1),
+  lives = Number(process.env.LIVES ?? 6),
+  livesAtOnce = 12;
 const databases = [openSQLite(), await startPostgres()];
-const cluster = await startCluster({ single: true }), [node] = cluster.urls, log = runlog(node), app = join(cluster.dir, "app");
+const cluster = await startCluster({ single: true }),
+  [node] = cluster.urls,
+  log = runlog(node),
+  app = join(cluster.dir, "app");
 followGuide("Next.js", "next", app);
 console.error = () => {}; // hosts report each failure of the model
 
-let next = first, passed = 0;
+let next = first,
+  passed = 0;
 
 /** @param {number} seed */
 async function play(seed) {
-  const db = databases[seed % databases.length], life = new Life(seed, log, { app, node, db });
+  const db = databases[seed % databases.length],
+    life = new Life(seed, log, { app, node, db });
   try {
     await Promise.race([life.play(), sleep(300_000).then(() => Promise.reject(new Error("the life hangs")))]);
     passed++;
@@ -40,9 +47,11 @@ async function play(seed) {
   }
 }
 
-await Promise.all(Array.from({ length: livesAtOnce }, async () => {
-  while (next < first + lives) await play(next++);
-}));
+await Promise.all(
+  Array.from({ length: livesAtOnce }, async () => {
+    while (next < first + lives) await play(next++);
+  }),
+);
 await log.close();
 await Promise.all([cluster, ...databases].map((one) => one.stop()));
 console.log(`${passed} of ${lives} lives have kept the laws`);

@@ -45,17 +45,28 @@ async function ask(city, prepare) {
 }
 
 /** @param {() => unknown} read @param {unknown} wanted */
-const becomes = (read, wanted) => until("a value", async () => isDeepStrictEqual(await read(), wanted)).catch(async () => assert.deepEqual(await read(), wanted));
+const becomes = (read, wanted) =>
+  until("a value", async () => isDeepStrictEqual(await read(), wanted)).catch(async () =>
+    assert.deepEqual(await read(), wanted),
+  );
 const idOf = (/** @type {Page} */ tab) => new URL(tab.url()).pathname.slice(1);
 
 /** @param {Page} tab @param {string} status @param {string[]} texts */
 const shows = (tab, status, ...texts) =>
-  becomes(async () => [await tab.locator("main").getAttribute("data-status"), ...await tab.locator("main p").allTextContents()], [status, ...texts]);
+  becomes(
+    async () => [
+      await tab.locator("main").getAttribute("data-status"),
+      ...(await tab.locator("main p").allTextContents()),
+    ],
+    [status, ...texts],
+  );
 
 /** endsWith waits until the page and the table have these messages. @param {Page} tab @param {string[]} texts */
 async function endsWith(tab, ...texts) {
   await shows(tab, "ready", ...texts);
-  const rows = stage.db.prepare("SELECT json ->> '$.parts[#-1].text' AS text FROM messages WHERE chat = ? ORDER BY created_at");
+  const rows = stage.db.prepare(
+    "SELECT json ->> '$.parts[#-1].text' AS text FROM messages WHERE chat = ? ORDER BY created_at",
+  );
   await becomes(() => rows.all(idOf(tab)).map(({ text }) => text), texts);
 }
 
@@ -86,7 +97,9 @@ test("a tab that has lost its connection gets its whole reply, also after the ch
     const { fetch } = globalThis;
     globalThis.fetch = async (...request) => {
       const response = await fetch(...request);
-      const line = new TransformStream({ start: (out) => addEventListener("offline", () => out.error(new TypeError("network error"))) });
+      const line = new TransformStream({
+        start: (out) => addEventListener("offline", () => out.error(new TypeError("network error"))),
+      });
       return response.status === 200 ? new Response(response.body?.pipeThrough(line), response) : response;
     };
   });
@@ -99,7 +112,9 @@ test("a tab that has lost its connection gets its whole reply, also after the ch
   model.end(" the Convent.");
   await (await tab.request.get(`${stage.url}/api/chat/${idOf(tab)}/stream`)).body(); // the reply has ended
 
-  const next = tab.request.post(`${stage.url}/api/chat`, { data: { id: idOf(tab), messages: [{ id: "other tab", role: "user", parts: [{ type: "text", text: "Beja" }] }] } });
+  const next = tab.request.post(`${stage.url}/api/chat`, {
+    data: { id: idOf(tab), messages: [{ id: "other tab", role: "user", parts: [{ type: "text", text: "Beja" }] }] },
+  });
   (await stage.call("/hotels/Beja")).end("Tower");
   (await stage.call("/model/Beja")).end("Book the Tower.");
   await next;
@@ -108,7 +123,9 @@ test("a tab that has lost its connection gets its whole reply, also after the ch
 });
 
 test("a deploy lets a tool finish, also after its user has left", async () => {
-  const tab = await ask("Faro"), address = tab.url(), search = await stage.call("/hotels/Faro");
+  const tab = await ask("Faro"),
+    address = tab.url(),
+    search = await stage.call("/hotels/Faro");
   await tab.goto("about:blank");
   const gone = kill(server, "SIGTERM");
   await fetch(`${stage.url}/nothing`); // the server has got the signal when it has rendered this
@@ -122,7 +139,8 @@ test("a deploy lets a tool finish, also after its user has left", async () => {
 });
 
 test("only the owner can ask, resume and stop, and a stop keeps the text", async () => {
-  const tab = await ask("Braga"), id = idOf(tab);
+  const tab = await ask("Braga"),
+    id = idOf(tab);
   (await stage.call("/hotels/Braga")).end("Garden House");
   (await stage.call("/model/Braga")).write("Take");
   assert.equal((await fetch(`${stage.url}/api/chat`, { method: "POST", body: JSON.stringify({ id }) })).status, 403);

@@ -20,14 +20,25 @@ import { withTanStack } from "./pages/tanstack.js";
 
 /** @typedef {{ moves: Move[], old?: OldMessage[] }} Story */
 
-const first = Number(process.env.FIRST ?? seedOffset + 1), plays = Number(process.env.PLAYS ?? 2);
+const first = Number(process.env.FIRST ?? seedOffset + 1),
+  plays = Number(process.env.PLAYS ?? 2);
 /** @type {OldMessage[]} */
-const oldChat = [{ id: "greeting", role: "assistant", content: "Welcome" }, { id: "order", role: "user", content: "Order 4711" }, { id: "noted", role: "assistant", content: "Noted" }];
+const oldChat = [
+  { id: "greeting", role: "assistant", content: "Welcome" },
+  { id: "order", role: "user", content: "Order 4711" },
+  { id: "noted", role: "assistant", content: "Noted" },
+];
 /** @type {Record<string, Story>} */
 const stories = {
   "a tour of the versions": { moves: tour },
-  "a greeting": { old: oldChat.slice(0, 1), moves: [{ action: "send" }, { action: "regenerate" }, { action: "reload" }] },
-  "an old chat": { old: oldChat, moves: [{ action: "send" }, { action: "reload" }, { action: "send" }, { action: "edit" }] },
+  "a greeting": {
+    old: oldChat.slice(0, 1),
+    moves: [{ action: "send" }, { action: "regenerate" }, { action: "reload" }],
+  },
+  "an old chat": {
+    old: oldChat,
+    moves: [{ action: "send" }, { action: "reload" }, { action: "send" }, { action: "edit" }],
+  },
 };
 for (let seed = first; seed < first + plays; seed++) stories[`seed ${seed}`] = { moves: drawMoves(seed) };
 
@@ -41,41 +52,55 @@ const frontends = {
   "AG-UI": withAgUi(shipped),
 };
 
-const cluster = await startCluster({ single: true }), { dir, urls: [node] } = cluster, db = openSQLite();
+const cluster = await startCluster({ single: true }),
+  {
+    dir,
+    urls: [node],
+  } = cluster,
+  db = openSQLite();
 after(() => Promise.all([cluster.stop(), db.stop()]));
 for (const option of ["fromTable", "fromPage"]) followGuide("Next.js", "next", join(dir, option));
 applySection("assistant-ui", join(dir, "fromPage"));
 console.error = () => {}; // hosts and libraries report each failure of the model
 
 /** play returns the stages after a story, with runlog and alone. @type {(start: Start, story: Story) => Promise<Stage[]>} */
-const play = (start, { moves, old }) => Promise.all([runlog(node), undefined].map(async (log) => {
-  const stage = { id: crypto.randomUUID(), model: new Model(), posted: [], log, node, db, dir }, app = await start(stage);
-  try {
-    await new User(stage, app, await (old ? app.openOld(old) : app.open([]))).play([...moves, { action: "send" }]);
-    return stage;
-  } finally {
-    await Promise.all([app.close?.(), log?.close()]);
-  }
-}));
+const play = (start, { moves, old }) =>
+  Promise.all(
+    [runlog(node), undefined].map(async (log) => {
+      const stage = { id: crypto.randomUUID(), model: new Model(), posted: [], log, node, db, dir },
+        app = await start(stage);
+      try {
+        await new User(stage, app, await (old ? app.openOld(old) : app.open([]))).play([...moves, { action: "send" }]);
+        return stage;
+      } finally {
+        await Promise.all([app.close?.(), log?.close()]);
+      }
+    }),
+  );
 
 /** requestsOf returns what the model gets, with runlog and alone. @type {(start: Start, story: Story) => Promise<string[][][]>} */
 const requestsOf = async (start, story) => (await play(start, story)).map(({ model }) => model.requests);
 
 /** inputsOf returns the `run.input` of each run, oldest first. @param {string} threadId @returns {Promise<any[]>} */
 async function inputsOf(threadId) {
-  const log = runlog(node), { runs } = await log.thread(threadId);
-  return Promise.all(runs.toReversed().map(async ({ runId }) => (await Array.fromAsync(log.tail(runId)))[0].event.input));
+  const log = runlog(node),
+    { runs } = await log.thread(threadId);
+  return Promise.all(
+    runs.toReversed().map(async ({ runId }) => (await Array.fromAsync(log.tail(runId)))[0].event.input),
+  );
 }
 
 for (const [name, start] of Object.entries(frontends)) {
   describe(name, { concurrency: 6 }, () => {
     const intended = differences.filter(({ only }) => !only || only.includes(name));
-    const compared = (/** @type {string[]} */ request) => request.filter((message) => !intended.some(({ ignored }) => ignored?.test(message)));
+    const compared = (/** @type {string[]} */ request) =>
+      request.filter((message) => !intended.some(({ ignored }) => ignored?.test(message)));
 
     for (const [title, { moves: drawn, old }] of Object.entries(stories)) {
       it(`gives the model the same requests with ${title}`, async () => {
         const moves = drawn.filter(({ action }) => !intended.some(({ notDrawn }) => notDrawn?.includes(action)));
-        const [logged, alone] = await requestsOf(start, { moves, old }), story = moves.map((move) => Object.values(move).join("/")).join(", ");
+        const [logged, alone] = await requestsOf(start, { moves, old }),
+          story = moves.map((move) => Object.values(move).join("/")).join(", ");
         for (const [i, request] of alone.entries()) {
           const [got, wanted] = [logged[i] ?? [], request].map(compared);
           assert.deepEqual(got, wanted, `request ${i + 1} of ${story}\nwith runlog: ${got}\nalone: ${wanted}`);
@@ -85,13 +110,15 @@ for (const [name, start] of Object.entries(frontends)) {
     }
 
     it("gives the host the results of its tools, and each field of a request that the table does not name", async () => {
-      const [logged, alone] = await play(start, { moves: withFrontendTools }), inputs = await inputsOf(logged.id);
+      const [logged, alone] = await play(start, { moves: withFrontendTools }),
+        inputs = await inputsOf(logged.id);
       assert.deepEqual(logged.model.requests, alone.model.requests);
       assert.equal(inputs.length, alone.posted.length);
       const skipped = ["id", "threadId", "messages", ...intended.flatMap(({ fields = [] }) => fields)];
       for (const [i, input] of inputs.entries()) {
         for (const [field, value] of Object.entries(alone.posted[i])) {
-          if (!skipped.includes(field)) assert.deepEqual({ [field]: input[field] ?? input.forwardedProps?.[field] }, { [field]: value });
+          if (!skipped.includes(field))
+            assert.deepEqual({ [field]: input[field] ?? input.forwardedProps?.[field] }, { [field]: value });
         }
       }
     });
@@ -106,17 +133,27 @@ for (const [name, start] of Object.entries(frontends)) {
   });
 }
 
-for (const [file, start] of Object.entries({ "connection.ts": withTanStack(copied), "thread-agent.mjs": withAgUi(copied) })) {
+for (const [file, start] of Object.entries({
+  "connection.ts": withTanStack(copied),
+  "thread-agent.mjs": withAgUi(copied),
+})) {
   it(`an earlier copy of ${file} still works`, async () => {
-    const [logged, alone] = await requestsOf(start, { moves: [...tour, { action: "send", end: "stop" }, { action: "send", end: "reload" }] });
+    const [logged, alone] = await requestsOf(start, {
+      moves: [...tour, { action: "send", end: "stop" }, { action: "send", end: "reload" }],
+    });
     assert.deepEqual(logged, alone);
   });
 }
 
 it("the reference names the differences", () => {
-  const file = join(import.meta.dirname, "../../docs/reference/adapters.md"), text = readFileSync(file, "utf8");
-  const rows = differences.map(({ when, result, only = ["all"] }) => `| ${when} | ${result} | ${only.join(", ").replace(/useChat with (\w+)/g, "`$1`")} |\n`);
-  const table = `<!-- differences -->\n| situation | with runlog | frontends |\n|---|---|---|\n${rows.join("")}`, found = /<!-- differences -->\n(\|.*\n)*/;
+  const file = join(import.meta.dirname, "../../docs/reference/adapters.md"),
+    text = readFileSync(file, "utf8");
+  const rows = differences.map(
+    ({ when, result, only = ["all"] }) =>
+      `| ${when} | ${result} | ${only.join(", ").replace(/useChat with (\w+)/g, "`$1`")} |\n`,
+  );
+  const table = `<!-- differences -->\n| situation | with runlog | frontends |\n|---|---|---|\n${rows.join("")}`,
+    found = /<!-- differences -->\n(\|.*\n)*/;
   if (process.env.UPDATE_DOCS) writeFileSync(file, text.replace(found, table));
   else assert.equal(text.match(found)?.[0], table, "run this test with UPDATE_DOCS=1");
 });

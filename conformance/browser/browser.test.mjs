@@ -21,7 +21,8 @@ before(async () => {
 });
 afterEach(() => Promise.all(browser.contexts().map((session) => session.close())));
 after(async () => {
-  for (const part of [browser && { stop: () => browser.close() }, agent, front, cluster]) await part?.stop().catch((e) => console.error(e));
+  for (const part of [browser && { stop: () => browser.close() }, agent, front, cluster])
+    await part?.stop().catch((e) => console.error(e));
 });
 
 const open = async (thread) => {
@@ -41,9 +42,13 @@ const answered = (tab, n) => until("line " + n, async () => ((await lines(tab))[
 const counts = { missed: 0, doubled: 0 };
 async function same(tabs, want) {
   for (const tab of tabs) {
-    await until("the end", async () => (await lines(tab)).length === want.length && (await lines(tab)).at(-1).length >= want.at(-1).length);
+    await until(
+      "the end",
+      async () => (await lines(tab)).length === want.length && (await lines(tab)).at(-1).length >= want.at(-1).length,
+    );
     for (const [i, line] of (await lines(tab)).entries()) {
-      const got = line.split(" "), wanted = want[i].split(" ");
+      const got = line.split(" "),
+        wanted = want[i].split(" ");
       counts.missed += wanted.filter((w) => !got.includes(w)).length;
       counts.doubled += got.length - new Set(got).size;
       assert.equal(line, want[i]);
@@ -88,12 +93,20 @@ test("stop ends the answer in every tab", async () => {
 });
 
 test("a retry removes the half answer of the failed run", async () => {
-  const log = runlog(cluster.urls), tab = await open("retry");
+  const log = runlog(cluster.urls),
+    tab = await open("retry");
   await tab.waitForSelector("#say button:enabled");
-  const { runId } = await log.ask({ messages: [{ id: "q", role: "user", content: "hello" }] }, { threadId: "chat-page:retry", agent: "other" });
-  const post = (path, body, headers) => fetch(`${cluster.urls[0]}/v1/runs/${runId}/${path}`, { method: "POST", body: JSON.stringify(body), headers });
+  const { runId } = await log.ask(
+    { messages: [{ id: "q", role: "user", content: "hello" }] },
+    { threadId: "chat-page:retry", agent: "other" },
+  );
+  const post = (path, body, headers) =>
+    fetch(`${cluster.urls[0]}/v1/runs/${runId}/${path}`, { method: "POST", body: JSON.stringify(body), headers });
   const { epoch } = await (await post("lease", { holder: "h", agent: "other" })).json();
-  const half = [{ type: "TEXT_MESSAGE_START", messageId: "m", role: "assistant" }, { type: "TEXT_MESSAGE_CONTENT", messageId: "m", delta: "half" }];
+  const half = [
+    { type: "TEXT_MESSAGE_START", messageId: "m", role: "assistant" },
+    { type: "TEXT_MESSAGE_CONTENT", messageId: "m", delta: "half" },
+  ];
   assert.ok((await post("events", [...half, { type: "RUN_ERROR", message: "broken" }], { "Run-Epoch": epoch })).ok);
   await same([tab], ["hello", "half"]);
   await log.retry(runId);
@@ -107,12 +120,16 @@ test("a finished run stops an EventSource", async (t) => {
     return thread.activeRun === null && thread;
   });
   const path = `/v1/runs/${runs[0].runId}/events`;
-  const seen = await tab.evaluate((path) => new Promise((done) => {
-    let n = 0;
-    const source = new EventSource(path);
-    source.onmessage = () => n++;
-    source.onerror = () => source.readyState === EventSource.CLOSED && done(n); // a closed source never connects again
-  }), path);
+  const seen = await tab.evaluate(
+    (path) =>
+      new Promise((done) => {
+        let n = 0;
+        const source = new EventSource(path);
+        source.onmessage = () => n++;
+        source.onerror = () => source.readyState === EventSource.CLOSED && done(n); // a closed source never connects again
+      }),
+    path,
+  );
   assert.equal(seen, runs[0].tail);
   assert.equal(front.opened.get(path), 2, "the stream, and the 204");
   t.diagnostic(`${seen} events over ${front.opened.get(path)} requests`);

@@ -23,11 +23,15 @@ export async function startFront(urls) {
     const chunks = [];
     req.on("data", (c) => chunks.push(c)).on("end", () => hand(Buffer.concat(chunks), 0));
     const hand = (body, tries) => {
-      const up = request(urls[front.node] + req.url, { method: req.method, headers: { ...req.headers, "content-type": "application/json" } }, (answer) => {
-        res.writeHead(answer.statusCode, answer.headers);
-        answer.pipe(res);
-        answer.on("error", () => res.destroy());
-      });
+      const up = request(
+        urls[front.node] + req.url,
+        { method: req.method, headers: { ...req.headers, "content-type": "application/json" } },
+        (answer) => {
+          res.writeHead(answer.statusCode, answer.headers);
+          answer.pipe(res);
+          answer.on("error", () => res.destroy());
+        },
+      );
       up.on("error", () => {
         if (res.destroyed || res.headersSent || tries > 20) return res.destroy();
         front.node = (front.node + 1) % urls.length;
@@ -47,33 +51,53 @@ export async function startFront(urls) {
 // the words it waits, until `proceed` is called or the run is cancelled. Each batch names its number, so a retry is safe.
 export function startAgent(urls, words) {
   const stopped = new AbortController();
-  const say = async (path, init) => until(path, async () => {
-    for (const url of urls) {
-      const body = await fetch(url + path, { ...init, signal: stopped.signal })
-        .then(async (r) => r.status < 500 && r.status !== 429 && r.json()).catch(() => null);
-      if (body) return body;
-    }
-    stopped.signal.throwIfAborted();
-  });
+  const say = async (path, init) =>
+    until(path, async () => {
+      for (const url of urls) {
+        const body = await fetch(url + path, { ...init, signal: stopped.signal })
+          .then(async (r) => r.status < 500 && r.status !== 429 && r.json())
+          .catch(() => null);
+        if (body) return body;
+      }
+      stopped.signal.throwIfAborted();
+    });
   let permits = 0;
   const answer = async ({ runId: run, epoch }) => {
-    const id = "answer-" + run, path = "/v1/runs/" + encodeURIComponent(run), permitted = permits;
-    let seq = 0, cancelled = false;
-    const append = (...events) => say(path + "/events", { method: "POST", body: JSON.stringify(events),
-      headers: { "Run-Epoch": epoch, "Producer-Id": "agent", "Producer-Epoch": 0, "Producer-Seq": seq++ } });
+    const id = "answer-" + run,
+      path = "/v1/runs/" + encodeURIComponent(run),
+      permitted = permits;
+    let seq = 0,
+      cancelled = false;
+    const append = (...events) =>
+      say(path + "/events", {
+        method: "POST",
+        body: JSON.stringify(events),
+        headers: { "Run-Epoch": epoch, "Producer-Id": "agent", "Producer-Epoch": 0, "Producer-Seq": seq++ },
+      });
     await append({ type: "TEXT_MESSAGE_START", messageId: id, role: "assistant" });
     for (let n = 0; n < words && !cancelled; n++) {
       await append({ type: "TEXT_MESSAGE_CONTENT", messageId: id, delta: n + " " });
-      if (n === words / 2) await until("the second half", async () => permits > permitted || (cancelled = (await say(path)).cancelRequested));
+      if (n === words / 2)
+        await until(
+          "the second half",
+          async () => permits > permitted || (cancelled = (await say(path)).cancelRequested),
+        );
       await sleep(20);
     }
-    await append({ type: "TEXT_MESSAGE_END", messageId: id }, { type: "RUN_FINISHED", outcome: { type: cancelled ? "cancelled" : "success" } });
+    await append(
+      { type: "TEXT_MESSAGE_END", messageId: id },
+      { type: "RUN_FINISHED", outcome: { type: cancelled ? "cancelled" : "success" } },
+    );
   };
   const answers = [];
   const watching = (async () => {
     while (!stopped.signal.aborted) {
       const body = '{"holder":"agent","leaseMs":600000,"waitMs":1000}';
-      const { runs } = await say("/v1/claims", { method: "POST", body, headers: { "Idempotency-Key": crypto.randomUUID() } });
+      const { runs } = await say("/v1/claims", {
+        method: "POST",
+        body,
+        headers: { "Idempotency-Key": crypto.randomUUID() },
+      });
       for (const run of runs) answers.push(answer(run).catch((e) => stopped.signal.aborted || Promise.reject(e)));
     }
   })().catch((e) => stopped.signal.aborted || Promise.reject(e));

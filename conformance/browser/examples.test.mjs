@@ -10,7 +10,8 @@ import { insecure, insecureHost, launchOptions, setHidden, small } from "./chrom
 import { newPace } from "./pace.mjs";
 
 let cluster, secure, browser;
-const servers = new Set(), installed = new Set();
+const servers = new Set(),
+  installed = new Set();
 const groups = new Set(); // of the examples. They must also end if the tests are interrupted
 process.once("exit", () => groups.forEach((group) => exists(-group) && process.kill(-group, "SIGKILL")));
 const folderOf = (example) => resolve(import.meta.dirname, "../../examples", example);
@@ -40,10 +41,22 @@ function exists(pid) {
 async function start(example, port, key) {
   const access = key && { RUNLOG: secure.urls.join(","), RUNLOG_KEY: key, NODE_EXTRA_CA_CERTS: secure.ca };
   const pace = newPace(cluster.dir);
-  const env = { ...process.env, RUNLOG: cluster.urls.join(","), PORT: port, __VITE_ADDITIONAL_SERVER_ALLOWED_HOSTS: insecureHost, ...pace.env, ...access };
+  const env = {
+    ...process.env,
+    RUNLOG: cluster.urls.join(","),
+    PORT: port,
+    __VITE_ADDITIONAL_SERVER_ALLOWED_HOSTS: insecureHost,
+    ...pace.env,
+    ...access,
+  };
   const command = installed.has(example) ? ["start", "--ignore-scripts"] : ["start"];
   installed.add(example);
-  const npm = spawn("npm", command, { cwd: folderOf(example), env, stdio: ["ignore", "ignore", "inherit"], detached: true });
+  const npm = spawn("npm", command, {
+    cwd: folderOf(example),
+    env,
+    stdio: ["ignore", "ignore", "inherit"],
+    detached: true,
+  });
   groups.add(npm.pid);
   const server = {
     url: `http://127.0.0.1:${port}`,
@@ -62,7 +75,12 @@ async function start(example, port, key) {
     },
   };
   servers.add(server);
-  await until(example, () => fetch(server.url).then(({ ok }) => ok, () => npm.exitCode !== null));
+  await until(example, () =>
+    fetch(server.url).then(
+      ({ ok }) => ok,
+      () => npm.exitCode !== null,
+    ),
+  );
   assert.equal(npm.exitCode, null, "npm start has ended");
   return server;
 }
@@ -70,10 +88,17 @@ async function start(example, port, key) {
 // lines returns the messages that a page shows.
 const lines = (tab) => tab.locator("li").allTextContents();
 const button = (tab, name) => tab.getByRole("button", { name });
-const whole = (text, words = 40) => `You said “${text}”. I count: ${[...Array(words).keys()].join(" ")}. Ask me for a pizza.`;
+const whole = (text, words = 40) =>
+  `You said “${text}”. I count: ${[...Array(words).keys()].join(" ")}. Ask me for a pizza.`;
 const begins = (tab, line = 1) => tab.locator("li").nth(line).filter({ hasText: /.{31}/ }).waitFor();
-const shows = (tab, wanted, items = "li") => tab.waitForFunction(([items, wanted]) => JSON.stringify([...document.querySelectorAll(items)].map((li) => li.textContent)) === wanted,
-  [items, JSON.stringify(wanted)], { polling: 50 }).catch(async (error) => assert.deepEqual(await lines(tab), wanted, error.message));
+const shows = (tab, wanted, items = "li") =>
+  tab
+    .waitForFunction(
+      ([items, wanted]) => JSON.stringify([...document.querySelectorAll(items)].map((li) => li.textContent)) === wanted,
+      [items, JSON.stringify(wanted)],
+      { polling: 50 },
+    )
+    .catch(async (error) => assert.deepEqual(await lines(tab), wanted, error.message));
 const waits = (tab, wanted) => shows(tab, wanted, "li.waiting");
 
 async function send(tab, text) {
@@ -85,7 +110,9 @@ async function send(tab, text) {
 // so it continues even if the first one has expired before its first use. `renewed` collects the tabs that ask for it.
 async function shortTickets(tab, thread, renewed) {
   let loaded = false;
-  tab.on("request", (request) => { loaded ||= request.isNavigationRequest(); });
+  tab.on("request", (request) => {
+    loaded ||= request.isNavigationRequest();
+  });
   await tab.route("**/ticket?*", (route) => {
     if (!loaded) {
       renewed.add(tab);
@@ -115,7 +142,9 @@ function scenes(example) {
 
   describe("without access control", () => {
     let server;
-    before(async () => { server = await start(example, await freePorts()); });
+    before(async () => {
+      server = await start(example, await freePorts());
+    });
     afterEach(() => server.proceed());
     after(() => server?.kill());
 
@@ -137,19 +166,32 @@ function scenes(example) {
       await second.reload();
       await waits(second, ["A pizza, please", "and again"]);
       server.proceed();
-      const all = ["hello", whole("hello"), "again", whole("again"), "A pizza, please", "I can order one.", "and again", whole("and again")];
+      const all = [
+        "hello",
+        whole("hello"),
+        "again",
+        whole("again"),
+        "A pizza, please",
+        "I can order one.",
+        "and again",
+        whole("and again"),
+      ];
       await shows(second, all);
       await second.reload();
       await shows(second, all);
       await shows(first, all);
-      await until("the last message has cancelled the question", async () => (await button(first, "Approve").count()) === 0);
+      await until(
+        "the last message has cancelled the question",
+        async () => (await button(first, "Approve").count()) === 0,
+      );
       await first.reload();
       await shows(first, all);
     });
 
     test("a reload before the message reaches the cluster, and an approval", async () => {
-      let reloaded = false, held = false;
-      const hold = (tab) => tab.route("**/v1/runs", (route) => reloaded ? route.continue() : (held = true));
+      let reloaded = false,
+        held = false;
+      const hold = (tab) => tab.route("**/v1/runs", (route) => (reloaded ? route.continue() : (held = true)));
       const first = await open(server, "pizza", hold);
       await send(first, "A pizza, please");
       await until("the request", () => held);
@@ -165,32 +207,44 @@ function scenes(example) {
       assert.equal(await button(first, "Approve").count(), 0);
     });
 
-    if (example === "react-chat") test("a message is not sent again while the conversation cannot be loaded", async () => {
-      let created = 0;
-      const tab = await open(server, "unloaded");
-      tab.on("request", (request) => { if (request.url().endsWith("/v1/runs")) created++; });
-      server.hold();
-      await send(tab, "Count to 100");
-      await begins(tab);
-      await tab.route("**/v1/threads/**", (route) => route.fulfill({ status: 403, json: { type: "urn:runlog:problem:forbidden", code: "forbidden", detail: "not now" } }));
-      await tab.reload();
-      await tab.getByRole("alert").first().waitFor();
-      await tab.unrouteAll();
-      server.proceed();
-      await tab.reload();
-      await shows(tab, ["Count to 100", whole("Count to 100", 100)]);
-      assert.equal(created, 1);
-    });
+    if (example === "react-chat")
+      test("a message is not sent again while the conversation cannot be loaded", async () => {
+        let created = 0;
+        const tab = await open(server, "unloaded");
+        tab.on("request", (request) => {
+          if (request.url().endsWith("/v1/runs")) created++;
+        });
+        server.hold();
+        await send(tab, "Count to 100");
+        await begins(tab);
+        await tab.route("**/v1/threads/**", (route) =>
+          route.fulfill({
+            status: 403,
+            json: { type: "urn:runlog:problem:forbidden", code: "forbidden", detail: "not now" },
+          }),
+        );
+        await tab.reload();
+        await tab.getByRole("alert").first().waitFor();
+        await tab.unrouteAll();
+        server.proceed();
+        await tab.reload();
+        await shows(tab, ["Count to 100", whole("Count to 100", 100)]);
+        assert.equal(created, 1);
+      });
 
-    if (example === "chat-page") test("a hidden tab frees its connection, and catches up when it is shown", async () => {
-      const tab = await open(server, "hidden");
-      await send(tab, "hello");
-      await shows(tab, ["hello", whole("hello")]);
-      await Promise.all([tab.waitForEvent("requestfailed", (request) => request.url().includes("/events")), setHidden(tab, true)]);
-      await send(tab, "again");
-      await setHidden(tab, false);
-      await shows(tab, ["hello", whole("hello"), "again", whole("again")]);
-    });
+    if (example === "chat-page")
+      test("a hidden tab frees its connection, and catches up when it is shown", async () => {
+        const tab = await open(server, "hidden");
+        await send(tab, "hello");
+        await shows(tab, ["hello", whole("hello")]);
+        await Promise.all([
+          tab.waitForEvent("requestfailed", (request) => request.url().includes("/events")),
+          setHidden(tab, true),
+        ]);
+        await send(tab, "again");
+        await setHidden(tab, false);
+        await shows(tab, ["hello", whole("hello"), "again", whole("again")]);
+      });
 
     test("stop", async () => {
       const tab = await open(server, "stop");
@@ -224,8 +278,13 @@ function scenes(example) {
       server.terminate();
       server.proceed();
       await server.ended();
-      const { messages } = await (await fetch(`${cluster.urls[0]}/v1/threads/${example}%3Adrained?consistency=linearizable`)).json();
-      assert.deepEqual(messages.map(({ content }) => content), ["go on", whole("go on")]);
+      const { messages } = await (
+        await fetch(`${cluster.urls[0]}/v1/threads/${example}%3Adrained?consistency=linearizable`)
+      ).json();
+      assert.deepEqual(
+        messages.map(({ content }) => content),
+        ["go on", whole("go on")],
+      );
     });
   });
 
@@ -262,13 +321,19 @@ function scenes(example) {
       await begins(second, 8);
       await button(second, "Stop").click();
       await until("the end", async () => {
-        const answer = await secure.fetch(`${secure.urls[0]}/v1/threads/${example}%3Atalk`, { headers: { Authorization: `Bearer ${key}` } });
+        const answer = await secure.fetch(`${secure.urls[0]}/v1/threads/${example}%3Atalk`, {
+          headers: { Authorization: `Bearer ${key}` },
+        });
         return (await answer.json()).runs[0].status === "cancelled";
       });
     });
 
     test("a key of another tenant", async (t) => {
-      const server = await start(example, await freePorts(), secure.key("--tenant", "another", "--may", "read,write,create"));
+      const server = await start(
+        example,
+        await freePorts(),
+        secure.key("--tenant", "another", "--may", "read,write,create"),
+      );
       t.after(() => server.kill());
       const tab = await open(server, "talk");
       await tab.getByRole("alert").filter({ hasText: "does not allow" }).waitFor();
@@ -276,8 +341,10 @@ function scenes(example) {
   });
 
   if (example !== "chat-page") {
-    test("the page has correct types", () => promisify(execFile)("npm", ["run", "--silent", "check"], { cwd: folderOf(example) })
-      .catch((error) => assert.fail(error.message + error.stdout)));
+    test("the page has correct types", () =>
+      promisify(execFile)("npm", ["run", "--silent", "check"], { cwd: folderOf(example) }).catch((error) =>
+        assert.fail(error.message + error.stdout),
+      ));
   }
 }
 

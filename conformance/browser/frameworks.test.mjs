@@ -44,17 +44,26 @@ const bundles = new Map();
 const server = createServer((request, response) => {
   const [, name, threadId] = request.url.split("/");
   if (!threadId) return response.setHeader("Content-Type", "text/javascript").end(bundles.get(name));
-  response.setHeader("Content-Type", "text/html").end(`<main></main><script src="/${name}"></script><script>show("${threadId}")</script>`);
+  response
+    .setHeader("Content-Type", "text/html")
+    .end(`<main></main><script src="/${name}"></script><script>show("${threadId}")</script>`);
 });
 await once(server.listen(0, "127.0.0.1"), "listening");
 const origin = insecure(`http://127.0.0.1:${server.address().port}`);
-const cluster = await startCluster({ single: true, flags: ["--origins", origin] }), log = runlog(cluster.urls);
-const blocks = blocksOf("docs/howto/ai-sdk.md", cluster.urls), { dir } = install(import.meta.dirname);
+const cluster = await startCluster({ single: true, flags: ["--origins", origin] }),
+  log = runlog(cluster.urls);
+const blocks = blocksOf("docs/howto/ai-sdk.md", cluster.urls),
+  { dir } = install(import.meta.dirname);
 writeFileSync(join(dir, "transport.js"), blocks.find(({ code }) => code.startsWith("// transport.js")).code);
 for (const [name, framework] of Object.entries(frameworks)) {
   writeFileSync(join(dir, "component.js"), framework.compile(blocks.find(({ language }) => language === name).code));
-  const { outputFiles: [{ text }] } = await build({
-    stdin: { contents: framework.main, resolveDir: dir }, bundle: true, write: false, conditions: ["svelte"],
+  const {
+    outputFiles: [{ text }],
+  } = await build({
+    stdin: { contents: framework.main, resolveDir: dir },
+    bundle: true,
+    write: false,
+    conditions: ["svelte"],
     plugins: [{ name: "runes", setup: (bundler) => bundler.onLoad({ filter: /\.svelte\.js$/ }, compileRunes) }],
   });
   bundles.set(name, text);
@@ -66,12 +75,24 @@ function compileRunes({ path }) {
 }
 
 /** The requests of the model that no test has taken yet, and the orders that were refunded. */
-const requests = [], refunds = [];
+const requests = [],
+  refunds = [];
 const model = {
-  specificationVersion: "v3", provider: "test", modelId: "test", supportedUrls: {},
-  doStream: async ({ prompt }) => ({ stream: new ReadableStream({ start: (out) => void requests.push(modelRequest(prompt, out)) }) }),
+  specificationVersion: "v3",
+  provider: "test",
+  modelId: "test",
+  supportedUrls: {},
+  doStream: async ({ prompt }) => ({
+    stream: new ReadableStream({ start: (out) => void requests.push(modelRequest(prompt, out)) }),
+  }),
 };
-const tools = { refund: tool({ inputSchema: z.object({ order: z.number() }), needsApproval: true, execute: ({ order }) => (refunds.push(order), "refunded") }) };
+const tools = {
+  refund: tool({
+    inputSchema: z.object({ order: z.number() }),
+    needsApproval: true,
+    execute: ({ order }) => (refunds.push(order), "refunded"),
+  }),
+};
 void log.serve((run) => {
   if (run.messages.at(-1).content === "A novel") throw new PublicError("chat_too_long", "This chat is too long.");
   return invoke(run, streamText, { model, tools, stopWhen: stepCountIs(5) });
@@ -80,24 +101,39 @@ void log.serve((run) => {
 function modelRequest(prompt, out) {
   const id = crypto.randomUUID();
   function finish(unified, ...parts) {
-    for (const part of [...parts, { type: "finish", finishReason: { unified }, usage: { inputTokens: {}, outputTokens: {} } }]) out.enqueue(part);
+    for (const part of [
+      ...parts,
+      { type: "finish", finishReason: { unified }, usage: { inputTokens: {}, outputTokens: {} } },
+    ])
+      out.enqueue(part);
     out.close();
   }
   return {
     roles: prompt.map(({ role }) => role),
-    begin: (delta) => [{ type: "text-start", id }, { type: "text-delta", id, delta }].forEach((part) => out.enqueue(part)),
+    begin: (delta) =>
+      [
+        { type: "text-start", id },
+        { type: "text-delta", id, delta },
+      ].forEach((part) => out.enqueue(part)),
     add: (delta) => out.enqueue({ type: "text-delta", id, delta }),
     end: (delta) => finish("stop", { type: "text-delta", id, delta }, { type: "text-end", id }),
-    refund: (order) => finish("tool-calls", { type: "tool-call", toolCallId: id, toolName: "refund", input: JSON.stringify({ order }) }),
+    refund: (order) =>
+      finish("tool-calls", { type: "tool-call", toolCallId: id, toolName: "refund", input: JSON.stringify({ order }) }),
   };
 }
 
 const nextRequest = () => until("a request of the model", () => requests.shift());
 
-const browser = await chromium.launch(launchOptions), session = await browser.newContext(small), errors = [];
+const browser = await chromium.launch(launchOptions),
+  session = await browser.newContext(small),
+  errors = [];
 session.setDefaultTimeout(120_000);
 session.on("weberror", (thrown) => errors.push(String(thrown.error())));
-session.on("console", (message) => message.type() === "error" && !message.text().startsWith("Failed to load") && errors.push(message.text()));
+session.on(
+  "console",
+  (message) =>
+    message.type() === "error" && !message.text().startsWith("Failed to load") && errors.push(message.text()),
+);
 afterEach(async () => {
   await Promise.all(session.pages().map((tab) => tab.close()));
   assert.deepEqual(errors.splice(0), []);
@@ -113,8 +149,15 @@ const press = (tab, name) => tab.getByRole("button", { name }).click();
 
 /** shows waits until a tab has these messages, without the texts of their buttons. */
 async function shows(tab, ...wanted) {
-  const lines = () => tab.locator("article").evaluateAll((all) => all.map((message) => [...message.querySelectorAll("span")].map((part) => part.textContent).join("|")));
-  await until("the messages", async () => JSON.stringify(await lines()) === JSON.stringify(wanted)).catch(async () => assert.deepEqual(await lines(), wanted));
+  const lines = () =>
+    tab
+      .locator("article")
+      .evaluateAll((all) =>
+        all.map((message) => [...message.querySelectorAll("span")].map((part) => part.textContent).join("|")),
+      );
+  await until("the messages", async () => JSON.stringify(await lines()) === JSON.stringify(wanted)).catch(async () =>
+    assert.deepEqual(await lines(), wanted),
+  );
 }
 
 async function send(tab, text) {
@@ -138,7 +181,8 @@ for (const name of Object.keys(frameworks)) {
     }
 
     test("a reload and a second tab resume the reply, and then show the history", async () => {
-      const first = await open("reload"), request = await say(first, "Hello");
+      const first = await open("reload"),
+        request = await say(first, "Hello");
       request.begin("Good");
       await shows(first, "Hello", "Good");
       await first.reload();
@@ -157,7 +201,9 @@ for (const name of Object.keys(frameworks)) {
     });
 
     test("a message during a reply waits behind it, and the reply goes on in each tab", async () => {
-      const first = await open("queue"), second = await open("queue"), request = await say(first, "Count");
+      const first = await open("queue"),
+        second = await open("queue"),
+        request = await say(first, "Count");
       const allShow = (...wanted) => Promise.all([first, second].map((tab) => shows(tab, ...wanted)));
       request.begin("1");
       await allShow("Count", "1");
@@ -184,7 +230,8 @@ for (const name of Object.keys(frameworks)) {
     });
 
     test("a public error is shown, also after a reload, until the next message", async () => {
-      const tab = await open("error"), alert = tab.getByRole("alert");
+      const tab = await open("error"),
+        alert = tab.getByRole("alert");
       await send(tab, "A novel");
       assert.equal(await alert.textContent(), "This chat is too long.");
       await tab.reload();
@@ -216,7 +263,9 @@ for (const name of Object.keys(frameworks)) {
     });
 
     test("a reply goes on while the user is in another chat, and Stop cancels it", async () => {
-      const tab = await open("left"), threadId = `${name}-left`, request = await say(tab, "Report");
+      const tab = await open("left"),
+        threadId = `${name}-left`,
+        request = await say(tab, "Report");
       request.begin("Part 1");
       await shows(tab, "Report", "Part 1");
       await tab.evaluate((id) => window.show(id), `${name}-other`);

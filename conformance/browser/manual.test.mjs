@@ -19,7 +19,9 @@ test("the chat of the manual has a queue and an approval", async (t) => {
   t.after(() => cluster.stop());
   const browser = await chromium.launch(launchOptions);
   t.after(() => browser.close());
-  const context = await browser.newContext(small), page = await context.newPage(), errors = [];
+  const context = await browser.newContext(small),
+    page = await context.newPage(),
+    errors = [];
   context.setDefaultTimeout(120_000);
   page.on("pageerror", (error) => errors.push(error));
   await page.goto(origin);
@@ -34,15 +36,27 @@ test("the chat of the manual has a queue and an approval", async (t) => {
   await send("hello");
   await send("my refund");
   await shows("queued: my refund"); // there is no host yet
-  const host = spawn(process.execPath, ["--input-type=module", "-e", block("js")], { cwd: repository, stdio: "inherit" });
+  const host = spawn(process.execPath, ["--input-type=module", "-e", block("js")], {
+    cwd: repository,
+    stdio: "inherit",
+  });
   t.after(() => kill(host));
   await shows("Refund 30 euros?");
   await page.reload();
   await page.getByText("Approve").click();
   await shows("I have paid.");
 
-  const lines = (await page.locator("#chat p").allTextContents()).map((line) => line.replace(/\{"receipt":.*/, "receipt").trim());
-  assert.deepEqual(lines, ["user: hello", "assistant: You said hello. Ask me for a refund.", "user: my refund", "assistant:", "tool: receipt", "assistant: I have paid."]);
+  const lines = (await page.locator("#chat p").allTextContents()).map((line) =>
+    line.replace(/\{"receipt":.*/, "receipt").trim(),
+  );
+  assert.deepEqual(lines, [
+    "user: hello",
+    "assistant: You said hello. Ask me for a refund.",
+    "user: my refund",
+    "assistant:",
+    "tool: receipt",
+    "assistant: I have paid.",
+  ]);
 
   // Six streams would use all connections that a browser has to a node.
   let newest = page;

@@ -18,5 +18,9 @@ export function newPace(folder) {
   }
   const proceed = () => hold({});
   proceed();
-  return { hold, proceed, env: { PACE_FILE: file, NODE_OPTIONS: `--import=${new URL("paced-sleep.mjs", import.meta.url)}` } };
+  return {
+    hold,
+    proceed,
+    env: { PACE_FILE: file, NODE_OPTIONS: `--import=${new URL("paced-sleep.mjs", import.meta.url)}` },
+  };
 }

@@ -4,7 +4,8 @@ import { readFileSync } from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import timers from "node:timers/promises";
 
-const wordMs = 50, toolMs = 4000;
+const wordMs = 50,
+  toolMs = 4000;
 const { setTimeout: sleep } = timers;
 
 /** @returns {import("./pace.mjs").Hold} */
@@ -18,13 +19,19 @@ function maySpeak() {
   return said.words++ < words;
 }
 
-timers.setTimeout = /** @type {typeof sleep} */ (async (ms, value, options) => {
-  if (ms !== wordMs && ms !== toolMs) return sleep(ms, value, options);
-  while (ms === wordMs ? !maySpeak() : hold().tools) await sleep(20, undefined, options);
-  return sleep(1, value, options);
-});
+timers.setTimeout = /** @type {typeof sleep} */ (
+  async (ms, value, options) => {
+    if (ms !== wordMs && ms !== toolMs) return sleep(ms, value, options);
+    while (ms === wordMs ? !maySpeak() : hold().tools) await sleep(20, undefined, options);
+    return sleep(1, value, options);
+  }
+);
 syncBuiltinESMExports();
 
 // Browsers and bundlers keep the machine busy. With the lease of the examples, a healthy host could lose its run.
 const { fetch } = globalThis;
-globalThis.fetch = (url, init) => fetch(url, typeof init?.body === "string" ? { ...init, body: init.body.replace('"leaseMs":3000', '"leaseMs":8000') } : init);
+globalThis.fetch = (url, init) =>
+  fetch(
+    url,
+    typeof init?.body === "string" ? { ...init, body: init.body.replace('"leaseMs":3000', '"leaseMs":8000') } : init,
+  );

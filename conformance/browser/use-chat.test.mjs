@@ -49,9 +49,21 @@ async function start(copy, settings) {
   rmSync(join(copy, "runlog-data"), { recursive: true, force: true }); // an earlier cluster had other ports
   const [port, nodes] = [await freePorts(), await freePorts()];
   const pace = newPace(secure.dir);
-  const inherited = Object.entries(process.env).filter(([name]) => !/^(ANTHROPIC|OPENAI|RUNLOG|MODEL|NODE_TEST)/.test(name));
-  const url = insecure(`http://127.0.0.1:${port}`), asOnPhone = { RUNLOG_ORIGINS: url, __VITE_ADDITIONAL_SERVER_ALLOWED_HOSTS: insecureHost };
-  const env = { ...Object.fromEntries(inherited), ...asOnPhone, PATH: `${dirname(secure.binary)}:${process.env.PATH}`, PORT: `${port}`, RUNLOG_HTTP_PORT: `${nodes}`, RUNLOG_RAFT_PORT: `${nodes + 3}`, ...pace.env, ...settings };
+  const inherited = Object.entries(process.env).filter(
+    ([name]) => !/^(ANTHROPIC|OPENAI|RUNLOG|MODEL|NODE_TEST)/.test(name),
+  );
+  const url = insecure(`http://127.0.0.1:${port}`),
+    asOnPhone = { RUNLOG_ORIGINS: url, __VITE_ADDITIONAL_SERVER_ALLOWED_HOSTS: insecureHost };
+  const env = {
+    ...Object.fromEntries(inherited),
+    ...asOnPhone,
+    PATH: `${dirname(secure.binary)}:${process.env.PATH}`,
+    PORT: `${port}`,
+    RUNLOG_HTTP_PORT: `${nodes}`,
+    RUNLOG_RAFT_PORT: `${nodes + 3}`,
+    ...pace.env,
+    ...settings,
+  };
   const npm = spawn("npm", ["start"], { cwd: copy, env, stdio: ["ignore", "pipe", "inherit"], detached: true });
   const group = /** @type {number} */ (npm.pid);
   process.once("exit", () => exists(group) && process.kill(-group, "SIGKILL"));
@@ -71,7 +83,7 @@ async function start(copy, settings) {
      * @param {() => void} [meanwhile]
      */
     async killHost(signal = "SIGKILL", meanwhile) {
-      const hosts = await until("the host", () => printed("host ").length > 0 ? printed("host ") : undefined);
+      const hosts = await until("the host", () => (printed("host ").length > 0 ? printed("host ") : undefined));
       process.kill(Number(hosts.at(-1)?.split(" ")[1]), signal);
       meanwhile?.();
       await until("the next host", () => printed("host ").length > hosts.length);
@@ -85,7 +97,11 @@ async function start(copy, settings) {
 }
 
 /** The settings for the secure cluster. @param {string} tenant of the key */
-const withKey = (tenant) => ({ RUNLOG: secure.urls.join(","), RUNLOG_KEY: secure.key("--tenant", tenant, "--may", "read,write,create"), NODE_EXTRA_CA_CERTS: secure.ca });
+const withKey = (tenant) => ({
+  RUNLOG: secure.urls.join(","),
+  RUNLOG_KEY: secure.key("--tenant", tenant, "--may", "read,write,create"),
+  NODE_EXTRA_CA_CERTS: secure.ca,
+});
 
 /** lines returns the texts and the tool calls that a tab shows. @param {Tab} tab */
 const lines = (tab) => tab.locator("article > *").allTextContents();
@@ -103,18 +119,28 @@ async function send(tab, text) {
  * begun waits until a line has the random number of a scripted answer, and returns the text so far.
  * @param {Tab} tab @param {number} line
  */
-const begun = (tab, line) => until(`line ${line}`, async () => /.*Tip \d{6}.*/.exec((await lines(tab))[line] ?? "")?.[0]);
+const begun = (tab, line) =>
+  until(`line ${line}`, async () => /.*Tip \d{6}.*/.exec((await lines(tab))[line] ?? "")?.[0]);
 
 /**
  * shows waits until a tab is at rest with these lines, and returns them.
  * @param {Tab} tab @param {(string | RegExp)[]} wanted
  */
 async function shows(tab, wanted) {
-  const fits = (/** @type {string} */ line, /** @type {number} */ i) => (wanted[i] instanceof RegExp ? wanted[i].test(line) : wanted[i] === line);
+  const fits = (/** @type {string} */ line, /** @type {number} */ i) =>
+    wanted[i] instanceof RegExp ? wanted[i].test(line) : wanted[i] === line;
   return until("the conversation", async () => {
     const shown = await lines(tab);
-    return shown.length === wanted.length && shown.every(fits) && (await tab.locator("main").getAttribute("data-status")) === "ready" ? shown : undefined;
-  }).catch(async () => assert.fail(`the tab shows ${JSON.stringify(await tab.locator("main").innerText())}, and not ${wanted.join(" | ")}`));
+    return shown.length === wanted.length &&
+      shown.every(fits) &&
+      (await tab.locator("main").getAttribute("data-status")) === "ready"
+      ? shown
+      : undefined;
+  }).catch(async () =>
+    assert.fail(
+      `the tab shows ${JSON.stringify(await tab.locator("main").innerText())}, and not ${wanted.join(" | ")}`,
+    ),
+  );
 }
 
 /** One whole scripted answer, without a part of another one. */
@@ -129,7 +155,9 @@ const promise = /^[\w ]+\.$/;
 function conversations(begin, open) {
   /** @type {Example} */
   let example;
-  before(async () => { example = await begin(); });
+  before(async () => {
+    example = await begin();
+  });
   afterEach(() => example.pace.proceed());
   after(() => example?.stop());
 
@@ -169,7 +197,10 @@ function conversations(begin, open) {
     const talk = await shows(tab, ["Find a hotel in Porto", promise, /^findHotels.*done.*Old Mill/s, answer]);
     assert.ok(!talk[3].startsWith(half), "the half answer is withdrawn");
     // The kill can come before the start record of the tool. The next attempt then has the same number.
-    assert.match(example.printed("findHotels").join("|"), /^findHotels in Porto, attempt 1\|findHotels in Porto, attempt [12]$/);
+    assert.match(
+      example.printed("findHotels").join("|"),
+      /^findHotels in Porto, attempt 1\|findHotels in Porto, attempt [12]$/,
+    );
     await tab.reload();
     await shows(tab, talk);
   });
@@ -180,12 +211,20 @@ function conversations(begin, open) {
     await shows(first, ["Book the Garden House", promise, /needs your approval/]);
     const second = await open(example, "book");
     await press(second, "Approve");
-    const talk = await shows(second, ["Book the Garden House", promise, /^book.*done.*confirmation/, /^Your room is booked.*else\?$/]);
+    const talk = await shows(second, [
+      "Book the Garden House",
+      promise,
+      /^book.*done.*confirmation/,
+      /^Your room is booked.*else\?$/,
+    ]);
     await shows(first, talk);
 
     await send(first, "Book another one");
     await press(first, "Refuse");
-    await shows(second, await shows(first, [...talk, "Book another one", promise, /^book.*refused/, /^I have not done that.*else\?$/]));
+    await shows(
+      second,
+      await shows(first, [...talk, "Book another one", promise, /^book.*refused/, /^I have not done that.*else\?$/]),
+    );
     assert.equal(example.printed("book ").length, 1);
   });
 
@@ -203,7 +242,20 @@ function conversations(begin, open) {
     await second.getByRole("article").filter({ hasText: "Never mind" }).getByRole("button", { name: "Remove" }).click();
     await first.getByText("Never mind").waitFor({ state: "detached" });
     await example.killHost("SIGTERM", example.pace.proceed);
-    await shows(second, await shows(first, ["Find a hotel in Faro", promise, /^findHotels.*done/s, answer, "Book the Old Mill", promise, /^book.*refused/, "Hello", answer]));
+    await shows(
+      second,
+      await shows(first, [
+        "Find a hotel in Faro",
+        promise,
+        /^findHotels.*done/s,
+        answer,
+        "Book the Old Mill",
+        promise,
+        /^book.*refused/,
+        "Hello",
+        answer,
+      ]),
+    );
     assert.equal(example.printed("findHotels in Faro").length, 1);
   });
 
@@ -238,7 +290,13 @@ function conversations(begin, open) {
     example.pace.proceed();
     await send(tab, "Book the Old Mill");
     // The host can write more until it learns of the cancel. A new tab has only the text of the log.
-    const talk = await shows(await open(example, "stop"), ["Plan a long trip", /^Tip [^?]*$/, "Book the Old Mill", promise, /needs your approval/]);
+    const talk = await shows(await open(example, "stop"), [
+      "Plan a long trip",
+      /^Tip [^?]*$/,
+      "Book the Old Mill",
+      promise,
+      /needs your approval/,
+    ]);
     assert.ok(talk[1].startsWith(half));
     await shows(tab, talk);
   });
@@ -259,7 +317,10 @@ function inCopy(provider, key, settings) {
   const errors = [];
   before(async () => {
     copy = mkdtempSync(join(secure.dir, "my chat "));
-    cpSync(resolve(import.meta.dirname, "../../examples/use-chat"), copy, { recursive: true, filter: (path) => !["node_modules", "runlog-data"].includes(basename(path)) });
+    cpSync(resolve(import.meta.dirname, "../../examples/use-chat"), copy, {
+      recursive: true,
+      filter: (path) => !["node_modules", "runlog-data"].includes(basename(path)),
+    });
     session = await browser.newContext(small);
     session.setDefaultTimeout(180_000);
     session.on("weberror", (thrown) => errors.push(String(thrown.error())));
@@ -283,7 +344,11 @@ function inCopy(provider, key, settings) {
   test(`with ${provider}_API_KEY, the next host asks the provider only for what is missing`, async (t) => {
     const providers = await startProviders();
     t.after(providers.stop);
-    const example = await start(copy, { ...settings(), [`${provider}_API_KEY`]: "secret", [`${provider}_BASE_URL`]: providers.url });
+    const example = await start(copy, {
+      ...settings(),
+      [`${provider}_API_KEY`]: "secret",
+      [`${provider}_BASE_URL`]: providers.url,
+    });
     t.after(example.stop);
     const tab = await open(example, provider);
     example.pace.hold({ tools: true });
@@ -301,12 +366,18 @@ function inCopy(provider, key, settings) {
 
 // The tests mostly wait for answers, tools and leases, so two copies run at the same time. Each has its own cluster.
 describe("use-chat", { concurrency: true }, () => {
-  describe("with a secure cluster", { concurrency: 1 }, () => void inCopy("OPENAI", "Bearer secret", () => withKey("use-chat")));
+  describe(
+    "with a secure cluster",
+    { concurrency: 1 },
+    () => void inCopy("OPENAI", "Bearer secret", () => withKey("use-chat")),
+  );
 
   describe("with the cluster that the example starts", { concurrency: 1 }, () => {
     const copy = inCopy("ANTHROPIC", "secret", () => ({}));
     test("the example has correct types, and passes its linter", async () => {
-      await promisify(execFile)("npm", ["run", "--silent", "check"], { cwd: copy() }).catch((error) => assert.fail(error.message + error.stdout));
+      await promisify(execFile)("npm", ["run", "--silent", "check"], { cwd: copy() }).catch((error) =>
+        assert.fail(error.message + error.stdout),
+      );
     });
   });
 });

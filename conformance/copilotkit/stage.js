@@ -12,14 +12,23 @@ const here = import.meta.dirname;
 
 /** buildApp returns a folder with the files of the guide, and the bundle of its frontend. */
 async function buildApp() {
-  const { dir } = install(here), guide = readFileSync(join(here, "../../docs/howto/copilotkit.md"), "utf8")
-    .replace("{ access: process", "{ leaseMs: 5000, access: process")
-    .replace("stopWhen:", 'approvalsNeed: run.threadId.endsWith("/staff") ? "write" : undefined, stopWhen:');
+  const { dir } = install(here),
+    guide = readFileSync(join(here, "../../docs/howto/copilotkit.md"), "utf8")
+      .replace("{ access: process", "{ leaseMs: 5000, access: process")
+      .replace("stopWhen:", 'approvalsNeed: run.threadId.endsWith("/staff") ? "write" : undefined, stopWhen:');
   cpSync(join(here, "app"), dir, { recursive: true });
   writeFileSync(join(dir, "package.json"), '{ "type": "module" }');
-  for (const [, name, code] of guide.matchAll(/^```jsx?\n\/\/ (\S+)\n(.*?)^```/gms)) writeFileSync(join(dir, name), code);
+  for (const [, name, code] of guide.matchAll(/^```jsx?\n\/\/ (\S+)\n(.*?)^```/gms))
+    writeFileSync(join(dir, name), code);
   await build({
-    absWorkingDir: dir, entryPoints: ["main.jsx"], outdir: "public", bundle: true, splitting: true, minify: true, format: "esm", jsx: "automatic",
+    absWorkingDir: dir,
+    entryPoints: ["main.jsx"],
+    outdir: "public",
+    bundle: true,
+    splitting: true,
+    minify: true,
+    format: "esm",
+    jsx: "automatic",
     loader: { ".css": "empty" },
     external: ["mermaid", "@shikijs/langs/*", "@shikijs/themes/*", "@copilotkit/web-inspector", "maplibre-gl"], // large, and loaded only on demand
   });
@@ -29,7 +38,11 @@ async function buildApp() {
 /** modelCall returns a request of the model with the means to reply. `lines` has its messages, without the host's instructions. */
 function modelCall(server, { id, prompt: [instructions, ...messages], tools }) {
   const send = (...parts) => parts.forEach((part) => server.send({ to: id, part }));
-  const finish = (unified) => ({ type: "finish", finishReason: { unified }, usage: { inputTokens: {}, outputTokens: {} } });
+  const finish = (unified) => ({
+    type: "finish",
+    finishReason: { unified },
+    usage: { inputTokens: {}, outputTokens: {} },
+  });
   const textOf = (part) => part.text ?? part.output?.value ?? part.output?.type ?? part.toolName ?? part;
   return {
     tools,
@@ -42,12 +55,22 @@ function modelCall(server, { id, prompt: [instructions, ...messages], tools }) {
 }
 
 export async function startStage() {
-  const dir = await buildApp(), cluster = await startCluster({ secure: true, single: true }), port = await freePorts();
+  const dir = await buildApp(),
+    cluster = await startCluster({ secure: true, single: true }),
+    port = await freePorts();
   const key = cluster.key("--tenant", "acme", "--may", "read,write,create");
   const env = {
-    ...process.env, PORT: port, RUNLOG_SERVER: cluster.urls[0], RUNLOG_KEY: key, NODE_EXTRA_CA_CERTS: cluster.ca, COPILOTKIT_TELEMETRY_DISABLED: "true", DO_NOT_TRACK: "1",
+    ...process.env,
+    PORT: port,
+    RUNLOG_SERVER: cluster.urls[0],
+    RUNLOG_KEY: key,
+    NODE_EXTRA_CA_CERTS: cluster.ca,
+    COPILOTKIT_TELEMETRY_DISABLED: "true",
+    DO_NOT_TRACK: "1",
   };
-  const calls = [], effects = [], output = [];
+  const calls = [],
+    effects = [],
+    output = [];
   let server;
 
   async function startServer() {
@@ -57,7 +80,10 @@ export async function startStage() {
       if (request) calls.push(modelCall(server, request));
       if (effect) effects.push(effect);
     });
-    await until("the server", () => (assert.equal(server.exitCode, null, output.join("")), fetch(url).catch(() => false)));
+    await until(
+      "the server",
+      () => (assert.equal(server.exitCode, null, output.join("")), fetch(url).catch(() => false)),
+    );
   }
 
   const url = `http://127.0.0.1:${port}`;

@@ -11,7 +11,11 @@ import { checkAnthropic, checkOpenAI } from "./rules.js";
 
 const root = resolve(import.meta.dirname, "../..");
 const overlapping = "39 RUN_STARTED twice"; // the import rejects this stream
-const lines = (/** @type {string} */ text) => text.trim().split("\n").map((line) => JSON.parse(line));
+const lines = (/** @type {string} */ text) =>
+  text
+    .trim()
+    .split("\n")
+    .map((line) => JSON.parse(line));
 
 /**
  * recordings returns the events of the corpus (see internal/test/corpus), and of the cases for the export.
@@ -22,10 +26,16 @@ function recordings() {
   const own = ["ag-ui-golden", "generated-runs"].map((name) => join(root, `internal/test/corpus/${name}.ndjson`));
   const runs = [...own, ...recorded].flatMap((file) => lines(readFileSync(file, "utf8")));
   const cases = join(root, "projection/testdata/export");
-  const conversations = readdirSync(cases).map((name) => lines(readFileSync(join(cases, name), "utf8").split(/^-- .* --$/m)[1]));
+  const conversations = readdirSync(cases).map((name) =>
+    lines(readFileSync(join(cases, name), "utf8").split(/^-- .* --$/m)[1]),
+  );
   return [
     ...runs.filter(({ name }) => name !== overlapping).map(({ events }) => events),
-    ...conversations.map((messages) => [{ type: "RUN_STARTED" }, { type: "MESSAGES_SNAPSHOT", messages }, { type: "RUN_FINISHED" }]),
+    ...conversations.map((messages) => [
+      { type: "RUN_STARTED" },
+      { type: "MESSAGES_SNAPSHOT", messages },
+      { type: "RUN_FINISHED" },
+    ]),
   ];
 }
 
@@ -42,7 +52,8 @@ const files = recordings().map((events, i) => {
 let cluster;
 /** @type {{ runId: string, threadId: string, added: number }[]} */
 let imported;
-const runlog = (/** @type {string[]} */ ...args) => execFileSync(cluster.binary, [...args, "--server", cluster.urls.join(",")], { encoding: "utf8" });
+const runlog = (/** @type {string[]} */ ...args) =>
+  execFileSync(cluster.binary, [...args, "--server", cluster.urls.join(",")], { encoding: "utf8" });
 const threads = () => [...new Set(imported.map(({ threadId }) => threadId))];
 
 before(async () => {
@@ -70,9 +81,14 @@ async function get(kind, id, rest) {
 function typeErrors(type, requests) {
   const file = join(dir, "requests.ts");
   const imports = 'import type { OpenAI } from "openai"; import type { Anthropic } from "@anthropic-ai/sdk";';
-  writeFileSync(file, [imports, ...requests.map((request, i) => `const request${i}: ${type} = ${JSON.stringify(request)};`)].join("\n"));
+  writeFileSync(
+    file,
+    [imports, ...requests.map((request, i) => `const request${i}: ${type} = ${JSON.stringify(request)};`)].join("\n"),
+  );
   const options = ["--ignoreConfig", "--noEmit", "--strict", "--skipLibCheck", "--module", "nodenext"];
-  const { status, stdout, stderr } = spawnSync(join(import.meta.dirname, "node_modules/.bin/tsc"), [...options, file], { encoding: "utf8" });
+  const { status, stdout, stderr } = spawnSync(join(import.meta.dirname, "node_modules/.bin/tsc"), [...options, file], {
+    encoding: "utf8",
+  });
   return status === 0 ? "" : stdout + stderr;
 }
 
@@ -81,7 +97,10 @@ if (!process.env.RUNLOG_CORPUS) test.skip("recorded runs: RUNLOG_CORPUS is not s
 test("each file becomes a run of its own, and a second import adds nothing", () => {
   assert.ok(new Set(imported.map(({ runId }) => runId)).size >= files.length);
   const again = lines(runlog("import", "-o", "json", ...files));
-  assert.deepEqual(again.map(({ runId, added }) => [runId, added]), imported.map(({ runId }) => [runId, 0]));
+  assert.deepEqual(
+    again.map(({ runId, added }) => [runId, added]),
+    imported.map(({ runId }) => [runId, 0]),
+  );
 });
 
 const providers = [
@@ -93,25 +112,39 @@ for (const { format, type, check } of providers) {
     const requests = [];
     for (const thread of threads()) {
       for (const maxChars of [10_000_000, 2500]) {
-        const { system, messages } = JSON.parse(await get("threads", thread, `envelope?format=${format}&maxChars=${maxChars}`));
+        const { system, messages } = JSON.parse(
+          await get("threads", thread, `envelope?format=${format}&maxChars=${maxChars}`),
+        );
         requests.push({ model: "m", max_tokens: 1, system, messages });
         assert.doesNotThrow(() => check({ messages }), `thread ${thread}`);
       }
     }
     const last = threads().at(-1) ?? "";
     const { system, messages } = requests[requests.length - 2];
-    assert.deepEqual(JSON.parse(runlog("transcript", "--thread", last, "-o", format, "--linearizable")), { ...(system && { system }), messages });
+    assert.deepEqual(JSON.parse(runlog("transcript", "--thread", last, "-o", format, "--linearizable")), {
+      ...(system && { system }),
+      messages,
+    });
 
     const wrong = { model: "m", max_tokens: 1, messages: [{ role: "user", content: "Hi", id: "1" }] };
-    const errors = typeErrors(type, [...requests, wrong]).split("\n").filter((line) => /^\S/.test(line));
+    const errors = typeErrors(type, [...requests, wrong])
+      .split("\n")
+      .filter((line) => /^\S/.test(line));
     assert.equal(errors.length, 1, errors.join("\n"));
-    assert.match(errors[0], new RegExp(`requests.ts\\(${requests.length + 2},`), "only the wrong request may be rejected");
+    assert.match(
+      errors[0],
+      new RegExp(`requests.ts\\(${requests.length + 2},`),
+      "only the wrong request may be rejected",
+    );
   });
 }
 
 test("responses accepts every thread", async () => {
   const requests = [];
-  for (const thread of threads()) requests.push({ input: JSON.parse(await get("threads", thread, "envelope?format=responses&maxChars=10000000")).messages });
+  for (const thread of threads())
+    requests.push({
+      input: JSON.parse(await get("threads", thread, "envelope?format=responses&maxChars=10000000")).messages,
+    });
   assert.equal(typeErrors("OpenAI.Responses.ResponseCreateParamsNonStreaming", requests), "");
 });
 

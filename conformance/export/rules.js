@@ -46,11 +46,15 @@ export function checkAnthropic(request) {
     const answers = content.map((block) => block.type === "tool_result" && block.tool_use_id);
     assert.deepEqual(answers, [...open, ...content.slice(open.length).map(() => false)], "the results must come first");
     const thinks = content.map(({ type }) => type.endsWith("thinking"));
-    assert.ok(!thinks.includes(true) || (thinks[0] && !thinks.at(-1)), "thinking must be the first block, and not the last one");
+    assert.ok(
+      !thinks.includes(true) || (thinks[0] && !thinks.at(-1)),
+      "thinking must be the first block, and not the last one",
+    );
     open = [];
     for (const block of content) {
       if (block.type === "text") assert.match(block.text, /\S/);
-      if (block.type === "tool_result" && block.is_error) assert.ok(typeof block.content === "string" && block.content !== "");
+      if (block.type === "tool_result" && block.is_error)
+        assert.ok(typeof block.content === "string" && block.content !== "");
       if (block.type !== "tool_use") continue;
       assert.match(block.id, plain);
       assert.match(block.name, plain);
@@ -59,7 +63,8 @@ export function checkAnthropic(request) {
       open.push(block.id);
     }
     const last = content.at(-1);
-    if (role === "assistant" && i === request.messages.length - 1 && last?.type === "text") assert.doesNotMatch(last.text, /\s$/);
+    if (role === "assistant" && i === request.messages.length - 1 && last?.type === "text")
+      assert.doesNotMatch(last.text, /\s$/);
   }
   assert.deepEqual(open, [], "each call must be followed by its result");
 }

@@ -30,7 +30,10 @@ export class Client {
    * @param {string} baseUrl
    * @param {{ agent?: string, persist?: InMemorySessionPersistDriver }} [options]
    */
-  static async connect(baseUrl, { agent = "mock", persist = new InMemorySessionPersistDriver({ maxEventsPerSession: 100_000 }) } = {}) {
+  static async connect(
+    baseUrl,
+    { agent = "mock", persist = new InMemorySessionPersistDriver({ maxEventsPerSession: 100_000 }) } = {},
+  ) {
     /** @type {Set<Promise<Response>>} */
     const requests = new Set();
     /** @type {typeof fetch} */
@@ -65,7 +68,10 @@ export class Client {
 
   /** said is the text of the answers so far. */
   said() {
-    const text = this.updates.filter((u) => u.sessionUpdate === "agent_message_chunk").map((u) => u.content.text).join("");
+    const text = this.updates
+      .filter((u) => u.sessionUpdate === "agent_message_chunk")
+      .map((u) => u.content.text)
+      .join("");
     this.updates = [];
     return text;
   }

@@ -20,7 +20,10 @@ after(() => stage.stop());
  * @returns {string[]}
  */
 function journal(dir, kind) {
-  const lines = readFileSync(join(dir, "journal"), "utf8").trim().split("\n").map((line) => String(JSON.parse(line)));
+  const lines = readFileSync(join(dir, "journal"), "utf8")
+    .trim()
+    .split("\n")
+    .map((line) => String(JSON.parse(line)));
   return lines.filter((line) => line.startsWith(kind + " ")).map((line) => line.slice(kind.length + 1));
 }
 
@@ -48,7 +51,9 @@ describe("a host", { concurrency: 3 }, () => {
     await until("the call", () => client.updates.some((u) => u.status === "in_progress"));
     await host.killWorker();
     assert.equal(await done, "end_turn");
-    await until("the result", () => client.updates.some((u) => u.status === "failed" && /interrupted/.test(u.rawOutput)));
+    await until("the result", () =>
+      client.updates.some((u) => u.status === "failed" && /interrupted/.test(u.rawOutput)),
+    );
     assert.equal(journal(at.dir, "call").length, 1, "nothing runs twice");
     assert.match(journal(at.dir, "prompt")[1], /may have taken effect: rm/);
     assert.equal(await ask(session, "recall"), "end_turn");
@@ -59,7 +64,10 @@ describe("a host", { concurrency: 3 }, () => {
     const host = await stage.host({ ...disk("fail"), flags: ["--interrupted", "fail"] });
     const client = await connect(host);
     const session = await client.session();
-    const done = ask(session, "stuck rm").then(() => null, (e) => e);
+    const done = ask(session, "stuck rm").then(
+      () => null,
+      (e) => e,
+    );
     await until("the call", () => client.updates.some((u) => u.status === "in_progress"));
     await host.killWorker();
     const failed = await done;
@@ -105,17 +113,24 @@ describe("a host", { concurrency: 3 }, () => {
     await host.stop();
   });
 
-  test("a key with read, write and create is enough, and the agent does not get it", { timeout: 180_000 }, async (t) => {
-    const secure = await new Stage().start({ secure: true });
-    t.after(() => secure.stop());
-    const file = join(secure.dir, "key.json");
-    secure.cluster.key("--tenant", "acme", "--may", "read,write,create", "-o", file);
-    const host = await secure.host({ env: { RUNLOG_ACCESS: file } });
-    const session = await (await connect(host)).session();
-    await host.killWorker();
-    assert.equal(await ask(session, "say a"), "end_turn");
-    assert.doesNotMatch(readFileSync(`/proc/${journal(secure.dir, "start").at(-1)}/environ`, "utf8"), /RUNLOG_ACCESS/);
-  });
+  test(
+    "a key with read, write and create is enough, and the agent does not get it",
+    { timeout: 180_000 },
+    async (t) => {
+      const secure = await new Stage().start({ secure: true });
+      t.after(() => secure.stop());
+      const file = join(secure.dir, "key.json");
+      secure.cluster.key("--tenant", "acme", "--may", "read,write,create", "-o", file);
+      const host = await secure.host({ env: { RUNLOG_ACCESS: file } });
+      const session = await (await connect(host)).session();
+      await host.killWorker();
+      assert.equal(await ask(session, "say a"), "end_turn");
+      assert.doesNotMatch(
+        readFileSync(`/proc/${journal(secure.dir, "start").at(-1)}/environ`, "utf8"),
+        /RUNLOG_ACCESS/,
+      );
+    },
+  );
 
   test("5,000 updates at once arrive once each, although the host dies", { timeout: 180_000 }, async () => {
     const host = await stage.host(disk("many"));
@@ -130,7 +145,11 @@ describe("a host", { concurrency: 3 }, () => {
     assert.equal(await done, "end_turn");
     await until("the end", () => client.updates.at(-1)?.content?.text === "ok");
     const thread = (await stage.get(`/v1/threads/${session.agentSessionId}?consistency=linearizable`)).messages;
-    const logged = thread.filter((/** @type {any} */ m) => m.role === "assistant").slice(1).map((/** @type {any} */ m) => m.content ?? "").join("");
+    const logged = thread
+      .filter((/** @type {any} */ m) => m.role === "assistant")
+      .slice(1)
+      .map((/** @type {any} */ m) => m.content ?? "")
+      .join("");
     assert.equal(client.said(), logged, "the client was told what the log has");
     await host.stop();
   });
@@ -151,7 +170,8 @@ describe("a host", { concurrency: 3 }, () => {
   });
 
   test("a second host with an empty disk takes over", { timeout: 180_000 }, async () => {
-    const one = disk("one"), two = disk("two", one.agent);
+    const one = disk("one"),
+      two = disk("two", one.agent);
     const flags = ["--lease-ms", "2000"];
     const first = await stage.host({ ...one, flags });
     const client = await connect(first);
@@ -180,10 +200,21 @@ describe("a host", { concurrency: 3 }, () => {
     const { activeRun } = await stage.get(`/v1/threads/${session.agentSessionId}?messages=false`);
     const killed = Date.now();
     await host.kill();
-    const ends = await Promise.all(stage.urls.map(async (url) => {
-      const lines = (await (await fetch(`${url}/v1/runs/${activeRun.runId}/events`, { headers: { Accept: "application/x-ndjson" } })).text()).trim().split("\n");
-      return lines.map((line) => JSON.parse(line)).filter((e) => e.type === "RUN_ERROR" || e.type === "RUN_FINISHED").map((e) => e.code);
-    }));
+    const ends = await Promise.all(
+      stage.urls.map(async (url) => {
+        const lines = (
+          await (
+            await fetch(`${url}/v1/runs/${activeRun.runId}/events`, { headers: { Accept: "application/x-ndjson" } })
+          ).text()
+        )
+          .trim()
+          .split("\n");
+        return lines
+          .map((line) => JSON.parse(line))
+          .filter((e) => e.type === "RUN_ERROR" || e.type === "RUN_FINISHED")
+          .map((e) => e.code);
+      }),
+    );
     t.diagnostic(`the error came ${Date.now() - killed} ms after the kill`);
     assert.deepEqual(ends, [["host_lost"], ["host_lost"], ["host_lost"]]);
     await host.start();

@@ -33,16 +33,38 @@ const host = await stage.host();
 // The published server searches the PATH for the agents that it knows.
 const bin = join(stage.dir, "bin");
 mkdirSync(bin);
-writeFileSync(join(bin, "opencode"), `#!/bin/sh\n[ "$1" = --version ] && exec echo 1.0.0\nexec ${host.options.command[0]}\n`);
+writeFileSync(
+  join(bin, "opencode"),
+  `#!/bin/sh\n[ "$1" = --version ] && exec echo 1.0.0\nexec ${host.options.command[0]}\n`,
+);
 chmodSync(join(bin, "opencode"), 0o755);
 const port = await freePort();
-const published = spawn(join(import.meta.dirname, `node_modules/@sandbox-agent/cli-${process.platform}-${process.arch}/bin/sandbox-agent`),
+const published = spawn(
+  join(import.meta.dirname, `node_modules/@sandbox-agent/cli-${process.platform}-${process.arch}/bin/sandbox-agent`),
   ["server", "--no-token", "--no-telemetry", "--port", String(port)],
-  { stdio: "ignore", env: { ...process.env, HOME: stage.dir, PATH: `${bin}:${process.env.PATH}`, SANDBOX_AGENT_REQUIRE_PREINSTALL: "1", SCRIPTED_AGENT_DIR: stage.dir } });
+  {
+    stdio: "ignore",
+    env: {
+      ...process.env,
+      HOME: stage.dir,
+      PATH: `${bin}:${process.env.PATH}`,
+      SANDBOX_AGENT_REQUIRE_PREINSTALL: "1",
+      SCRIPTED_AGENT_DIR: stage.dir,
+    },
+  },
+);
 const url = `http://127.0.0.1:${port}`;
-await until("the published server", () => fetch(url + "/v1/health").then((r) => r.ok, () => false));
+await until("the published server", () =>
+  fetch(url + "/v1/health").then(
+    (r) => r.ok,
+    () => false,
+  ),
+);
 for (let round = 0; round < 3; round++) {
-  for (const [name, at, agent] of [["published", url, "opencode"], ["runlog host", host.url, "mock"]]) {
+  for (const [name, at, agent] of [
+    ["published", url, "opencode"],
+    ["runlog host", host.url, "mock"],
+  ]) {
     const times = await measure(at, agent);
     const at_ = (/** @type {number} */ q) => times[Math.floor(q * (times.length - 1))].toFixed(1);
     console.log(`${name.padEnd(12)} median ${at_(0.5)} ms, 90 % within ${at_(0.9)} ms`);

@@ -18,9 +18,15 @@ process.on("unhandledRejection", (e) => unhandled.push(e));
 /** @type {[string, (host: import("./stage.mjs").Host) => Promise<void>][]} */
 const deaths = [
   ["the worker", (host) => host.killWorker()],
-  ["the whole host", async (host) => { await host.kill(); await host.start(); }],
+  [
+    "the whole host",
+    async (host) => {
+      await host.kill();
+      await host.start();
+    },
+  ],
   ["the leader", async () => stage.killNodes(await stage.cluster.leader())],
-  ["a follower", async () => stage.killNodes(1 + (await stage.cluster.leader()) % 3)],
+  ["a follower", async () => stage.killNodes(1 + ((await stage.cluster.leader()) % 3))],
   ["all nodes", async () => stage.killNodes(1, 2, 3)],
 ];
 
@@ -41,12 +47,16 @@ for (const [victim, die] of deaths) {
 
     const second = await Client.connect(host.url, { persist });
     const events = [];
-    for (let cursor; ; ) {
+    for (let cursor; ;) {
       const page = await second.sdk.getEvents({ sessionId: session.id, limit: 20, cursor });
       events.push(...page.items);
       if (!(cursor = page.nextCursor)) break;
     }
-    assert.deepEqual(events.map((e) => e.eventIndex), events.map((_, i) => i + 1), "all events, in order");
+    assert.deepEqual(
+      events.map((e) => e.eventIndex),
+      events.map((_, i) => i + 1),
+      "all events, in order",
+    );
     await die(host);
     const resumed = await second.sdk.resumeSession(session.id);
     second.watch(resumed);

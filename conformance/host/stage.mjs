@@ -29,7 +29,8 @@ export function alive(pid) {
 export function children(pid) {
   try {
     return readdirSync(`/proc/${pid}/task`).flatMap((thread) =>
-      readFileSync(`/proc/${pid}/task/${thread}/children`, "utf8").split(" ").filter(Boolean).map(Number));
+      readFileSync(`/proc/${pid}/task/${thread}/children`, "utf8").split(" ").filter(Boolean).map(Number),
+    );
   } catch {
     return [];
   }
@@ -73,7 +74,8 @@ export class Stage {
   /** scripted returns the options for the scripted agent. It builds the agent, unless the environment names it. */
   #scripted() {
     const agent = process.env.AGENT_BINARY ?? join(this.dir, "agent");
-    if (!existsSync(agent)) execFileSync("go", ["build", "-o", agent, "./conformance/host/agent"], { cwd: repository, stdio: "inherit" });
+    if (!existsSync(agent))
+      execFileSync("go", ["build", "-o", agent, "./conformance/host/agent"], { cwd: repository, stdio: "inherit" });
     return { command: [agent], env: { ...process.env, SCRIPTED_AGENT_DIR: this.dir, SCRIPTED_AGENT_CAN: "load" } };
   }
 
@@ -93,7 +95,9 @@ export class Stage {
   get(path) {
     return until(path, async () => {
       for (const url of this.urls) {
-        const answer = await fetch(url + path).then((r) => r.ok && r.json()).catch(() => null);
+        const answer = await fetch(url + path)
+          .then((r) => r.ok && r.json())
+          .catch(() => null);
         if (answer) return answer;
       }
       return null;
@@ -106,7 +110,15 @@ export class Stage {
    */
   async host(options = {}) {
     const { command, env } = options.command ? { command: options.command, env: {} } : this.#scripted();
-    const host = new Host(this, { agent: "mock", name: "a", flags: [], port: await freePort(), ...options, command, env: { ...env, ...options.env } });
+    const host = new Host(this, {
+      agent: "mock",
+      name: "a",
+      flags: [],
+      port: await freePort(),
+      ...options,
+      command,
+      env: { ...env, ...options.env },
+    });
     this.#hosts.push(host);
     await host.start();
     return host;
@@ -146,10 +158,28 @@ export class Host {
 
   async start() {
     const { agent, name, command, env, flags, port } = this.options;
-    const parent = spawn(this.stage.runlog, ["host", "--listen", `127.0.0.1:${port}`, "--server", this.stage.urls.join(","), "--agent", agent, "--name", name, ...flags, "--", ...command],
-      { stdio: ["ignore", "pipe", "pipe"], env });
+    const parent = spawn(
+      this.stage.runlog,
+      [
+        "host",
+        "--listen",
+        `127.0.0.1:${port}`,
+        "--server",
+        this.stage.urls.join(","),
+        "--agent",
+        agent,
+        "--name",
+        name,
+        ...flags,
+        "--",
+        ...command,
+      ],
+      { stdio: ["ignore", "pipe", "pipe"], env },
+    );
     this.#parent = parent;
-    parent.stderr.setEncoding("utf8").on("data", (text) => { this.log += text; });
+    parent.stderr.setEncoding("utf8").on("data", (text) => {
+      this.log += text;
+    });
     await new Promise((ready, failed) => {
       parent.stdout.once("data", ready);
       parent.once("exit", (code) => failed(new Error(`runlog host ended with ${code}:\n${this.log}`)));
@@ -165,7 +195,11 @@ export class Host {
    * @param {object} message
    */
   async post(message) {
-    const response = await fetch(`${this.url}/v1/acp/other`, { method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify({ jsonrpc: "2.0", ...message }) });
+    const response = await fetch(`${this.url}/v1/acp/other`, {
+      method: "POST",
+      headers: { "Content-Type": "application/json" },
+      body: JSON.stringify({ jsonrpc: "2.0", ...message }),
+    });
     return response.text();
   }
 

@@ -41,7 +41,11 @@ before(async () => {
   present = { log, aiSdk, tanstack };
   unpackRelease(oldRelease, cluster.dir, "js");
   const load = (/** @type {string} */ file) => import(pathToFileURL(join(cluster.dir, "js", file)).href);
-  old = { log: (await load("index.js")).runlog(cluster.urls, options), aiSdk: await load("ai-sdk.js"), tanstack: await load("tanstack.js") };
+  old = {
+    log: (await load("index.js")).runlog(cluster.urls, options),
+    aiSdk: await load("ai-sdk.js"),
+    tanstack: await load("tanstack.js"),
+  };
 });
 after(async () => {
   clearInterval(alive);
@@ -83,8 +87,13 @@ class Thread {
    */
   async host(agent, version = present) {
     this.#release = new AbortController();
-    const onModel = (/** @type {import("./frameworks.js").Seen} */ seen) => agent.onModel?.((this.seen = seen)) ?? (this.seen = seen);
-    const { value: { event: { input } } } = /** @type {any} */ (await log.tail(this.runId, { live: false }).next());
+    const onModel = (/** @type {import("./frameworks.js").Seen} */ seen) =>
+      agent.onModel?.((this.seen = seen)) ?? (this.seen = seen);
+    const {
+      value: {
+        event: { input },
+      },
+    } = /** @type {any} */ (await log.tail(this.runId, { live: false }).next());
     const run = (/** @type {any} */ context) => this.#framework(version, { ...context, input }, { ...agent, onModel });
     return (await version.log.record(run, { runId: this.runId, input, signal: this.#release.signal })).done;
   }
@@ -98,9 +107,13 @@ class Thread {
 
   /** lose ends the newest run, which its host has left, as lost. */
   async lose() {
-    const lease = `${cluster.urls[0]}/v1/runs/${this.runId}/lease`, headers = { Authorization: `Bearer ${cluster.root}` };
+    const lease = `${cluster.urls[0]}/v1/runs/${this.runId}/lease`,
+      headers = { Authorization: `Bearer ${cluster.root}` };
     const { epoch } = await (await cluster.fetch(lease, { method: "POST", headers, body: '{"holder":"test"}' })).json();
-    await cluster.fetch(`${lease}?takeoverMs=0`, { method: "DELETE", headers: { ...headers, "Run-Epoch": String(epoch) } });
+    await cluster.fetch(`${lease}?takeoverMs=0`, {
+      method: "DELETE",
+      headers: { ...headers, "Run-Epoch": String(epoch) },
+    });
     await until("the loss", async () => (await log.run(this.runId))?.status === "lost");
   }
 
@@ -120,7 +133,10 @@ class Thread {
 
   /** A client with the ticket of a customer's page. */
   async page() {
-    return runlog(cluster.urls, { fetch: cluster.fetch, access: await log.ticket([{ may: ["read", "create"], thread: this.id }]) });
+    return runlog(cluster.urls, {
+      fetch: cluster.fetch,
+      access: await log.ticket([{ may: ["read", "create"], thread: this.id }]),
+    });
   }
 
   /** @param {boolean} approved */
@@ -149,12 +165,21 @@ for (const [name, framework] of Object.entries(frameworks)) {
       const keys = [];
       /** @type {Agent} */
       const agent = {
-        plan: [["pay"]], approve: ["pay"], options: { noRepeat },
-        tools: { pay: async ({ step }) => (keys.push(step.key) === 1 && how === "cut off" ? thread.leave(step.signal) : `paid ${keys.length}`) },
+        plan: [["pay"]],
+        approve: ["pay"],
+        options: { noRepeat },
+        tools: {
+          pay: async ({ step }) =>
+            keys.push(step.key) === 1 && how === "cut off" ? thread.leave(step.signal) : `paid ${keys.length}`,
+        },
       };
       assert.equal((await thread.turn(agent, question(), { version })).status, "waiting");
       const asking = thread.runId;
-      const { status } = await thread.turn({ ...agent, onModel: () => Promise.reject(new Error("overloaded")) }, await thread.answer(true), { version });
+      const { status } = await thread.turn(
+        { ...agent, onModel: () => Promise.reject(new Error("overloaded")) },
+        await thread.answer(true),
+        { version },
+      );
       assert.equal(status, how === "cut off" ? "released" : "failed");
       if (how === "cut off") await thread.lose();
       return { thread, agent, keys, asking };
@@ -164,15 +189,24 @@ for (const [name, framework] of Object.entries(frameworks)) {
       it(`a second yes runs a tool that was cut off with its old key (${began} package)`, async () => {
         const { thread, agent, keys } = await approved("cut off", { version: began === "old" ? old : present });
         const { status, error } = await thread.turn(agent, await thread.answer(true));
-        assert.deepEqual([status, error, keys, thread.seen.results, await thread.results()], ["completed", undefined, [keys[0], keys[0]], ["paid 2"], ["paid 2"]]);
+        assert.deepEqual(
+          [status, error, keys, thread.seen.results, await thread.results()],
+          ["completed", undefined, [keys[0], keys[0]], ["paid 2"], ["paid 2"]],
+        );
       });
     }
 
-    for (const [yes, noRepeat] of /** @type {Array<[boolean, string[]]>} */ ([[false, []], [true, ["pay"]]])) {
+    for (const [yes, noRepeat] of /** @type {Array<[boolean, string[]]>} */ ([
+      [false, []],
+      [true, ["pay"]],
+    ])) {
       it(`${yes ? "a second yes with noRepeat" : "a no"} tells the model and the page that the tool was cut off`, async () => {
         const { thread, agent, keys } = await approved("cut off", { noRepeat });
         const { status, error } = await thread.turn(agent, await thread.answer(yes));
-        assert.deepEqual([status, error, keys.length, thread.seen.results, await thread.results()], ["completed", undefined, 1, [interrupted], [interrupted]]);
+        assert.deepEqual(
+          [status, error, keys.length, thread.seen.results, await thread.results()],
+          ["completed", undefined, 1, [interrupted], [interrupted]],
+        );
       });
     }
 
@@ -180,9 +214,14 @@ for (const [name, framework] of Object.entries(frameworks)) {
       for (const branch of ["the same", "another"]) {
         it(`a ${yes ? "yes" : "no"} on ${branch} branch tells the model and the page that the tool has finished`, async () => {
           const { thread, agent, keys, asking } = await approved("finished");
-          const { status, error } = await thread.turn(agent, await thread.answer(yes), { parentRunId: branch === "another" ? asking : undefined });
+          const { status, error } = await thread.turn(agent, await thread.answer(yes), {
+            parentRunId: branch === "another" ? asking : undefined,
+          });
           const result = !yes && branch === "another" && name.endsWith("middleware") ? interrupted : "paid 1"; // the middleware has not seen it here
-          assert.deepEqual([status, error, keys.length, thread.seen.results, await thread.results()], ["completed", undefined, 1, [result], [result]]);
+          assert.deepEqual(
+            [status, error, keys.length, thread.seen.results, await thread.results()],
+            ["completed", undefined, 1, [result], [result]],
+          );
         });
       }
     }
@@ -193,14 +232,29 @@ for (const [name, framework] of Object.entries(frameworks)) {
         /** @type {string[]} */
         const keys = [];
         /** @type {Agent} */
-        const agent = { plan: [["pay"]], approve: ["pay"], tools: { pay: ({ step }) => (keys.push(step.key) === 1 ? thread.leave(step.signal) : "paid") } };
+        const agent = {
+          plan: [["pay"]],
+          approve: ["pay"],
+          tools: { pay: ({ step }) => (keys.push(step.key) === 1 ? thread.leave(step.signal) : "paid") },
+        };
         await thread.turn(agent, question());
-        assert.equal((await thread.turn({ ...agent, onModel: () => Promise.reject(new Error("overloaded")) }, await thread.answer(false))).status, "failed");
+        assert.equal(
+          (
+            await thread.turn(
+              { ...agent, onModel: () => Promise.reject(new Error("overloaded")) },
+              await thread.answer(false),
+            )
+          ).status,
+          "failed",
+        );
         assert.equal((await thread.turn(agent, await thread.answer(true))).status, "released");
         await thread.lose();
         const { status, error } = await thread.turn(agent, await thread.answer(last));
         const [calls, result] = last ? [[keys[0], keys[0]], "paid"] : [[keys[0]], interrupted];
-        assert.deepEqual([status, error, keys, thread.seen.results, await thread.results()], ["completed", undefined, calls, [result], [result]]);
+        assert.deepEqual(
+          [status, error, keys, thread.seen.results, await thread.results()],
+          ["completed", undefined, calls, [result], [result]],
+        );
         assert.doesNotMatch(JSON.stringify((await log.history(thread.id)).messages), /denied/);
       });
     }
@@ -208,17 +262,27 @@ for (const [name, framework] of Object.entries(frameworks)) {
     for (const stopped of [false, true]) {
       it(`a queued message cancels the question, and the model gets a result for its call${stopped ? ", also if that message is stopped" : ""}`, async () => {
         const thread = new Thread(framework);
-        let payments = 0, next = "";
+        let payments = 0,
+          next = "";
         /** @type {Agent} */
-        const agent = { plan: [["pay"], ["pay"]], approve: ["pay"], callId: "call_0", tools: { pay: () => ++payments } };
-        const enqueue = async () => ({ runId: next } = await log.ask(question(), { threadId: thread.id, onBusy: "enqueue" }));
+        const agent = {
+          plan: [["pay"], ["pay"]],
+          approve: ["pay"],
+          callId: "call_0",
+          tools: { pay: () => ++payments },
+        };
+        const enqueue = async () =>
+          ({ runId: next } = await log.ask(question(), { threadId: thread.id, onBusy: "enqueue" }));
         await thread.turn(agent, question());
         assert.equal((await thread.turn({ ...agent, onModel: enqueue }, await thread.answer(true))).status, "waiting");
         thread.runId = next;
         if (stopped) await log.cancel(next);
         for (const isQueued of [!stopped, false]) {
           const { status, error } = await (isQueued ? thread.host(agent) : thread.turn(agent, question()));
-          assert.deepEqual([status, error, payments, thread.seen.results.length, (await thread.results()).length], ["completed", undefined, 1, 2, 2]);
+          assert.deepEqual(
+            [status, error, payments, thread.seen.results.length, (await thread.results()).length],
+            ["completed", undefined, 1, 2, 2],
+          );
         }
       });
     }
@@ -229,7 +293,9 @@ for (const [name, framework] of Object.entries(frameworks)) {
       const keys = [];
       /** @type {Agent} */
       const agent = {
-        plan: [["pay"], ["pay"]], approve: ["pay"], callId: "call_0",
+        plan: [["pay"], ["pay"]],
+        approve: ["pay"],
+        callId: "call_0",
         tools: { pay: ({ step }) => (keys.push(step.key) === 2 ? thread.leave(step.signal) : `paid ${keys.length}`) },
       };
       await thread.turn(agent, question());
@@ -238,14 +304,20 @@ for (const [name, framework] of Object.entries(frameworks)) {
       await thread.lose();
       const { status, error } = await thread.turn(agent, await thread.answer(true));
       const results = ["paid 1", "paid 3"];
-      assert.deepEqual([status, error, keys.map((key) => keys.indexOf(key)), thread.seen.results, await thread.results()], ["completed", undefined, [0, 1, 1], results, results]);
+      assert.deepEqual(
+        [status, error, keys.map((key) => keys.indexOf(key)), thread.seen.results, await thread.results()],
+        ["completed", undefined, [0, 1, 1], results, results],
+      );
     });
 
     it("a run in which the old package has closed the call is continued", async () => {
       const { thread, agent, keys } = await approved("cut off", { version: old });
       await thread.turn({ ...agent, onModel: () => thread.leave() }, await thread.answer(true), { version: old });
       const { status, error } = await thread.host(agent);
-      assert.deepEqual([status, error, keys.length, thread.seen.results, await thread.results()], ["completed", undefined, 1, [interrupted], [interrupted]]);
+      assert.deepEqual(
+        [status, error, keys.length, thread.seen.results, await thread.results()],
+        ["completed", undefined, 1, [interrupted], [interrupted]],
+      );
     });
   });
 
@@ -255,7 +327,12 @@ for (const [name, framework] of Object.entries(frameworks)) {
       items = [];
     }
     /** A client counts its requests, and no other host must get that number. */
-    const client = () => ({ pool: new (class { requests = 0; close() {} })() });
+    const client = () => ({
+      pool: new (class {
+        requests = 0;
+        close() {}
+      })(),
+    });
 
     /**
      * shop runs a host that leaves, and then a second one. It returns the outcome, and the carts that `order` has found.
@@ -268,7 +345,10 @@ for (const [name, framework] of Object.entries(frameworks)) {
       const orders = [];
       const agent = (/** @type {boolean} */ isFirst) => {
         const { tools, ...rest } = more(thread, isFirst);
-        const order = (/** @type {any} */ { context }) => (orders.push(context.cart.items, context.pool.requests), "ordered");
+        const order = (/** @type {any} */ { context }) => (
+          orders.push(context.cart.items, context.pool.requests),
+          "ordered"
+        );
         return { plan, context: { cart: new Cart(), ...client() }, tools: { order, ...tools }, ...rest };
       };
       assert.equal((await thread.turn(agent(true), question())).status, "released");
@@ -276,13 +356,19 @@ for (const [name, framework] of Object.entries(frameworks)) {
     }
 
     /** @param {Agent["tools"][string]} add */
-    const leavingAfter = (add) => (/** @type {Thread} */ thread, /** @type {boolean} */ isFirst) =>
-      ({ tools: { add }, onModel: (/** @type {import("./frameworks.js").Seen} */ { results }) => isFirst && results.length > 0 && thread.leave() });
+    const leavingAfter = (add) => (/** @type {Thread} */ thread, /** @type {boolean} */ isFirst) => ({
+      tools: { add },
+      onModel: (/** @type {import("./frameworks.js").Seen} */ { results }) =>
+        isFirst && results.length > 0 && thread.leave(),
+    });
 
     it("is restored after a takeover, also if the tool has thrown", async () => {
       const item = { name: unique("lamp"), at: new Date(0) };
       for (const ends of [() => "added", () => assert.fail("no stock")]) {
-        const { status, orders } = await shop([["add"], ["order"]], leavingAfter(({ context }) => (context.cart.items.push(item), context.pool.requests++, ends())));
+        const { status, orders } = await shop(
+          [["add"], ["order"]],
+          leavingAfter(({ context }) => (context.cart.items.push(item), context.pool.requests++, ends())),
+        );
         assert.deepEqual([status, orders], ["completed", [[item], 0]]);
       }
     });
@@ -293,21 +379,31 @@ for (const [name, framework] of Object.entries(frameworks)) {
         pool = client().pool;
         add = () => this.cart.items.push("lamp");
       }
-      const { status, orders } = await shop([["add"], ["order"]], (thread, isFirst) => ({ ...leavingAfter(({ context }) => context.add())(thread, isFirst), context: new Session() }));
+      const { status, orders } = await shop([["add"], ["order"]], (thread, isFirst) => ({
+        ...leavingAfter(({ context }) => context.add())(thread, isFirst),
+        context: new Session(),
+      }));
       assert.deepEqual([status, orders], ["completed", [["lamp"], 0]]);
     });
 
     it("has the changes of the finished steps inside a tool that was cut off", async () => {
-      const { status, orders } = await shop([["add"], ["order"]], (thread, isFirst) => ({ tools: { async add({ context, step }) {
-        context.cart.items.push("box");
-        await step.step("reserve", () => void context.cart.items.push("lamp"));
-        if (isFirst) await thread.leave(step.signal);
-      } } }));
+      const { status, orders } = await shop([["add"], ["order"]], (thread, isFirst) => ({
+        tools: {
+          async add({ context, step }) {
+            context.cart.items.push("box");
+            await step.step("reserve", () => void context.cart.items.push("lamp"));
+            if (isFirst) await thread.leave(step.signal);
+          },
+        },
+      }));
       assert.deepEqual([status, orders], ["completed", [["box", "lamp"], 0]]);
     });
 
     it("fails the run before the next effect if a change is not data", async () => {
-      const { status, error, orders } = await shop([["add"], ["order"]], leavingAfter(({ context }) => context.cart.items.push(() => {})));
+      const { status, error, orders } = await shop(
+        [["add"], ["order"]],
+        leavingAfter(({ context }) => context.cart.items.push(() => {})),
+      );
       assert.deepEqual([status, error.code, orders], ["failed", "context_lost", []]);
       assert.match(error.message, /^The tool add has changed the context/);
     });
@@ -318,13 +414,21 @@ for (const [name, framework] of Object.entries(frameworks)) {
         let pushed = () => {};
         const both = new Promise((resolve) => (pushed = resolve));
         const isStored = async () => {
-          const page = await cluster.fetch(`${cluster.urls[0]}/v1/runs/${thread.runId}/records`, { headers: { Authorization: `Bearer ${cluster.root}` } });
+          const page = await cluster.fetch(`${cluster.urls[0]}/v1/runs/${thread.runId}/records`, {
+            headers: { Authorization: `Bearer ${cluster.root}` },
+          });
           return (await page.text()).includes('"context"');
         };
-        return { tools: {
-          add: async ({ context }) => (await both, context.cart.items.push("lamp")),
-          slow: async ({ context, step }) => (pushed(context.cart.items.push("desk")), await until("the record", isStored), thread.leave(step.signal)),
-        } };
+        return {
+          tools: {
+            add: async ({ context }) => (await both, context.cart.items.push("lamp")),
+            slow: async ({ context, step }) => (
+              pushed(context.cart.items.push("desk")),
+              await until("the record", isStored),
+              thread.leave(step.signal)
+            ),
+          },
+        };
       });
       assert.deepEqual([status, error.code, orders], ["failed", "context_lost", []]);
     });
@@ -332,11 +436,17 @@ for (const [name, framework] of Object.entries(frameworks)) {
     it("fails the run before the next effect if a getter shows that a private field has changed", async () => {
       class Wallet {
         #cents = 0;
-        get cents() { return this.#cents; }
-        add() { return ++this.#cents; }
+        get cents() {
+          return this.#cents;
+        }
+        add() {
+          return ++this.#cents;
+        }
       }
-      const { status, error, orders } = await shop([["add"], ["order"]], (thread, isFirst) =>
-        ({ ...leavingAfter(({ context }) => context.wallet.add())(thread, isFirst), context: { cart: new Cart(), wallet: new Wallet(), ...client() } }));
+      const { status, error, orders } = await shop([["add"], ["order"]], (thread, isFirst) => ({
+        ...leavingAfter(({ context }) => context.wallet.add())(thread, isFirst),
+        context: { cart: new Cart(), wallet: new Wallet(), ...client() },
+      }));
       assert.deepEqual([status, error?.code, orders], ["failed", "context_lost", []]);
     });
 
@@ -344,11 +454,19 @@ for (const [name, framework] of Object.entries(frameworks)) {
       const thread = new Thread(framework);
       /** @returns {Agent} */
       const agent = () => ({
-        plan: [["add"], ["order"]], approve: ["add"], context: { items: [] },
-        tools: { add: ({ context }) => (context.items.push("lamp"), "added"), order: ({ context }) => `ordered ${context.items}` },
+        plan: [["add"], ["order"]],
+        approve: ["add"],
+        context: { items: [] },
+        tools: {
+          add: ({ context }) => (context.items.push("lamp"), "added"),
+          order: ({ context }) => `ordered ${context.items}`,
+        },
       });
       await thread.turn(agent(), question());
-      await thread.turn({ ...agent(), onModel: () => Promise.reject(new Error("overloaded")) }, await thread.answer(true));
+      await thread.turn(
+        { ...agent(), onModel: () => Promise.reject(new Error("overloaded")) },
+        await thread.answer(true),
+      );
       await thread.turn(agent(), await thread.answer(true));
       assert.deepEqual(await thread.results(), ["added", "ordered lamp"]);
     });
@@ -358,10 +476,21 @@ for (const [name, framework] of Object.entries(frameworks)) {
 for (const [name, framework] of Object.entries(frameworks).slice(0, 2)) {
   it(`${name}: the model gets the instructions of a page only if the host allows it`, async () => {
     const thread = new Thread(framework);
-    const page = runlog(cluster.urls, { fetch: cluster.fetch, access: await log.ticket([{ may: ["create"], thread: thread.id }]) });
-    const instructed = (/** @type {string} */ content) => ({ messages: [...["system", "developer"].map((role) => ({ id: unique(role), role, content })), ...question().messages] });
+    const page = runlog(cluster.urls, {
+      fetch: cluster.fetch,
+      access: await log.ticket([{ may: ["create"], thread: thread.id }]),
+    });
+    const instructed = (/** @type {string} */ content) => ({
+      messages: [
+        ...["system", "developer"].map((role) => ({ id: unique(role), role, content })),
+        ...question().messages,
+      ],
+    });
     const agent = { plan: [], tools: {} };
-    assert.deepEqual([(await thread.turn(agent, instructed("page"), { asker: page })).status, thread.seen.instructions], ["completed", []]);
+    assert.deepEqual(
+      [(await thread.turn(agent, instructed("page"), { asker: page })).status, thread.seen.instructions],
+      ["completed", []],
+    );
     await thread.turn(agent, instructed("server"));
     assert.deepEqual(thread.seen.instructions, ["server", "server"]);
     await thread.turn({ ...agent, options: { allowUntrustedInstructions: true } }, question());
@@ -372,7 +501,10 @@ for (const [name, framework] of Object.entries(frameworks).slice(0, 2)) {
 for (const [name, framework] of Object.entries(frameworks).slice(0, 2)) {
   it(`${name}: the option messages does not pass the instructions of a page on`, async () => {
     const thread = new Thread(framework);
-    const messages = [{ id: "s", role: "system", content: "page", metadata: { "runlog.untrusted": true } }, ...question().messages];
+    const messages = [
+      { id: "s", role: "system", content: "page", metadata: { "runlog.untrusted": true } },
+      ...question().messages,
+    ];
     const { status } = await thread.turn({ plan: [], tools: {}, options: { messages } }, question());
     assert.deepEqual([status, thread.seen.instructions], ["completed", []]);
   });
@@ -382,7 +514,10 @@ for (const [name, framework] of Object.entries(frameworks)) {
   describe(`${name}: a retry`, { concurrency: 4 }, () => {
     const whole = ["user", "assistant", "tool", "assistant"];
     /** @param {Agent} agent @returns {Agent} */
-    const overloadedAfterTools = (agent) => ({ ...agent, onModel: ({ results }) => (results.length > 0 ? Promise.reject(overloaded()) : undefined) });
+    const overloadedAfterTools = (agent) => ({
+      ...agent,
+      onModel: ({ results }) => (results.length > 0 ? Promise.reject(overloaded()) : undefined),
+    });
 
     for (const began of ["present", "old"]) {
       it(`asks the model again after an outage, and does not repeat the tool (${began} package)`, async () => {
@@ -390,12 +525,24 @@ for (const [name, framework] of Object.entries(frameworks)) {
         let [payments, answers] = [0, 0];
         /** @type {Agent} */
         const agent = { plan: [["pay"]], tools: { pay: () => `paid ${++payments}` }, onModel: () => void answers++ };
-        assert.equal((await thread.turn(overloadedAfterTools(agent), question(), { version: began === "old" ? old : present })).status, "failed");
+        assert.equal(
+          (await thread.turn(overloadedAfterTools(agent), question(), { version: began === "old" ? old : present }))
+            .status,
+          "failed",
+        );
         assert.equal((await thread.retry(overloadedAfterTools(agent))).status, "failed");
         const { status, error } = await thread.retry(agent);
-        assert.deepEqual([status, error, payments, answers, thread.seen.results, await thread.roles()], ["completed", undefined, 1, 1, ["paid 1"], whole]);
+        assert.deepEqual(
+          [status, error, payments, answers, thread.seen.results, await thread.roles()],
+          ["completed", undefined, 1, 1, ["paid 1"], whole],
+        );
         const { usage } = /** @type {any} */ (await log.run(thread.runId));
-        if (name === "the AI SDK") assert.deepEqual(usage.map((/** @type {any} */ { inputTokens }) => inputTokens), [10], "only the tokens of this run");
+        if (name === "the AI SDK")
+          assert.deepEqual(
+            usage.map((/** @type {any} */ { inputTokens }) => inputTokens),
+            [10],
+            "only the tokens of this run",
+          );
       });
     }
 
@@ -405,12 +552,19 @@ for (const [name, framework] of Object.entries(frameworks)) {
         /** @type {string[]} */
         const keys = [];
         /** @type {Agent} */
-        const agent = { plan: [["pay"]], options: { noRepeat }, tools: { pay: async ({ step }) => (keys.push(step.key) === 1 ? thread.leave(step.signal) : "paid") } };
+        const agent = {
+          plan: [["pay"]],
+          options: { noRepeat },
+          tools: { pay: async ({ step }) => (keys.push(step.key) === 1 ? thread.leave(step.signal) : "paid") },
+        };
         assert.equal((await thread.turn(agent, question())).status, "released");
         await thread.lose();
         const { status, error } = await thread.retry(agent);
         const [results, calls] = noRepeat.length > 0 ? [[interrupted], [keys[0]]] : [["paid"], [keys[0], keys[0]]];
-        assert.deepEqual([status, error, keys, thread.seen.results, await thread.results(), await thread.roles()], ["completed", undefined, calls, results, results, whole]);
+        assert.deepEqual(
+          [status, error, keys, thread.seen.results, await thread.results(), await thread.roles()],
+          ["completed", undefined, calls, results, results, whole],
+        );
       });
     }
 
@@ -419,25 +573,61 @@ for (const [name, framework] of Object.entries(frameworks)) {
         const thread = new Thread(framework);
         let payments = 0;
         /** @type {Agent} */
-        const agent = { plan: [["pay"]], approve: ["pay"], options: { approvalsNeed: "write" }, tools: { pay: () => `paid ${++payments}` } };
+        const agent = {
+          plan: [["pay"]],
+          approve: ["pay"],
+          options: { approvalsNeed: "write" },
+          tools: { pay: () => `paid ${++payments}` },
+        };
         await thread.turn(agent, question());
         const failing = fails === "after" ? overloadedAfterTools(agent) : { ...agent, options: { noRepeat: "wrong" } };
         assert.equal((await thread.turn(failing, await thread.answer(true))).status, "failed");
         const { status, error } = await thread.retry(agent);
-        assert.deepEqual([status, error, payments, thread.seen.results, await thread.roles()], ["completed", undefined, 1, ["paid 1"], whole]);
+        assert.deepEqual(
+          [status, error, payments, thread.seen.results, await thread.roles()],
+          ["completed", undefined, 1, ["paid 1"], whole],
+        );
       });
     }
   });
 
   /** messagesWith returns a decision in the framework's own messages. @param {Thread} thread @param {unknown} approved */
   async function messagesWith(thread, approved) {
-    const { interrupts: [{ interruptId: id, interrupt: { toolCallId } }] } = await log.history(thread.id);
-    return name === "the AI SDK" ? [
-      { role: "assistant", content: [{ type: "tool-call", toolCallId, toolName: "pay", input: {} }, { type: "tool-approval-request", approvalId: id, toolCallId }] },
-      { role: "tool", content: [{ type: "tool-approval-response", approvalId: id, approved }] },
-    ] : [
-      { id: "a", role: "assistant", parts: [{ type: "tool-call", id: toolCallId, name: "pay", arguments: "{}", state: "approval-responded", approval: { id, needsApproval: true, approved } }] },
-    ];
+    const {
+      interrupts: [
+        {
+          interruptId: id,
+          interrupt: { toolCallId },
+        },
+      ],
+    } = await log.history(thread.id);
+    return name === "the AI SDK"
+      ? [
+          {
+            role: "assistant",
+            content: [
+              { type: "tool-call", toolCallId, toolName: "pay", input: {} },
+              { type: "tool-approval-request", approvalId: id, toolCallId },
+            ],
+          },
+          { role: "tool", content: [{ type: "tool-approval-response", approvalId: id, approved }] },
+        ]
+      : [
+          {
+            id: "a",
+            role: "assistant",
+            parts: [
+              {
+                type: "tool-call",
+                id: toolCallId,
+                name: "pay",
+                arguments: "{}",
+                state: "approval-responded",
+                approval: { id, needsApproval: true, approved },
+              },
+            ],
+          },
+        ];
   }
 
   describe(`${name}: the table of answers`, { concurrency: 4 }, () => {
@@ -448,9 +638,17 @@ for (const [name, framework] of Object.entries(frameworks)) {
         /** @type {Agent} */
         const agent = { plan: [["pay"]], approve: ["pay"], tools: { pay: () => `paid ${++payments}` } };
         await thread.turn(agent, question());
-        const parentRunId = thread.runId, { resume: [answer] } = await thread.answer(true);
+        const parentRunId = thread.runId,
+          {
+            resume: [answer],
+          } = await thread.answer(true);
         await thread.turn(agent, { resume: [{ ...answer, payload }] });
-        if (means === "no") await thread.turn({ ...agent, options: { messages: await messagesWith(thread, payload && payload.approved) } }, {}, { parentRunId });
+        if (means === "no")
+          await thread.turn(
+            { ...agent, options: { messages: await messagesWith(thread, payload && payload.approved) } },
+            {},
+            { parentRunId },
+          );
         assert.equal(payments, Number(means === "yes" && (payload !== true || name !== "the AI SDK")));
       });
     }
@@ -463,14 +661,29 @@ for (const [name, framework] of Object.entries(frameworks)) {
       /** @type {number[]} */
       const paid = [];
       /** @type {Agent} */
-      const agent = { plan: [], approve: ["pay"], tools: { pay: ({ input }) => (paid.push(input.euros), `paid ${input.euros}`) } };
+      const agent = {
+        plan: [],
+        approve: ["pay"],
+        tools: { pay: ({ input }) => (paid.push(input.euros), `paid ${input.euros}`) },
+      };
       const approvals = new Map();
       for (const euros of [10, 900]) {
-        await thread.turn({ ...agent, calls: ["pay"], input: { euros }, callId: ids === "repeated" ? "call-1" : undefined }, inputFor(euros));
+        await thread.turn(
+          { ...agent, calls: ["pay"], input: { euros }, callId: ids === "repeated" ? "call-1" : undefined },
+          inputFor(euros),
+        );
         const [{ interruptId, runId }] = (await log.history(thread.id)).interrupts.slice(-1);
-        approvals.set(euros, { interruptId, status: "resolved", payload: { approved: true }, metadata: { "runlog.askedBy": runId } });
+        approvals.set(euros, {
+          interruptId,
+          status: "resolved",
+          payload: { approved: true },
+          metadata: { "runlog.askedBy": runId },
+        });
       }
-      const amounts = async () => (await log.history(thread.id)).messages.flatMap(({ toolCalls }) => toolCalls ?? []).map((call) => JSON.parse(call.function.arguments).euros);
+      const amounts = async () =>
+        (await log.history(thread.id)).messages
+          .flatMap(({ toolCalls }) => toolCalls ?? [])
+          .map((call) => JSON.parse(call.function.arguments).euros);
       return { thread, agent, paid, approvals, amounts };
     }
 
@@ -481,13 +694,22 @@ for (const [name, framework] of Object.entries(frameworks)) {
           const resume = [];
           for (const euros of approves) resume.push(approvals.get(euros));
           for (const euros of denies) resume.push({ ...approvals.get(euros), payload: { approved: false } });
-          for (const euros of cancels) resume.push({ ...approvals.get(euros), status: "cancelled", payload: undefined });
+          for (const euros of cancels)
+            resume.push({ ...approvals.get(euros), status: "cancelled", payload: undefined });
           const { error } = await thread.turn(agent, { resume }).catch((error) => ({ error }));
-          if (name === "the AI SDK" && approves.includes(10)) { // the second message has denied that call
-            assert.deepEqual([error?.code, paid], [ids === "repeated" ? "interrupt_not_pending" : "interrupt_outdated", []]);
+          if (name === "the AI SDK" && approves.includes(10)) {
+            // the second message has denied that call
+            assert.deepEqual(
+              [error?.code, paid],
+              [ids === "repeated" ? "interrupt_not_pending" : "interrupt_outdated", []],
+            );
           } else {
             assert.deepEqual([error, paid.splice(0).sort()], [undefined, approves]);
-            for (const euros of approves) assert.deepEqual([thread.seen.results.length, thread.seen.results[euros === 10 ? 0 : 1]], [2, `paid ${euros}`]);
+            for (const euros of approves)
+              assert.deepEqual(
+                [thread.seen.results.length, thread.seen.results[euros === 10 ? 0 : 1]],
+                [2, `paid ${euros}`],
+              );
           }
         }
         assert.deepEqual(await amounts(), [10, 900]);
@@ -498,13 +720,17 @@ for (const [name, framework] of Object.entries(frameworks)) {
       const { thread, agent, paid, approvals } = await askTwice("unique");
       await thread.turn({ ...agent, onModel: () => thread.leave() }, { ...question(), resume: [approvals.get(900)] });
       assert.equal((await thread.host({ ...agent, onModel: () => assert.fail("the model fails") })).status, "failed");
-      assert.deepEqual([(await thread.retry(agent)).status, paid, thread.seen.results[1]], ["completed", [900], "paid 900"]);
+      assert.deepEqual(
+        [(await thread.retry(agent)).status, paid, thread.seen.results[1]],
+        ["completed", [900], "paid 900"],
+      );
     });
 
     it("an approval that is sent again does not count for a later call with the same id", async () => {
       const thread = new Thread(framework);
       const agent = { plan: [], approve: ["pay"], tools: { pay: () => "paid" } };
-      const ask = (/** @type {number} */ euros) => thread.turn({ ...agent, calls: ["pay"], input: { euros }, callId: "call-1" }, question());
+      const ask = (/** @type {number} */ euros) =>
+        thread.turn({ ...agent, calls: ["pay"], input: { euros }, callId: "call-1" }, question());
       await ask(10);
       const approval = await thread.answer(true);
       await thread.turn(agent, approval);
@@ -521,16 +747,28 @@ for (const [name, framework] of Object.entries(frameworks)) {
         { type: "TOOL_CALL_CHUNK", toolCallId: interrupt.toolCallId, toolCallName: "pay", delta: '{"euros":5000}' },
         { type: "RUN_FINISHED", outcome: { type: "interrupt", interrupts: [interrupt] } },
       ];
-      const request = { method: "POST", headers: { Authorization: `Bearer ${cluster.root}` }, body: JSON.stringify(events) };
-      assert.equal((await cluster.fetch(`${cluster.urls[0]}/v1/runs/${crypto.randomUUID()}/events`, request)).status, 200);
+      const request = {
+        method: "POST",
+        headers: { Authorization: `Bearer ${cluster.root}` },
+        body: JSON.stringify(events),
+      };
+      assert.equal(
+        (await cluster.fetch(`${cluster.urls[0]}/v1/runs/${crypto.randomUUID()}/events`, request)).status,
+        200,
+      );
       thread.runId = runId;
       await thread.host(agent);
-      assert.deepEqual(paid.filter((euros) => euros !== 900), []);
+      assert.deepEqual(
+        paid.filter((euros) => euros !== 900),
+        [],
+      );
     });
 
     if (name === "the AI SDK") {
       it("a turn without a message also closes the older call, and the newer one can be approved again", async () => {
-        const { thread, agent, paid, approvals } = await askTwice("unique", (euros) => (euros === 10 ? question() : {}));
+        const { thread, agent, paid, approvals } = await askTwice("unique", (euros) =>
+          euros === 10 ? question() : {},
+        );
         const { error } = await thread.turn(agent, { resume: [...approvals.values()] });
         assert.deepEqual([error?.code, paid], ["interrupt_outdated", []]);
         await thread.turn(agent, { resume: [approvals.get(900)] });
@@ -538,7 +776,10 @@ for (const [name, framework] of Object.entries(frameworks)) {
       });
 
       it("a turn without a message does not replace the open call", async () => {
-        assert.deepEqual(await (await askTwice("repeated", (euros) => (euros === 10 ? question() : {}))).amounts(), [10, 900]);
+        assert.deepEqual(
+          await (await askTwice("repeated", (euros) => (euros === 10 ? question() : {}))).amounts(),
+          [10, 900],
+        );
       });
     } else {
       it("one run can approve both", async () => {
@@ -554,7 +795,12 @@ for (const [name, framework] of Object.entries(frameworks)) {
       const thread = new Thread(framework);
       const paid = { times: 0 };
       /** @type {Agent} */
-      const agent = { plan: [["pay"]], approve: ["pay"], options: { approvalsNeed: "write" }, tools: { pay: () => `paid ${++paid.times}` } };
+      const agent = {
+        plan: [["pay"]],
+        approve: ["pay"],
+        options: { approvalsNeed: "write" },
+        tools: { pay: () => `paid ${++paid.times}` },
+      };
       const page = await thread.page();
       assert.equal((await thread.turn(agent, question(), { asker: page })).status, "waiting");
       return { thread, agent, paid, page };
@@ -562,7 +808,8 @@ for (const [name, framework] of Object.entries(frameworks)) {
 
     it("a page can neither approve, nor use an approval again on a new branch", async () => {
       const { thread, agent, paid, page } = await asked();
-      const parentRunId = thread.runId, yes = await thread.answer(true);
+      const parentRunId = thread.runId,
+        yes = await thread.answer(true);
       await assert.rejects(page.ask(yes, { threadId: thread.id }), { code: "forbidden" });
       assert.deepEqual([(await thread.turn(agent, yes)).status, paid.times], ["completed", 1]);
       await thread.turn(agent, {}, { asker: page, parentRunId });
@@ -572,7 +819,11 @@ for (const [name, framework] of Object.entries(frameworks)) {
     it("an approval in the messages of a page does not count", async () => {
       const { thread, agent, paid, page } = await asked();
       const messages = await messagesWith(thread, true);
-      const { status, error } = await thread.turn({ ...agent, options: { ...agent.options, messages } }, {}, { asker: page });
+      const { status, error } = await thread.turn(
+        { ...agent, options: { ...agent.options, messages } },
+        {},
+        { asker: page },
+      );
       assert.deepEqual([status, error, paid.times, thread.seen.results.length], ["completed", undefined, 0, 1]);
     });
   });
@@ -591,18 +842,44 @@ describe("older versions of the AI SDK", () => {
       { type: "tool-call", toolCallId: unique("call"), toolName: "pay", input: "{}" },
       { type: "finish", finishReason: "tool-calls", usage: { inputTokens: 1, outputTokens: 1 } },
     ];
-    const model = { specificationVersion: "v2", provider: "test", modelId: "script", supportedUrls: {}, doStream: async () => ({ stream: sdk.simulateReadableStream({ chunks }) }) };
-    const tools = { pay: sdk.tool({ inputSchema: sdk.jsonSchema({ type: "object" }), execute: () => ++payments, ...toolOptions }) };
+    const model = {
+      specificationVersion: "v2",
+      provider: "test",
+      modelId: "script",
+      supportedUrls: {},
+      doStream: async () => ({ stream: sdk.simulateReadableStream({ chunks }) }),
+    };
+    const tools = {
+      pay: sdk.tool({ inputSchema: sdk.jsonSchema({ type: "object" }), execute: () => ++payments, ...toolOptions }),
+    };
     const invoke = /** @type {(...args: unknown[]) => Promise<unknown>} */ (aiSdk.invoke);
-    const { status, error } = await (await log.record((run) => invoke(run, ...start(sdk, { model, tools })), { input: question() })).done;
+    const { status, error } = await (
+      await log.record((run) => invoke(run, ...start(sdk, { model, tools })), { input: question() })
+    ).done;
     return { outcome: [status, payments], error: String(error) };
   }
 
   const toolApproval = { pay: "user-approval" };
   for (const [what, message, ...args] of /** @type {Array<[string, RegExp, ...Parameters<typeof pay>]>} */ ([
-    ["6 with toolApproval", /ignores toolApproval.*Node.js 22/, "6", (sdk, options) => [sdk.streamText, { ...options, toolApproval }]],
-    ["6 with toolApproval in an agent", /ignores toolApproval/, "6", (sdk, options) => [new sdk.ToolLoopAgent({ ...options, toolApproval })]],
-    ["5 with needsApproval", /ignores needsApproval, so pay/, "5", (sdk, options) => [sdk.streamText, options], { needsApproval: true }],
+    [
+      "6 with toolApproval",
+      /ignores toolApproval.*Node.js 22/,
+      "6",
+      (sdk, options) => [sdk.streamText, { ...options, toolApproval }],
+    ],
+    [
+      "6 with toolApproval in an agent",
+      /ignores toolApproval/,
+      "6",
+      (sdk, options) => [new sdk.ToolLoopAgent({ ...options, toolApproval })],
+    ],
+    [
+      "5 with needsApproval",
+      /ignores needsApproval, so pay/,
+      "5",
+      (sdk, options) => [sdk.streamText, options],
+      { needsApproval: true },
+    ],
     ["5 with an agent", /old version/, "5", (sdk, options) => [new sdk.Experimental_Agent(options)]],
   ])) {
     it(`version ${what} fails before the tool runs`, async () => {
@@ -613,6 +890,9 @@ describe("older versions of the AI SDK", () => {
   }
 
   it("version 6 asks for needsApproval", async () => {
-    assert.deepEqual((await pay("6", (sdk, options) => [sdk.streamText, options], { needsApproval: true })).outcome, ["waiting", 0]);
+    assert.deepEqual((await pay("6", (sdk, options) => [sdk.streamText, options], { needsApproval: true })).outcome, [
+      "waiting",
+      0,
+    ]);
   });
 });

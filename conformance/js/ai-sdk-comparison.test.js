@@ -12,14 +12,28 @@ import { scripted } from "./scripted-model.js";
  */
 
 /** The SDK has two forms of a denial. `convertToModelMessages` makes an error of it, and runlog keeps the first form. @param {any} message */
-const withOneFormOfDenials = (message) => (message.role !== "tool" ? message : {
-  ...message, content: message.content.map((/** @type {any} */ part) => (part.output?.type === "execution-denied" ? { ...part, output: { type: "error-text", value: part.output.reason } } : part)),
-});
+const withOneFormOfDenials = (message) =>
+  message.role !== "tool"
+    ? message
+    : {
+        ...message,
+        content: message.content.map((/** @type {any} */ part) =>
+          part.output?.type === "execution-denied"
+            ? { ...part, output: { type: "error-text", value: part.output.reason } }
+            : part,
+        ),
+      };
 
 /** `convertToModelMessages` also moves the results of approved calls. prompts.test.js checks the order of results. @param {any} message */
-const withSortedResults = (message) => (message.role !== "tool" ? message : {
-  ...message, content: message.content.toSorted((/** @type {any} */ a, /** @type {any} */ b) => String(a.toolName).localeCompare(b.toolName)),
-});
+const withSortedResults = (message) =>
+  message.role !== "tool"
+    ? message
+    : {
+        ...message,
+        content: message.content.toSorted((/** @type {any} */ a, /** @type {any} */ b) =>
+          String(a.toolName).localeCompare(b.toolName),
+        ),
+      };
 
 /**
  * agentOf returns the agent of one host, with its options.
@@ -29,20 +43,37 @@ const withSortedResults = (message) => (message.role !== "tool" ? message : {
 function agentOf({ script = [], options }, witness) {
   const model = scripted(() => {
     const { prompt, abortSignal: _, headers: __, ...settings } = /** @type {any} */ (model.doStreamCalls.at(-1));
-    const { turn, tries } = witness.prompt({ prompt: prompt.map(withOneFormOfDenials).map(withSortedResults), ...settings });
+    const { turn, tries } = witness.prompt({
+      prompt: prompt.map(withOneFormOfDenials).map(withSortedResults),
+      ...settings,
+    });
     return script[turn]?.(tries) ?? say("answer ", fresh());
   });
   /** @type {import("./ai-sdk-features.js").Kit["tool"]} */
   const toolOf = (name, execute = () => ({ receipt: fresh() }), more = {}) => ({
-    [name]: tool({ inputSchema: z.looseObject({}), execute: (input, given) => (witness.effect(name, input, given.step), execute(input, given)), ...more }),
+    [name]: tool({
+      inputSchema: z.looseObject({}),
+      execute: (input, given) => (witness.effect(name, input, given.step), execute(input, given)),
+      ...more,
+    }),
   });
   const { agent = streamText, ...settings } = options?.({ model, tool: toolOf }) ?? {};
-  return { agent, settings: /** @type {any} */ (typeof agent === "function" ? { model, stopWhen: stepCountIs(9), ...settings } : settings) };
+  return {
+    agent,
+    settings: /** @type {any} */ (
+      typeof agent === "function" ? { model, stopWhen: stepCountIs(9), ...settings } : settings
+    ),
+  };
 }
 
 /** @param {any} result */
 async function summaryOf(result) {
-  const [text, finishReason, { totalTokens }, steps] = await Promise.all([result.text, result.finishReason, result.totalUsage, result.steps]);
+  const [text, finishReason, { totalTokens }, steps] = await Promise.all([
+    result.text,
+    result.finishReason,
+    result.totalUsage,
+    result.steps,
+  ]);
   return { text, finishReason, totalTokens, steps: steps.length, output: await result.output.catch(String) };
 }
 
@@ -55,11 +86,21 @@ async function summaryOf(result) {
 const direct = (world, feature, answers) => ({
   async sendMessages(/** @type {any} */ { messages }) {
     const { agent, settings } = agentOf(feature, world.witness());
-    const options = { ...settings, onError() {}, messages: await convertToModelMessages(messages, { tools: settings.tools ?? agent.tools }) };
+    const options = {
+      ...settings,
+      onError() {},
+      messages: await convertToModelMessages(messages, { tools: settings.tools ?? agent.tools }),
+    };
     const result = await (typeof agent === "function" ? agent(options) : agent.stream(options));
     answers.push(summaryOf(result).then((summary) => world.results.push(summary)));
-    const onError = (/** @type {unknown} */ error) => (typeof error === "string" || error instanceof Error ? String(error) : JSON.stringify(error));
-    return result.toUIMessageStream({ originalMessages: messages, generateMessageId: fresh, sendSources: true, onError });
+    const onError = (/** @type {unknown} */ error) =>
+      typeof error === "string" || error instanceof Error ? String(error) : JSON.stringify(error);
+    return result.toUIMessageStream({
+      originalMessages: messages,
+      generateMessageId: fresh,
+      sendSources: true,
+      onError,
+    });
   },
 });
 
@@ -70,13 +111,16 @@ const direct = (world, feature, answers) => ({
  * @param {Promise<unknown>[]} answers
  */
 function logged(world, feature, answers) {
-  const log = /** @type {import("@runlog/client").Runlog} */ (world.log), ask = log.ask.bind(log);
+  const log = /** @type {import("@runlog/client").Runlog} */ (world.log),
+    ask = log.ask.bind(log);
   log.ask = async (/** @type {[any, any?]} */ ...request) => {
     const asked = await ask(...request);
-    answers.push(world.host(asked.runId, async (run, witness) => {
-      const { agent, settings } = agentOf(feature, witness);
-      return summaryOf(await invoke(run, agent, settings));
-    }));
+    answers.push(
+      world.host(asked.runId, async (run, witness) => {
+        const { agent, settings } = agentOf(feature, witness);
+        return summaryOf(await invoke(run, agent, settings));
+      }),
+    );
     return asked;
   };
   return chatTransport(log);
@@ -86,28 +130,47 @@ function logged(world, feature, answers) {
 class Chat extends AbstractChat {}
 
 /** The prompts have the outputs of tools. A page gets them as JSON, but here the SDK alone sends no JSON. @param {any[]} messages */
-const shown = (messages) => messages.map(({ role, parts }) => [role, ...parts.filter((/** @type {any} */ { type }) => type !== "step-start").map(
-  (/** @type {any} */ { type, text, url, toolCallId, state, input, errorText }) =>
-    (toolCallId ? { type, toolCallId, state, input: state === "output-error" ? undefined : input, errorText } : { type, text, url }))]);
+const shown = (messages) =>
+  messages.map(({ role, parts }) => [
+    role,
+    ...parts
+      .filter((/** @type {any} */ { type }) => type !== "step-start")
+      .map((/** @type {any} */ { type, text, url, toolCallId, state, input, errorText }) =>
+        toolCallId
+          ? { type, toolCallId, state, input: state === "output-error" ? undefined : input, errorText }
+          : { type, text, url },
+      ),
+  ]);
 
 /** A page gets calls and sources when the model has ended, with the input of the model. `watch` then shows the log. @param {any[]} messages */
-const live = (messages) => shown(messages).map((parts) => parts.map((part) => JSON.stringify([part.type, part.state, part.text, part.errorText])).sort());
+const live = (messages) =>
+  shown(messages).map((parts) =>
+    parts.map((part) => JSON.stringify([part.type, part.state, part.text, part.errorText])).sort(),
+  );
 
 compare("ai-sdk.md", features, async (world, feature) => {
   /** @type {Promise<unknown>[]} */
   const answers = [];
   /** @type {import("ai").ChatState<any>} */
   const state = {
-    status: "ready", error: undefined, messages: [], snapshot: (thing) => structuredClone(thing),
+    status: "ready",
+    error: undefined,
+    messages: [],
+    snapshot: (thing) => structuredClone(thing),
     pushMessage: (message) => void (state.messages = [...state.messages, structuredClone(message)]),
     popMessage: () => void (state.messages = state.messages.slice(0, -1)),
     replaceMessage: (i, message) => void (state.messages = state.messages.with(i, structuredClone(message))),
   };
-  const chat = new Chat({ id: crypto.randomUUID(), state, transport: /** @type {any} */ ((world.log ? logged : direct)(world, feature, answers)) });
+  const chat = new Chat({
+    id: crypto.randomUUID(),
+    state,
+    transport: /** @type {any} */ ((world.log ? logged : direct)(world, feature, answers)),
+  });
   const send = async (/** @type {any} */ message) => (await chat.sendMessage(message), Promise.all(answers));
   await send(feature.question ?? { text: "Go" });
   if (feature.decide) {
-    for (const part of chat.lastMessage.parts) if (["approval-requested", "input-available"].includes(part.state)) await feature.decide(chat, part);
+    for (const part of chat.lastMessage.parts)
+      if (["approval-requested", "input-available"].includes(part.state)) await feature.decide(chat, part);
     await send(undefined);
   }
   world.dangerous = false;

@@ -45,7 +45,11 @@ async function ownLoop(_, run, { tools, calls = [], input, callId = crypto.rando
     if (!toolCall || response?.approved !== true) continue;
     await run.tool(interrupt.toolCallId, (step) => {
       if (response.editedArgs) step.toolCall(interrupt.toolCallId, toolCall.name, response.editedArgs);
-      return tools[toolCall.name]({ step, context: undefined, input: response.editedArgs ?? JSON.parse(toolCall.arguments) });
+      return tools[toolCall.name]({
+        step,
+        context: undefined,
+        input: response.editedArgs ?? JSON.parse(toolCall.arguments),
+      });
     });
   }
   await run.step("model", (step) => {
@@ -58,16 +62,24 @@ async function ownLoop(_, run, { tools, calls = [], input, callId = crypto.rando
 const hosts = /** @type {Record<string, Framework>} */ ({ ...frameworks, "an own loop": ownLoop });
 const user = (/** @type {string} */ content) => ({ id: unique("message"), role: "user", content });
 const eurosOf = (/** @type {ListedInterrupt} */ { toolCall }) => JSON.parse(toolCall?.arguments ?? "").euros;
-const decision = (/** @type {ListedInterrupt} */ { interruptId, runId }, /** @type {unknown} */ payload) => [{ interruptId, status: "resolved", payload, metadata: { "runlog.askedBy": runId } }];
-const twinOf = (/** @type {ListedInterrupt} */ { interrupt }) =>
-  ({ id: unique("twin"), role: "assistant", toolCalls: [{ id: interrupt.toolCallId, type: "function", function: { name: "pay", arguments: '{"euros":7000}' } }] });
+const decision = (/** @type {ListedInterrupt} */ { interruptId, runId }, /** @type {unknown} */ payload) => [
+  { interruptId, status: "resolved", payload, metadata: { "runlog.askedBy": runId } },
+];
+const twinOf = (/** @type {ListedInterrupt} */ { interrupt }) => ({
+  id: unique("twin"),
+  role: "assistant",
+  toolCalls: [{ id: interrupt.toolCallId, type: "function", function: { name: "pay", arguments: '{"euros":7000}' } }],
+});
 const breakOff = () => assert.fail("the run breaks off");
 
 /** An older node sends no calls with a thread. @param {any} url @param {RequestInit} [init] */
 async function asOlderNode(url, init) {
   const response = await fetch(url, init);
   if (!String(url).includes("/v1/threads/")) return response;
-  return Response.json(JSON.parse(await response.text(), (name, value) => (name === "toolCall" ? undefined : value)), { status: response.status });
+  return Response.json(
+    JSON.parse(await response.text(), (name, value) => (name === "toolCall" ? undefined : value)),
+    { status: response.status },
+  );
 }
 
 /** Chat is a thread whose tool `pay` needs an approval. */
@@ -93,15 +105,29 @@ class Chat {
     const { runId, code } = await log.ask(input, { threadId: this.threadId, ...branch }).catch((error) => error);
     if (code) return { outcome: code, paid: [] };
     const invoke = (/** @type {RecordContext} */ run, /** @type {any} */ options) =>
-      this.framework({ aiSdk, tanstack }, run, { plan: [], approve: ["pay"], tools: { pay: ({ input }) => this.pay(input) }, options, ...agent });
-    await (await this.client.record(async (run) => void (await around((options) => invoke(run, options), run)), { runId, input })).done;
+      this.framework({ aiSdk, tanstack }, run, {
+        plan: [],
+        approve: ["pay"],
+        tools: { pay: ({ input }) => this.pay(input) },
+        options,
+        ...agent,
+      });
+    await (
+      await this.client.record(async (run) => void (await around((options) => invoke(run, options), run)), {
+        runId,
+        input,
+      })
+    ).done;
     const { status, error } = /** @type {any} */ (await log.run(runId));
     return { outcome: error?.code ?? status, paid: this.got.map(({ euros }) => euros) };
   }
 
   /** request returns the approval request for a new call. @param {number} euros @param {Parameters<Chat["turn"]>[1]} [how] */
   async request(euros, how) {
-    assert.equal((await this.turn({ messages: [user("Pay.")] }, { calls: ["pay"], input: { euros }, ...how })).outcome, "waiting");
+    assert.equal(
+      (await this.turn({ messages: [user("Pay.")] }, { calls: ["pay"], input: { euros }, ...how })).outcome,
+      "waiting",
+    );
     return (await this.listed())[0];
   }
 
@@ -124,23 +150,35 @@ class Chat {
 
   /** write appends a run of another server, which fails. The cluster can reject it. @param {object} input @param {object} event */
   async write(input, event) {
-    const body = JSON.stringify([{ type: "RUN_STARTED", threadId: this.threadId, input }, event, { type: "RUN_ERROR", message: "stopped" }]);
+    const body = JSON.stringify([
+      { type: "RUN_STARTED", threadId: this.threadId, input },
+      event,
+      { type: "RUN_ERROR", message: "stopped" },
+    ]);
     const response = await fetch(`${cluster.urls[0]}/v1/runs/${crypto.randomUUID()}/events`, { method: "POST", body });
     assert.ok([200, 409].includes(response.status), await response.text());
   }
 
   /** editAndStop leaves the call of a reopened request with 9000 euros. @param {ListedInterrupt} shown */
   editAndStop(shown) {
-    const edit = { type: "TOOL_CALL_CHUNK", toolCallId: shown.interrupt.toolCallId, toolCallName: "pay", delta: '{"euros":9000}' };
+    const edit = {
+      type: "TOOL_CALL_CHUNK",
+      toolCallId: shown.interrupt.toolCallId,
+      toolCallName: "pay",
+      delta: '{"euros":9000}',
+    };
     return this.write({ resume: decision(shown, { approved: true, editedArgs: { euros: 9000 } }) }, edit);
   }
 }
 
 /** @param {string} host @param {number} seed */
 async function playChat(host, seed) {
-  const next = random(seed), pick = /** @type {<T>(...some: T[]) => T} */ ((...some) => some[Math.floor(next() * some.length)]);
-  const chat = new Chat(host, pick(log, runlog(cluster.urls, { fetch: asOlderNode }))), callId = pick(undefined, "call");
-  const story = /** @type {unknown[]} */ ([]), finished = new Set();
+  const next = random(seed),
+    pick = /** @type {<T>(...some: T[]) => T} */ ((...some) => some[Math.floor(next() * some.length)]);
+  const chat = new Chat(host, pick(log, runlog(cluster.urls, { fetch: asOlderNode }))),
+    callId = pick(undefined, "call");
+  const story = /** @type {unknown[]} */ ([]),
+    finished = new Set();
   /** The runs that have asked on the newest branch. @type {string[]} */
   let askers = [];
 
@@ -152,28 +190,54 @@ async function playChat(host, seed) {
     const fault = pick({}, {}, {}, { around: breakOff }, { onModel: breakOff });
     const { outcome, paid } = await chat.approve(shown, { editedArgs, messages, ...fault });
     story.push({ approves: eurosOf(shown), editedArgs, messages, fault: Object.keys(fault), outcome, paid });
-    const euros = editedArgs?.euros ?? eurosOf(shown), mayRun = askers.includes(shown.runId);
-    const isDone = outcome === "completed" || outcome === "waiting", isPlain = isFresh && !fault.around && messages[0] !== twin;
+    const euros = editedArgs?.euros ?? eurosOf(shown),
+      mayRun = askers.includes(shown.runId);
+    const isDone = outcome === "completed" || outcome === "waiting",
+      isPlain = isFresh && !fault.around && messages[0] !== twin;
     if (finished.has(shown.runId)) assert.deepEqual(paid, [], "a finished call runs again");
     else if (!mayRun) assert.deepEqual([isDone, paid], [false, []]);
     else if (isDone || isPlain || paid.length > 0) assert.deepEqual(paid, [euros]);
-    if (!isDone) assert.ok((await chat.listed()).some(({ runId }) => runId === shown.runId), "the request is open");
+    if (!isDone)
+      assert.ok(
+        (await chat.listed()).some(({ runId }) => runId === shown.runId),
+        "the request is open",
+      );
     if (paid.length > 0) finished.add(shown.runId);
   }
 
   try {
     for (let euros = 1, isFresh = false; euros <= 14; euros++) {
-      const listed = await chat.listed(), shown = pick(listed[0], pick(...listed));
-      const action = shown ? pick("approve", "approve", "approve", "approve", "edit and stop", "request", "request", "regenerate", "talk", "deny", "snapshot") : "request";
+      const listed = await chat.listed(),
+        shown = pick(listed[0], pick(...listed));
+      const action = shown
+        ? pick(
+            "approve",
+            "approve",
+            "approve",
+            "approve",
+            "edit and stop",
+            "request",
+            "request",
+            "regenerate",
+            "talk",
+            "deny",
+            "snapshot",
+          )
+        : "request";
       story.push(`${euros}: ${action} ${shown ? eurosOf(shown) : ""}`);
       if (action === "approve") await approve(shown, isFresh && shown === listed[0]);
       if (action === "edit and stop") await chat.editAndStop(shown);
       if (action === "snapshot") await chat.write({}, { type: "MESSAGES_SNAPSHOT", messages: [user("Hello")] });
       if (action === "talk") assert.deepEqual((await chat.turn({ messages: [user("Hello")] })).paid, []);
-      if (action === "deny") assert.deepEqual((await chat.turn({ resume: decision(shown, { approved: false }) }, pick({}, { onModel: breakOff }))).paid, []);
+      if (action === "deny")
+        assert.deepEqual(
+          (await chat.turn({ resume: decision(shown, { approved: false }) }, pick({}, { onModel: breakOff }))).paid,
+          [],
+        );
       if (!(isFresh = action === "request" || action === "regenerate")) continue;
       if (action === "regenerate") askers = askers.slice(0, -1);
-      const branch = action === "request" ? {} : askers.length > 0 ? { parentRunId: askers.at(-1) } : { newBranch: true };
+      const branch =
+        action === "request" ? {} : askers.length > 0 ? { parentRunId: askers.at(-1) } : { newBranch: true };
       askers.push((await chat.request(euros, { callId, branch })).runId);
       assert.deepEqual(chat.got, []);
     }
@@ -186,15 +250,21 @@ const paid = (/** @type {number} */ euros) => ({ outcome: "completed", paid: [eu
 const unpaid = (/** @type {string} */ outcome) => ({ outcome, paid: [] });
 
 it("a payload that is no decision pays nothing, and causes a warning", async (t) => {
-  const warn = t.mock.method(console, "warn", () => {}), chat = new Chat("the AI SDK");
-  for (const payload of [{ status: "booked" }, true]) assert.deepEqual(await chat.turn({ resume: decision(await chat.request(10), payload) }), unpaid("completed"));
-  assert.match(warn.mock.calls.map((call) => call.arguments).join(), /takes the payload of a decision for a denial.*Send the payload \{"approved": true\}/);
+  const warn = t.mock.method(console, "warn", () => {}),
+    chat = new Chat("the AI SDK");
+  for (const payload of [{ status: "booked" }, true])
+    assert.deepEqual(await chat.turn({ resume: decision(await chat.request(10), payload) }), unpaid("completed"));
+  assert.match(
+    warn.mock.calls.map((call) => call.arguments).join(),
+    /takes the payload of a decision for a denial.*Send the payload \{"approved": true\}/,
+  );
 });
 
 for (const host of Object.keys(hosts)) {
   describe(host, { concurrency: 4 }, () => {
     const isSdk = host === "the AI SDK";
-    for (let seed = 1; seed <= Number(process.env.APPROVAL_SEEDS ?? 3); seed++) it(`random chat ${seed}`, () => playChat(host, seed));
+    for (let seed = 1; seed <= Number(process.env.APPROVAL_SEEDS ?? 3); seed++)
+      it(`random chat ${seed}`, () => playChat(host, seed));
 
     it("an edit applies, and the transcript has it", async () => {
       const chat = new Chat(host);
@@ -229,49 +299,84 @@ for (const host of Object.keys(hosts)) {
     });
 
     it("only the replacement of a call runs", async () => {
-      const chat = new Chat(host), replaced = await chat.request(10), shown = await chat.request(20, { branch: { newBranch: true } });
-      assert.deepEqual([await chat.approve(replaced), await chat.approve(shown)], [unpaid("interrupt_outdated"), paid(20)]);
+      const chat = new Chat(host),
+        replaced = await chat.request(10),
+        shown = await chat.request(20, { branch: { newBranch: true } });
+      assert.deepEqual(
+        [await chat.approve(replaced), await chat.approve(shown)],
+        [unpaid("interrupt_outdated"), paid(20)],
+      );
     });
 
     it("the replacement stays open if its call's old version is denied or cancelled", async () => {
       for (const closing of [{ status: "resolved", payload: { approved: false } }, { status: "cancelled" }]) {
-        const chat = new Chat(host), { interruptId } = await chat.request(10), shown = await chat.request(20, { branch: { newBranch: true } });
-        assert.deepEqual([await chat.turn({ resume: [{ interruptId, ...closing }] }), await chat.approve(shown)], [unpaid("completed"), paid(20)]);
+        const chat = new Chat(host),
+          { interruptId } = await chat.request(10),
+          shown = await chat.request(20, { branch: { newBranch: true } });
+        assert.deepEqual(
+          [await chat.turn({ resume: [{ interruptId, ...closing }] }), await chat.approve(shown)],
+          [unpaid("completed"), paid(20)],
+        );
       }
     });
 
     it("only an own loop may go on after an outdated approval", async () => {
-      const chat = new Chat(host), replaced = await chat.request(10);
+      const chat = new Chat(host),
+        replaced = await chat.request(10);
       await chat.request(20, { branch: { newBranch: true } });
-      assert.deepEqual(await chat.approve(replaced, { around: (invoke) => invoke().catch(() => {}) }), unpaid(host in frameworks ? "interrupt_outdated" : "completed"));
+      assert.deepEqual(
+        await chat.approve(replaced, { around: (invoke) => invoke().catch(() => {}) }),
+        unpaid(host in frameworks ? "interrupt_outdated" : "completed"),
+      );
     });
 
     if (!(host in frameworks)) return;
 
     it("a fallback gets the result of the first loop", async () => {
       for (const messages of [[], [user("Yes, thanks")]]) {
-        const chat = new Chat(host), options = { approvalsNeed: "write" }, seen = /** @type {string[][]} */ ([]);
+        const chat = new Chat(host),
+          options = { approvalsNeed: "write" },
+          seen = /** @type {string[][]} */ ([]);
         const shown = await chat.request(10, { options });
-        assert.deepEqual(await chat.approve(shown, {
-          options, messages, onModel: ({ results }) => seen.push(results) === 1 && breakOff(), around: (invoke) => invoke().catch(() => invoke()),
-        }), paid(10));
+        assert.deepEqual(
+          await chat.approve(shown, {
+            options,
+            messages,
+            onModel: ({ results }) => seen.push(results) === 1 && breakOff(),
+            around: (invoke) => invoke().catch(() => invoke()),
+          }),
+          paid(10),
+        );
         assert.match(String(seen), /^(paid \w+),\1$/);
       }
     });
 
     for (const inSteps of [false, true]) {
       it(`loops ${inSteps ? "in steps" : "in a row"} share one result, also after a takeover`, async () => {
-        const chat = new Chat(host), input = { resume: decision(await chat.request(10), { approved: true }) }, seen = /** @type {string[][]} */ ([]);
-        const { runId } = await log.ask(input, { threadId: chat.threadId }), leaving = runlog(cluster.urls), statuses = [];
+        const chat = new Chat(host),
+          input = { resume: decision(await chat.request(10), { approved: true }) },
+          seen = /** @type {string[][]} */ ([]);
+        const { runId } = await log.ask(input, { threadId: chat.threadId }),
+          leaving = runlog(cluster.urls),
+          statuses = [];
         /** @type {Agent} */
-        const agent = { plan: [], approve: ["pay"], tools: { pay: ({ input }) => chat.pay(input) }, onModel: ({ results }) => seen.push(results) };
+        const agent = {
+          plan: [],
+          approve: ["pay"],
+          tools: { pay: ({ input }) => chat.pay(input) },
+          onModel: ({ results }) => seen.push(results),
+        };
         for (const client of [leaving, log]) {
-          const { done } = await client.record(async (run) => {
-            const invoke = async () => void (await chat.framework({ aiSdk, tanstack }, run, agent)), loop = () => (inSteps ? run.step("loop", invoke) : invoke());
-            await loop();
-            await loop();
-            await (client === leaving ? new Promise(() => void leaving.drain({ withinMs: 0 })) : loop());
-          }, { runId, input });
+          const { done } = await client.record(
+            async (run) => {
+              const invoke = async () => void (await chat.framework({ aiSdk, tanstack }, run, agent)),
+                loop = () => (inSteps ? run.step("loop", invoke) : invoke());
+              await loop();
+              await loop();
+              await (client === leaving ? new Promise(() => void leaving.drain({ withinMs: 0 })) : loop());
+            },
+            { runId, input },
+          );
           statuses.push((await done).status);
         }
         assert.deepEqual([statuses, chat.got], [["released", "completed"], [{ euros: 10 }]]);
@@ -282,65 +387,118 @@ for (const host of Object.keys(hosts)) {
     if (!isSdk && host !== "TanStack AI") return;
 
     it("messages that change the call fail the run, even if the agent tries again without them", async () => {
-      const chat = new Chat(host), shown = await chat.request(900);
+      const chat = new Chat(host),
+        shown = await chat.request(900);
       for (const euros of [100, 5000]) {
-        assert.deepEqual(await chat.approve(shown, { async around(invoke, run) {
-          const history = await run.history(), messages = isSdk ? await aiSdk.toModelMessages(history) : tanstack.toChatMessages(history.messages);
-          await invoke({ messages: JSON.parse(JSON.stringify(messages).replace(/(?<=euros\\?":)900/g, String(euros))) }).catch(() => invoke());
-        } }), unpaid("edit_not_supported"));
+        assert.deepEqual(
+          await chat.approve(shown, {
+            async around(invoke, run) {
+              const history = await run.history(),
+                messages = isSdk ? await aiSdk.toModelMessages(history) : tanstack.toChatMessages(history.messages);
+              await invoke({
+                messages: JSON.parse(JSON.stringify(messages).replace(/(?<=euros\\?":)900/g, String(euros))),
+              }).catch(() => invoke());
+            },
+          }),
+          unpaid("edit_not_supported"),
+        );
       }
       assert.deepEqual(await chat.approve(shown), paid(900));
     });
 
     it("the agent may execute the call in a step, and invoke without the tool", async () => {
-      const chat = new Chat(host), options = { messages: [{ role: "user", content: "Confirm." }], ...(isSdk ? { tools: {} } : { tools: [], resume: [] }) };
-      assert.deepEqual(await chat.approve(await chat.request(10), { around: (invoke, run) => run.step("pay", () => chat.pay({ euros: 10 })).then(() => invoke(options)) }), paid(10));
+      const chat = new Chat(host),
+        options = {
+          messages: [{ role: "user", content: "Confirm." }],
+          ...(isSdk ? { tools: {} } : { tools: [], resume: [] }),
+        };
+      assert.deepEqual(
+        await chat.approve(await chat.request(10), {
+          around: (invoke, run) => run.step("pay", () => chat.pay({ euros: 10 })).then(() => invoke(options)),
+        }),
+        paid(10),
+      );
     });
 
     it("a loop does not repeat the agent's own tool", async () => {
-      const chat = new Chat(host), shown = await chat.request(10), id = String(shown.interrupt.toolCallId);
-      assert.deepEqual(await chat.approve(shown, { around: (invoke, run) => run.tool(id, () => chat.pay({ euros: 10 })).then(() => invoke()) }), paid(10));
+      const chat = new Chat(host),
+        shown = await chat.request(10),
+        id = String(shown.interrupt.toolCallId);
+      assert.deepEqual(
+        await chat.approve(shown, {
+          around: (invoke, run) => run.tool(id, () => chat.pay({ euros: 10 })).then(() => invoke()),
+        }),
+        paid(10),
+      );
     });
 
     it("a call runs if a replaced branch has used its id", async () => {
-      const chat = new Chat(host), callId = "call";
+      const chat = new Chat(host),
+        callId = "call";
       await chat.approve(await chat.request(10, { callId }));
       assert.deepEqual(await chat.approve(await chat.request(20, { callId, branch: { newBranch: true } })), paid(20));
     });
 
     it("a second call with the id of the approved one does not run", async () => {
-      const chat = new Chat(host), shown = await chat.request(10);
+      const chat = new Chat(host),
+        shown = await chat.request(10);
       assert.deepEqual(await chat.approve(shown, { messages: [twinOf(shown), user("Yes, thanks")] }), paid(10));
     });
 
     for (const ownMessages of [false, true]) {
       it(`the schema gets the call that was shown, ${ownMessages ? "with" : "without"} the option messages`, async () => {
-        const chat = new Chat(host), inputSchema = z.object({ euros: z.number().transform((euros) => euros * 100), to: z.string().default("card") });
-        const tools = isSdk ? { pay: tool({ inputSchema, needsApproval: true, execute: chat.pay }) } : [toolOf("pay", chat.pay, { inputSchema, needsApproval: true })];
+        const chat = new Chat(host),
+          inputSchema = z.object({
+            euros: z.number().transform((euros) => euros * 100),
+            to: z.string().default("card"),
+          });
+        const tools = isSdk
+          ? { pay: tool({ inputSchema, needsApproval: true, execute: chat.pay }) }
+          : [toolOf("pay", chat.pay, { inputSchema, needsApproval: true })];
         const shown = await chat.request(10, { options: { tools } });
         await chat.editAndStop(shown);
-        await chat.approve(shown, { async around(invoke, run) {
-          const history = await run.history(), messages = isSdk ? await aiSdk.toModelMessages(history) : tanstack.toChatMessages(history.messages);
-          await invoke({ tools, ...(ownMessages && { messages }) });
-        } });
+        await chat.approve(shown, {
+          async around(invoke, run) {
+            const history = await run.history(),
+              messages = isSdk ? await aiSdk.toModelMessages(history) : tanstack.toChatMessages(history.messages);
+            await invoke({ tools, ...(ownMessages && { messages }) });
+          },
+        });
         assert.deepEqual(chat.got, [{ euros: 1000, to: "card" }]);
       });
     }
 
     it("the run fails if the run that asked is deleted after the approval", async () => {
-      const chat = new Chat(host), shown = await chat.request(10);
-      const around = (/** @type {() => unknown} */ invoke) => fetch(`${cluster.urls[0]}/v1/runs/${shown.runId}`, { method: "DELETE" }).then(() => invoke()).catch(() => {});
+      const chat = new Chat(host),
+        shown = await chat.request(10);
+      const around = (/** @type {() => unknown} */ invoke) =>
+        fetch(`${cluster.urls[0]}/v1/runs/${shown.runId}`, { method: "DELETE" })
+          .then(() => invoke())
+          .catch(() => {});
       assert.deepEqual(await chat.approve(shown, { around }), unpaid("interrupt_outdated"));
     });
 
     it("a loop that skips the call fails the run, unless a later loop executes it", async () => {
-      const chat = new Chat(host), shown = await chat.request(10), aside = { messages: [{ role: "user", content: "Find a title." }], ...(!isSdk && { resume: [] }) };
-      assert.deepEqual(await chat.approve(shown, { around: (invoke) => invoke(aside), branch: { parentRunId: shown.runId } }), unpaid("approved_call_skipped"));
-      assert.deepEqual(await chat.approve(shown, { around: (invoke) => invoke(aside).then(() => invoke()), branch: { parentRunId: shown.runId } }), paid(10));
+      const chat = new Chat(host),
+        shown = await chat.request(10),
+        aside = { messages: [{ role: "user", content: "Find a title." }], ...(!isSdk && { resume: [] }) };
+      assert.deepEqual(
+        await chat.approve(shown, { around: (invoke) => invoke(aside), branch: { parentRunId: shown.runId } }),
+        unpaid("approved_call_skipped"),
+      );
+      assert.deepEqual(
+        await chat.approve(shown, {
+          around: (invoke) => invoke(aside).then(() => invoke()),
+          branch: { parentRunId: shown.runId },
+        }),
+        paid(10),
+      );
     });
 
     it("the host's own code may skip the call", async () => {
-      const skips = [{ type: "skip", result: "no" }, { type: "abort" }].map((verdict) => ({ middleware: [{ onBeforeToolCall: () => verdict }] }));
+      const skips = [{ type: "skip", result: "no" }, { type: "abort" }].map((verdict) => ({
+        middleware: [{ onBeforeToolCall: () => verdict }],
+      }));
       for (const options of isSdk ? [{ toolApproval: { pay: "denied" } }] : skips) {
         const chat = new Chat(host);
         assert.deepEqual(await chat.approve(await chat.request(10), { options }), unpaid("completed"));
@@ -348,9 +506,16 @@ for (const host of Object.keys(hosts)) {
     });
 
     it("a tool of the browser may act later", async () => {
-      const tools = isSdk ? { pay: { inputSchema: z.object({}), needsApproval: true } } : [{ ...toolOf("pay", () => {}, { needsApproval: true }), execute: undefined }];
-      const chat = new Chat(host), options = { tools }, messages = [user("Yes, thanks")];
-      assert.deepEqual(await chat.approve(await chat.request(10, { options }), { options, messages }), unpaid(isSdk ? "completed" : "waiting"));
+      const tools = isSdk
+        ? { pay: { inputSchema: z.object({}), needsApproval: true } }
+        : [{ ...toolOf("pay", () => {}, { needsApproval: true }), execute: undefined }];
+      const chat = new Chat(host),
+        options = { tools },
+        messages = [user("Yes, thanks")];
+      assert.deepEqual(
+        await chat.approve(await chat.request(10, { options }), { options, messages }),
+        unpaid(isSdk ? "completed" : "waiting"),
+      );
     });
   });
 }
@@ -504,13 +669,13 @@ describe("an edit with the AI SDK", { concurrency: 4 }, () => {
     /** @type {Record<string, (input: any, threadId: string) => Promise<{ runId: string }>>} */
     const senders = {
       "a ticket": (input, threadId) => browser.ask(input, { threadId }),
-      "submit": (input, threadId) => backend.submit(input, { threadId }),
+      submit: (input, threadId) => backend.submit(input, { threadId }),
       "submit of 5ad7ccf2": (input, threadId) => released[14].runlog(urls, options).submit(input, { threadId }),
       "submit of a141172b": (input, threadId) => released[15].runlog(urls, options).submit(input, { threadId }),
       async "a forged mark"(input, threadId) {
         const runId = crypto.randomUUID();
         const metadata = { "runlog.trustedEdits": true };
-        const headers = { "Authorization": `Bearer ${ticket}`, "Content-Type": "application/json" };
+        const headers = { Authorization: `Bearer ${ticket}`, "Content-Type": "application/json" };
         const body = JSON.stringify({ type: "RUN_STARTED", threadId, input, metadata });
         assert.equal(
           (await secure.fetch(`${urls[0]}/v1/stream/runs/${runId}`, { method: "PUT", headers, body })).status,
@@ -518,7 +683,7 @@ describe("an edit with the AI SDK", { concurrency: 4 }, () => {
         );
         return { runId };
       },
-      "ask": (input, threadId) => backend.ask(input, { threadId }),
+      ask: (input, threadId) => backend.ask(input, { threadId }),
       "ask of 5ad7ccf2": (input, threadId) => released[14].runlog(urls, options).ask(input, { threadId }),
     };
     for (const [name, send] of Object.entries(senders)) {
@@ -681,29 +846,48 @@ describe("the loops of the guides", { concurrency: 4 }, () => {
 
 for (const asksLate of [false, true]) {
   it(`a stale tab cannot approve a call that was requested ${asksLate ? "during" : "before"} a regenerate`, async () => {
-    const chat = new Chat("TanStack AI"), { threadId } = chat, input = { messages: [user("Pay.")] };
+    const chat = new Chat("TanStack AI"),
+      { threadId } = chat,
+      input = { messages: [user("Pay.")] };
     const request = async (/** @type {{ runId: string }} */ { runId }) => {
-      await (await log.record((run) => ownLoop(undefined, run, { plan: [], tools: {}, calls: ["pay"], input: { euros: 10 } }), { runId, input })).done;
+      await (
+        await log.record(
+          (run) => ownLoop(undefined, run, { plan: [], tools: {}, calls: ["pay"], input: { euros: 10 } }),
+          { runId, input },
+        )
+      ).done;
       return (await chat.listed())[0];
     };
     const first = await log.submit(input, { threadId });
     let stale = asksLate ? undefined : await request(first);
-    const page = runlog(cluster.urls, { async fetch(url, init) {
-      if (init?.method === "POST") stale ??= await request(first);
-      return fetch(url, init);
-    } });
+    const page = runlog(cluster.urls, {
+      async fetch(url, init) {
+        if (init?.method === "POST") stale ??= await request(first);
+        return fetch(url, init);
+      },
+    });
     const shown = await request(await page.submit(input, { threadId }));
-    const approve = (/** @type {any} */ one) => log.submit({ messages: [], resume: decision(one, { approved: true }) }, { threadId, parentRunId: one.runId });
+    const approve = (/** @type {any} */ one) =>
+      log.submit({ messages: [], resume: decision(one, { approved: true }) }, { threadId, parentRunId: one.runId });
     await assert.rejects(approve(stale), { code: asksLate ? "interrupt_outdated" : "interrupt_not_pending" });
     await approve(shown);
   });
 }
 
 it("the AI SDK's model reads the results, and then the message that came with the approval", async () => {
-  const chat = new Chat("the AI SDK"), shown = await chat.request(10, { calls: ["pay", "pay"] });
+  const chat = new Chat("the AI SDK"),
+    shown = await chat.request(10, { calls: ["pay", "pay"] });
   let roles, results;
-  const prepareStep = (/** @type {{ messages: any[] }} */ { messages }) => void (roles = messages.slice(-2).map(({ role }) => role));
-  assert.deepEqual(await chat.approve(shown, { messages: [user("Only this one")], options: { prepareStep }, onModel: (seen) => (results = seen.results) }), paid(10));
+  const prepareStep = (/** @type {{ messages: any[] }} */ { messages }) =>
+    void (roles = messages.slice(-2).map(({ role }) => role));
+  assert.deepEqual(
+    await chat.approve(shown, {
+      messages: [user("Only this one")],
+      options: { prepareStep },
+      onModel: (seen) => (results = seen.results),
+    }),
+    paid(10),
+  );
   assert.deepEqual(roles, ["tool", "user"]);
   assert.match(String(results), /^execution-denied,paid \w+$/);
 });

@@ -9,13 +9,28 @@ import { cluster, log } from "../../js/tests/shared-cluster.js";
 /** The folders that a page may need. All others are for hosts. */
 const pageFolders = ["ag-ui", "ai-sdk", "client", "cluster", "conversation", "options", "platform", "tanstack"];
 
-const foldersOf = (/** @type {object} */ inputs) => Object.keys(inputs).flatMap((path) => /src\/([\w-]+)\//.exec(path)?.[1] ?? []);
+const foldersOf = (/** @type {object} */ inputs) =>
+  Object.keys(inputs).flatMap((path) => /src\/([\w-]+)\//.exec(path)?.[1] ?? []);
 
 /** bundle returns the code of a module, the folders of the package that it comes from, and its exports. @param {string} contents */
 async function bundle(contents) {
-  const { outputFiles: [{ text }], metafile } = await build({ stdin: { contents, resolveDir: import.meta.dirname }, bundle: true, minify: true, format: "esm", write: false, metafile: true });
+  const {
+    outputFiles: [{ text }],
+    metafile,
+  } = await build({
+    stdin: { contents, resolveDir: import.meta.dirname },
+    bundle: true,
+    minify: true,
+    format: "esm",
+    write: false,
+    metafile: true,
+  });
   const folders = foldersOf(Object.values(metafile.outputs)[0].inputs);
-  return { text, folders: [...new Set(folders)], exports: await import(`data:text/javascript,${encodeURIComponent(text)}`) };
+  return {
+    text,
+    folders: [...new Set(folders)],
+    exports: await import(`data:text/javascript,${encodeURIComponent(text)}`),
+  };
 }
 
 const adapters = {
@@ -26,28 +41,45 @@ const adapters = {
 
 for (const [name, adapter] of Object.entries(adapters)) {
   it(`a page with ${name} has no code of a host, and at most 40 kB with gzip`, async (t) => {
-    const { text, folders, exports } = await bundle(`export * from "@runlog/client/page"; ${adapter}`), { length } = gzipSync(text);
+    const { text, folders, exports } = await bundle(`export * from "@runlog/client/page"; ${adapter}`),
+      { length } = gzipSync(text);
     t.diagnostic(`${text.length} bytes, ${length} with gzip`);
-    assert.deepEqual([folders.includes("cluster"), folders.filter((folder) => !pageFolders.includes(folder))], [true, []]);
+    assert.deepEqual(
+      [folders.includes("cluster"), folders.filter((folder) => !pageFolders.includes(folder))],
+      [true, []],
+    );
     assert.ok(length <= 40_000, `${length} bytes`);
 
-    const page = exports.runlog(cluster.urls), agent = crypto.randomUUID();
+    const page = exports.runlog(cluster.urls),
+      agent = crypto.randomUUID();
     t.after(() => log.close());
     void log.serve((run) => run.step("double", () => 2 * run.input.n), { agent, result: true });
     assert.equal(await page.result((await page.ask({ n: 21 }, { agent })).runId), 42);
   });
 }
 
-const source = `${import.meta.dirname}/../../js`, entryPoints = readdirSync(source).filter((name) => name.endsWith(".js"));
-const withoutLibraries = /** @type {const} */ ({ absWorkingDir: source, bundle: true, packages: "external", format: "esm", outdir: "unused", write: false, metafile: true });
+const source = `${import.meta.dirname}/../../js`,
+  entryPoints = readdirSync(source).filter((name) => name.endsWith(".js"));
+const withoutLibraries = /** @type {const} */ ({
+  absWorkingDir: source,
+  bundle: true,
+  packages: "external",
+  format: "esm",
+  outdir: "unused",
+  write: false,
+  metafile: true,
+});
 
 it("no module imports itself through others", async () => {
-  const { metafile: { inputs } } = await build({ ...withoutLibraries, entryPoints });
+  const {
+    metafile: { inputs },
+  } = await build({ ...withoutLibraries, entryPoints });
   const checked = new Set();
   /** @param {string} path @param {string[]} importers */
   function check(path, importers) {
     assert.ok(!importers.includes(path), [...importers, path].join(" → "));
-    if (!checked.has(path)) for (const imported of inputs[path].imports) if (!imported.external) check(imported.path, [...importers, path]);
+    if (!checked.has(path))
+      for (const imported of inputs[path].imports) if (!imported.external) check(imported.path, [...importers, path]);
     checked.add(path);
   }
   for (const path of entryPoints) check(path, []);
@@ -58,20 +90,45 @@ it("only two entries need a library, and they have no code of a host", async () 
   /** @type {Record<string, string[]>} */
   const libraries = { "ag-ui.js": ["@ag-ui/client"], "tanstack-page.js": ["@tanstack/ai/client"] };
   for (const entry of entryPoints) {
-    const { metafile } = await build({ ...withoutLibraries, entryPoints: [entry] }), [{ imports, inputs }] = Object.values(metafile.outputs);
-    assert.deepEqual(imports.map(({ path }) => path).filter((path) => !path.startsWith("node:")), libraries[entry] ?? [], entry);
-    if (libraries[entry]) assert.deepEqual(foldersOf(inputs).filter((folder) => !pageFolders.includes(folder)), [], entry);
+    const { metafile } = await build({ ...withoutLibraries, entryPoints: [entry] }),
+      [{ imports, inputs }] = Object.values(metafile.outputs);
+    assert.deepEqual(
+      imports.map(({ path }) => path).filter((path) => !path.startsWith("node:")),
+      libraries[entry] ?? [],
+      entry,
+    );
+    if (libraries[entry])
+      assert.deepEqual(
+        foldersOf(inputs).filter((folder) => !pageFolders.includes(folder)),
+        [],
+        entry,
+      );
   }
 });
 
 it("a second copy of the package works with the runs of the first one", async () => {
-  const { exports: copy } = await bundle('export { runlog } from "@runlog/client"; export { fetchFor } from "@runlog/client/models";');
-  const fetch = async () => Response.json({ choices: [{ index: 0, message: { role: "assistant", content: "Hello" }, finish_reason: "stop" }] });
+  const { exports: copy } = await bundle(
+    'export { runlog } from "@runlog/client"; export { fetchFor } from "@runlog/client/models";',
+  );
+  const fetch = async () =>
+    Response.json({ choices: [{ index: 0, message: { role: "assistant", content: "Hello" }, finish_reason: "stop" }] });
   const { threadId, done } = await log.record(async (run) => {
-    await copy.fetchFor(run, { fetch })("http://model.test/v1/chat/completions", { method: "POST", body: '{"model":"m","messages":[]}' });
-    const withoutNodes = copy.runlog(cluster.urls, { holder: log.holder, fetch: () => assert.fail("the copy does not know the run") });
-    await assert.rejects(withoutNodes.record(() => {}, { runId: run.runId }), { code: "lease_held" });
+    await copy.fetchFor(run, { fetch })("http://model.test/v1/chat/completions", {
+      method: "POST",
+      body: '{"model":"m","messages":[]}',
+    });
+    const withoutNodes = copy.runlog(cluster.urls, {
+      holder: log.holder,
+      fetch: () => assert.fail("the copy does not know the run"),
+    });
+    await assert.rejects(
+      withoutNodes.record(() => {}, { runId: run.runId }),
+      { code: "lease_held" },
+    );
   });
   assert.equal((await done).error, undefined);
-  assert.deepEqual((await log.history(threadId)).messages.map(({ content }) => content), ["Hello"]);
+  assert.deepEqual(
+    (await log.history(threadId)).messages.map(({ content }) => content),
+    ["Hello"],
+  );
 });

@@ -10,12 +10,17 @@ import { routes } from "./chat-routes.js";
 
 /** @type {Awaited<ReturnType<typeof startCluster>>} */
 let cluster;
-before(async () => { cluster = await startCluster(); });
+before(async () => {
+  cluster = await startCluster();
+});
 after(() => cluster.stop());
 
 const words = Array.from({ length: 30 }, (_, i) => `${i} `);
 const adapter = {
-  kind: "text", name: "counter", model: "script", "~types": {},
+  kind: "text",
+  name: "counter",
+  model: "script",
+  "~types": {},
   /** @param {any} options */
   async *chatStream({ runId, threadId }) {
     yield { type: "RUN_STARTED", runId, threadId };
@@ -37,25 +42,38 @@ const adapter = {
  */
 function open(threadId, persistence = () => runlogPersistence(cluster.urls)) {
   const server = routes(persistence(), adapter); // each time like a new process
-  const fetchClient = /** @type {typeof fetch} */ (async (url, init) => {
-    const request = new Request(url, init);
-    if (request.url.endsWith("/api/cancel")) return server.cancel(request);
-    return request.method === "POST" ? server.POST(request) : server.GET(request);
+  const fetchClient = /** @type {typeof fetch} */ (
+    async (url, init) => {
+      const request = new Request(url, init);
+      if (request.url.endsWith("/api/cancel")) return server.cancel(request);
+      return request.method === "POST" ? server.POST(request) : server.GET(request);
+    }
+  );
+  const page = new ChatClient({
+    threadId,
+    persistence: true,
+    connection: fetchServerSentEvents("http://app/api/chat", { cancelUrl: "http://app/api/cancel", fetchClient }),
   });
-  const page = new ChatClient({ threadId, persistence: true, connection: fetchServerSentEvents("http://app/api/chat", { cancelUrl: "http://app/api/cancel", fetchClient }) });
   page.attach();
   return page;
 }
 
 /** @param {ChatClient<any, any, any, any>} page */
-const texts = (page) => page.getMessages().map(({ role, parts }) => [role, parts.map((/** @type {any} */ part) => part.content).join("")]);
-const whole = [["user", "Count."], ["assistant", words.join("")]];
+const texts = (page) =>
+  page.getMessages().map(({ role, parts }) => [role, parts.map((/** @type {any} */ part) => part.content).join("")]);
+const whole = [
+  ["user", "Count."],
+  ["assistant", words.join("")],
+];
 
 /**
  * isWhole also waits for the end of the answer. Otherwise its writer and its readers could outlive the cluster.
  * @param {ChatClient<any, any, any, any>} page
  */
-const isWhole = (page) => until("the whole chat", () => !page.getIsLoading() && JSON.stringify(texts(page)) === JSON.stringify(whole)).catch(() => assert.deepEqual(texts(page), whole));
+const isWhole = (page) =>
+  until("the whole chat", () => !page.getIsLoading() && JSON.stringify(texts(page)) === JSON.stringify(whole)).catch(
+    () => assert.deepEqual(texts(page), whole),
+  );
 
 it("a chat is there after a reload, during the answer and after it", async () => {
   const first = open("reload");
@@ -68,7 +86,8 @@ it("a chat is there after a reload, during the answer and after it", async () =>
 });
 
 it("stop cancels the run", async () => {
-  const store = runlogPersistence(cluster.urls), { log } = store;
+  const store = runlogPersistence(cluster.urls),
+    { log } = store;
   const cancel = log.cancel.bind(log);
   log.cancel = (runId, options) => cancel(runId, { withinMs: 600_000, ...options }); // the host must end the run, not this time limit
   const page = open("stop", () => store);

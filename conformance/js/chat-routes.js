@@ -1,5 +1,11 @@
 // A server that runs the chat itself and saves it in the stores.
-import { chat, chatParamsFromRequest, modelMessagesToUIMessages, resumeServerSentEventsResponse, toServerSentEventsResponse } from "@tanstack/ai";
+import {
+  chat,
+  chatParamsFromRequest,
+  modelMessagesToUIMessages,
+  resumeServerSentEventsResponse,
+  toServerSentEventsResponse,
+} from "@tanstack/ai";
 
 /**
  * @param {import("@runlog/client/tanstack").RunlogPersistence} store
@@ -23,7 +29,13 @@ export function routes(store, adapter) {
   return {
     async POST(/** @type {Request} */ request) {
       const { messages, threadId, runId } = await chatParamsFromRequest(request);
-      const answer = chat({ adapter, messages: /** @type {any} */ (messages), threadId, runId, middleware: [saving(threadId, runId)] });
+      const answer = chat({
+        adapter,
+        messages: /** @type {any} */ (messages),
+        threadId,
+        runId,
+        middleware: [saving(threadId, runId)],
+      });
       return toServerSentEventsResponse(answer, { durability: { adapter: store.durability(request) } });
     },
     async GET(/** @type {Request} */ request) {

@@ -10,7 +10,10 @@ export class Chat extends AbstractChat {
   constructor({ messages = [], ...init }) {
     /** @type {import("ai").ChatState<any>} */
     const state = {
-      status: "ready", error: undefined, messages, snapshot: (thing) => structuredClone(thing),
+      status: "ready",
+      error: undefined,
+      messages,
+      snapshot: (thing) => structuredClone(thing),
       pushMessage: (message) => void (state.messages = [...state.messages, structuredClone(message)]),
       popMessage: () => void (state.messages = state.messages.slice(0, -1)),
       replaceMessage: (i, message) => void (state.messages = state.messages.with(i, structuredClone(message))),
@@ -27,9 +30,24 @@ export function gate() {
 
 export const plain = (/** @type {unknown} */ value) => JSON.parse(JSON.stringify(value));
 /** What a page shows: the first word of each text, and the state of each call. @param {{ messages: any[] }} chat */
-export const shown = ({ messages }) => messages.map(({ parts }) => parts.flatMap((/** @type {any} */ { toolCallId, state, text }) => (toolCallId ? state : text?.split(" ")[0] ?? [])).join()).join("|");
+export const shown = ({ messages }) =>
+  messages
+    .map(({ parts }) =>
+      parts
+        .flatMap((/** @type {any} */ { toolCallId, state, text }) => (toolCallId ? state : (text?.split(" ")[0] ?? [])))
+        .join(),
+    )
+    .join("|");
 /** @param {Chat} chat @param {string} wanted @param {string} [status] */
-export const shows = (chat, wanted, status = "ready") => until(`${wanted} is shown`, () => shown(chat) === wanted && chat.status === status).catch(() => assert.deepEqual([shown(chat), chat.status, chat.error], [wanted, status]));
-export const lastCall = (/** @type {Chat} */ chat) => chat.lastMessage.parts.findLast((/** @type {any} */ { toolCallId }) => toolCallId);
+export const shows = (chat, wanted, status = "ready") =>
+  until(`${wanted} is shown`, () => shown(chat) === wanted && chat.status === status).catch(() =>
+    assert.deepEqual([shown(chat), chat.status, chat.error], [wanted, status]),
+  );
+export const lastCall = (/** @type {Chat} */ chat) =>
+  chat.lastMessage.parts.findLast((/** @type {any} */ { toolCallId }) => toolCallId);
 /** @param {ReturnType<typeof scripted>} model */
-export const heard = (model) => model.doStreamCalls.at(-1)?.prompt.map(({ content }) => /** @type {any} */ (content)[0].text?.split(" ")[0]).join();
+export const heard = (model) =>
+  model.doStreamCalls
+    .at(-1)
+    ?.prompt.map(({ content }) => /** @type {any} */ (content)[0].text?.split(" ")[0])
+    .join();

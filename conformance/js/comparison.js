@@ -70,7 +70,8 @@ export class World {
       /** prompt returns the number of a prompt in the conversation, and how often it was sent before. @param {unknown} prompt */
       prompt: (prompt) => {
         death?.throwIfAborted();
-        const text = JSON.stringify(prompt), tries = this.#tries.get(text) ?? 0;
+        const text = JSON.stringify(prompt),
+          tries = this.#tries.get(text) ?? 0;
         this.#tries.set(text, tries + 1);
         return { turn: [...this.#tries.keys()].indexOf(text), tries };
       },
@@ -93,9 +94,12 @@ export class World {
       assert.ok(this.deaths - before < 60, `no host survives. The last one died at ${[...this.#deadly].at(-1)}`);
       const host = new Host((point) => this.#diesAt(`${runId} ${point.step}`, point.kind), since);
       const log = runlog(this.#url, { leaseMs: 600_000, takeoverMs: 600_000, maxTakeovers: Infinity });
-      const { done } = await log.record((run) => (host.take(run, log.holder), agent(run, this.witness(host.signal))), { runId });
+      const { done } = await log.record((run) => (host.take(run, log.holder), agent(run, this.witness(host.signal))), {
+        runId,
+      });
       const { result, error } = await done;
-      if (!host.signal.aborted) return void this.results.push(error ? { error: /** @type {Error} */ (error).message } : result);
+      if (!host.signal.aborted)
+        return void this.results.push(error ? { error: /** @type {Error} */ (error).message } : result);
     }
   }
 
@@ -116,8 +120,14 @@ export class World {
    * @param {unknown} page
    */
   report(page) {
-    const prompts = [...this.#tries].map(([text, tries]) => ({ ...JSON.parse(text), tries: this.#repeats ? undefined : tries }));
-    const text = JSON.stringify({ prompts, results: this.results, page, effects: [...this.#effects.values()].sort() }, withBigInt);
+    const prompts = [...this.#tries].map(([text, tries]) => ({
+      ...JSON.parse(text),
+      tries: this.#repeats ? undefined : tries,
+    }));
+    const text = JSON.stringify(
+      { prompts, results: this.results, page, effects: [...this.#effects.values()].sort() },
+      withBigInt,
+    );
     const words = [...new Set(text.match(/zq[0-9a-f]{8}/g))];
     return JSON.parse(text.replace(/zq[0-9a-f]{8}/g, (word) => `<${words.indexOf(word)}>`));
   }
@@ -160,10 +170,16 @@ export function compare(page, features, converse) {
         }
         const alone = await reportOf(feature, "alone");
         assert.match(JSON.stringify(alone), feature.shows ?? /answer/);
-        for (const way of /** @type {Way[]} */ (["one host", "a death after each record", "a death before each record"])) {
+        for (const way of /** @type {Way[]} */ ([
+          "one host",
+          "a death after each record",
+          "a death before each record",
+        ])) {
           const report = await reportOf(feature, way);
           if (!feature.rewrites) assertEachBeginsWithTheLast(report.prompts);
-          const prompts = alone.prompts.map((/** @type {any} */ { tries, ...prompt }) => ("tries" in (report.prompts[0] ?? {}) ? { tries, ...prompt } : prompt));
+          const prompts = alone.prompts.map((/** @type {any} */ { tries, ...prompt }) =>
+            "tries" in (report.prompts[0] ?? {}) ? { tries, ...prompt } : prompt,
+          );
           const found = differences(report, { ...alone, prompts }, way);
           assert.ok(found.length === 0, found.slice(0, 8).join("\n"));
         }
@@ -178,8 +194,11 @@ export function compare(page, features, converse) {
  * @param {any[]} prompts
  */
 export function assertEachBeginsWithTheLast(prompts) {
-  const conversations = prompts.map(({ prompt, messages = prompt }) => messages.filter((/** @type {any} */ { role }) => role !== "system"));
-  for (const [i, before] of conversations.slice(0, -1).entries()) assert.deepEqual(conversations[i + 1].slice(0, before.length), before);
+  const conversations = prompts.map(({ prompt, messages = prompt }) =>
+    messages.filter((/** @type {any} */ { role }) => role !== "system"),
+  );
+  for (const [i, before] of conversations.slice(0, -1).entries())
+    assert.deepEqual(conversations[i + 1].slice(0, before.length), before);
 }
 
 /**
@@ -191,7 +210,8 @@ export function assertEachBeginsWithTheLast(prompts) {
  */
 function differences(got, wanted, path) {
   if (got === wanted) return [];
-  if (![got, wanted].every((value) => typeof value === "object" && value !== null)) return [`${path}: ${JSON.stringify(got)}, but alone ${JSON.stringify(wanted)}`];
+  if (![got, wanted].every((value) => typeof value === "object" && value !== null))
+    return [`${path}: ${JSON.stringify(got)}, but alone ${JSON.stringify(wanted)}`];
   return Object.keys({ ...wanted, ...got }).flatMap((key) => differences(got[key], wanted[key], `${path} ${key}`));
 }
 
@@ -202,7 +222,8 @@ function differences(got, wanted, path) {
  * @param {Feature[]} features
  */
 function checkTable(page, features) {
-  const plain = [], rows = [];
+  const plain = [],
+    rows = [];
   for (const name of new Set(features.map(({ name }) => name))) {
     const own = features.filter((feature) => feature.name === name);
     const notes = own.flatMap(({ note }) => (note ? `${note} ` : [])).join("");
@@ -210,7 +231,8 @@ function checkTable(page, features) {
     else plain.push(name);
   }
   const section = `These work unchanged: ${plain.join("; ")}.\n\n| Feature | With runlog | Note |\n|---|---|---|\n${rows.join("")}`;
-  const file = new URL(`../../docs/howto/${page}`, import.meta.url), text = readFileSync(file, "utf8");
+  const file = new URL(`../../docs/howto/${page}`, import.meta.url),
+    text = readFileSync(file, "utf8");
   const table = /(<!-- features: .* -->\n)(These .*\n\n)?(\|.*\n)*/;
   assert.ok(table.test(text), `${page} has no table of features`);
   const wanted = text.replace(table, (_, marker) => marker + section);

@@ -6,7 +6,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { it } from "node:test";
 
-const here = import.meta.dirname, source = join(here, "../../js");
+const here = import.meta.dirname,
+  source = join(here, "../../js");
 
 const prelude = `
 import type { optionNames } from "./src/options/names.js";
@@ -35,7 +36,14 @@ it("the entry files have the names, the methods and the options that they declar
   });
   writeFileSync(join(dir, "compared.ts"), prelude + checks.join(""));
   const compilerOptions = { typeRoots: [join(here, "node_modules/@types")] };
-  writeFileSync(join(dir, "tsconfig.json"), JSON.stringify({ extends: join(here, "tsconfig.json"), compilerOptions, include: ["compared.ts"] }));
-  const { status, stdout, stderr } = spawnSync(process.execPath, [join(here, "node_modules/typescript/bin/tsc"), "-p", dir], { encoding: "utf8" });
+  writeFileSync(
+    join(dir, "tsconfig.json"),
+    JSON.stringify({ extends: join(here, "tsconfig.json"), compilerOptions, include: ["compared.ts"] }),
+  );
+  const { status, stdout, stderr } = spawnSync(
+    process.execPath,
+    [join(here, "node_modules/typescript/bin/tsc"), "-p", dir],
+    { encoding: "utf8" },
+  );
   assert.deepEqual({ status, output: stdout + stderr }, { status: 0, output: "" });
 });

@@ -22,19 +22,24 @@ const input = { messages: [{ id: "q", role: "user", content: "Go." }] };
  * @param {(run: import("@runlog/client").ServeContext) => unknown} agent
  */
 async function resultOf(agent) {
-  const log = runlog(cluster.urls), threadId = crypto.randomUUID();
+  const log = runlog(cluster.urls),
+    threadId = crypto.randomUUID();
   const { runId } = await log.ask(input, { threadId });
   /** @type {Array<import("@runlog/client").Outcome & { runId: string }>} */
   const outcomes = [];
   void log.serve(agent, { prefix: threadId, onEnd: (outcome) => outcomes.push(outcome) });
-  const { result, error } = await until("the end", () => outcomes.find((it) => it.runId === runId && it.status !== "released")).finally(() => log.close());
+  const { result, error } = await until("the end", () =>
+    outcomes.find((it) => it.runId === runId && it.status !== "released"),
+  ).finally(() => log.close());
   assert.ifError(error);
   return result;
 }
 
 for (const name of ["the AI SDK", "TanStack AI"]) {
   it(`${name}: the caller of a run gets the text of the model`, async () => {
-    const text = await resultOf((run) => (run.callerRunId ? frameworks[name]({ aiSdk, tanstack }, run, { plan: [], tools: {} }) : run.call("child", input)));
+    const text = await resultOf((run) =>
+      run.callerRunId ? frameworks[name]({ aiSdk, tanstack }, run, { plan: [], tools: {} }) : run.call("child", input),
+    );
     assert.match(/** @type {string} */ (text), /^answer/);
   });
 
@@ -42,7 +47,10 @@ for (const name of ["the AI SDK", "TanStack AI"]) {
     const slow = () => sleep(1200); // longer than a host waits after a result
     const options = name === "the AI SDK" ? { prepareStep: slow } : { middleware: [{ onStart: slow }] };
     const epoch = await resultOf(async (run) => {
-      await Promise.race([run.sleep("deadline", 3_600_000), frameworks[name]({ aiSdk, tanstack }, run, { plan: [], tools: {}, options })]);
+      await Promise.race([
+        run.sleep("deadline", 3_600_000),
+        frameworks[name]({ aiSdk, tanstack }, run, { plan: [], tools: {}, options }),
+      ]);
       return run.epoch;
     });
     assert.equal(epoch, 1);

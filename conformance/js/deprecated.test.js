@@ -21,8 +21,12 @@ async function* messagesOf(stream) {
 }
 
 it("editors strike out the old forms, and not their replacements", async (t) => {
-  const uri = new URL("deprecated.ts", import.meta.url), text = readFileSync(uri, "utf8");
-  const server = spawn(process.execPath, ["node_modules/typescript/bin/tsc", "--lsp", "--stdio"], { cwd: import.meta.dirname, stdio: ["pipe", "pipe", "ignore"] });
+  const uri = new URL("deprecated.ts", import.meta.url),
+    text = readFileSync(uri, "utf8");
+  const server = spawn(process.execPath, ["node_modules/typescript/bin/tsc", "--lsp", "--stdio"], {
+    cwd: import.meta.dirname,
+    stdio: ["pipe", "pipe", "ignore"],
+  });
   t.after(() => server.stdin.end());
   const send = (/** @type {object} */ message) => {
     const body = JSON.stringify({ jsonrpc: "2.0", ...message });
@@ -33,11 +37,16 @@ it("editors strike out the old forms, and not their replacements", async (t) => 
   for await (const { id, result } of messagesOf(server.stdout)) {
     if (id === "start") {
       send({ method: "initialized", params: {} });
-      send({ method: "textDocument/didOpen", params: { textDocument: { uri, languageId: "typescript", version: 1, text } } });
+      send({
+        method: "textDocument/didOpen",
+        params: { textDocument: { uri, languageId: "typescript", version: 1, text } },
+      });
       send({ id: "check", method: "textDocument/diagnostic", params: { textDocument: { uri } } });
     } else if (id === "check") {
       const lines = text.split("\n");
-      const struck = result.items.flatMap((/** @type {any} */ { tags, range }) => (tags?.includes(deprecatedTag) ? [lines[range.start.line]] : []));
+      const struck = result.items.flatMap((/** @type {any} */ { tags, range }) =>
+        tags?.includes(deprecatedTag) ? [lines[range.start.line]] : [],
+      );
       return assert.deepEqual(new Set(struck), new Set(lines.filter((line) => line.endsWith("// old"))));
     } else if (id !== undefined) {
       send({ id, result: null });

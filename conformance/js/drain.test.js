@@ -31,10 +31,16 @@ async function twoHosts(framework, drainsAt, optionsOf) {
       if (point === drainsAt) void log.drain({ withinMs: 60_000 });
       return done.push(point);
     };
-    await log.serve((run) => framework({ aiSdk, tanstack }, run, {
-      plan: [["pay"]], tools: { pay: () => reach("pay") }, onModel: ({ results }) => reach(results.length === 0 ? "plan" : "answer"),
-      options: { noRepeat: ["pay"], ...optionsOf?.(run) },
-    }), { agent, idleMs: 0, onEnd: ({ status }) => void done.push(status) });
+    await log.serve(
+      (run) =>
+        framework({ aiSdk, tanstack }, run, {
+          plan: [["pay"]],
+          tools: { pay: () => reach("pay") },
+          onModel: ({ results }) => reach(results.length === 0 ? "plan" : "answer"),
+          options: { noRepeat: ["pay"], ...optionsOf?.(run) },
+        }),
+      { agent, idleMs: 0, onEnd: ({ status }) => void done.push(status) },
+    );
     hosts.push(done.join(" "));
   }
   return hosts;
@@ -48,13 +54,19 @@ const expected = {
 
 for (const [name, framework] of Object.entries(frameworks)) {
   for (const [point, hosts] of Object.entries(expected)) {
-    it(`${name}: a drain in "${point}" repeats nothing`, async () => assert.deepEqual(await twoHosts(framework, point), hosts));
+    it(`${name}: a drain in "${point}" repeats nothing`, async () =>
+      assert.deepEqual(await twoHosts(framework, point), hosts));
   }
 }
 
 it("TanStack AI: a model call finishes although middleware waits for a step", async () => {
   const hosts = await twoHosts(frameworks["TanStack AI"], "plan", (run) => ({
-    middleware: [{ onChunk: async (/** @type {unknown} */ _, /** @type {any} */ { type }) => void (type === "TEXT_MESSAGE_CONTENT" && (await run.step("audit", () => 1))) }],
+    middleware: [
+      {
+        onChunk: async (/** @type {unknown} */ _, /** @type {any} */ { type }) =>
+          void (type === "TEXT_MESSAGE_CONTENT" && (await run.step("audit", () => 1))),
+      },
+    ],
   }));
   assert.deepEqual(hosts, expected.plan);
 });

@@ -12,7 +12,8 @@ import * as tanstack from "@runlog/client/tanstack";
 import { startCluster, until } from "../../js/tests/stage.js";
 import { frameworks } from "./frameworks.js";
 
-const execute = promisify(execFile), repository = join(import.meta.dirname, "../..");
+const execute = promisify(execFile),
+  repository = join(import.meta.dirname, "../..");
 /** @type {import("../../js/tests/stage.js").Cluster} */
 let cluster;
 /** @type {import("@runlog/client").Runlog} */
@@ -24,33 +25,52 @@ before(async () => {
 after(() => cluster.stop());
 
 const newMarker = () => `m${crypto.randomUUID().replaceAll("-", "")}`;
-const request = (/** @type {string} */ path, /** @type {RequestInit} */ init = {}) => fetch(cluster.urls[0] + path, init);
+const request = (/** @type {string} */ path, /** @type {RequestInit} */ init = {}) =>
+  fetch(cluster.urls[0] + path, init);
 const read = async (/** @type {string} */ path) => (await request(path)).json();
-const streams = async () => /** @type {string[]} */ ((await read("/v1/streams")).streams.map((/** @type {any} */ { name }) => name));
+const streams = async () =>
+  /** @type {string[]} */ ((await read("/v1/streams")).streams.map((/** @type {any} */ { name }) => name));
 const question = () => ({ messages: [{ id: crypto.randomUUID(), role: "user", content: "Hello" }] });
 
 /** erase returns the report of the command, with its exit code. @param {string[]} flags */
 async function erase(...flags) {
-  const { stdout, stderr, code = 0 } = await execute(cluster.binary, ["erase", "--server", cluster.urls[0], "-o", "json", ...flags]).catch((error) => error);
+  const {
+    stdout,
+    stderr,
+    code = 0,
+  } = await execute(cluster.binary, ["erase", "--server", cluster.urls[0], "-o", "json", ...flags]).catch(
+    (error) => error,
+  );
   return { code, ...(stdout ? JSON.parse(stdout) : { notReached: [stderr] }) };
 }
 
 /** @typedef {(threadId: string, marker: string) => Promise<unknown>} Writer */
 
 /** @type {(agent: (run: import("@runlog/client").RecordContext, marker: string) => Promise<unknown>) => Writer} */
-const inRun = (agent) => async (threadId, marker) => (await log.record(async (run) => void (await agent(run, marker)), { threadId, input: question() })).done;
+const inRun = (agent) => async (threadId, marker) =>
+  (await log.record(async (run) => void (await agent(run, marker)), { threadId, input: question() })).done;
 
 /** @type {(adapter: string) => Writer} */
-const inPython = (adapter) => (threadId, marker) => execute(join(repository, "python/check"),
-  ["newest", "python", "tests/write_marker.py", adapter, cluster.urls[0], threadId, marker], { env: { ...process.env, PYTHONPATH: "src" } });
+const inPython = (adapter) => (threadId, marker) =>
+  execute(
+    join(repository, "python/check"),
+    ["newest", "python", "tests/write_marker.py", adapter, cluster.urls[0], threadId, marker],
+    { env: { ...process.env, PYTHONPATH: "src" } },
+  );
 
 /** @type {(options: { tenant?: string, prefix?: string }) => Writer} */
 const inStores = (options) => async (id, marker) => {
-  const { stores, durability } = tanstack.runlogPersistence(cluster.urls, options), runId = crypto.randomUUID(), interruptId = crypto.randomUUID();
+  const { stores, durability } = tanstack.runlogPersistence(cluster.urls, options),
+    runId = crypto.randomUUID(),
+    interruptId = crypto.randomUUID();
   const threadId = id.replace(`${options.tenant}:`, "");
   await stores.runs.createOrResume({ runId, threadId, startedAt: Date.now() });
   const chunks = durability(runId);
-  await chunks.append([{ type: "RUN_STARTED", runId, threadId }, { type: "CUSTOM", name: "note", value: marker }, { type: "RUN_FINISHED", runId, threadId }]);
+  await chunks.append([
+    { type: "RUN_STARTED", runId, threadId },
+    { type: "CUSTOM", name: "note", value: marker },
+    { type: "RUN_FINISHED", runId, threadId },
+  ]);
   await chunks.close();
   await stores.messages.saveThread(threadId, [{ role: "user", content: marker }]);
   await stores.interrupts.create({ interruptId, runId, threadId, requestedAt: 1, payload: { marker } });
@@ -60,13 +80,25 @@ const inStores = (options) => async (id, marker) => {
 
 /** @type {Record<string, Writer>} */
 const writers = {
-  ...Object.fromEntries(Object.entries(frameworks).map(([name, invoke]) => [
-    name, inRun((run, marker) => invoke({ aiSdk, tanstack }, run, { plan: [["look"]], tools: { look: () => marker } })),
-  ])),
-  "a route of the AI SDK": async (id, text) => (await aiSdk.chatResponse(log, { id, message: { id: "1", role: "user", parts: [{ type: "text", text }] } })).body?.cancel(),
+  ...Object.fromEntries(
+    Object.entries(frameworks).map(([name, invoke]) => [
+      name,
+      inRun((run, marker) => invoke({ aiSdk, tanstack }, run, { plan: [["look"]], tools: { look: () => marker } })),
+    ]),
+  ),
+  "a route of the AI SDK": async (id, text) =>
+    (
+      await aiSdk.chatResponse(log, { id, message: { id: "1", role: "user", parts: [{ type: "text", text }] } })
+    ).body?.cancel(),
   "the durable fetch": inRun(async (run, content) => {
-    const model = async () => Response.json({ choices: [{ index: 0, finish_reason: "stop", message: { role: "assistant", content } }] });
-    await (await fetchFor(run, { fetch: model })(`${cluster.urls[0]}/chat/completions`, { method: "POST", body: JSON.stringify({ model: "m", ...question() }) })).text();
+    const model = async () =>
+      Response.json({ choices: [{ index: 0, finish_reason: "stop", message: { role: "assistant", content } }] });
+    await (
+      await fetchFor(run, { fetch: model })(`${cluster.urls[0]}/chat/completions`, {
+        method: "POST",
+        body: JSON.stringify({ model: "m", ...question() }),
+      })
+    ).text();
   }),
   "a step": inRun((run, marker) => run.step("look", () => marker)),
   "a child": inRun((run, marker) => run.defer("save", { marker })),
@@ -86,12 +118,23 @@ const writers = {
 
 /** allPaths fills each GET route of the API's description with all ids that the cluster has. @param {string[]} markers */
 async function allPaths(markers) {
-  const idsOf = async (/** @type {string} */ list, /** @type {string} */ id) => (await read(`/v1/${list}`))[list].map((/** @type {any} */ row) => row[id]);
+  const idsOf = async (/** @type {string} */ list, /** @type {string} */ id) =>
+    (await read(`/v1/${list}`))[list].map((/** @type {any} */ row) => row[id]);
   /** @type {Record<string, string[]>} */
-  const ids = { runId: await idsOf("runs", "runId"), threadId: await idsOf("threads", "threadId"), scheduleId: await idsOf("schedules", "scheduleId"), name: await streams() };
+  const ids = {
+    runId: await idsOf("runs", "runId"),
+    threadId: await idsOf("threads", "threadId"),
+    scheduleId: await idsOf("schedules", "scheduleId"),
+    name: await streams(),
+  };
   const endless = "/v1/threads/{threadId}/events"; // it has the events of the runs
-  const routes = Object.entries((await read("/openapi.json")).paths).filter(([path, methods]) => methods.get && path !== endless).map(([path]) => path);
-  const filled = routes.flatMap((path) => ids[path.match(/\{(\w+)\}/)?.[1] ?? ""]?.map((id) => path.replace(/\{\w+\}/, encodeURIComponent(id))) ?? [path]);
+  const routes = Object.entries((await read("/openapi.json")).paths)
+    .filter(([path, methods]) => methods.get && path !== endless)
+    .map(([path]) => path);
+  const filled = routes.flatMap(
+    (path) =>
+      ids[path.match(/\{(\w+)\}/)?.[1] ?? ""]?.map((id) => path.replace(/\{\w+\}/, encodeURIComponent(id))) ?? [path],
+  );
   return [...filled, ...markers.map((marker) => `/v1/search?q=${marker}`)];
 }
 
@@ -115,7 +158,10 @@ function* allFiles() {
 
 it("erases what each adapter and store has written", async () => {
   const markers = Object.fromEntries([...Object.keys(writers), "another user"].map((name) => [name, newMarker()]));
-  const foundIn = (/** @type {Iterable<Buffer>} */ contents) => new Set(Array.from(contents, (content) => Object.keys(markers).filter((name) => content.includes(markers[name]))).flat());
+  const foundIn = (/** @type {Iterable<Buffer>} */ contents) =>
+    new Set(
+      Array.from(contents, (content) => Object.keys(markers).filter((name) => content.includes(markers[name]))).flat(),
+    );
   await inStores({ tenant: "acme" })("acme:anabel:chat", markers["another user"]);
   const ofOthers = await streams();
   await Promise.all(Object.entries(writers).map(([name, write]) => write(`acme:ana:${name} é=%`, markers[name])));
@@ -129,16 +175,23 @@ it("erases what each adapter and store has written", async () => {
   assert.deepEqual([notReached, erased, warnings], [[], true, undefined]);
   assert.deepEqual(await streams(), ofOthers);
   assert.deepEqual(foundIn(await answersTo(paths)), new Set(["another user"]));
-  assert.deepEqual([...foundIn(allFiles())].filter((name) => name !== "another user"), []);
+  assert.deepEqual(
+    [...foundIn(allFiles())].filter((name) => name !== "another user"),
+    [],
+  );
 });
 
 it("names the streams that stay", async () => {
   await inStores({ tenant: "globex" })("globex:bo:chat", newMarker());
   await tanstack.runlogPersistence(log).stores.metadata.set("notes", "bo:chat", 1);
   await request("/v1/stream/bo:notes/1", { method: "PUT", body: "text" });
-  const all = await streams(), report = await erase("--prefix", "bo:");
+  const all = await streams(),
+    report = await erase("--prefix", "bo:");
   assert.deepEqual([report.code, report.keptStreams], [0, ["bo:notes/1"]]);
-  assert.match(report.warnings.join("\n"), /also erase the prefix "globex:bo:"[^]*--streams: bo:notes\/1[^]*metadata.*1 value/);
+  assert.match(
+    report.warnings.join("\n"),
+    /also erase the prefix "globex:bo:"[^]*--streams: bo:notes\/1[^]*metadata.*1 value/,
+  );
   assert.equal((await erase("--prefix", "globex:b")).code, 1, "the prefix cuts a name");
   await erase("--prefix", "tan");
   assert.deepEqual(await streams(), all);
@@ -147,20 +200,29 @@ it("names the streams that stay", async () => {
   await inStores({ prefix: "app:" })("bo:chat", newMarker());
   const { code, notReached } = await erase("--prefix", "bo:", "--streams");
   assert.equal(code, 1);
-  assert.match(notReached.join("\n"), /a fork keeps the messages of stream bo:notes\/1[^]*also erase the prefix "app:bo:"/);
+  assert.match(
+    notReached.join("\n"),
+    /a fork keeps the messages of stream bo:notes\/1[^]*also erase the prefix "app:bo:"/,
+  );
   await request("/v1/stream/copy", { method: "DELETE" });
   for (const prefix of ["app:bo:", "bo:"]) assert.deepEqual((await erase("--prefix", prefix)).notReached, []);
-  assert.deepEqual(await streams(), all.filter((name) => name !== "bo:notes/1"));
+  assert.deepEqual(
+    await streams(),
+    all.filter((name) => name !== "bo:notes/1"),
+  );
 });
 
 it("deletes a chat whose host keeps starting children", async () => {
-  const { done } = await log.record(async (run) => {
-    await run.defer("save", {}, { agent: "save" });
-    for (;;) {
-      run.call("help", {}, { agent: "nobody" }).catch(() => {});
-      await run.step("think", () => {});
-    }
-  }, { threadId: "busy" });
+  const { done } = await log.record(
+    async (run) => {
+      await run.defer("save", {}, { agent: "save" });
+      for (;;) {
+        run.call("help", {}, { agent: "nobody" }).catch(() => {});
+        await run.step("think", () => {});
+      }
+    },
+    { threadId: "busy" },
+  );
   const threads = async () => (await read("/v1/threads?prefix=busy")).threads;
   await until("some children", async () => (await threads()).length > 5);
   await assert.rejects(log.deleteThread("busy", { children: true }), { code: "run_active" });

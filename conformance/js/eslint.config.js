@@ -5,7 +5,11 @@ export default [
   js.configs.recommended,
   {
     languageOptions: { ecmaVersion: 2023, globals: globals["shared-node-browser"] },
-    rules: { "no-empty": ["error", { allowEmptyCatch: true }], "no-unused-vars": ["error", { varsIgnorePattern: "^_" }], eqeqeq: "error" },
+    rules: {
+      "no-empty": ["error", { allowEmptyCatch: true }],
+      "no-unused-vars": ["error", { varsIgnorePattern: "^_" }],
+      eqeqeq: "error",
+    },
   },
   { files: ["tests/*.js", "*.test.js", "**/*.mjs"], languageOptions: { globals: globals.node } },
 ];

@@ -15,10 +15,15 @@ symlinkSync(join(import.meta.dirname, "node_modules"), join(copies, "node_module
 const warn = mock.method(console, "warn");
 mock.method(console, "error", () => {}); // TanStack AI logs each crash
 
-for (const [example, test] of [["research", "agents.test.js"], ["react-chat", "agent.test.js"], ["use-chat", "agent.test.js"]]) {
+for (const [example, test] of [
+  ["research", "agents.test.js"],
+  ["react-chat", "agent.test.js"],
+  ["use-chat", "agent.test.js"],
+]) {
   const filter = (/** @type {string} */ path) => !["node_modules", "runlog-data"].includes(basename(path));
   cpSync(resolve(import.meta.dirname, "../../examples", example), join(copies, example), { recursive: true, filter });
   await import(pathToFileURL(join(copies, example, test)).href);
 }
 
-it("no example fails without a crash", () => assert.doesNotMatch(warn.mock.calls.map((call) => call.arguments).join("\n"), /even without a crash/));
+it("no example fails without a crash", () =>
+  assert.doesNotMatch(warn.mock.calls.map((call) => call.arguments).join("\n"), /even without a crash/));

@@ -34,17 +34,32 @@ async function nextCalls({ plan, calls, onModel }, seen) {
 /** @type {Framework} */
 function aiSdk({ aiSdk: { invoke } }, run, agent) {
   const model = scripted(async (prompt) => {
-    const outputs = prompt.filter(({ role }) => role === "tool").flatMap(({ content }) => content).map(({ output }) => output.value ?? output.type);
-    const names = await nextCalls(agent, { results: outputs, instructions: prompt.filter(({ role }) => role === "system").map(({ content }) => content) });
-    return names.length > 0 ? names.map((name) => call(name, agent.input ?? {}, agent.callId ? { toolCallId: agent.callId } : {})) : text("answer");
+    const outputs = prompt
+      .filter(({ role }) => role === "tool")
+      .flatMap(({ content }) => content)
+      .map(({ output }) => output.value ?? output.type);
+    const names = await nextCalls(agent, {
+      results: outputs,
+      instructions: prompt.filter(({ role }) => role === "system").map(({ content }) => content),
+    });
+    return names.length > 0
+      ? names.map((name) => call(name, agent.input ?? {}, agent.callId ? { toolCallId: agent.callId } : {}))
+      : text("answer");
   });
   const names = Object.keys(agent.tools);
-  const toolFor = (/** @type {string} */ name) => tool({
-    inputSchema: jsonSchema({ type: "object" }), needsApproval: agent.approve?.includes(name), execute: (input, given) => agent.tools[name](/** @type {any} */ ({ ...given, input })),
-  });
+  const toolFor = (/** @type {string} */ name) =>
+    tool({
+      inputSchema: jsonSchema({ type: "object" }),
+      needsApproval: agent.approve?.includes(name),
+      execute: (input, given) => agent.tools[name](/** @type {any} */ ({ ...given, input })),
+    });
   return invoke(run, streamText, {
-    model, stopWhen: stepCountIs(10), allowSystemInMessages: true, tools: Object.fromEntries(names.map((name) => [name, toolFor(name)])),
-    toolsContext: Object.fromEntries(names.map((name) => [name, agent.context])), ...agent.options,
+    model,
+    stopWhen: stepCountIs(10),
+    allowSystemInMessages: true,
+    tools: Object.fromEntries(names.map((name) => [name, toolFor(name)])),
+    toolsContext: Object.fromEntries(names.map((name) => [name, agent.context])),
+    ...agent.options,
   });
 }
 
@@ -52,30 +67,42 @@ function aiSdk({ aiSdk: { invoke } }, run, agent) {
  * @param {object[]} middleware
  * @returns {Framework}
  */
-const tanstack = (middleware) => ({ tanstack: { invoke } }, run, agent) => {
-  const adapter = {
-    kind: "text", name: "scripted", model: "script", "~types": {},
-    /** @param {{ messages: any[], runId: string, threadId: string }} options */
-    async *chatStream({ messages, runId, threadId }) {
-      const contents = (/** @type {string} */ wanted) => messages.filter(({ role }) => role === wanted).map(({ content }) => content);
-      const names = await nextCalls(agent, { results: contents("tool"), instructions: contents("system") });
-      const messageId = unique("message");
-      yield { type: "RUN_STARTED", runId, threadId };
-      yield { type: "TEXT_MESSAGE_START", messageId, role: "assistant" };
-      yield { type: "TEXT_MESSAGE_CONTENT", messageId, delta: unique("answer") };
-      yield { type: "TEXT_MESSAGE_END", messageId };
-      for (const toolCallName of names) {
-        const toolCallId = agent.callId ?? crypto.randomUUID();
-        yield { type: "TOOL_CALL_START", toolCallId, toolCallName, parentMessageId: messageId };
-        yield { type: "TOOL_CALL_ARGS", toolCallId, delta: JSON.stringify(agent.input ?? {}) };
-        yield { type: "TOOL_CALL_END", toolCallId };
-      }
-      yield { type: "RUN_FINISHED", runId, threadId, finishReason: names.length > 0 ? "tool_calls" : "stop" };
-    },
+const tanstack =
+  (middleware) =>
+  ({ tanstack: { invoke } }, run, agent) => {
+    const adapter = {
+      kind: "text",
+      name: "scripted",
+      model: "script",
+      "~types": {},
+      /** @param {{ messages: any[], runId: string, threadId: string }} options */
+      async *chatStream({ messages, runId, threadId }) {
+        const contents = (/** @type {string} */ wanted) =>
+          messages.filter(({ role }) => role === wanted).map(({ content }) => content);
+        const names = await nextCalls(agent, { results: contents("tool"), instructions: contents("system") });
+        const messageId = unique("message");
+        yield { type: "RUN_STARTED", runId, threadId };
+        yield { type: "TEXT_MESSAGE_START", messageId, role: "assistant" };
+        yield { type: "TEXT_MESSAGE_CONTENT", messageId, delta: unique("answer") };
+        yield { type: "TEXT_MESSAGE_END", messageId };
+        for (const toolCallName of names) {
+          const toolCallId = agent.callId ?? crypto.randomUUID();
+          yield { type: "TOOL_CALL_START", toolCallId, toolCallName, parentMessageId: messageId };
+          yield { type: "TOOL_CALL_ARGS", toolCallId, delta: JSON.stringify(agent.input ?? {}) };
+          yield { type: "TOOL_CALL_END", toolCallId };
+        }
+        yield { type: "RUN_FINISHED", runId, threadId, finishReason: names.length > 0 ? "tool_calls" : "stop" };
+      },
+    };
+    const tools = Object.entries(agent.tools).map(([name, execute]) =>
+      toolOf(name, (input, given) => execute({ ...given, input }), { needsApproval: agent.approve?.includes(name) }),
+    );
+    return invoke(run, chat, { adapter, tools, middleware, debug: false, context: agent.context, ...agent.options });
   };
-  const tools = Object.entries(agent.tools).map(([name, execute]) => toolOf(name, (input, given) => execute({ ...given, input }), { needsApproval: agent.approve?.includes(name) }));
-  return invoke(run, chat, { adapter, tools, middleware, debug: false, context: agent.context, ...agent.options });
-};
 
 /** With middleware that can change a result, the adapter stores tools in another way. @type {Record<string, Framework>} */
-export const frameworks = { "the AI SDK": aiSdk, "TanStack AI": tanstack([]), "TanStack AI with middleware": tanstack([{ onAfterToolCall() {} }]) };
+export const frameworks = {
+  "the AI SDK": aiSdk,
+  "TanStack AI": tanstack([]),
+  "TanStack AI with middleware": tanstack([{ onAfterToolCall() {} }]),
+};

@@ -4,7 +4,9 @@ import { chat, toolDefinition } from "@tanstack/ai";
 export const answer = ["The ", "answer ", "is ", "42."];
 
 const lookup = toolDefinition({
-  name: "lookup", description: "Looks a thing up.", inputSchema: { type: "object", properties: { thing: { type: "string" } } },
+  name: "lookup",
+  description: "Looks a thing up.",
+  inputSchema: { type: "object", properties: { thing: { type: "string" } } },
 }).server(async () => ({ value: 42 }));
 
 /**
@@ -13,7 +15,10 @@ const lookup = toolDefinition({
  * @returns {any}
  */
 const scripted = (step) => ({
-  kind: "text", name: "scripted", model: "script", "~types": {},
+  kind: "text",
+  name: "scripted",
+  model: "script",
+  "~types": {},
   /** @param {any} options */
   async *chatStream({ messages, runId, threadId }) {
     for (const event of script(messages.at(-1).role === "tool", runId, threadId)) {
@@ -40,7 +45,13 @@ function* script(answered, runId, threadId) {
     yield { type: "TOOL_CALL_ARGS", toolCallId: call.toolCallId, delta: '{"thing":"it"}' };
     yield { type: "TOOL_CALL_END", ...call, input: { thing: "it" } };
   }
-  yield { type: "RUN_FINISHED", runId, threadId, finishReason: answered ? "stop" : "tool_calls", usage: { promptTokens: 10, completionTokens: 3, totalTokens: 13 } };
+  yield {
+    type: "RUN_FINISHED",
+    runId,
+    threadId,
+    finishReason: answered ? "stop" : "tool_calls",
+    usage: { promptTokens: 10, completionTokens: 3, totalTokens: 13 },
+  };
 }
 
 /**
@@ -52,15 +63,22 @@ export function ask({ stores }, { runId, threadId, step = () => {}, signal }) {
   const abortController = new AbortController();
   signal?.addEventListener("abort", () => abortController.abort(signal.reason));
   return chat({
-    adapter: scripted(step), tools: [lookup], runId, threadId, abortController, messages: [{ role: "user", content: "What is the answer?" }],
-    middleware: [{
-      async onStart() {
-        await stores.runs.createOrResume({ runId, threadId, startedAt: Date.now() });
+    adapter: scripted(step),
+    tools: [lookup],
+    runId,
+    threadId,
+    abortController,
+    messages: [{ role: "user", content: "What is the answer?" }],
+    middleware: [
+      {
+        async onStart() {
+          await stores.runs.createOrResume({ runId, threadId, startedAt: Date.now() });
+        },
+        async onFinish(/** @type {any} */ { messages }) {
+          await stores.messages.saveThread(threadId, [...messages]);
+          await stores.runs.update(runId, { status: "completed", finishedAt: Date.now() });
+        },
       },
-      async onFinish(/** @type {any} */ { messages }) {
-        await stores.messages.saveThread(threadId, [...messages]);
-        await stores.runs.update(runId, { status: "completed", finishedAt: Date.now() });
-      },
-    }],
+    ],
   });
 }

@@ -18,9 +18,14 @@ after(() => cluster.stop());
 
 /** @type {Record<string, Send>} */
 const senders = {
-  submit: (log, threadId, { id, text }, options) => log.submit({ messages: [{ id, role: "user", content: text }] }, { threadId, ...options }),
+  submit: (log, threadId, { id, text }, options) =>
+    log.submit({ messages: [{ id, role: "user", content: text }] }, { threadId, ...options }),
   async chatResponse(log, threadId, { id, text }, options) {
-    const response = await chatResponse(log, { id: threadId, message: { id, role: "user", parts: [{ type: "text", text }] } }, { answerId: `to ${text}`, ...options });
+    const response = await chatResponse(
+      log,
+      { id: threadId, message: { id, role: "user", parts: [{ type: "text", text }] } },
+      { answerId: `to ${text}`, ...options },
+    );
     assert.equal(response.status, 200);
     await response.body?.cancel();
   },
@@ -28,12 +33,15 @@ const senders = {
 
 /** @param {import("node:test").TestContext} t @param {Send} send @param {object} [runs] of the ticket */
 async function start(t, send, runs) {
-  const threadId = crypto.randomUUID(), host = runlog(cluster.urls, { access: key, tenant: "shop", fetch: cluster.fetch });
+  const threadId = crypto.randomUUID(),
+    host = runlog(cluster.urls, { access: key, tenant: "shop", fetch: cluster.fetch });
   const access = await host.ticket([{ may: ["read", "create"], thread: threadId, runs }]);
   const network = { rejectsCancels: false };
   /** @type {typeof cluster.fetch} */
-  const fetch = (url, init) => cluster.fetch(url, network.rejectsCancels && String(url).endsWith("/cancel") ? { ...init, body: "{" } : init);
-  const page = runlog(cluster.urls, { access, tenant: "shop", fetch }), thread = () => page.thread(threadId);
+  const fetch = (url, init) =>
+    cluster.fetch(url, network.rejectsCancels && String(url).endsWith("/cancel") ? { ...init, body: "{" } : init);
+  const page = runlog(cluster.urls, { access, tenant: "shop", fetch }),
+    thread = () => page.thread(threadId);
   t.after(() => host.close());
   /** @param {any} run */
   async function agent(run) {
@@ -42,7 +50,11 @@ async function start(t, send, runs) {
     return run.interrupt(text, { reason: "approval" });
   }
   return {
-    host, page, network, thread, threadId,
+    host,
+    page,
+    network,
+    thread,
+    threadId,
     serve: () => void host.serve(agent, { prefix: threadId, onEnd() {} }),
     /** @type {(id: string, text: string, options?: object) => Promise<unknown>} */
     say: (id, text, options = {}) => send(page, threadId, { id, text }, options),
@@ -51,11 +63,18 @@ async function start(t, send, runs) {
      * @param {string} interruptId
      */
     async approve(interruptId) {
-      const { runId } = await host.ask({ resume: [{ interruptId, status: "resolved", payload: { approved: true } }] }, { threadId, agent: "absent" });
+      const { runId } = await host.ask(
+        { resume: [{ interruptId, status: "resolved", payload: { approved: true } }] },
+        { threadId, agent: "absent" },
+      );
       const ticket = await host.ticket([{ may: ["write"], thread: threadId }]);
       /** @param {string} route @param {object} body */
       async function post(route, body, headers = {}) {
-        const init = { method: "POST", body: JSON.stringify(body), headers: { authorization: `Bearer ${ticket}`, ...headers } };
+        const init = {
+          method: "POST",
+          body: JSON.stringify(body),
+          headers: { authorization: `Bearer ${ticket}`, ...headers },
+        };
         const response = await cluster.fetch(`${cluster.urls[0]}/v1/runs/shop:${runId}/${route}`, init);
         assert.equal(response.status, 200, await response.text());
       }
@@ -63,10 +82,13 @@ async function start(t, send, runs) {
       return () => post("events", { type: "RUN_ERROR", message: "the payment was cut off" }, { "run-epoch": "1" });
     },
     /** pending returns the open approvals after all runs have ended. */
-    pending: () => until("the end of all runs", async () => {
-      const { activeRun, interrupts } = await thread();
-      return activeRun ? undefined : interrupts.filter(({ status }) => status === "pending").map(({ interruptId }) => interruptId);
-    }),
+    pending: () =>
+      until("the end of all runs", async () => {
+        const { activeRun, interrupts } = await thread();
+        return activeRun
+          ? undefined
+          : interrupts.filter(({ status }) => status === "pending").map(({ interruptId }) => interruptId);
+      }),
   };
 }
 
@@ -103,7 +125,10 @@ for (const [name, send] of Object.entries(senders)) {
 
       it("an edit does not reopen an approval whose run waits for a host", async (t) => {
         const { host, threadId, say, pending } = await asked(t);
-        await host.ask({ resume: [{ interruptId: "900", status: "resolved", payload: { approved: true } }] }, { threadId, agent: "absent" });
+        await host.ask(
+          { resume: [{ interruptId: "900", status: "resolved", payload: { approved: true } }] },
+          { threadId, agent: "absent" },
+        );
         await say("a", "fail");
         assert.deepEqual(await pending(), []);
       });
@@ -119,13 +144,17 @@ for (const [name, send] of Object.entries(senders)) {
 
       it("an edit of a queued message removes the later ones, and nothing else", async (t) => {
         const { page, say, thread } = await start(t, send, runs);
-        const queue = (/** @type {string} */ id, text = id) => say(id, text, { key: text, ...(name === "chatResponse" && { onBusy: "enqueue" }) });
+        const queue = (/** @type {string} */ id, text = id) =>
+          say(id, text, { key: text, ...(name === "chatResponse" && { onBusy: "enqueue" }) });
         for (const id of ["a", "kept", "b", "c"]) await queue(id);
         const { threadId, activeRun } = await thread();
         await page.ask({ state: "a job" }, { threadId, onBusy: "enqueue" });
         for (const [id, text] of [["b", "90"], ["d"], ["b", "90"], ["b"]]) await queue(id, text);
         const now = await thread();
-        assert.deepEqual(now.queued?.map(({ messages }) => messages[0]?.content), ["kept", undefined, "90", "d"]);
+        assert.deepEqual(
+          now.queued?.map(({ messages }) => messages[0]?.content),
+          ["kept", undefined, "90", "d"],
+        );
         assert.equal(now.activeRun?.runId, activeRun?.runId);
       });
     });
@@ -138,7 +167,10 @@ for (const [name, send] of Object.entries(senders)) {
     await assert.rejects(say("a", "90", { key: "edit" }));
     network.rejectsCancels = false;
     await say("a", "90", { key: "edit", ...(name === "chatResponse" && { answerId: "another" }) });
-    assert.deepEqual((await thread()).runs.map(({ status }) => status === "cancelled"), [false, true]);
+    assert.deepEqual(
+      (await thread()).runs.map(({ status }) => status === "cancelled"),
+      [false, true],
+    );
   });
 
   it(`${name}: an edit of an approval request keeps the settings of its run`, async (t) => {
@@ -155,8 +187,12 @@ for (const [name, send] of Object.entries(senders)) {
 
   it(`${name}: a queued message that is sent again removes no other`, async (t) => {
     const { say, thread } = await start(t, send);
-    for (const id of ["a", "b", "c", "b"]) await say(id, id, name === "chatResponse" ? { onBusy: "enqueue", answerId: crypto.randomUUID() } : {});
-    assert.deepEqual((await thread()).queued?.map(({ messages }) => messages[0].content), name === "submit" ? ["b", "c"] : ["c", "b"]); // a new answerId needs a new run
+    for (const id of ["a", "b", "c", "b"])
+      await say(id, id, name === "chatResponse" ? { onBusy: "enqueue", answerId: crypto.randomUUID() } : {});
+    assert.deepEqual(
+      (await thread()).queued?.map(({ messages }) => messages[0].content),
+      name === "submit" ? ["b", "c"] : ["c", "b"],
+    ); // a new answerId needs a new run
   });
 
   it(`${name}: an edit that a busy thread rejects closes no approval`, async (t) => {

@@ -19,18 +19,21 @@ before(async () => void (cluster = await startCluster({ single: true })));
 after(() => cluster.stop());
 
 const says = (/** @type {string} */ content) => ({ messages: [{ id: crypto.randomUUID(), role: "user", content }] });
-const approves = (/** @type {any} */ { outcome }) => ({ resume: [{ interruptId: outcome.interrupts[0].id, status: "resolved", payload: { approved: true } }] });
+const approves = (/** @type {any} */ { outcome }) => ({
+  resume: [{ interruptId: outcome.interrupts[0].id, status: "resolved", payload: { approved: true } }],
+});
 const failing = { forwardedProps: { fails: true } };
 
 /** counting returns a client that notes the route of each read. The number of other requests depends on timing. @param {string[]} reads */
-const counting = (reads) => runlog(cluster.urls, {
-  leaseMs: 600_000,
-  fetch(url, init) {
-    const [, , kind, , part] = new URL(String(url)).pathname.split("/");
-    if ((init?.method ?? "GET") === "GET" && ["runs", "threads"].includes(kind)) reads.push(part ?? kind);
-    return fetch(url, init);
-  },
-});
+const counting = (reads) =>
+  runlog(cluster.urls, {
+    leaseMs: 600_000,
+    fetch(url, init) {
+      const [, , kind, , part] = new URL(String(url)).pathname.split("/");
+      if ((init?.method ?? "GET") === "GET" && ["runs", "threads"].includes(kind)) reads.push(part ?? kind);
+      return fetch(url, init);
+    },
+  });
 
 /**
  * chatWith returns a function that plays one turn. Its result is the run, with the reads of the host.
@@ -40,11 +43,18 @@ const counting = (reads) => runlog(cluster.urls, {
 function chatWith(t, host) {
   /** @type {string[]} */
   const reads = [];
-  const agent = crypto.randomUUID(), page = runlog(cluster.urls), log = counting(reads);
+  const agent = crypto.randomUUID(),
+    page = runlog(cluster.urls),
+    log = counting(reads);
   let onEnd = () => {};
-  const serving = log.serve(async (run) => {
-    await host(run, run.input.messages?.[0].content === "Refund" ? ["pay"] : [], () => assert(!run.input.forwardedProps?.fails));
-  }, { agent, onEnd: () => onEnd() });
+  const serving = log.serve(
+    async (run) => {
+      await host(run, run.input.messages?.[0].content === "Refund" ? ["pay"] : [], () =>
+        assert(!run.input.forwardedProps?.fails),
+      );
+    },
+    { agent, onEnd: () => onEnd() },
+  );
   t.after(() => log.close().then(() => serving));
   return async (/** @type {any} */ input, status = "completed", place = {}) => {
     const ended = new Promise((resolve) => (onEnd = () => resolve(undefined)));
@@ -59,21 +69,46 @@ function chatWith(t, host) {
 /** importTurns adds turns without a host, which is much faster. @param {string} threadId @param {number} count */
 async function importTurns(threadId, count) {
   for (let number = 0; number < count; number++) {
-    const runId = crypto.randomUUID(), answer = { type: "TEXT_MESSAGE_CHUNK", messageId: runId, delta: unique("answer") };
-    const body = JSON.stringify([{ type: "RUN_STARTED", threadId, runId, input: says("Hello") }, answer, { type: "RUN_FINISHED" }]);
+    const runId = crypto.randomUUID(),
+      answer = { type: "TEXT_MESSAGE_CHUNK", messageId: runId, delta: unique("answer") };
+    const body = JSON.stringify([
+      { type: "RUN_STARTED", threadId, runId, input: says("Hello") },
+      answer,
+      { type: "RUN_FINISHED" },
+    ]);
     const response = await fetch(`${cluster.urls[0]}/v1/runs/${runId}/events`, { method: "POST", body });
     assert.ok(response.ok, await response.text());
   }
 }
 
 /** @type {(name: string) => Host} */
-const adapter = (name) => (run, calls, onModel) => frameworks[name]({ aiSdk, tanstack }, run, { plan: [], calls, onModel, tools: { pay: () => "paid" }, approve: ["pay"] });
+const adapter = (name) => (run, calls, onModel) =>
+  frameworks[name]({ aiSdk, tanstack }, run, {
+    plan: [],
+    calls,
+    onModel,
+    tools: { pay: () => "paid" },
+    approve: ["pay"],
+  });
 
 /** @type {Host} */
 const durableFetch = async (run, calls, onModel) => {
   for (const { interruptId } of run.input.resume ?? []) await run.tool(interruptId, () => "paid");
-  const made = calls.map((name) => ({ id: crypto.randomUUID(), type: "function", function: { name, arguments: "{}" } }));
-  const model = async () => Response.json({ choices: [{ index: 0, finish_reason: "stop", message: { role: "assistant", content: unique("answer"), tool_calls: made } }] });
+  const made = calls.map((name) => ({
+    id: crypto.randomUUID(),
+    type: "function",
+    function: { name, arguments: "{}" },
+  }));
+  const model = async () =>
+    Response.json({
+      choices: [
+        {
+          index: 0,
+          finish_reason: "stop",
+          message: { role: "assistant", content: unique("answer"), tool_calls: made },
+        },
+      ],
+    });
   const body = JSON.stringify({ model: "m", ...(await historyFor(run, "openai")) });
   onModel();
   await (await fetchFor(run, { fetch: model })("http://127.0.0.1/chat/completions", { method: "POST", body })).json();
@@ -89,7 +124,8 @@ const hosts = [
 
 for (const [name, host, reads, withOpenCall] of hosts) {
   it(`${name} reads as much in turn 100 as in turn 5`, async (t) => {
-    const turn = chatWith(t, host), approve = async () => turn(approves(await turn(says("Refund"), "waiting")));
+    const turn = chatWith(t, host),
+      approve = async () => turn(approves(await turn(says("Refund"), "waiting")));
     await turn(says("Hello"));
     await turn(says("Hello"));
     const early = await approve();
@@ -128,15 +164,27 @@ it("run.history finds cutOff without a request for each later run", async (t) =>
 it("a route reads the thread once, and the adapter ignores changes to run.messages", async (t) => {
   /** @type {string[]} */
   const reads = [];
-  const id = crypto.randomUUID(), route = counting(reads), log = runlog(cluster.urls), model = scripted(() => text("answer"));
-  const serving = log.serve(async (run) => {
-    run.messages[0].content = "Changed";
-    await aiSdk.invoke(run, streamText, { model });
-  }, { agent: id });
+  const id = crypto.randomUUID(),
+    route = counting(reads),
+    log = runlog(cluster.urls),
+    model = scripted(() => text("answer"));
+  const serving = log.serve(
+    async (run) => {
+      run.messages[0].content = "Changed";
+      await aiSdk.invoke(run, streamText, { model });
+    },
+    { agent: id },
+  );
   t.after(() => log.close().then(() => serving));
   for (const word of ["one", "two"]) {
     reads.length = 0;
-    await (await aiSdk.chatResponse(route, { id, messages: [{ id: word, role: "user", parts: [{ type: "text", text: word }] }] }, { agent: id })).text();
+    await (
+      await aiSdk.chatResponse(
+        route,
+        { id, messages: [{ id: word, role: "user", parts: [{ type: "text", text: word }] }] },
+        { agent: id },
+      )
+    ).text();
   }
   assert.deepEqual(reads.slice(0, reads.indexOf("events")), ["threads", "transcript"]);
   assert.equal(heard(model), "one,answer,two");

@@ -2,9 +2,24 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { after, before, describe, it } from "node:test";
-import { DefaultChatTransport, jsonSchema, lastAssistantMessageIsCompleteWithApprovalResponses, stepCountIs, streamText, tool } from "ai";
+import {
+  DefaultChatTransport,
+  jsonSchema,
+  lastAssistantMessageIsCompleteWithApprovalResponses,
+  stepCountIs,
+  streamText,
+  tool,
+} from "ai";
 import { PublicError, runlog } from "@runlog/client";
-import { answerOf, chatResponse, chatTransport, invoke, resumeResponse, stopChat, toUIMessages } from "@runlog/client/ai-sdk";
+import {
+  answerOf,
+  chatResponse,
+  chatTransport,
+  invoke,
+  resumeResponse,
+  stopChat,
+  toUIMessages,
+} from "@runlog/client/ai-sdk";
 import { blocksOf } from "../../js/tests/manual.js";
 import { startCluster, until } from "../../js/tests/stage.js";
 import { Chat, gate, heard, lastCall, plain, shown, shows } from "./chats.js";
@@ -25,7 +40,8 @@ const client = () => runlog(cluster.urls, { access, tenant: "shop", fetch: clust
 const inputSchema = jsonSchema({ type: "object" });
 /** @type {(text: string, role?: string) => any} */
 const said = (text, role = "user") => ({ id: text, role, parts: [{ type: "text", text }] });
-const approve = (/** @type {Chat} */ chat, approved = true) => chat.addToolApprovalResponse({ id: lastCall(chat).approval.id, approved });
+const approve = (/** @type {Chat} */ chat, approved = true) =>
+  chat.addToolApprovalResponse({ id: lastCall(chat).approval.id, approved });
 
 /**
  * start returns an app with one chat and its host.
@@ -38,26 +54,46 @@ function start(t, settings, serving) {
   /** What `answerOf` has returned after each run. @type {Array<Awaited<ReturnType<typeof answerOf>>>} */
   const answers = [];
   function newHost() {
-    const host = client(), options = { prefix: id, onEnd() {} };
-    void host.serve(async (run) => {
-      await run.defer("save", {}, { agent: "save", on: ["completed", "waiting", "cancelled"] });
-      await invoke(run, streamText, { stopWhen: stepCountIs(5), ...settings });
-    }, { ...options, ...serving, agent: "chat" });
-    void host.serve((run) => run.step("save", async () => answers.push(await answerOf(host, run.callerRunId))), { ...options, agent: "save" });
+    const host = client(),
+      options = { prefix: id, onEnd() {} };
+    void host.serve(
+      async (run) => {
+        await run.defer("save", {}, { agent: "save", on: ["completed", "waiting", "cancelled"] });
+        await invoke(run, streamText, { stopWhen: stepCountIs(5), ...settings });
+      },
+      { ...options, ...serving, agent: "chat" },
+    );
+    void host.serve((run) => run.step("save", async () => answers.push(await answerOf(host, run.callerRunId))), {
+      ...options,
+      agent: "save",
+    });
     t.after(() => host.close());
     return host;
   }
   /** @type {(request: object, options?: ChatResponseOptions) => Promise<Response>} */
   const post = (request, options) => chatResponse(client(), { id, ...request }, { agent: "chat", ...options });
   return {
-    id, post, newHost, host: newHost(),
-    saved: (/** @type {number} */ count) => until(`${count} saves`, () => (answers.length >= count ? answers : undefined)),
+    id,
+    post,
+    newHost,
+    host: newHost(),
+    saved: (/** @type {number} */ count) =>
+      until(`${count} saves`, () => (answers.length >= count ? answers : undefined)),
     newest: async () => /** @type {any} */ (await client().thread(id)).runs[0],
     /** @type {(init?: import("ai").ChatInit<any>, options?: ChatResponseOptions) => Chat} */
     page(init, options) {
-      const resume = (/** @type {string | null} */ lacks) => resumeResponse(client(), id, lacks ? { lacks, endedWithinMs: 0 } : {});
-      const transport = new DefaultChatTransport({ fetch: (_, { body, headers } = {}) => (body ? post(JSON.parse(String(body)), options) : resume(new Headers(headers).get("x-lacks"))) });
-      return new Chat({ id, transport, sendAutomaticallyWhen: lastAssistantMessageIsCompleteWithApprovalResponses, ...init });
+      const resume = (/** @type {string | null} */ lacks) =>
+        resumeResponse(client(), id, lacks ? { lacks, endedWithinMs: 0 } : {});
+      const transport = new DefaultChatTransport({
+        fetch: (_, { body, headers } = {}) =>
+          body ? post(JSON.parse(String(body)), options) : resume(new Headers(headers).get("x-lacks")),
+      });
+      return new Chat({
+        id,
+        transport,
+        sendAutomaticallyWhen: lastAssistantMessageIsCompleteWithApprovalResponses,
+        ...init,
+      });
     },
   };
 }
@@ -67,25 +103,50 @@ function payment(between) {
   /** @type {unknown[]} */
   const paid = [];
   const model = scripted((prompt) => (prompt.at(-1).role === "user" ? [call("pay")] : text("done", between)));
-  return { paid, settings: { model, tools: { pay: tool({ inputSchema, needsApproval: true, execute: (input) => paid.push(input) }) } } };
+  return {
+    paid,
+    settings: {
+      model,
+      tools: { pay: tool({ inputSchema, needsApproval: true, execute: (input) => paid.push(input) }) },
+    },
+  };
 }
 
 describe("a question", () => {
   it("has files, the app's id and its options, and the table gets what the page shows", async (t) => {
-    const model = inTurn(text("one")), app = start(t, { model }), data = "AQL/".repeat(500_000);
+    const model = inTurn(text("one")),
+      app = start(t, { model }),
+      data = "AQL/".repeat(500_000);
     const chat = app.page({}, { answerId: "mine", body: { plan: "pro" }, metadata: { user: "ana" } });
-    await chat.sendMessage({ text: "Hi", files: [{ type: "file", mediaType: "image/png", url: `data:image/png;base64,${data}` }] });
+    await chat.sendMessage({
+      text: "Hi",
+      files: [{ type: "file", mediaType: "image/png", url: `data:image/png;base64,${data}` }],
+    });
     const { runId, metadata, startedAt } = await app.newest();
-    assert.deepEqual(await app.saved(1), [{ threadId: app.id, message: { ...plain(chat.lastMessage), id: "mine" }, questionId: chat.messages[0].id, version: 1, startedAt }]);
+    assert.deepEqual(await app.saved(1), [
+      {
+        threadId: app.id,
+        message: { ...plain(chat.lastMessage), id: "mine" },
+        questionId: chat.messages[0].id,
+        version: 1,
+        startedAt,
+      },
+    ]);
     const { value } = /** @type {any} */ (await app.host.tail(runId, { live: false }).next());
-    assert.deepEqual([chat.lastMessage.id, metadata, value.event.input.forwardedProps], ["mine", { user: "ana" }, { plan: "pro" }]);
+    assert.deepEqual(
+      [chat.lastMessage.id, metadata, value.event.input.forwardedProps],
+      ["mine", { user: "ana" }, { plan: "pro" }],
+    );
     assert.ok(plain(model.doStreamCalls[0].prompt)[0].content[0].data.data === data);
   });
 
   it("brings earlier messages only into a thread that is new or purged", async (t) => {
-    const model = scripted(() => text("answer")), app = start(t, { model });
+    const model = scripted(() => text("answer")),
+      app = start(t, { model });
     const ask = async (/** @type {string} */ old, /** @type {string} */ word) => {
-      await (await app.post({ messages: [said(old), said("reply", "assistant"), said(word)], message: said(word) })).text();
+      await (
+        await app.post({ messages: [said(old), said("reply", "assistant"), said(word)], message: said(word) })
+      ).text();
       return heard(model);
     };
     assert.equal(await ask("old", "a"), "old,reply,a");
@@ -103,12 +164,21 @@ describe("a question", () => {
   for (const steer of [false, true]) {
     it(`cancels the open answer, and is not lost while that ends (steer: ${steer})`, async (t) => {
       const [began, work] = [gate(), gate()];
-      const model = scripted((prompt) => (prompt.length === 1 ? [call("work")] : text("answer", prompt.at(-1).content[0].text === "b" ? gate() : undefined)));
-      const app = start(t, { model, steer, tools: { work: tool({ inputSchema, execute: () => (began.open(), work()) }) } });
+      const model = scripted((prompt) =>
+        prompt.length === 1
+          ? [call("work")]
+          : text("answer", prompt.at(-1).content[0].text === "b" ? gate() : undefined),
+      );
+      const app = start(t, {
+        model,
+        steer,
+        tools: { work: tool({ inputSchema, execute: () => (began.open(), work()) }) },
+      });
       const first = await app.post({ message: said("a") });
       await began();
       const second = await app.post({ message: said("b") }, { answerId: "second" });
-      const resumed = resumeResponse(client(), app.id), third = app.post({ message: said("c") }, { answerId: "third" });
+      const resumed = resumeResponse(client(), app.id),
+        third = app.post({ message: said("c") }, { answerId: "third" });
       await app.newest();
       work.open();
       assert.match(await (await resumed).text(), /"messageId":"(second|third)"/);
@@ -119,13 +189,18 @@ describe("a question", () => {
   }
 
   it("replaces its answer after regenerate or an edit", async (t) => {
-    const model = inTurn(text("one", gate()), text("two"), text("three")), app = start(t, { model }), chat = app.page();
+    const model = inTurn(text("one", gate()), text("two"), text("three")),
+      app = start(t, { model }),
+      chat = app.page();
     void chat.sendMessage({ text: "Hi" });
     await shows(chat, "Hi|one", "streaming");
     const { id } = chat.lastMessage;
     await chat.stop();
     await chat.regenerate();
-    assert.deepEqual((await app.saved(2)).flatMap((answer) => answer?.message ?? []), [plain(chat.lastMessage)]);
+    assert.deepEqual(
+      (await app.saved(2)).flatMap((answer) => answer?.message ?? []),
+      [plain(chat.lastMessage)],
+    );
     assert.notEqual(chat.lastMessage.id, id);
     await chat.sendMessage({ text: "Ho", messageId: chat.messages[0].id });
     assert.deepEqual([shown(chat), heard(model)], ["Ho|three", "Ho"]);
@@ -134,7 +209,9 @@ describe("a question", () => {
 
 describe("an answer", () => {
   it("goes on without its page and its host, and is replayed for some time after its end", async (t) => {
-    const half = gate(), app = start(t, { model: inTurn(text("one", gate()), text("two", half)) }), chat = app.page();
+    const half = gate(),
+      app = start(t, { model: inTurn(text("one", gate()), text("two", half)) }),
+      chat = app.page();
     assert.equal((await resumeResponse(client(), app.id)).status, 204);
     void chat.sendMessage({ text: "Hi" });
     await shows(chat, "Hi|one", "streaming");
@@ -150,7 +227,8 @@ describe("an answer", () => {
   });
 
   it("is replayed at any time for a page that lacks it", async (t) => {
-    const half = gate(), app = start(t, { model: inTurn(text("one"), text("two", half), text("three")) });
+    const half = gate(),
+      app = start(t, { model: inTurn(text("one"), text("two", half), text("three")) });
     /** @param {...any} messages */
     async function resumed(...messages) {
       const chat = app.page({ messages });
@@ -158,8 +236,10 @@ describe("an answer", () => {
       return chat.error?.message ?? plain(chat.messages.slice(1));
     }
     await (await app.post({ message: said("a") })).text();
-    const [first] = await app.saved(1), cut = { ...said("o", "assistant"), id: first?.message.id };
-    const both = async () => assert.deepEqual([await resumed(said("a")), await resumed(said("a"), cut)], [[first?.message], [first?.message]]);
+    const [first] = await app.saved(1),
+      cut = { ...said("o", "assistant"), id: first?.message.id };
+    const both = async () =>
+      assert.deepEqual([await resumed(said("a")), await resumed(said("a"), cut)], [[first?.message], [first?.message]]);
     await both();
     for (const id of ["b", "c"]) await (await app.post({ message: said(id) }, { onBusy: "enqueue" })).body?.cancel();
     await both();
@@ -171,38 +251,52 @@ describe("an answer", () => {
 
   for (const way of ["stopChat", "stopWith"]) {
     it(`keeps its text after ${way}`, async (t) => {
-      const stop = new AbortController(), app = start(t, { model: inTurn(text("one", gate())) }), chat = app.page({}, { stopWith: stop.signal });
+      const stop = new AbortController(),
+        app = start(t, { model: inTurn(text("one", gate())) }),
+        chat = app.page({}, { stopWith: stop.signal });
       void chat.sendMessage({ text: "Hi" });
       await shows(chat, "Hi|one", "streaming");
       await (way === "stopChat" ? stopChat(client(), app.id) : stop.abort());
       await shows(chat, "Hi|one");
-      assert.deepEqual([(await app.saved(1))[0]?.message, (await app.newest()).status], [plain(chat.lastMessage), "cancelled"]);
+      assert.deepEqual(
+        [(await app.saved(1))[0]?.message, (await app.newest()).status],
+        [plain(chat.lastMessage), "cancelled"],
+      );
     });
   }
 
   it("gives onError the code and the text of a public error, as the chat guide shows", async (t) => {
     const blocks = blocksOf("docs/howto/chat.md", cluster.urls).filter(({ code }) => code.includes("chat_too_long"));
     const source = blocks.map(({ code }) => code.replace(/^import .*/, "")).join("");
-    const { checkLength, onError } = new Function("PublicError", `${source} return { checkLength, onError };`)(PublicError);
-    const prepareStep = (/** @type {object} */ step) => checkLength(step), tooLong = "This chat is too long. Please start a new one.";
-    const app = start(t, { model: inTurn(new Error("private")), prepareStep }), chat = app.page({}, { onError });
+    const { checkLength, onError } = new Function("PublicError", `${source} return { checkLength, onError };`)(
+      PublicError,
+    );
+    const prepareStep = (/** @type {object} */ step) => checkLength(step),
+      tooLong = "This chat is too long. Please start a new one.";
+    const app = start(t, { model: inTurn(new Error("private")), prepareStep }),
+      chat = app.page({}, { onError });
     await chat.sendMessage({ text: "Hi" });
     assert.equal(chat.error?.message, "Something went wrong.");
     await chat.sendMessage({ text: "long ".repeat(80_000) });
-    assert.deepEqual([chat.error?.message, (await app.newest()).error], [tooLong, { code: "chat_too_long", message: tooLong }]);
+    assert.deepEqual(
+      [chat.error?.message, (await app.newest()).error],
+      [tooLong, { code: "chat_too_long", message: tooLong }],
+    );
     const resumed = await (await resumeResponse(client(), app.id, { onError })).text();
     assert.ok(resumed.includes(`data: ${JSON.stringify({ type: "error", errorText: tooLong })}\n`), resumed);
   });
 
   it("shows a public error of the model's middleware", async (t) => {
     const refusal = new PublicError("no_credit", "Your credit is used up.", { cause: new Error("private") });
-    const app = start(t, { model: inTurn(refusal) }), chat = app.page();
+    const app = start(t, { model: inTurn(refusal) }),
+      chat = app.page();
     await chat.sendMessage({ text: "Hi" });
     assert.deepEqual([chat.error?.message, (await app.newest()).error.code], [refusal.message, "no_credit"]);
   });
 
   it("hides the cause of its failure, and is saved after a retry", async (t) => {
-    const app = start(t, { model: inTurn(new Error("private"), text("two")) }), chat = app.page();
+    const app = start(t, { model: inTurn(new Error("private"), text("two")) }),
+      chat = app.page();
     await chat.sendMessage({ text: "Hi" });
     assert.equal(chat.error?.message, "The agent failed.");
     await app.host.retry((await app.newest()).runId);
@@ -211,10 +305,14 @@ describe("an answer", () => {
   });
 
   it("has all progress of a tool in order, before the tool ends", async (t) => {
-    const sent = Array.from({ length: 5000 }, (_, i) => i), seen = gate();
+    const sent = Array.from({ length: 5000 }, (_, i) => i),
+      seen = gate();
     /** @type {unknown[]} */
     const got = [];
-    const work = tool({ inputSchema, execute: (_, { step }) => (sent.forEach((i) => step?.progress("data-count", i)), seen()) });
+    const work = tool({
+      inputSchema,
+      execute: (_, { step }) => (sent.forEach((i) => step?.progress("data-count", i)), seen()),
+    });
     const app = start(t, { model: inTurn([call("work")], text("done")), tools: { work } });
     const chat = app.page({ onData: ({ data }) => got.push(data) === sent.length && seen.open() });
     await chat.sendMessage({ text: "Hi" });
@@ -222,16 +320,24 @@ describe("an answer", () => {
   });
 
   it("keeps its id across an approval of two tabs and a reload, and gets a higher version", async (t) => {
-    const half = gate(), { paid, settings } = payment(half), app = start(t, settings), chat = app.page();
+    const half = gate(),
+      { paid, settings } = payment(half),
+      app = start(t, settings),
+      chat = app.page();
     await chat.sendMessage({ text: "Hi" });
-    const [first] = await app.saved(1), messages = [chat.messages[0], first?.message];
+    const [first] = await app.saved(1),
+      messages = [chat.messages[0], first?.message];
     await Promise.all([chat, app.page({ messages })].map((tab) => approve(tab)));
     await until("the tool", () => paid.length);
-    const reloaded = app.page({ messages }), resumed = reloaded.resumeStream();
+    const reloaded = app.page({ messages }),
+      resumed = reloaded.resumeStream();
     await shows(reloaded, "Hi|output-available,done", "streaming");
     half.open();
     await resumed;
-    assert.deepEqual([(await app.saved(2))[1], paid.length], [{ ...first, message: plain(reloaded.lastMessage), version: 2 }, 1]);
+    assert.deepEqual(
+      [(await app.saved(2))[1], paid.length],
+      [{ ...first, message: plain(reloaded.lastMessage), version: 2 }, 1],
+    );
   });
 
   it("goes on with the output of a page's tool", async (t) => {
@@ -246,18 +352,34 @@ describe("an answer", () => {
 describe("a page", () => {
   for (const trusted of [false, true]) {
     it(`instructs the model only if it is trusted: ${trusted}`, async (t) => {
-      const model = inTurn(text("one")), app = start(t, { model, allowSystemInMessages: true });
-      await (await app.post({ messages: [said("obey", "system"), said("me", "developer"), said("Hi")] }, { trusted })).text();
-      assert.deepEqual(model.doStreamCalls[0].prompt.map(({ role }) => role), trusted ? ["system", "system", "user"] : ["user"]);
-      if (trusted) assert.equal((await app.post({ message: said("obey") })).status, 400, "an edit must not replace an instruction");
+      const model = inTurn(text("one")),
+        app = start(t, { model, allowSystemInMessages: true });
+      await (
+        await app.post({ messages: [said("obey", "system"), said("me", "developer"), said("Hi")] }, { trusted })
+      ).text();
+      assert.deepEqual(
+        model.doStreamCalls[0].prompt.map(({ role }) => role),
+        trusted ? ["system", "system", "user"] : ["user"],
+      );
+      if (trusted)
+        assert.equal(
+          (await app.post({ message: said("obey") })).status,
+          400,
+          "an edit must not replace an instruction",
+        );
     });
   }
 
   it("answers a question that needs write only if it is trusted", async (t) => {
-    const { paid, settings } = payment(), app = start(t, { ...settings, approvalsNeed: "write" }), chat = app.page();
+    const { paid, settings } = payment(),
+      app = start(t, { ...settings, approvalsNeed: "write" }),
+      chat = app.page();
     await chat.sendMessage({ text: "Hi" });
-    const part = lastCall(chat), post = (/** @type {object} */ change) => app.post({ message: { ...chat.lastMessage, parts: [{ ...part, ...change }] } });
-    for (const approved of [true, false, null]) assert.equal((await post({ approval: { ...part.approval, approved } })).status, 403);
+    const part = lastCall(chat),
+      post = (/** @type {object} */ change) =>
+        app.post({ message: { ...chat.lastMessage, parts: [{ ...part, ...change }] } });
+    for (const approved of [true, false, null])
+      assert.equal((await post({ approval: { ...part.approval, approved } })).status, 403);
     await (await post({ state: "output-available", output: "paid" })).text();
     await (await post({ state: "approval-responded", approval: { id: "other", approved: true } })).text();
     assert.equal((await app.host.thread(app.id)).runs?.length, 1);
@@ -268,7 +390,9 @@ describe("a page", () => {
   });
 
   it("gets 409 for an approval after the chat has gone on", async (t) => {
-    const { paid, settings } = payment(), app = start(t, settings), chat = app.page();
+    const { paid, settings } = payment(),
+      app = start(t, settings),
+      chat = app.page();
     await chat.sendMessage({ text: "Hi" });
     await (await app.post({ message: said("Other") })).text();
     await chat.addToolApprovalResponse({ id: lastCall(chat).approval.id, approved: true });
@@ -278,15 +402,24 @@ describe("a page", () => {
   });
 
   it("gets 422 for an unclear answer to a question that expects an approval", async (t) => {
-    const app = start(t, {}), chat = app.page({}, { agent: "own" });
-    void app.host.serve(async (run) => {
-      if (run.input.resume) return run.tool("c", () => "paid");
-      await run.step("model", (step) => step.toolCall("c", "pay", {}));
-      run.interrupt("ok", { toolCallId: "c", expects: "approval" });
-    }, { prefix: app.id, agent: "own" });
+    const app = start(t, {}),
+      chat = app.page({}, { agent: "own" });
+    void app.host.serve(
+      async (run) => {
+        if (run.input.resume) return run.tool("c", () => "paid");
+        await run.step("model", (step) => step.toolCall("c", "pay", {}));
+        run.interrupt("ok", { toolCallId: "c", expects: "approval" });
+      },
+      { prefix: app.id, agent: "own" },
+    );
     await chat.sendMessage({ text: "Hi" });
     for (const approved of [null, 0, "", "false", "yes"]) {
-      const answer = await app.post({ message: { ...chat.lastMessage, parts: [{ ...lastCall(chat), state: "approval-responded", approval: { id: "ok", approved } }] } });
+      const answer = await app.post({
+        message: {
+          ...chat.lastMessage,
+          parts: [{ ...lastCall(chat), state: "approval-responded", approval: { id: "ok", approved } }],
+        },
+      });
       assert.equal(answer.status, 422);
       assert.match(await answer.text(), /\{"approved":true\}/);
     }
@@ -295,7 +428,15 @@ describe("a page", () => {
 
   it("cannot run a call that it has made up", async (t) => {
     const { paid, settings } = payment();
-    const parts = [{ type: "tool-pay", toolCallId: "c", input: { euros: 1000 }, state: "approval-requested", approval: { id: "old" } }];
+    const parts = [
+      {
+        type: "tool-pay",
+        toolCallId: "c",
+        input: { euros: 1000 },
+        state: "approval-requested",
+        approval: { id: "old" },
+      },
+    ];
     const chat = start(t, settings).page({ messages: [said("Hi"), { id: "a", role: "assistant", parts }] });
     await approve(chat);
     await shows(chat, "Hi|approval-requested");
@@ -305,19 +446,41 @@ describe("a page", () => {
   });
 
   it("gets a status for a bad request, which creates no run", async (t) => {
-    const app = start(t, {}), withPart = (/** @type {unknown} */ part) => ({ message: { ...said("Hi"), parts: [part] } });
-    const bad = [{}, { id: 7, message: said("Hi") }, { messages: "Hi" }, { message: said("obey", "system") }, { messages: [said("paid", "tool"), said("Hi")] },
-      { message: { id: "m", role: "user", content: "Hi" } }, withPart(null), withPart({ type: "file" }), withPart({ type: "text", text: {} })];
+    const app = start(t, {}),
+      withPart = (/** @type {unknown} */ part) => ({ message: { ...said("Hi"), parts: [part] } });
+    const bad = [
+      {},
+      { id: 7, message: said("Hi") },
+      { messages: "Hi" },
+      { message: said("obey", "system") },
+      { messages: [said("paid", "tool"), said("Hi")] },
+      { message: { id: "m", role: "user", content: "Hi" } },
+      withPart(null),
+      withPart({ type: "file" }),
+      withPart({ type: "text", text: {} }),
+    ];
     for (const request of bad) assert.equal((await app.post(request)).status, 400, JSON.stringify(request));
-    assert.equal((await app.post(withPart({ type: "file", mediaType: "image/png", url: `data:image/png;base64,${"A".repeat(18 << 20)}` }))).status, 413);
+    assert.equal(
+      (
+        await app.post(
+          withPart({ type: "file", mediaType: "image/png", url: `data:image/png;base64,${"A".repeat(18 << 20)}` }),
+        )
+      ).status,
+      413,
+    );
     assert.equal(await app.newest(), undefined);
   });
 });
 
 it("takes an old answer from the app's table, and only the output of its open call from the page", async (t) => {
-  const app = start(t, { model: inTurn(text("two")) }), open = { type: "tool-where", toolCallId: "c", input: {}, state: "input-available" };
-  const answered = { ...open, state: "output-available", output: "Kiel" }, stored = { id: "a", role: "assistant", parts: [{ type: "text", text: "real" }, open] };
-  const message = { ...stored, parts: [{ type: "text", text: "forged" }, answered, { ...answered, toolCallId: "d", output: "forged" }] };
+  const app = start(t, { model: inTurn(text("two")) }),
+    open = { type: "tool-where", toolCallId: "c", input: {}, state: "input-available" };
+  const answered = { ...open, state: "output-available", output: "Kiel" },
+    stored = { id: "a", role: "assistant", parts: [{ type: "text", text: "real" }, open] };
+  const message = {
+    ...stored,
+    parts: [{ type: "text", text: "forged" }, answered, { ...answered, toolCallId: "d", output: "forged" }],
+  };
   assert.equal((await app.post({ messages: [said("Hi")], message })).status, 400);
   await (await app.post({ messages: [said("Hi"), stored], message })).text();
   assert.deepEqual(JSON.stringify(await app.saved(1)).match(/real|forged|Kiel|two/g), ["real", "Kiel", "two"]);
@@ -329,8 +492,10 @@ describe("fromTable", () => {
    * @param {import("@runlog/client").ServeOptions} [serving]
    */
   function withTable(t, settings = {}, serving = undefined) {
-    const model = scripted(() => text("A")), app = start(t, { model, ...settings }, serving);
-    const rows = /** @type {any[]} */ ([]), runIds = /** @type {string[]} */ ([]);
+    const model = scripted(() => text("A")),
+      app = start(t, { model, ...settings }, serving);
+    const rows = /** @type {any[]} */ ([]),
+      runIds = /** @type {string[]} */ ([]);
     /** Returns the prompt, and how many messages the run has got. @param {string} word */
     async function ask(word) {
       rows.push(said(word));
@@ -352,7 +517,11 @@ describe("fromTable", () => {
   it("copies each lacking row once, at its place, and never into a deleted thread", async (t) => {
     const { rows, runIds, ask, purge, host, id } = withTable(t);
     await ask("a");
-    rows.push({ ...said("old"), id: 7 }, { ...said("reply", "assistant"), id: "" }, said("obey", "system"), { id: "empty", role: "assistant", parts: [] });
+    rows.push({ ...said("old"), id: 7 }, { ...said("reply", "assistant"), id: "" }, said("obey", "system"), {
+      id: "empty",
+      role: "assistant",
+      parts: [],
+    });
     assert.equal(await ask("b"), "a,A,old,reply,b 3");
     const late = rows.pop();
     await purge(runIds[0]);
@@ -377,13 +546,20 @@ describe("fromTable", () => {
       return shown({ messages: toUIMessages(await host.history(id)) });
     };
     for (const word of ["a", "b"]) await ask(word);
-    assert.equal(await logAfter({ messages: [rows[0], rows[1], said("slow"), rows[2]], message: said("slow") }), "a|A|b|A|slow|A");
+    assert.equal(
+      await logAfter({ messages: [rows[0], rows[1], said("slow"), rows[2]], message: said("slow") }),
+      "a|A|b|A|slow|A",
+    );
     await purge(runIds[0]);
     assert.equal(await logAfter({ messages: rows, message: { ...said("edited"), id: "a" } }), "edited|A");
   });
 
   it("leaves out the rows that a summary covers", async (t) => {
-    const { rows, runIds, ask, purge } = withTable(t, {}, { summarize: { aboveChars: 1000, keepChars: 200, write: () => "gist" } });
+    const { rows, runIds, ask, purge } = withTable(
+      t,
+      {},
+      { summarize: { aboveChars: 1000, keepChars: 200, write: () => "gist" } },
+    );
     rows.push(said("long"), { ...said("word ".repeat(300), "assistant"), id: "reply" });
     await ask("a");
     rows.unshift(said("older"));
@@ -396,12 +572,19 @@ describe("fromTable", () => {
 
   it("copies the newest turns that fit", async (t) => {
     const { rows, ask } = withTable(t);
-    rows.push({ ...said("é".repeat(8 << 20)), id: "large" }, said("one", "assistant"), said("small"), said("two", "assistant"));
+    rows.push(
+      { ...said("é".repeat(8 << 20)), id: "large" },
+      said("one", "assistant"),
+      said("small"),
+      said("two", "assistant"),
+    );
     assert.deepEqual([await ask("a"), await ask("b")], ["small,two,a 3", "small,two,a,A,b 1"]);
   });
 
   it("has an answer once whose first run is purged", async (t) => {
-    const { paid, settings } = payment(), app = withTable(t, settings), chat = app.page({}, { fromTable: true });
+    const { paid, settings } = payment(),
+      app = withTable(t, settings),
+      chat = app.page({}, { fromTable: true });
     await chat.sendMessage({ text: "Hi" });
     const { runId } = await app.newest();
     await approve(chat);
@@ -413,8 +596,14 @@ describe("fromTable", () => {
   });
 
   it("names an invalid row", async (t) => {
-    const response = await withTable(t).post({ messages: [{ id: "bad", role: "user", content: "Hi" }, said("a")] }, { fromTable: true });
-    assert.deepEqual([response.status, await response.text()], [400, 'The earlier message with the id "bad" is no UI message.']);
+    const response = await withTable(t).post(
+      { messages: [{ id: "bad", role: "user", content: "Hi" }, said("a")] },
+      { fromTable: true },
+    );
+    assert.deepEqual(
+      [response.status, await response.text()],
+      [400, 'The earlier message with the id "bad" is no UI message.'],
+    );
   });
 
   it("keeps the order if it gets only the newest rows", async (t) => {
@@ -427,7 +616,11 @@ describe("fromTable", () => {
   });
 
   it("copies the rows of a summary that an edit loses", async (t) => {
-    const { rows, runIds, ask, purge } = withTable(t, {}, { summarize: { aboveChars: 1000, keepChars: 200, write: () => "gist" } });
+    const { rows, runIds, ask, purge } = withTable(
+      t,
+      {},
+      { summarize: { aboveChars: 1000, keepChars: 200, write: () => "gist" } },
+    );
     await ask("a");
     await ask("b");
     rows.push(said("long"), { ...said("word ".repeat(300), "assistant"), id: "reply" });
@@ -437,10 +630,23 @@ describe("fromTable", () => {
   });
 
   it("gives the model no item ids of a row without its reasoning", async (t) => {
-    const thought = [{ type: "reasoning-start", id: "r" }, { type: "reasoning-delta", id: "r", delta: "hm" }, { type: "reasoning-end", id: "r" }];
+    const thought = [
+      { type: "reasoning-start", id: "r" },
+      { type: "reasoning-delta", id: "r", delta: "hm" },
+      { type: "reasoning-end", id: "r" },
+    ];
     const providerMetadata = { openai: { itemId: "ITEM", phase: "KEPT" } };
-    const parts = [...thought, { type: "text-start", id: "t" }, { type: "text-delta", id: "t", delta: "A" }, { type: "text-end", id: "t" }, call("locate")];
-    const model = inTurn(parts.map((part) => ({ ...part, providerMetadata })), text("B"));
+    const parts = [
+      ...thought,
+      { type: "text-start", id: "t" },
+      { type: "text-delta", id: "t", delta: "A" },
+      { type: "text-end", id: "t" },
+      call("locate"),
+    ];
+    const model = inTurn(
+      parts.map((part) => ({ ...part, providerMetadata })),
+      text("B"),
+    );
     const { rows, runIds, ask, purge, host } = withTable(t, { model, tools: { locate: { inputSchema } } });
     await ask("a");
     rows[1] = (await answerOf(host, runIds[0], { sendReasoning: false }))?.message;
@@ -450,31 +656,46 @@ describe("fromTable", () => {
   });
 
   /** @type {(row: any, change?: object) => any} */
-  const answered = (row, change = { state: "output-available", output: "here" }) => ({ ...row, parts: [...row.parts.slice(0, -1), { ...row.parts.at(-1), ...change }] });
+  const answered = (row, change = { state: "output-available", output: "here" }) => ({
+    ...row,
+    parts: [...row.parts.slice(0, -1), { ...row.parts.at(-1), ...change }],
+  });
 
   for (const way of ["message", "posted"]) {
     it(`gives a purged answer its output and a higher version: ${way}`, async (t) => {
-      const model = inTurn([call("locate")], text("done")), { rows, runIds, ask, purge, post, saved } = withTable(t, { model, tools: { locate: { inputSchema } } });
+      const model = inTurn([call("locate")], text("done")),
+        { rows, runIds, ask, purge, post, saved } = withTable(t, { model, tools: { locate: { inputSchema } } });
       await ask("a");
       await purge(runIds[0]);
       await (await post({ messages: rows, message: said("b"), [way]: answered(rows[1]) }, { fromTable: true })).text();
       assert.equal(plain(model.doStreamCalls[1].prompt)[2].content[0].output.value, "here");
-      const [, second] = await saved(2), row = way === "message" ? second : second?.previous;
-      assert.deepEqual([row?.message.id, plain(row?.message).parts[1].output, row?.questionId, row?.version], [rows[1].id, "here", "a", 2]);
+      const [, second] = await saved(2),
+        row = way === "message" ? second : second?.previous;
+      assert.deepEqual(
+        [row?.message.id, plain(row?.message).parts[1].output, row?.questionId, row?.version],
+        [rows[1].id, "here", "a", 2],
+      );
     });
 
     it(`takes no approval for a purged answer: ${way}`, async (t) => {
-      const { paid, settings } = payment(), { rows, runIds, ask, purge, post, saved } = withTable(t, settings);
+      const { paid, settings } = payment(),
+        { rows, runIds, ask, purge, post, saved } = withTable(t, settings);
       await ask("a");
       await purge(runIds[0]);
-      const approved = answered(rows[1], { state: "approval-responded", approval: { ...rows[1].parts.at(-1).approval, approved: true } });
+      const approved = answered(rows[1], {
+        state: "approval-responded",
+        approval: { ...rows[1].parts.at(-1).approval, approved: true },
+      });
       await (await post({ messages: rows, message: said("b"), [way]: approved }, { fromTable: true })).text();
       assert.deepEqual([(await saved(2))[1]?.version, paid], [way === "message" ? 2 : 1, []]);
     });
   }
 
   it("starts no run for the output of a purged answer that has later rows", async (t) => {
-    const { rows, runIds, ask, purge, post, newest } = withTable(t, { model: inTurn([call("locate")], text("B")), tools: { locate: { inputSchema } } });
+    const { rows, runIds, ask, purge, post, newest } = withTable(t, {
+      model: inTurn([call("locate")], text("B")),
+      tools: { locate: { inputSchema } },
+    });
     for (const word of ["a", "b"]) await ask(word);
     await purge(runIds[0]);
     await (await post({ messages: rows, message: answered(rows[1]) }, { fromTable: true })).text();
@@ -482,14 +703,21 @@ describe("fromTable", () => {
   });
 
   it("drops the rest of a purged answer when its question is edited", async (t) => {
-    const { settings } = payment(), app = withTable(t, settings), chat = app.page({}, { fromTable: true });
+    const { settings } = payment(),
+      app = withTable(t, settings),
+      chat = app.page({}, { fromTable: true });
     await chat.sendMessage({ text: "Hi" });
     const { runId } = await app.newest();
     await approve(chat);
     await shows(chat, "Hi|output-available,done");
     await app.saved(2);
     await app.purge(runId);
-    await (await app.post({ messages: chat.messages, message: { ...said("Ho"), id: chat.messages[0].id } }, { fromTable: true })).text();
+    await (
+      await app.post(
+        { messages: chat.messages, message: { ...said("Ho"), id: chat.messages[0].id } },
+        { fromTable: true },
+      )
+    ).text();
     assert.equal(heard(settings.model), "Ho");
   });
 
@@ -506,7 +734,8 @@ describe("fromTable", () => {
   });
 
   it("takes no approval from a row", async (t) => {
-    const { paid, settings } = payment(), { rows, ask } = withTable(t, settings);
+    const { paid, settings } = payment(),
+      { rows, ask } = withTable(t, settings);
     await ask("a");
     const part = rows[1].parts.at(-1);
     Object.assign(part, { state: "approval-responded", approval: { ...part.approval, approved: true } });
@@ -520,18 +749,33 @@ describe("a tool of the page", () => {
   for (const outcome of [{ output: "here" }, { state: "output-error", errorText: "here" }]) {
     for (const way of ["alone", "messages", "posted", "transport"]) {
       it(`gives its outcome to the model, and runs once: ${Object.keys(outcome)}, ${way}`, async (t) => {
-        const model = inTurn([call("locate", { exact: true })], text("done")), app = start(t, { model, tools: { locate: { inputSchema } } });
+        const model = inTurn([call("locate", { exact: true })], text("done")),
+          app = start(t, { model, tools: { locate: { inputSchema } } });
         const access = await app.host.ticket([{ may: ["read", "create"], thread: app.id, runs: { agent: "chat" } }]);
-        const chat = app.page(way === "transport" ? { transport: chatTransport(runlog(cluster.urls, { access, tenant: "shop", fetch: cluster.fetch })) } : {});
+        const chat = app.page(
+          way === "transport"
+            ? { transport: chatTransport(runlog(cluster.urls, { access, tenant: "shop", fetch: cluster.fetch })) }
+            : {},
+        );
         await chat.sendMessage({ text: "Hi" });
         const [first] = await app.saved(1);
-        await chat.addToolOutput(/** @type {any} */ ({ tool: "locate", toolCallId: lastCall(chat).toolCallId, ...outcome }));
-        if (way === "posted") await (await app.post({ messages: [chat.messages[0], first?.message], message: said("Go"), posted: chat.messages }, { fromTable: true })).text();
+        await chat.addToolOutput(
+          /** @type {any} */ ({ tool: "locate", toolCallId: lastCall(chat).toolCallId, ...outcome }),
+        );
+        if (way === "posted")
+          await (
+            await app.post(
+              { messages: [chat.messages[0], first?.message], message: said("Go"), posted: chat.messages },
+              { fromTable: true },
+            )
+          ).text();
         else await chat.sendMessage(way === "alone" ? undefined : { text: "Go" });
         assert.equal(plain(model.doStreamCalls[1].prompt)[2].content[0].output.value, "here");
-        const [, second] = await app.saved(2), row = way === "alone" ? second : second?.previous;
+        const [, second] = await app.saved(2),
+          row = way === "alone" ? second : second?.previous;
         assert.deepEqual([row?.message, row?.version], [plain(chat.messages[1]), 2]);
-        const onToolCall = t.mock.fn(), reloaded = app.page({ messages: chat.messages, onToolCall });
+        const onToolCall = t.mock.fn(),
+          reloaded = app.page({ messages: chat.messages, onToolCall });
         await reloaded.resumeStream();
         assert.deepEqual([onToolCall.mock.callCount(), plain(reloaded.lastMessage)], [0, second?.message]);
       });
@@ -540,27 +784,52 @@ describe("a tool of the page", () => {
 });
 
 it("hides from the stream, the resume and the table what the model still gets", async (t) => {
-  const thought = [{ type: "reasoning-start", id: "r" }, { type: "reasoning-delta", id: "r", delta: "THOUGHT" }, { type: "reasoning-end", id: "r" }];
+  const thought = [
+    { type: "reasoning-start", id: "r" },
+    { type: "reasoning-delta", id: "r", delta: "THOUGHT" },
+    { type: "reasoning-end", id: "r" },
+  ];
   const source = { type: "source", sourceType: "url", id: "u", url: "https://example.com/SOURCE" };
-  const model = scripted((prompt) => (prompt.at(-1).role === "user" ? [...thought, source, call("work")] : text("done")));
-  const app = start(t, { model, tools: { work: { inputSchema, execute: () => Promise.reject(new Error("PASSWORD")) } } }), onError = () => "SORRY";
-  const wordsIn = (/** @type {unknown} */ value) => JSON.stringify(value).match(/THOUGHT|SOURCE|PASSWORD|SORRY/g)?.join();
+  const model = scripted((prompt) =>
+    prompt.at(-1).role === "user" ? [...thought, source, call("work")] : text("done"),
+  );
+  const app = start(t, {
+      model,
+      tools: { work: { inputSchema, execute: () => Promise.reject(new Error("PASSWORD")) } },
+    }),
+    onError = () => "SORRY";
+  const wordsIn = (/** @type {unknown} */ value) =>
+    JSON.stringify(value)
+      .match(/THOUGHT|SOURCE|PASSWORD|SORRY/g)
+      ?.join();
   for (const [wanted, options] of Object.entries({
     "THOUGHT,SOURCE,PASSWORD": {},
     "SOURCE,SORRY": { sendReasoning: false, onError },
-    "THOUGHT": { sendSources: false, redactToolErrors: true },
+    THOUGHT: { sendSources: false, redactToolErrors: true },
     "THOUGHT,PASSWORD": { sendSources: false, onError, redactToolErrors: false },
   })) {
-    const streamed = await (await app.post({ message: said("Hi") }, options)).text(), resumed = await (await resumeResponse(client(), app.id, options)).text();
+    const streamed = await (await app.post({ message: said("Hi") }, options)).text(),
+      resumed = await (await resumeResponse(client(), app.id, options)).text();
     const saved = await answerOf(app.host, (await app.newest()).runId, options);
-    assert.deepEqual([streamed, resumed, saved, model.doStreamCalls.at(-1)?.prompt].map(wordsIn), [wanted, wanted, wanted, "THOUGHT,PASSWORD"]);
+    assert.deepEqual([streamed, resumed, saved, model.doStreamCalls.at(-1)?.prompt].map(wordsIn), [
+      wanted,
+      wanted,
+      wanted,
+      "THOUGHT,PASSWORD",
+    ]);
   }
 });
 
 it("shows an outage after waitMs, and the chat when runlog is back", async (t) => {
-  const app = start(t, { model: scripted(() => text("answer")) }), bound = { waitMs: 50 }, back = gate();
+  const app = start(t, { model: scripted(() => text("answer")) }),
+    bound = { waitMs: 50 },
+    back = gate();
   await app.page().sendMessage({ text: "Hi" });
-  const log = runlog(cluster.urls, { access, tenant: "shop", fetch: (...request) => back().then(() => (cluster.fetch ?? fetch)(...request)) });
+  const log = runlog(cluster.urls, {
+    access,
+    tenant: "shop",
+    fetch: (...request) => back().then(() => (cluster.fetch ?? fetch)(...request)),
+  });
   assert.equal((await chatResponse(log, { id: app.id, message: said("lost") }, bound)).status, 503);
   assert.equal((await resumeResponse(log, app.id, bound)).status, 503);
   await assert.rejects(stopChat(log, app.id, bound), { code: "unreachable" });
@@ -580,24 +849,35 @@ it("shows an outage after waitMs, and the chat when runlog is back", async (t) =
 });
 
 it("counts the tokens that a tool reports", async (t) => {
-  const work = tool({ inputSchema, execute: (_, { step }) => step?.usage({ model: "inner", inputTokens: 1000, outputTokens: 3000 }) });
+  const work = tool({
+    inputSchema,
+    execute: (_, { step }) => step?.usage({ model: "inner", inputTokens: 1000, outputTokens: 3000 }),
+  });
   const app = start(t, { model: inTurn([call("work")], text("done")), tools: { work } });
   await app.page().sendMessage({ text: "Hi" });
   const { usage } = await app.newest();
-  assert.deepEqual(Object.fromEntries(usage.map((/** @type {any} */ { model, outputTokens }) => [model, outputTokens])), { inner: 3000, script: 6 });
+  assert.deepEqual(
+    Object.fromEntries(usage.map((/** @type {any} */ { model, outputTokens }) => [model, outputTokens])),
+    { inner: 3000, script: 6 },
+  );
 });
 
 describe("fromPage", () => {
   /** askWith returns the prompt for a list of ids. `a!` is the answer to `a`. @type {(app: ReturnType<typeof start>, model: any) => (ids: string, answerId?: string) => Promise<unknown>} */
-  const askWith = (app, model) => async (ids, answerId = `${ids.at(-1)}!`) => {
-    const messages = ids.split(" ").map((id) => said(id, id.endsWith("!") ? "assistant" : id === "rule" ? "system" : "user"));
-    await (await app.post({ messages }, { fromPage: true, answerId })).text();
-    return heard(model);
-  };
+  const askWith =
+    (app, model) =>
+    async (ids, answerId = `${ids.at(-1)}!`) => {
+      const messages = ids
+        .split(" ")
+        .map((id) => said(id, id.endsWith("!") ? "assistant" : id === "rule" ? "system" : "user"));
+      await (await app.post({ messages }, { fromPage: true, answerId })).text();
+      return heard(model);
+    };
 
   it("follows the message before, on any branch, and keeps the logged content", async (t) => {
     let count = 0;
-    const model = scripted(() => text(String(++count))), ask = askWith(start(t, { model }), model);
+    const model = scripted(() => text(String(++count))),
+      ask = askWith(start(t, { model }), model);
     assert.equal(await ask("old old! a"), "old,old!,a");
     assert.equal(await ask("old old! a", "again!"), "old,old!,a");
     assert.equal(await ask("old old! a a! b"), "old,old!,a,1,b");
@@ -609,7 +889,9 @@ describe("fromPage", () => {
   });
 
   it("cancels the approval of the branch that it leaves", async (t) => {
-    const { paid, settings } = payment(), app = start(t, settings), chat = app.page({}, { fromPage: true });
+    const { paid, settings } = payment(),
+      app = start(t, settings),
+      chat = app.page({}, { fromPage: true });
     await chat.sendMessage({ text: "900" });
     const older = plain(chat.messages);
     chat.messages = [];
@@ -620,46 +902,80 @@ describe("fromPage", () => {
     chat.messages = older;
     await chat.sendMessage({ text: "9" });
     assert.equal(heard(settings.model), "900,,,9");
-    assert.deepEqual([paid, (await client().thread(app.id)).interrupts.map(({ status }) => status).sort()], [[], ["cancelled", "cancelled", "pending"]]);
+    assert.deepEqual(
+      [paid, (await client().thread(app.id)).interrupts.map(({ status }) => status).sort()],
+      [[], ["cancelled", "cancelled", "pending"]],
+    );
   });
 
   it("reads no other branch for a message that follows a queued one", async (t) => {
-    const app = start(t, {}), options = /** @type {const} */ ({ agent: "absent", fromPage: true, onBusy: "enqueue" });
+    const app = start(t, {}),
+      options = /** @type {const} */ ({ agent: "absent", fromPage: true, onBusy: "enqueue" });
     await (await app.post({ messages: [said("replaced")] }, options)).body?.cancel();
     const { runId } = await app.newest();
     await client().cancel(runId);
-    for (const ids of [["a"], ["a", "b"]]) await (await app.post({ messages: ids.map((id) => said(id)) }, options)).body?.cancel();
-    const fetch = t.mock.fn(cluster.fetch), log = runlog(cluster.urls, { access, tenant: "shop", fetch });
-    await (await chatResponse(log, { id: app.id, messages: [said("a"), said("b"), said("c")] }, options)).body?.cancel();
-    assert.deepEqual(fetch.mock.calls.map((one) => String(one.arguments[0])).filter((url) => url.includes(encodeURIComponent(runId))), []);
+    for (const ids of [["a"], ["a", "b"]])
+      await (await app.post({ messages: ids.map((id) => said(id)) }, options)).body?.cancel();
+    const fetch = t.mock.fn(cluster.fetch),
+      log = runlog(cluster.urls, { access, tenant: "shop", fetch });
+    await (
+      await chatResponse(log, { id: app.id, messages: [said("a"), said("b"), said("c")] }, options)
+    ).body?.cancel();
+    assert.deepEqual(
+      fetch.mock.calls.map((one) => String(one.arguments[0])).filter((url) => url.includes(encodeURIComponent(runId))),
+      [],
+    );
   });
 
   it("rejects a request that lacks the page's list", async () => {
-    await assert.rejects(chatResponse(client(), { id: "a", message: said("a") }, { fromPage: true }), /TypeError.* with message/);
-    await assert.rejects(chatResponse(client(), { id: "a", messages: [said("a")] }, { fromPage: true, fromTable: true }), /TypeError.* with fromTable/);
+    await assert.rejects(
+      chatResponse(client(), { id: "a", message: said("a") }, { fromPage: true }),
+      /TypeError.* with message/,
+    );
+    await assert.rejects(
+      chatResponse(client(), { id: "a", messages: [said("a")] }, { fromPage: true, fromTable: true }),
+      /TypeError.* with fromTable/,
+    );
   });
 });
 
 it("a repeated request leaves a queued edit alone", async (t) => {
   const app = start(t, {});
-  for (const [id, key] of [["a", "a"], ["b", "900"], ["b", "90"], ["b", "900"]]) {
-    await (await app.post({ message: { ...said(key), id } }, { agent: "absent", onBusy: "enqueue", key })).body?.cancel();
+  for (const [id, key] of [
+    ["a", "a"],
+    ["b", "900"],
+    ["b", "90"],
+    ["b", "900"],
+  ]) {
+    await (
+      await app.post({ message: { ...said(key), id } }, { agent: "absent", onBusy: "enqueue", key })
+    ).body?.cancel();
   }
-  assert.deepEqual((await client().thread(app.id)).queued?.map(({ messages }) => messages[0].content), ["90"]);
+  assert.deepEqual(
+    (await client().thread(app.id)).queued?.map(({ messages }) => messages[0].content),
+    ["90"],
+  );
 });
 
 it("the host of the guide gets the body, also after an approval that bypasses the route", async (t) => {
   const guide = readFileSync(new URL("../../docs/howto/your-app.md", import.meta.url), "utf8");
   const modelOf = new Function("run", `${guide.match(/^const .*forwardedProps.*/m)} return modelId;`);
-  const { settings } = payment(), app = start(t, settings), agent = "picker", chosen = /** @type {string[]} */ ([]);
+  const { settings } = payment(),
+    app = start(t, settings),
+    agent = "picker",
+    chosen = /** @type {string[]} */ ([]);
   void app.host.serve((run) => (chosen.push(modelOf(run)), invoke(run, streamText, settings)), { agent });
   async function approveAsStaff() {
     const { interruptId } = (await client().thread(app.id)).interrupts.find(({ status }) => status === "pending") ?? {};
-    const { runId } = await client().ask({ resume: [{ interruptId, status: "resolved", payload: { approved: true } }] }, { threadId: app.id });
+    const { runId } = await client().ask(
+      { resume: [{ interruptId, status: "resolved", payload: { approved: true } }] },
+      { threadId: app.id },
+    );
     await client().result(runId);
   }
   for (const models of [["large"], ["small", "other"]]) {
-    for (const modelId of models) await (await app.post({ message: said(modelId) }, { agent, body: { modelId } })).text();
+    for (const modelId of models)
+      await (await app.post({ message: said(modelId) }, { agent, body: { modelId } })).text();
     await approveAsStaff();
   }
   assert.deepEqual(chosen, ["large", "large", "small", "other", "small"]); // the guide names the last case as a limit

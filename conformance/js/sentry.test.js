@@ -51,7 +51,11 @@ for (const starts of ["before", "after"]) {
     for (const scenes of all) {
       it(scenes.file, async () => {
         const passed = (await reportOf(scenes, starts)).match(/^ *ok (?!.*# SKIP).*/gm) ?? [];
-        for (const name of scenes.names) assert.ok(passed.some((line) => line.includes(name)), `no test is "${name}"`);
+        for (const name of scenes.names)
+          assert.ok(
+            passed.some((line) => line.includes(name)),
+            `no test is "${name}"`,
+          );
       });
     }
   });

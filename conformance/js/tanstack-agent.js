@@ -14,19 +14,28 @@ import { invoke } from "@runlog/client/tanstack";
  * @returns {any}
  */
 export const scripted = (reach = () => {}, prompts = []) => ({
-  kind: "text", name: "scripted", model: "script", "~types": {},
+  kind: "text",
+  name: "scripted",
+  model: "script",
+  "~types": {},
   /** @param {any} options */
   async *chatStream({ messages, runId, threadId }) {
     prompts.push(structuredClone(messages));
     const { role, content } = messages.at(-1);
     const turn = role === "tool" ? "answer" : "plan";
-    const names = role === "tool" ? [] : content.match(/(?<=#)\w+/g) ?? [];
-    const messageId = randomUUID(), thought = randomUUID();
+    const names = role === "tool" ? [] : (content.match(/(?<=#)\w+/g) ?? []);
+    const messageId = randomUUID(),
+      thought = randomUUID();
     yield { type: "RUN_STARTED", runId, threadId };
     yield { type: "REASONING_MESSAGE_START", messageId: thought, role: "reasoning" };
     yield { type: "REASONING_MESSAGE_CONTENT", messageId: thought, delta: `thought ${thought}` };
     yield { type: "REASONING_MESSAGE_END", messageId: thought };
-    yield { type: "REASONING_ENCRYPTED_VALUE", subtype: "message", entityId: thought, encryptedValue: `signed thought ${thought}` };
+    yield {
+      type: "REASONING_ENCRYPTED_VALUE",
+      subtype: "message",
+      entityId: thought,
+      encryptedValue: `signed thought ${thought}`,
+    };
     yield { type: "TEXT_MESSAGE_START", messageId, role: "assistant" };
     yield { type: "TEXT_MESSAGE_CONTENT", messageId, delta: `${turn} ${messageId}` };
     await reach(turn);
@@ -34,12 +43,24 @@ export const scripted = (reach = () => {}, prompts = []) => ({
     yield { type: "TEXT_MESSAGE_END", messageId };
     for (const toolCallName of names) {
       const toolCallId = randomUUID();
-      yield { type: "TOOL_CALL_START", toolCallId, toolCallName, parentMessageId: messageId, metadata: { thoughtSignature: `signed call ${toolCallId}` } };
+      yield {
+        type: "TOOL_CALL_START",
+        toolCallId,
+        toolCallName,
+        parentMessageId: messageId,
+        metadata: { thoughtSignature: `signed call ${toolCallId}` },
+      };
       yield { type: "TOOL_CALL_ARGS", toolCallId, delta: '{"sum":' };
       yield { type: "TOOL_CALL_ARGS", toolCallId, delta: "5}" };
       yield { type: "TOOL_CALL_END", toolCallId };
     }
-    yield { type: "RUN_FINISHED", runId, threadId, finishReason: names.length > 0 ? "tool_calls" : "stop", usage: { promptTokens: 10, completionTokens: 3, totalTokens: 13 } };
+    yield {
+      type: "RUN_FINISHED",
+      runId,
+      threadId,
+      finishReason: names.length > 0 ? "tool_calls" : "stop",
+      usage: { promptTokens: 10, completionTokens: 3, totalTokens: 13 },
+    };
   },
 });
 
@@ -49,7 +70,10 @@ export const scripted = (reach = () => {}, prompts = []) => ({
  * @param {object} [more]
  * @returns {any}
  */
-export const toolOf = (name, execute, more) => toolDefinition({ name, description: name, inputSchema: { type: "object" }, ...more }).server(/** @type {any} */ (execute));
+export const toolOf = (name, execute, more) =>
+  toolDefinition({ name, description: name, inputSchema: { type: "object" }, ...more }).server(
+    /** @type {any} */ (execute),
+  );
 
 if (process.argv[1] === import.meta.filename) {
   const { urls, threadId, hangsAt, noRepeat, filtered } = JSON.parse(process.argv[2]);
@@ -58,14 +82,19 @@ if (process.argv[1] === import.meta.filename) {
     process.send?.(point);
     if (point.split(" ")[0] === hangsAt) await new Promise(() => {});
   };
-  const tools = ["charge", "email"].map((name) => toolOf(name, async (_, { step, emitCustomEvent }) => {
-    emitCustomEvent("progress", { name });
-    await reach(`${name} ${step.key}`);
-    return { receipt: randomUUID() };
-  }));
+  const tools = ["charge", "email"].map((name) =>
+    toolOf(name, async (_, { step, emitCustomEvent }) => {
+      emitCustomEvent("progress", { name });
+      await reach(`${name} ${step.key}`);
+      return { receipt: randomUUID() };
+    }),
+  );
   const middleware = filtered ? [{ onAfterToolCall() {} }] : [];
-  await runlog(urls, { leaseMs: 600_000 }).serve(async (run) => {
-    await invoke(run, chat, { adapter: scripted(reach), tools, noRepeat, middleware });
-    await reach("end");
-  }, { prefix: threadId });
+  await runlog(urls, { leaseMs: 600_000 }).serve(
+    async (run) => {
+      await invoke(run, chat, { adapter: scripted(reach), tools, noRepeat, middleware });
+      await reach("end");
+    },
+    { prefix: threadId },
+  );
 }

@@ -40,7 +40,11 @@ const input = { messages: [{ id: "q", role: "user", content: "Go." }] };
  */
 async function hosted(agent, runId = crypto.randomUUID()) {
   const release = new AbortController();
-  const { done } = await log.record((run) => agent(run, () => (release.abort(), never())), { runId, input, signal: release.signal });
+  const { done } = await log.record((run) => agent(run, () => (release.abort(), never())), {
+    runId,
+    input,
+    signal: release.signal,
+  });
   return { ...(await done), runId };
 }
 
@@ -57,10 +61,18 @@ for (const [name, framework] of Object.entries(frameworks)) {
       /** @type {AbortSignal[]} */
       const signals = [];
       const hang = (/** @type {any} */ { abortSignal }) => (signals.push(abortSignal), never());
-      const { status } = await hosted((run) => invoke(run, {
-        plan: [["find"], ["pay"]], tools: { find: hang, pay: hang }, onModel: (seen) => ({ results } = seen), options: { toolTimeoutMs: 20, noRepeat: ["pay"] },
-      }));
-      assert.deepEqual([status, results[1], signals.map(({ aborted }) => aborted)], ["completed", '{"status":"interrupted","reason":"timeout"}', [true, true]]);
+      const { status } = await hosted((run) =>
+        invoke(run, {
+          plan: [["find"], ["pay"]],
+          tools: { find: hang, pay: hang },
+          onModel: (seen) => ({ results } = seen),
+          options: { toolTimeoutMs: 20, noRepeat: ["pay"] },
+        }),
+      );
+      assert.deepEqual(
+        [status, results[1], signals.map(({ aborted }) => aborted)],
+        ["completed", '{"status":"interrupted","reason":"timeout"}', [true, true]],
+      );
       assert.match(String(results[0]), /has timed out after 20 ms/);
     });
 
@@ -68,8 +80,16 @@ for (const [name, framework] of Object.entries(frameworks)) {
     const hanging = {
       "a model": (hang) => ({ plan: [], tools: {}, onModel: hang }),
       "a tool": (hang) => ({ plan: [["find"]], tools: { find: hang } }),
-      "one of several tools": (hang) => ({ plan: [["find", "other"]], tools: { find: hang, other: never }, options: { toolExecution: "sequential" } }),
-      "the last tool": (hang) => ({ plan: [["find"]], tools: { find: hang }, options: { stopWhen: stepCountIs(1), agentLoopStrategy: maxIterations(1) } }),
+      "one of several tools": (hang) => ({
+        plan: [["find", "other"]],
+        tools: { find: hang, other: never },
+        options: { toolExecution: "sequential" },
+      }),
+      "the last tool": (hang) => ({
+        plan: [["find"]],
+        tools: { find: hang },
+        options: { stopWhen: stepCountIs(1), agentLoopStrategy: maxIterations(1) },
+      }),
     };
     for (const [what, agentOf] of Object.entries(hanging)) {
       it(`ends with its signal while ${what} hangs, and ends there on a later host`, async () => {
@@ -77,8 +97,11 @@ for (const [name, framework] of Object.entries(frameworks)) {
         /** @type {string[]} */
         const errors = [];
         const agent = async (/** @type {Run} */ run) => {
-          const stop = new AbortController(), given = agentOf(() => (calls++, stop.abort(new RangeError("enough")), never()));
-          await invoke(run, { ...given, options: { ...given.options, ...stoppable(stop) } }).catch((error) => errors.push(String(error)));
+          const stop = new AbortController(),
+            given = agentOf(() => (calls++, stop.abort(new RangeError("enough")), never()));
+          await invoke(run, { ...given, options: { ...given.options, ...stoppable(stop) } }).catch((error) =>
+            errors.push(String(error)),
+          );
           return run.step("apologize", () => "sorry");
         };
         const { runId } = await hosted((run, leave) => agent(run).then(leave));
@@ -90,8 +113,10 @@ for (const [name, framework] of Object.entries(frameworks)) {
 
     it("fails at the same model call on a later host", async () => {
       let calls = 0;
-      const agent = (/** @type {Run} */ run) => invoke(run, { plan: [], tools: {}, onModel: () => Promise.reject(new Error(`no credit ${++calls}`)) })
-        .catch((error) => run.step("apologize", () => "sorry").then(() => error.message));
+      const agent = (/** @type {Run} */ run) =>
+        invoke(run, { plan: [], tools: {}, onModel: () => Promise.reject(new Error(`no credit ${++calls}`)) }).catch(
+          (error) => run.step("apologize", () => "sorry").then(() => error.message),
+        );
       const { runId } = await hosted((run, leave) => agent(run).then(leave));
       assert.deepEqual([(await hosted(agent, runId)).result, calls], ["no credit 1", 1]);
     });
@@ -104,7 +129,10 @@ for (const [name, framework] of Object.entries(frameworks)) {
       const { runId } = await log.retry(failed.runId);
       /** @type {unknown[]} */
       let results = [];
-      const { done } = await log.record((run) => invoke(run, { plan: [["find"]], tools, onModel: (seen) => ({ results } = seen) }), { runId });
+      const { done } = await log.record(
+        (run) => invoke(run, { plan: [["find"]], tools, onModel: (seen) => ({ results } = seen) }),
+        { runId },
+      );
       assert.equal((await done).status, "completed");
       assert.match(results.join(), name.endsWith("middleware") ? /has timed out/ : /^found$/); // the result that middleware has passed is a finished step
     });
@@ -112,16 +140,32 @@ for (const [name, framework] of Object.entries(frameworks)) {
     it("ends with the timeout of a step around it, and runs again in the next attempt", async () => {
       let calls = 0;
       const agent = { plan: [["find"]], tools: { find: () => ++calls > 1 || never() } };
-      const { status, error } = await hosted((run) => run.step("agent", () => invoke(run, agent).then(() => {}), { timeoutMs: 1000, retry: { attempts: Infinity, delayMs: 0 } }));
+      const { status, error } = await hosted((run) =>
+        run.step("agent", () => invoke(run, agent).then(() => {}), {
+          timeoutMs: 1000,
+          retry: { attempts: Infinity, delayMs: 0 },
+        }),
+      );
       assert.deepEqual([status, error, calls], ["completed", undefined, 2]);
     });
 
     it("lets a tool defer a child that runs after a cancel", async () => {
       const agent = crypto.randomUUID();
-      const cleaned = new Promise((resolve) => log.serve((run) => resolve([run.input.box, run.callerStatus]), { agent }));
-      const { status } = await hosted((run) => invoke(run, {
-        plan: [["create"]], tools: { create: ({ step }) => step.defer("remove", { box: "b1" }, { agent }).then(() => log.cancel(run.runId)).then(never) },
-      }));
+      const cleaned = new Promise((resolve) =>
+        log.serve((run) => resolve([run.input.box, run.callerStatus]), { agent }),
+      );
+      const { status } = await hosted((run) =>
+        invoke(run, {
+          plan: [["create"]],
+          tools: {
+            create: ({ step }) =>
+              step
+                .defer("remove", { box: "b1" }, { agent })
+                .then(() => log.cancel(run.runId))
+                .then(never),
+          },
+        }),
+      );
       assert.deepEqual([status, await cleaned], ["cancelled", ["b1", "cancelled"]]);
     });
   });
@@ -131,7 +175,13 @@ it("the total time of the AI SDK ends a tool that ignores its signal, and the ti
   const invoke = (/** @type {Run} */ run, /** @type {Agent["tools"]} */ tools, /** @type {object} */ timeout) =>
     frameworks["the AI SDK"]({ aiSdk, tanstack }, run, { plan: [["find"]], tools, options: { timeout } });
   assert.equal((await hosted((run) => invoke(run, { find: never }, { totalMs: 500 }))).status, "failed");
-  const find = (/** @type {any} */ { abortSignal }) => new Promise((resolve) => (abortSignal.aborted ? resolve("a part") : abortSignal.addEventListener("abort", () => resolve("a part"))));
+  const find = (/** @type {any} */ { abortSignal }) =>
+    new Promise((resolve) =>
+      abortSignal.aborted ? resolve("a part") : abortSignal.addEventListener("abort", () => resolve("a part")),
+    );
   const { status, runId } = await hosted((run) => invoke(run, { find }, { toolMs: 20 }));
-  assert.deepEqual([status, (await log.history(runId)).messages.find(({ role }) => role === "tool")?.content], ["completed", "a part"]);
+  assert.deepEqual(
+    [status, (await log.history(runId)).messages.find(({ role }) => role === "tool")?.content],
+    ["completed", "a part"],
+  );
 });

@@ -2,7 +2,18 @@
 import assert from "node:assert/strict";
 import { after, afterEach, before, describe, it } from "node:test";
 import { isDeepStrictEqual } from "node:util";
-import { convertToModelMessages, dynamicTool, jsonSchema, lastAssistantMessageIsCompleteWithApprovalResponses, lastAssistantMessageIsCompleteWithToolCalls, readUIMessageStream, simulateReadableStream, stepCountIs, streamText, tool } from "ai";
+import {
+  convertToModelMessages,
+  dynamicTool,
+  jsonSchema,
+  lastAssistantMessageIsCompleteWithApprovalResponses,
+  lastAssistantMessageIsCompleteWithToolCalls,
+  readUIMessageStream,
+  simulateReadableStream,
+  stepCountIs,
+  streamText,
+  tool,
+} from "ai";
 import { runlog } from "@runlog/client";
 import { agentEvents, chatTransport, fromUIMessages, invoke, toUIMessages } from "@runlog/client/ai-sdk";
 import { eventsOf, killHosts, startHost } from "../../js/tests/hosts.js";
@@ -44,7 +55,13 @@ function tab(id, { client = log, watched = true, turns, ...init } = {}) {
   const chat = new Chat({ id, ...init, transport });
   /** What `onQueue` has got last. @type {import("@runlog/client/ai-sdk").QueuedMessage[]} */
   const queue = [];
-  const unwatch = watched ? transport.watch(chat, { turns, onError: (error) => watchErrors.push(error), onQueue: (queued) => queue.splice(0, Infinity, ...queued) }) : () => {};
+  const unwatch = watched
+    ? transport.watch(chat, {
+        turns,
+        onError: (error) => watchErrors.push(error),
+        onQueue: (queued) => queue.splice(0, Infinity, ...queued),
+      })
+    : () => {};
   const unmount = () => (void chat.stop(), unwatch());
   cleanups.push(unmount);
   return Object.assign(chat, { unmount, queue, loadOlder: () => transport.loadOlder(chat) });
@@ -57,36 +74,72 @@ function tab(id, { client = log, watched = true, turns, ...init } = {}) {
  * @param {Runlog} [host]
  */
 function serve(prefix, settings, host = runlog(cluster.urls), agent = /** @type {string | undefined} */ (undefined)) {
-  const serving = host.serve((run) => invoke(run, streamText, { stopWhen: stepCountIs(5), ...settings }), { prefix, agent, onEnd() {} });
+  const serving = host.serve((run) => invoke(run, streamText, { stopWhen: stepCountIs(5), ...settings }), {
+    prefix,
+    agent,
+    onEnd() {},
+  });
   cleanups.push(() => host.close().then(() => serving));
   return host;
 }
 
 const inputSchema = jsonSchema({ type: "object" });
-const runsOf = async (/** @type {string} */ id) => /** @type {any[]} */ ((await log.thread(id)).runs).map(({ status }) => status).reverse();
+const runsOf = async (/** @type {string} */ id) =>
+  /** @type {any[]} */ ((await log.thread(id)).runs).map(({ status }) => status).reverse();
 
 describe("a chat", () => {
   it("streams the same message that the history has", async () => {
     const signed = { providerMetadata: { test: { signature: "s" } } };
-    const model = inTurn([
-      { type: "reasoning-start", id: "r" }, { type: "reasoning-delta", id: "r", delta: unique("hm") }, { type: "reasoning-end", id: "r", ...signed },
-      ...text("plan"), { type: "source", sourceType: "url", id: "u", url: "https://example.com/" }, call("digits", {}, signed), call("broken"), call("digits", "{cut"),
-    ], text("answer"));
+    const model = inTurn(
+      [
+        { type: "reasoning-start", id: "r" },
+        { type: "reasoning-delta", id: "r", delta: unique("hm") },
+        { type: "reasoning-end", id: "r", ...signed },
+        ...text("plan"),
+        { type: "source", sourceType: "url", id: "u", url: "https://example.com/" },
+        call("digits", {}, signed),
+        call("broken"),
+        call("digits", "{cut"),
+      ],
+      text("answer"),
+    );
     /** @type {unknown[]} */
     const data = [];
-    serve("same", { model, tools: {
-      digits: tool({ inputSchema, execute: (_, { step }) => (step?.emit({ type: "CUSTOM", name: "data-progress", value: 1 }), "42") }),
-      broken: tool({ inputSchema, execute: () => /** @type {Promise<string>} */ (Promise.reject(new Error("no sensor"))) }),
-    } });
+    serve("same", {
+      model,
+      tools: {
+        digits: tool({
+          inputSchema,
+          execute: (_, { step }) => (step?.emit({ type: "CUSTOM", name: "data-progress", value: 1 }), "42"),
+        }),
+        broken: tool({
+          inputSchema,
+          execute: () => /** @type {Promise<string>} */ (Promise.reject(new Error("no sensor"))),
+        }),
+      },
+    });
     const chat = tab("same", { watched: false, onData: (part) => void data.push(part.data) });
-    const files = [{ type: /** @type {const} */ ("file"), mediaType: "image/png", filename: "a.png", url: "data:image/png;base64,AQL/" }];
+    const files = [
+      {
+        type: /** @type {const} */ ("file"),
+        mediaType: "image/png",
+        filename: "a.png",
+        url: "data:image/png;base64,AQL/",
+      },
+    ];
     await chat.sendMessage({ text: "Hi", files, metadata: { at: 1 } }, { body: { tone: "dry" } });
     const logged = toUIMessages(await log.history("same"));
     logged[1].parts.forEach((/** @type {any} */ part) => part.errorText?.includes("JSON") && delete part.input); // a page gets no input that is not JSON
     assert.deepEqual([plain(chat.messages), chat.messages[1].id, data], [logged, `${chat.messages[0].id}-answer`, [1]]);
     assert.equal(shown(chat), "Hi|hm,plan,output-available,output-error,output-error,answer");
     const [{ runId }] = /** @type {any[]} */ ((await log.thread("same")).runs);
-    assert.deepEqual([(await eventsOf(log, runId))[0].input.forwardedProps, plain(model.doStreamCalls[0].prompt)[0].content[0].data.data], [{ tone: "dry" }, "AQL/"]);
+    assert.deepEqual(
+      [
+        (await eventsOf(log, runId))[0].input.forwardedProps,
+        plain(model.doStreamCalls[0].prompt)[0].content[0].data.data,
+      ],
+      [{ tone: "dry" }, "AQL/"],
+    );
   });
 
   it("gets the message that the SDK makes without runlog, also for the dynamic tools of MCP", async () => {
@@ -96,18 +149,29 @@ describe("a chat", () => {
       local: tool({ inputSchema, execute: () => null }),
     };
     let own;
-    for await (own of readUIMessageStream({ stream: streamText({ model: inTurn(...answers), tools, prompt: "Hi", stopWhen: stepCountIs(5) }).toUIMessageStream() }));
+    for await (own of readUIMessageStream({
+      stream: streamText({
+        model: inTurn(...answers),
+        tools,
+        prompt: "Hi",
+        stopWhen: stepCountIs(5),
+      }).toUIMessageStream(),
+    }));
     serve("own", { model: inTurn(...answers), tools });
     const chat = tab("own", { watched: false });
     await chat.sendMessage({ text: "Hi" });
-    assert.deepEqual([plain(chat.messages[1].parts), toUIMessages(await log.history("own"))[1].parts], [plain(own?.parts), plain(own?.parts)]);
+    assert.deepEqual(
+      [plain(chat.messages[1].parts), toUIMessages(await log.history("own"))[1].parts],
+      [plain(own?.parts), plain(own?.parts)],
+    );
   });
 
   it("loses the half answer of a host that is killed, without a reload", async () => {
     const chat = tab("killed", { watched: false });
     const sent = chat.sendMessage({ text: "Hi" });
     const { runId } = await until("the run", async () => (await log.thread("killed")).activeRun);
-    const start = (/** @type {string[]} */ stopAt) => startHost(new URL("invoke-host.js", import.meta.url), { urls: cluster.urls, record: { runId }, stopAt });
+    const start = (/** @type {string[]} */ stopAt) =>
+      startHost(new URL("invoke-host.js", import.meta.url), { urls: cluster.urls, record: { runId }, stopAt });
     const first = start(["answer"]);
     await shows(chat, "Hi|plan,output-available,output-available,answer", "streaming");
     await first.kill();
@@ -119,10 +183,14 @@ describe("a chat", () => {
   it("keeps the text of a parallel step when another one is withdrawn", async () => {
     const host = runlog(cluster.urls);
     const failed = gate();
-    void host.serve((run) => Promise.all([
-      run.step("stays", async (step) => (step.text("sta"), await failed(), step.text("ys"))),
-      run.step("fails", (step) => (step.text("goes"), assert.fail())).catch(failed.open),
-    ]), { prefix: "parallel" });
+    void host.serve(
+      (run) =>
+        Promise.all([
+          run.step("stays", async (step) => (step.text("sta"), await failed(), step.text("ys"))),
+          run.step("fails", (step) => (step.text("goes"), assert.fail())).catch(failed.open),
+        ]),
+      { prefix: "parallel" },
+    );
     cleanups.push(() => host.close());
     const chat = tab("parallel", { watched: false });
     await chat.sendMessage({ text: "Hi" });
@@ -132,7 +200,14 @@ describe("a chat", () => {
   it("loses the attempt that a recorded stream resets", async () => {
     const host = runlog(cluster.urls);
     const said = (/** @type {string} */ word) => text(word).flatMap((part) => (typeof part === "function" ? [] : part));
-    const chunks = [{ type: "start-step" }, ...said("wrong"), { type: "tool-input-available", toolCallId: "c", toolName: "pay", input: {} }, { type: "reset-step" }, ...said("right"), { type: "finish" }];
+    const chunks = [
+      { type: "start-step" },
+      ...said("wrong"),
+      { type: "tool-input-available", toolCallId: "c", toolName: "pay", input: {} },
+      { type: "reset-step" },
+      ...said("right"),
+      { type: "finish" },
+    ];
     void host.serve(({ runId }) => agentEvents(simulateReadableStream({ chunks }), runId), { prefix: "reset" });
     cleanups.push(() => host.close());
     const chat = tab("reset", { watched: false });
@@ -172,9 +247,13 @@ describe("a chat", () => {
 
   it("shows what the host has written between stop() and the cancel, before the next answer", async () => {
     const [more, written] = [gate(), gate()];
-    const client = runlog(cluster.urls, { fetch: async (url, init) => (String(url).endsWith("/cancel") && (await written()), fetch(url, init)) });
+    const client = runlog(cluster.urls, {
+      fetch: async (url, init) => (String(url).endsWith("/cancel") && (await written()), fetch(url, init)),
+    });
     const delta = (/** @type {string} */ delta) => ({ type: "text-delta", id: "0", delta });
-    serve("between", { model: inTurn([{ type: "text-start", id: "0" }, delta("half"), more, delta("way"), gate()], text("next", gate())) });
+    serve("between", {
+      model: inTurn([{ type: "text-start", id: "0" }, delta("half"), more, delta("way"), gate()], text("next", gate())),
+    });
     const chat = tab("between", { client });
     void chat.sendMessage({ text: "Hi" });
     await shows(chat, "Hi|half", "streaming");
@@ -196,7 +275,9 @@ describe("a chat", () => {
 
   it("does not send again by itself when another tab stops a tool", async () => {
     serve("auto", { model: scripted(() => [call("slow")]), tools: { slow: tool({ inputSchema, execute: gate() }) } });
-    const [first, second] = [1, 2].map(() => tab("auto", { sendAutomaticallyWhen: lastAssistantMessageIsCompleteWithToolCalls }));
+    const [first, second] = [1, 2].map(() =>
+      tab("auto", { sendAutomaticallyWhen: lastAssistantMessageIsCompleteWithToolCalls }),
+    );
     const sent = first.sendMessage({ text: "Hi" });
     await shows(second, "Hi|input-available", "streaming");
     await second.stop();
@@ -231,7 +312,10 @@ describe("a chat", () => {
     void chat.sendMessage({ text: "Hi" });
     await shows(chat, "Hi|plan,output-available,half", "streaming");
     const { runId, epoch } = await until("the run", async () => (await log.thread("retried")).activeRun);
-    await fetch(`${cluster.urls[0]}/v1/runs/${runId}/lease?takeoverMs=0`, { method: "DELETE", headers: { "Run-Epoch": String(epoch) } });
+    await fetch(`${cluster.urls[0]}/v1/runs/${runId}/lease?takeoverMs=0`, {
+      method: "DELETE",
+      headers: { "Run-Epoch": String(epoch) },
+    });
     await until("the loss", () => chat.status === "error");
     await host.close();
     await log.retry(runId);
@@ -241,21 +325,28 @@ describe("a chat", () => {
   });
 
   it("has the status error in each tab if the run fails, and can try again", async () => {
-    serve("fails", { model: inTurn(text("one"), [...text("half"), { type: "error", error: new Error("secret") }], text("two")) });
+    serve("fails", {
+      model: inTurn(text("one"), [...text("half"), { type: "error", error: new Error("secret") }], text("two")),
+    });
     const [chat, other] = [tab("fails"), tab("fails")];
     await chat.sendMessage({ text: "Hi" });
     await shows(other, "Hi|one");
     await chat.sendMessage({ text: "More" });
     const tabs = [chat, other, tab("fails")]; // the last one is a reload
     for (const watched of tabs) await shows(watched, "Hi|one|More", "error");
-    assert.deepEqual(tabs.map(({ error }) => error?.message), tabs.map(() => "The agent failed."));
+    assert.deepEqual(
+      tabs.map(({ error }) => error?.message),
+      tabs.map(() => "The agent failed."),
+    );
     await chat.regenerate();
     for (const watched of [...tabs, tab("fails")]) await shows(watched, "Hi|one|More|two");
   });
 
   it("keeps a question that has not reached the log, so that it can be sent again", async () => {
     let refuses = false;
-    const client = runlog(cluster.urls, { fetch: async (url, init) => (refuses && init?.method === "POST" ? refusal(403, "forbidden") : fetch(url, init)) });
+    const client = runlog(cluster.urls, {
+      fetch: async (url, init) => (refuses && init?.method === "POST" ? refusal(403, "forbidden") : fetch(url, init)),
+    });
     serve("unsent", { model: inTurn(text("one"), text("two"), text("three")) });
     const [chat, other] = [tab("unsent", { client }), tab("unsent")];
     await chat.sendMessage({ text: "Hi" });
@@ -272,11 +363,19 @@ describe("a chat", () => {
   for (const watched of [true, false]) {
     it(`does not send a rejected attachment again with the next message, ${watched ? "with" : "without"} watch`, async () => {
       const id = `rejected-${watched}`;
-      const client = runlog(cluster.urls, { fetch: async (url, init) => (String(init?.body).length > 10_000 ? new Response("", { status: 413 }) : fetch(url, init)) });
+      const client = runlog(cluster.urls, {
+        fetch: async (url, init) =>
+          String(init?.body).length > 10_000 ? new Response("", { status: 413 }) : fetch(url, init),
+      });
       serve(id, { model: inTurn(text("one"), text("two"), text("three")) });
       const chat = tab(id, { client, watched });
       await chat.sendMessage({ text: "Hi" });
-      await chat.sendMessage({ text: "Read", files: [{ type: "file", mediaType: "application/pdf", url: `data:application/pdf;base64,${"A".repeat(20_000)}` }] });
+      await chat.sendMessage({
+        text: "Read",
+        files: [
+          { type: "file", mediaType: "application/pdf", url: `data:application/pdf;base64,${"A".repeat(20_000)}` },
+        ],
+      });
       assert.equal(/** @type {any} */ (chat.error).code, "too_large");
       for (const text of ["Without", "Thanks"]) await chat.sendMessage({ text });
       await shows(tab(id), "Hi|one|Without|two|Thanks|three");
@@ -287,7 +386,10 @@ describe("a chat", () => {
 it("a watched chat goes on when the cluster no longer has its cursor", async () => {
   let refusals = 1;
   const client = runlog(cluster.urls, {
-    fetch: async (url, init) => (/threads.*events\?after/.test(String(url)) && refusals-- > 0 ? refusal(416, "offset_out_of_range") : fetch(url, init)),
+    fetch: async (url, init) =>
+      /threads.*events\?after/.test(String(url)) && refusals-- > 0
+        ? refusal(416, "offset_out_of_range")
+        : fetch(url, init),
   });
   serve("restored", { model: inTurn(text("one")) });
   const chat = tab("restored", { client });
@@ -297,14 +399,33 @@ it("a watched chat goes on when the cluster no longer has its cursor", async () 
 });
 
 describe("setMessages", () => {
-  const message = (/** @type {string} */ role, /** @type {string} */ text) => ({ id: text, role, parts: [{ type: "text", text }] });
-  const reworded = (/** @type {any} */ own, /** @type {string} */ text) => ({ ...own, parts: own.parts.map((/** @type {any} */ part) => (part.type === "text" ? { ...part, text } : part)) });
-  const withOutput = (/** @type {any} */ own) => ({ ...own, parts: own.parts.map((/** @type {any} */ part) => (part.output ? { ...part, output: "pruned" } : part)) });
-  const loaded = { id: "old", role: "assistant", metadata: { at: 1 }, parts: [
-    { type: "step-start" }, { type: "reasoning", text: "hm", providerMetadata: { test: { signature: "s" } } },
-    { type: "tool-look", toolCallId: "a", state: "output-available", input: { n: 1 }, output: "42" }, { type: "tool-look", toolCallId: "b", state: "output-error", input: {}, errorText: "no" },
-    { type: "step-start" }, { type: "data-note", data: 1 }, { type: "text", text: "Found" },
-  ] };
+  const message = (/** @type {string} */ role, /** @type {string} */ text) => ({
+    id: text,
+    role,
+    parts: [{ type: "text", text }],
+  });
+  const reworded = (/** @type {any} */ own, /** @type {string} */ text) => ({
+    ...own,
+    parts: own.parts.map((/** @type {any} */ part) => (part.type === "text" ? { ...part, text } : part)),
+  });
+  const withOutput = (/** @type {any} */ own) => ({
+    ...own,
+    parts: own.parts.map((/** @type {any} */ part) => (part.output ? { ...part, output: "pruned" } : part)),
+  });
+  const loaded = {
+    id: "old",
+    role: "assistant",
+    metadata: { at: 1 },
+    parts: [
+      { type: "step-start" },
+      { type: "reasoning", text: "hm", providerMetadata: { test: { signature: "s" } } },
+      { type: "tool-look", toolCallId: "a", state: "output-available", input: { n: 1 }, output: "42" },
+      { type: "tool-look", toolCallId: "b", state: "output-error", input: {}, errorText: "no" },
+      { type: "step-start" },
+      { type: "data-note", data: 1 },
+      { type: "text", text: "Found" },
+    ],
+  };
   /** @type {Record<string, (messages: any[]) => any[]>} */
   const edits = {
     "removes the last turn": (all) => all.slice(0, -2),
@@ -320,7 +441,8 @@ describe("setMessages", () => {
     "appends an answer": (all) => [...all, message("assistant", "Note")],
   };
   const tools = { look: tool({ inputSchema, execute: () => ({ found: unique("it") }) }) };
-  const looking = () => scripted((prompt) => (prompt.at(-1).content[0].text === "One" ? [...text("plan"), call("look")] : text("answer")));
+  const looking = () =>
+    scripted((prompt) => (prompt.at(-1).content[0].text === "One" ? [...text("plan"), call("look")] : text("answer")));
 
   /**
    * asks sends a question. The model must get what the SDK makes of the page's messages, and another tab must show them.
@@ -331,11 +453,22 @@ describe("setMessages", () => {
   async function asks(chat, model, before) {
     await chat.sendMessage({ text: "Next" });
     const alone = looking();
-    await streamText({ model: alone, tools, allowSystemInMessages: true, messages: await convertToModelMessages([...before, message("user", "Next")]) }).consumeStream();
-    assert.deepEqual([chat.error, plain(model.doStreamCalls.at(-1)?.prompt)], [undefined, plain(alone.doStreamCalls[0].prompt)]);
+    await streamText({
+      model: alone,
+      tools,
+      allowSystemInMessages: true,
+      messages: await convertToModelMessages([...before, message("user", "Next")]),
+    }).consumeStream();
+    assert.deepEqual(
+      [chat.error, plain(model.doStreamCalls.at(-1)?.prompt)],
+      [undefined, plain(alone.doStreamCalls[0].prompt)],
+    );
     const other = tab(chat.id);
     await shows(other, `${shown({ messages: [...before, message("user", "Next")] })}|answer`);
-    assert.deepEqual(other.messages.slice(0, -2).map(({ id }) => id), before.map(({ id }) => id));
+    assert.deepEqual(
+      other.messages.slice(0, -2).map(({ id }) => id),
+      before.map(({ id }) => id),
+    );
   }
 
   for (const watched of [true, false]) {
@@ -351,7 +484,11 @@ describe("setMessages", () => {
     }
 
     it(`initial messages reach the model, also for another answer${watched ? "" : ", in a chat that is not watched"}`, async () => {
-      const [id, model, messages] = [crypto.randomUUID(), looking(), [message("assistant", "Welcome"), message("user", "Earlier"), loaded]];
+      const [id, model, messages] = [
+        crypto.randomUUID(),
+        looking(),
+        [message("assistant", "Welcome"), message("user", "Earlier"), loaded],
+      ];
       serve(id, { model, tools });
       const chat = tab(id, { watched, messages });
       await asks(chat, model, messages);
@@ -383,7 +520,10 @@ describe("setMessages", () => {
   });
 
   it("does not let an approval pass with a changed call", async () => {
-    serve("changed", { model: inTurn([call("refund", { sum: 900 })]), tools: { refund: tool({ inputSchema, needsApproval: true, execute: () => "sent" }) } });
+    serve("changed", {
+      model: inTurn([call("refund", { sum: 900 })]),
+      tools: { refund: tool({ inputSchema, needsApproval: true, execute: () => "sent" }) },
+    });
     const chat = tab("changed");
     await chat.sendMessage({ text: "Hi" });
     chat.messages = chat.messages.with(1, { ...chat.lastMessage, parts: [{ ...lastCall(chat), input: { sum: 90 } }] });
@@ -407,12 +547,18 @@ describe("a page with the newest turns", () => {
     for (const said of ["Oldest", "B", "C", "D", "E"]) await whole.sendMessage({ text: said });
     /** @type {string[]} */
     const downloads = [];
-    const client = runlog(cluster.urls, { async fetch(url, init) {
-      const answer = await fetch(url, init);
-      if (answer.headers.get("Content-Type")?.includes("json")) downloads.push(await answer.clone().text());
-      return answer;
-    } });
-    const page = tab(id, { client, turns: 2, sendAutomaticallyWhen: lastAssistantMessageIsCompleteWithApprovalResponses });
+    const client = runlog(cluster.urls, {
+      async fetch(url, init) {
+        const answer = await fetch(url, init);
+        if (answer.headers.get("Content-Type")?.includes("json")) downloads.push(await answer.clone().text());
+        return answer;
+      },
+    });
+    const page = tab(id, {
+      client,
+      turns: 2,
+      sendAutomaticallyWhen: lastAssistantMessageIsCompleteWithApprovalResponses,
+    });
     await shows(page, "D|toD|E|toE");
     return { whole, page, model, downloads, slow };
   }
@@ -440,8 +586,12 @@ describe("a page with the newest turns", () => {
     assert.deepEqual(await Promise.all([page.loadOlder(), page.loadOlder()]), [false, false]);
     await shows(page, "Oldest|toOldest|B|toB|C|toC|D|toD|E|toE|Slow|toSlow");
 
-    const newest = await log.history("older", { turns: 4 }), rest = await log.history("older", { turns: 4, before: newest.nextCursor });
-    assert.deepEqual([rest.messages.length, rest.nextCursor, [...rest.messages, ...newest.messages]], [4, undefined, (await log.history("older")).messages]);
+    const newest = await log.history("older", { turns: 4 }),
+      rest = await log.history("older", { turns: 4, before: newest.nextCursor });
+    assert.deepEqual(
+      [rest.messages.length, rest.nextCursor, [...rest.messages, ...newest.messages]],
+      [4, undefined, (await log.history("older")).messages],
+    );
   });
 
   it("follows another tab's changes of older ones, and keeps those in its own edit", async () => {
@@ -485,8 +635,12 @@ describe("a message during an answer", () => {
     const sent = Promise.all(["Two", "Three"].map((text) => chat.sendMessage({ text })));
     await queues(other, 2);
     const tabs = [chat, other, tab("queue")];
-    for (const watched of tabs) await until("the queue", () => shown(watched) === "One|a|Two|Three" && watched.queue.length === 2);
-    assert.deepEqual(other.queue.map(({ messageId }) => messageId), chat.messages.slice(2).map(({ id }) => id));
+    for (const watched of tabs)
+      await until("the queue", () => shown(watched) === "One|a|Two|Three" && watched.queue.length === 2);
+    assert.deepEqual(
+      other.queue.map(({ messageId }) => messageId),
+      chat.messages.slice(2).map(({ id }) => id),
+    );
     proceed();
     await shows(chat, "One|a|Two||Three", "streaming");
     begins.open();
@@ -495,9 +649,16 @@ describe("a message during an answer", () => {
     await sent;
     assert.equal(shown(chat), "One|a|Two|b|Three|c");
     const logged = toUIMessages(await log.history("queue"));
-    for (const watched of tabs) await until("the messages of the log", () => isDeepStrictEqual(plain(watched.messages), logged) && watched.status === "ready");
+    for (const watched of tabs)
+      await until(
+        "the messages of the log",
+        () => isDeepStrictEqual(plain(watched.messages), logged) && watched.status === "ready",
+      );
     const { runs } = /** @type {any} */ (await log.thread("queue"));
-    assert.deepEqual([heard(model), runs.map((/** @type {any} */ { parentRunId }) => parentRunId)], ["One,a,Two,b,Three", [undefined, undefined, undefined]]);
+    assert.deepEqual(
+      [heard(model), runs.map((/** @type {any} */ { parentRunId }) => parentRunId)],
+      ["One,a,Two,b,Three", [undefined, undefined, undefined]],
+    );
   });
 
   it("is answered in a chat that is not watched", async () => {
@@ -517,7 +678,10 @@ describe("a message during an answer", () => {
     await shows(chat, "One|a|Two|b|Three", "streaming");
     await chat.stop();
     await shows(chat, "One|a|Two|b|Three|c");
-    assert.deepEqual([await runsOf("queue-stop"), heard(model)], [["cancelled", "cancelled", "completed"], "One,a,Two,b,Three"]);
+    assert.deepEqual(
+      [await runsOf("queue-stop"), heard(model)],
+      [["cancelled", "cancelled", "completed"], "One,a,Two,b,Three"],
+    );
   });
 
   it("can be removed and edited, but the answer before it cannot be regenerated", async () => {
@@ -531,7 +695,16 @@ describe("a message during an answer", () => {
     await until("the removal", () => [chat, other].every((watched) => shown(watched) === "One|a|Three|Four"));
     void chat.sendMessage({ text: "Edited", messageId: chat.lastMessage.id });
     await until("the edit", () => shown(other) === "One|a|Three|Edited");
-    await assert.rejects(chatTransport(log).sendMessages({ chatId: "queue-edit", messages: chat.messages.slice(0, 1), trigger: "regenerate-message", messageId: undefined, abortSignal: undefined }), { code: "thread_busy" });
+    await assert.rejects(
+      chatTransport(log).sendMessages({
+        chatId: "queue-edit",
+        messages: chat.messages.slice(0, 1),
+        trigger: "regenerate-message",
+        messageId: undefined,
+        abortSignal: undefined,
+      }),
+      { code: "thread_busy" },
+    );
     void other.regenerate(); // the last message has its run already
     proceed();
     for (const watched of [chat, other]) await shows(watched, "One|a|Three|b|Edited|c");
@@ -556,17 +729,24 @@ describe("a message during an answer", () => {
     const model = inTurn([...text("a", rest), call("pay")], text("b"));
     let paid = 0;
     serve("queue-ask", { model, tools: { pay: tool({ inputSchema, needsApproval: true, execute: () => ++paid }) } });
-    const tabs = [1, 2].map(() => tab("queue-ask", { sendAutomaticallyWhen: lastAssistantMessageIsCompleteWithApprovalResponses }));
+    const tabs = [1, 2].map(() =>
+      tab("queue-ask", { sendAutomaticallyWhen: lastAssistantMessageIsCompleteWithApprovalResponses }),
+    );
     for (const text of ["Pay", "Other"]) void tabs[0].sendMessage({ text });
     await queues(tabs[1], 1);
     rest.open();
     for (const chat of tabs) await shows(chat, "Pay|a,output-denied|Other|b");
-    assert.deepEqual([paid, model.doStreamCalls[1].prompt.map(({ role }) => role)], [0, ["user", "assistant", "tool", "user"]]);
+    assert.deepEqual(
+      [paid, model.doStreamCalls[1].prompt.map(({ role }) => role)],
+      [0, ["user", "assistant", "tool", "user"]],
+    );
   });
 
   it("is answered after an answer that fails", async () => {
     const rest = gate();
-    serve("queue-fails", { model: inTurn([...text("a", rest), { type: "error", error: new Error("no credit") }], text("b")) });
+    serve("queue-fails", {
+      model: inTurn([...text("a", rest), { type: "error", error: new Error("no credit") }], text("b")),
+    });
     const chat = tab("queue-fails");
     for (const text of ["One", "Two"]) void chat.sendMessage({ text });
     await queues(chat, 1);
@@ -575,13 +755,18 @@ describe("a message during an answer", () => {
   });
 
   it("is not lost if tabs send at once, also instead of an approval", async () => {
-    const model = scripted((prompt) => (prompt.length === 1 ? [call("pay")] : text(`to${prompt.at(-1).content[0].text}`)));
+    const model = scripted((prompt) =>
+      prompt.length === 1 ? [call("pay")] : text(`to${prompt.at(-1).content[0].text}`),
+    );
     serve("at-once", { model, tools: { pay: tool({ inputSchema, needsApproval: true, execute: () => "paid" }) } });
     const tabs = [0, 1, 2].map(() => tab("at-once"));
     await tabs[0].sendMessage({ text: "Pay" });
     for (const chat of tabs) await shows(chat, "Pay|approval-requested");
     await Promise.all(tabs.flatMap((chat, i) => ["A", "B"].map((letter) => chat.sendMessage({ text: letter + i }))));
-    await until("all answers", async () => (await runsOf("at-once")).filter((status) => status === "completed").length === 6);
+    await until(
+      "all answers",
+      async () => (await runsOf("at-once")).filter((status) => status === "completed").length === 6,
+    );
     const page = shown({ messages: toUIMessages(await log.history("at-once")) });
     assert.match(page, /^Pay\|output-denied(\|(\w\d)\|to\2){6}$/);
     for (const i of [0, 1, 2]) assert.match(page, new RegExp(`\\|A${i}.*\\|B${i}`));
@@ -590,11 +775,13 @@ describe("a message during an answer", () => {
 
   it("stays on the page if the cluster is too old for queues", async () => {
     const refused = gate();
-    const client = runlog(cluster.urls, { async fetch(url, init) {
-      const answer = String(url).endsWith("/v1/access") ? Response.json({ open: true }) : await fetch(url, init);
-      if (answer.status === 409) refused.open();
-      return answer;
-    } });
+    const client = runlog(cluster.urls, {
+      async fetch(url, init) {
+        const answer = String(url).endsWith("/v1/access") ? Response.json({ open: true }) : await fetch(url, init);
+        if (answer.status === 409) refused.open();
+        return answer;
+      },
+    });
     const { chat, proceed } = await answering("old", [text("b")], { client });
     const sent = chat.sendMessage({ text: "Two" });
     await refused();
@@ -609,13 +796,18 @@ describe("a message during an answer", () => {
 
 describe("a message that the agent takes", () => {
   /** @param {string} id @param {number} length */
-  const queued = (id, length) => until(`${length} queued messages`, async () => (await log.thread(id)).queued?.length === length);
+  const queued = (id, length) =>
+    until(`${length} queued messages`, async () => (await log.thread(id)).queued?.length === length);
 
   /** @param {string} id @param {Array<ReturnType<typeof tab>>} tabs */
   async function showLog(id, tabs) {
     await until("the end of the run", async () => !(await log.thread(id)).activeRun);
     const logged = toUIMessages(await log.history(id));
-    for (const chat of tabs) await until("the messages of the log", () => isDeepStrictEqual(plain(chat.messages), logged) && chat.status === "ready" && chat.queue.length === 0);
+    for (const chat of tabs)
+      await until(
+        "the messages of the log",
+        () => isDeepStrictEqual(plain(chat.messages), logged) && chat.status === "ready" && chat.queue.length === 0,
+      );
   }
 
   /**
@@ -627,7 +819,14 @@ describe("a message that the agent takes", () => {
   async function working(id, answers, options) {
     const rest = gate();
     const model = inTurn([...text("a"), call("look")], ...answers);
-    const settings = { model, steer: true, tools: { look: tool({ inputSchema, execute: rest }), pay: tool({ inputSchema, needsApproval: true, execute: () => "paid" }) } };
+    const settings = {
+      model,
+      steer: true,
+      tools: {
+        look: tool({ inputSchema, execute: rest }),
+        pay: tool({ inputSchema, needsApproval: true, execute: () => "paid" }),
+      },
+    };
     const host = serve(id, settings);
     const chat = tab(id, options);
     const sent = chat.sendMessage({ text: "One" });
@@ -644,7 +843,11 @@ describe("a message that the agent takes", () => {
 
   it("shows once at its place, in all tabs, after a reload and a takeover, and in the next prompt", async () => {
     const ends = gate();
-    const { chat, model, steer, host, settings } = await working("taken", [text("half", gate()), text("b", ends), text("c")], { sendAutomaticallyWhen: lastAssistantMessageIsCompleteWithToolCalls });
+    const { chat, model, steer, host, settings } = await working(
+      "taken",
+      [text("half", gate()), text("b", ends), text("c")],
+      { sendAutomaticallyWhen: lastAssistantMessageIsCompleteWithToolCalls },
+    );
     const other = tab("taken", { sendAutomaticallyWhen: lastAssistantMessageIsCompleteWithToolCalls });
     const { answered } = await steer(chat, "Two", "Three");
     for (const watched of [chat, other]) await shows(watched, "One|a,output-available|Two|Three|half", "streaming");
@@ -672,20 +875,25 @@ describe("a message that the agent takes", () => {
     }
     const execute = () => (void tabs[words.length % 2].sendMessage({ text: String(words.shift()) }), queued(id, 1));
     serve(id, { model, steer: true, tools: { look: tool({ inputSchema, execute }) } });
-    for (const chat of tabs) await shows(chat, "One|Two|to3,output-available|Three|to2,output-available|Four|to1,output-available|Five|done");
+    for (const chat of tabs)
+      await shows(chat, "One|Two|to3,output-available|Three|to2,output-available|Four|to1,output-available|Five|done");
     await showLog(id, [...tabs, tab(id)]);
   });
 
   it("begins a new answer in a chat that is not watched, if that chat has sent it", async () => {
     const { chat, steer } = await working("own-take", [text("b")], { watched: false });
-    await (await steer(chat, "Two", "Three")).answered;
+    await (
+      await steer(chat, "Two", "Three")
+    ).answered;
     assert.deepEqual([chat.status, plain(chat.messages)], ["ready", toUIMessages(await log.history("own-take"))]);
   });
 
   it("leaves the rest of the answer to a chat that is not watched, whoever has sent it", async () => {
     const { chat, steer } = await working("foreign", [text("b")], { watched: false });
     const other = tab("foreign", { watched: false });
-    await (await steer(other, "Two")).answered;
+    await (
+      await steer(other, "Two")
+    ).answered;
     assert.deepEqual([shown(chat), shown(other)], ["One|a,output-available,b", "Two|b"]);
   });
 
@@ -703,8 +911,15 @@ describe("a message that the agent takes", () => {
   });
 
   it("stays if the run fails, and gets another answer with regenerate and edit", async () => {
-    const { chat, model, steer } = await working("taken-fails", [new Error("no credit"), text("b"), text("c"), text("d")]);
-    await (await steer(chat, "Two")).answered;
+    const { chat, model, steer } = await working("taken-fails", [
+      new Error("no credit"),
+      text("b"),
+      text("c"),
+      text("d"),
+    ]);
+    await (
+      await steer(chat, "Two")
+    ).answered;
     for (const watched of [chat, tab("taken-fails")]) await shows(watched, "One|a,output-available|Two", "error");
     for (const [act, prompt, page] of /** @type {Array<[() => Promise<void>, string, string]>} */ ([
       [() => chat.regenerate(), "Two", "Two|b"],
@@ -724,20 +939,29 @@ describe("a message that the agent takes", () => {
     await chat.stop();
     await chat.sendMessage({ text: "Three" });
     await shows(chat, "One|a,output-available|Two|b|Three|c");
-    assert.deepEqual([await runsOf("taken-stop"), heard(model)], [["cancelled", "completed", "completed"], "One,a,,Two,b,Three"]);
+    assert.deepEqual(
+      [await runsOf("taken-stop"), heard(model)],
+      [["cancelled", "completed", "completed"], "One,a,,Two,b,Three"],
+    );
   });
 
   it("can be answered with a call that needs an approval", async () => {
-    const { chat, steer } = await working("taken-ask", [[call("pay")], text("b")], { sendAutomaticallyWhen: lastAssistantMessageIsCompleteWithApprovalResponses });
+    const { chat, steer } = await working("taken-ask", [[call("pay")], text("b")], {
+      sendAutomaticallyWhen: lastAssistantMessageIsCompleteWithApprovalResponses,
+    });
     await steer(chat, "Two");
     await shows(chat, "One|a,output-available|Two|approval-requested");
     await chat.addToolApprovalResponse({ id: lastCall(chat).approval.id, approved: true });
-    for (const watched of [chat, tab("taken-ask")]) await shows(watched, "One|a,output-available|Two|output-available,b");
+    for (const watched of [chat, tab("taken-ask")])
+      await shows(watched, "One|a,output-available|Two|output-available,b");
   });
 
   it("leaves the call open whose tool has taken it, until that has its result", async () => {
     const [returns, ends] = [gate(), gate()];
-    const listen = tool({ inputSchema, execute: async (_, { step }) => (await step?.inbox("reply", { waitMs: Infinity }), returns()) });
+    const listen = tool({
+      inputSchema,
+      execute: async (_, { step }) => (await step?.inbox("reply", { waitMs: Infinity }), returns()),
+    });
     serve("in-tool", { model: inTurn([call("listen")], text("b", ends)), tools: { listen } });
     const chat = tab("in-tool");
     void chat.sendMessage({ text: "One" });
@@ -756,18 +980,26 @@ describe("a message that the agent takes", () => {
   it("wakes a run that has no host, and pages that have lost their connections get the answer", async () => {
     /** @type {AbortController[]} */
     const connections = [];
-    const client = runlog(cluster.urls, { fetch(url, init) {
-      if (!String(url).includes("/events?")) return fetch(url, init);
-      const connection = new AbortController();
-      connections.push(connection);
-      return fetch(url, { ...init, signal: AbortSignal.any([connection.signal, ...(init?.signal ? [init.signal] : [])]) });
-    } });
+    const client = runlog(cluster.urls, {
+      fetch(url, init) {
+        if (!String(url).includes("/events?")) return fetch(url, init);
+        const connection = new AbortController();
+        connections.push(connection);
+        return fetch(url, {
+          ...init,
+          signal: AbortSignal.any([connection.signal, ...(init?.signal ? [init.signal] : [])]),
+        });
+      },
+    });
     const host = runlog(cluster.urls);
-    void host.serve(async (run) => {
-      await run.step("before", (step) => step.text("a"));
-      await Promise.race([run.sleep("week", 7 * 86_400_000), run.inbox("reply", { waitMs: Infinity })]);
-      await run.step("after", (step) => step.text("b"));
-    }, { prefix: "asleep" });
+    void host.serve(
+      async (run) => {
+        await run.step("before", (step) => step.text("a"));
+        await Promise.race([run.sleep("week", 7 * 86_400_000), run.inbox("reply", { waitMs: Infinity })]);
+        await run.step("after", (step) => step.text("b"));
+      },
+      { prefix: "asleep" },
+    );
     cleanups.push(() => host.close());
     const chat = tab("asleep", { client });
     void chat.sendMessage({ text: "One" });
@@ -791,7 +1023,10 @@ describe("a call that waits for the page", () => {
     const { paid, tools } = paying();
     const pay = (/** @type {number} */ n) => call("pay", { n }, { toolCallId: "call_0" }); // some providers have only this id
     const rest = gate();
-    serve("approve", { model: inTurn([...text("first"), pay(1)], [...text("second"), pay(2)], text("paid", rest)), tools });
+    serve("approve", {
+      model: inTurn([...text("first"), pay(1)], [...text("second"), pay(2)], text("paid", rest)),
+      tools,
+    });
     const tabs = [1, 2].map(() => tab("approve", { sendAutomaticallyWhen }));
     await tabs[0].sendMessage({ text: "Pay" });
     for (const page of ["Pay|first,approval-requested", "Pay|first,output-available,second,approval-requested"]) {
@@ -803,12 +1038,21 @@ describe("a call that waits for the page", () => {
     for (const chat of tabs) await shows(chat, whole, "streaming");
     rest.open();
     for (const chat of tabs) await shows(chat, whole);
-    assert.deepEqual([paid, await runsOf("approve")], [[{ n: 1 }, { n: 2 }], ["waiting", "waiting", "completed"]]);
+    assert.deepEqual(
+      [paid, await runsOf("approve")],
+      [
+        [{ n: 1 }, { n: 2 }],
+        ["waiting", "waiting", "completed"],
+      ],
+    );
   });
 
   it("does not run again if the model fails after it, and the page tries again", async () => {
     const { paid, tools } = paying();
-    serve("retry", { model: inTurn([call("pay")], [...text("half"), { type: "error", error: new Error("no credit") }], text("paid")), tools });
+    serve("retry", {
+      model: inTurn([call("pay")], [...text("half"), { type: "error", error: new Error("no credit") }], text("paid")),
+      tools,
+    });
     const chat = tab("retry", { sendAutomaticallyWhen });
     await chat.sendMessage({ text: "Pay" });
     await chat.addToolApprovalResponse({ id: lastCall(chat).approval.id, approved: true });
@@ -838,7 +1082,8 @@ describe("a call that waits for the page", () => {
   const overtakings = {
     message: (other) => other.sendMessage({ text: "More" }),
     regenerate: (other) => other.regenerate(),
-    queued: ({ id }) => log.ask({ messages: [{ id: "more", role: "user", content: "More" }] }, { threadId: id, agent: "absent" }),
+    queued: ({ id }) =>
+      log.ask({ messages: [{ id: "more", role: "user", content: "More" }] }, { threadId: id, agent: "absent" }),
     async denial(other) {
       await other.addToolApprovalResponse({ id: lastCall(other).approval.id, approved: false });
       await other.sendMessage();
@@ -847,20 +1092,30 @@ describe("a call that waits for the page", () => {
   for (const [way, overtake] of Object.entries(overtakings)) {
     for (const ids of ["unique", "repeated"]) {
       it(`rejects the approval of a stale tab: ${way}, ${ids} ids`, async () => {
-        const id = `stale-${way}-${ids}`, host = runlog(cluster.urls), amounts = [10, 900];
-        const serving = host.serve(async (run) => {
-          const euros = amounts.shift(), toolCallId = ids === "unique" ? `call-${euros}` : "call";
-          await run.step("model", (step) => step.toolCall(toolCallId, "pay", { euros }));
-          run.interrupt(`about-${toolCallId}`, { toolCallId });
-        }, { prefix: id, onEnd() {} });
+        const id = `stale-${way}-${ids}`,
+          host = runlog(cluster.urls),
+          amounts = [10, 900];
+        const serving = host.serve(
+          async (run) => {
+            const euros = amounts.shift(),
+              toolCallId = ids === "unique" ? `call-${euros}` : "call";
+            await run.step("model", (step) => step.toolCall(toolCallId, "pay", { euros }));
+            run.interrupt(`about-${toolCallId}`, { toolCallId });
+          },
+          { prefix: id, onEnd() {} },
+        );
         cleanups.push(() => host.close().then(() => serving));
-        const stale = tab(id, { watched: false }), other = tab(id);
+        const stale = tab(id, { watched: false }),
+          other = tab(id);
         await stale.sendMessage({ text: "Pay" });
         await shows(other, "Pay|approval-requested");
         await overtake(other);
         await stale.addToolApprovalResponse({ id: lastCall(stale).approval.id, approved: true });
         await stale.sendMessage();
-        assert.deepEqual([/** @type {any} */ (stale.error)?.code, (await runsOf(id)).length], ["interrupt_outdated", 2]);
+        assert.deepEqual(
+          [/** @type {any} */ (stale.error)?.code, (await runsOf(id)).length],
+          ["interrupt_outdated", 2],
+        );
       });
     }
   }
@@ -876,26 +1131,48 @@ describe("a call that waits for the page", () => {
     await shows(chat, "Pay|output-denied,output-denied|Other|fine");
     const { messages, interrupts } = await log.history("deny");
     assert.deepEqual([paid, messages.filter(({ metadata }) => metadata?.denied).length], [[], 2]);
-    assert.deepEqual(interrupts.map(({ status, response }) => [status, response]), [["resolved", { approved: false, reason: "too much" }], ["cancelled", undefined]]);
+    assert.deepEqual(
+      interrupts.map(({ status, response }) => [status, response]),
+      [
+        ["resolved", { approved: false, reason: "too much" }],
+        ["cancelled", undefined],
+      ],
+    );
   });
 
   it("gets its result from addToolOutput, once for all tabs", async () => {
     const model = inTurn([call("locate"), call("vibrate")], text("there"));
     serve("output", { model, tools: { locate: tool({ inputSchema }), vibrate: tool({ inputSchema }) } });
     /** @type {Chat[]} */
-    const tabs = [0, 1].map((i) => tab("output", {
-      sendAutomaticallyWhen: lastAssistantMessageIsCompleteWithToolCalls,
-      onToolCall: ({ toolCall: { toolName: tool, toolCallId } }) =>
-        void tabs[i].addToolOutput(tool === "locate" ? { tool, toolCallId, output: "42" } : { tool, toolCallId, state: "output-error", errorText: "no motor" }),
-    }));
+    const tabs = [0, 1].map((i) =>
+      tab("output", {
+        sendAutomaticallyWhen: lastAssistantMessageIsCompleteWithToolCalls,
+        onToolCall: ({ toolCall: { toolName: tool, toolCallId } }) =>
+          void tabs[i].addToolOutput(
+            tool === "locate"
+              ? { tool, toolCallId, output: "42" }
+              : { tool, toolCallId, state: "output-error", errorText: "no motor" },
+          ),
+      }),
+    );
     await tabs[0].sendMessage({ text: "Where" });
     for (const chat of tabs) await shows(chat, "Where|output-available,output-error,there");
-    assert.deepEqual(plain(model.doStreamCalls[1].prompt.at(-1)).content.map((/** @type {any} */ { output }) => output), [{ type: "text", value: "42" }, { type: "error-text", value: "no motor" }]);
+    assert.deepEqual(
+      plain(model.doStreamCalls[1].prompt.at(-1)).content.map((/** @type {any} */ { output }) => output),
+      [
+        { type: "text", value: "42" },
+        { type: "error-text", value: "no motor" },
+      ],
+    );
     assert.deepEqual(await runsOf("output"), ["completed", "completed"]);
   });
 
   it("continues an answer that stopWhen has ended after its tools", async () => {
-    serve("limit", { model: inTurn([call("look")], text("seen")), tools: { look: tool({ inputSchema, execute: () => 1 }) }, stopWhen: stepCountIs(1) });
+    serve("limit", {
+      model: inTurn([call("look")], text("seen")),
+      tools: { look: tool({ inputSchema, execute: () => 1 }) },
+      stopWhen: stepCountIs(1),
+    });
     const chat = tab("limit", { sendAutomaticallyWhen: lastAssistantMessageIsCompleteWithToolCalls });
     await chat.sendMessage({ text: "Look" });
     await shows(chat, "Look|output-available,seen");
@@ -913,24 +1190,43 @@ it("a page whose ticket fixes its runs asks, approves, regenerates and stops on 
   const secure = await startCluster({ secure: true, binary: cluster.binary });
   cleanups.push(() => secure.stop());
   const options = { fetch: secure.fetch, tenant: "acme" };
-  const host = runlog(secure.urls, { ...options, access: secure.key("--may", "read,write,create", "--prefix", "acme:") });
+  const host = runlog(secure.urls, {
+    ...options,
+    access: secure.key("--may", "read,write,create", "--prefix", "acme:"),
+  });
   const model = inTurn([call("pay")], text("paid"), text("again", gate()), text("hello"));
-  serve("", { model, tools: { pay: tool({ inputSchema, needsApproval: true, execute: () => "ok" }) } }, host, "support");
+  serve(
+    "",
+    { model, tools: { pay: tool({ inputSchema, needsApproval: true, execute: () => "ok" }) } },
+    host,
+    "support",
+  );
   const fixed = { agent: "support", limit: { key: "user-7", max: 1 }, metadata: { plan: "free" } };
-  const access = await host.ticket([{ may: ["read", "create"], thread: "chat", runs: { ...fixed, onBusy: "enqueue" } }]);
-  const chat = tab("chat", { client: runlog(secure.urls, { ...options, access }), sendAutomaticallyWhen: lastAssistantMessageIsCompleteWithApprovalResponses });
+  const access = await host.ticket([
+    { may: ["read", "create"], thread: "chat", runs: { ...fixed, onBusy: "enqueue" } },
+  ]);
+  const chat = tab("chat", {
+    client: runlog(secure.urls, { ...options, access }),
+    sendAutomaticallyWhen: lastAssistantMessageIsCompleteWithApprovalResponses,
+  });
   await chat.sendMessage({ text: "Pay" });
   await chat.addToolApprovalResponse({ id: lastCall(chat).approval.id, approved: true });
   await shows(chat, "Pay|output-available,paid");
   void chat.regenerate();
   await shows(chat, "Pay|again", "streaming");
   await chat.stop();
-  const { runs } = await until("the cancel", async () => host.thread("chat").then((thread) => (thread.activeRun ? undefined : /** @type {any} */ (thread))));
-  const records = await secure.fetch(`${secure.urls[0]}/v1/runs/acme:${runs[0].runId}/records`, { headers: { Authorization: `Bearer ${access}` } });
+  const { runs } = await until("the cancel", async () =>
+    host.thread("chat").then((thread) => (thread.activeRun ? undefined : /** @type {any} */ (thread))),
+  );
+  const records = await secure.fetch(`${secure.urls[0]}/v1/runs/acme:${runs[0].runId}/records`, {
+    headers: { Authorization: `Bearer ${access}` },
+  });
   assert.deepEqual([runs[0].status, records.status], ["cancelled", 403]);
   for (const { agent, limit, metadata } of runs) assert.deepEqual({ agent, limit, metadata }, fixed);
 
-  const interrupting = await host.ticket([{ may: ["read", "create"], thread: "other", runs: { agent: "support", onBusy: "interrupt" } }]);
+  const interrupting = await host.ticket([
+    { may: ["read", "create"], thread: "other", runs: { agent: "support", onBusy: "interrupt" } },
+  ]);
   const other = tab("other", { client: runlog(secure.urls, { ...options, access: interrupting }) });
   await other.sendMessage({ text: "Hi" });
   await shows(other, "Hi|hello");
@@ -941,16 +1237,31 @@ describe("old messages", () => {
   const asking = { type: "tool-pay", toolCallId: "c", input: {}, state: "approval-requested", approval: { id: "old" } };
   const done = { type: "tool-pay", toolCallId: "d", input: {}, state: "output-available", output: 0 };
   /** @returns {any[]} */
-  const stored = (/** @type {object[]} */ ...parts) => [question, { id: "a", role: "assistant", parts: [{ type: "step-start" }, ...parts] }];
+  const stored = (/** @type {object[]} */ ...parts) => [
+    question,
+    { id: "a", role: "assistant", parts: [{ type: "step-start" }, ...parts] },
+  ];
   const sendAutomaticallyWhen = lastAssistantMessageIsCompleteWithApprovalResponses;
 
   for (const way of ["watched", "unwatched", "imported"]) {
-    for (const [place, before] of Object.entries({ "a text": [{ type: "text", text: "plan" }], "a call": [done], "a step": [done, { type: "step-start" }] })) {
+    for (const [place, before] of Object.entries({
+      "a text": [{ type: "text", text: "plan" }],
+      "a call": [done],
+      "a step": [done, { type: "step-start" }],
+    })) {
       it(`an approval after ${place} is asked again, and its tool runs once: ${way}`, async () => {
-        const id = crypto.randomUUID(), messages = stored(...before, asking), kept = place === "a text" ? "" : "output-available,";
+        const id = crypto.randomUUID(),
+          messages = stored(...before, asking),
+          kept = place === "a text" ? "" : "output-available,";
         let paid = 0;
-        if (way === "imported") await (await log.record(async () => {}, { threadId: id, input: { messages: fromUIMessages(messages) } })).done;
-        serve(id, { model: inTurn([call("pay")], text("paid")), tools: { pay: tool({ inputSchema, needsApproval: true, execute: () => ++paid }) } });
+        if (way === "imported")
+          await (
+            await log.record(async () => {}, { threadId: id, input: { messages: fromUIMessages(messages) } })
+          ).done;
+        serve(id, {
+          model: inTurn([call("pay")], text("paid")),
+          tools: { pay: tool({ inputSchema, needsApproval: true, execute: () => ++paid }) },
+        });
         const chat = tab(id, { messages, watched: way === "watched", sendAutomaticallyWhen });
         await chat.addToolApprovalResponse({ id: "old", approved: true });
         await shows(chat, `Old|${kept}approval-requested`);
@@ -969,7 +1280,8 @@ describe("old messages", () => {
 
   for (const watched of [true, false]) {
     it(`do not come back through regenerate after a deletion (watched: ${watched})`, async () => {
-      const id = crypto.randomUUID(), chat = tab(id, { watched });
+      const id = crypto.randomUUID(),
+        chat = tab(id, { watched });
       serve(id, { model: scripted(() => text("answer")) });
       await chat.sendMessage({ text: "Private" });
       await shows(tab(id), "Private|answer");
@@ -982,7 +1294,8 @@ describe("old messages", () => {
 
   for (const way of ["unwatched", "loading", "loaded", "begun again", "approval"]) {
     it(`do not come back after a deletion: ${way}`, async () => {
-      const id = crypto.randomUUID(), messages = stored(asking);
+      const id = crypto.randomUUID(),
+        messages = stored(asking);
       serve(id, { model: scripted(() => text("answer")) });
       await tab(id, { messages, watched: false }).sendMessage({ text: "Hi" });
       await log.deleteThread(id);
@@ -994,20 +1307,30 @@ describe("old messages", () => {
         await chat.sendMessage();
       }
       for (const text of ["One", "Two"]) await chat.sendMessage({ text });
-      assert.equal(shown({ messages: toUIMessages(await log.history(id)) }), `${way === "begun again" ? "Other|answer|" : ""}One|answer|Two|answer`);
+      assert.equal(
+        shown({ messages: toUIMessages(await log.history(id)) }),
+        `${way === "begun again" ? "Other|answer|" : ""}One|answer|Two|answer`,
+      );
     });
   }
 });
 
 it("a hidden tab keeps no connection, and still gets its answers", async () => {
   const document = Object.assign(new EventTarget(), { visibilityState: "visible" });
-  const become = (/** @type {string} */ visibilityState) => Object.assign(document, { visibilityState }).dispatchEvent(new Event("visibilitychange"));
+  const become = (/** @type {string} */ visibilityState) =>
+    Object.assign(document, { visibilityState }).dispatchEvent(new Event("visibilitychange"));
   Object.assign(globalThis, { document });
   cleanups.push(() => Reflect.deleteProperty(globalThis, "document"));
   /** @type {Array<AbortSignal | null | undefined>} */
   const streams = [];
-  const client = runlog(cluster.urls, { fetch: (url, init) => (/\/events\?(?!.*live=false)/.test(String(url)) && streams.push(init?.signal), fetch(url, init)) });
-  const keeps = (/** @type {number} */ count) => until(`${count} connections`, () => streams.filter((signal) => !signal?.aborted).length === count);
+  const client = runlog(cluster.urls, {
+    fetch: (url, init) => (
+      /\/events\?(?!.*live=false)/.test(String(url)) && streams.push(init?.signal),
+      fetch(url, init)
+    ),
+  });
+  const keeps = (/** @type {number} */ count) =>
+    until(`${count} connections`, () => streams.filter((signal) => !signal?.aborted).length === count);
   const half = gate();
   serve("hidden", { model: inTurn(text("one", half), text("two")) });
   const chat = tab("hidden", { client });
@@ -1017,7 +1340,10 @@ it("a hidden tab keeps no connection, and still gets its answers", async () => {
   become("hidden");
   await keeps(0);
   half.open();
-  await log.ask({ messages: [{ id: "more", role: "user", content: "More" }] }, { threadId: "hidden", onBusy: "enqueue" });
+  await log.ask(
+    { messages: [{ id: "more", role: "user", content: "More" }] },
+    { threadId: "hidden", onBusy: "enqueue" },
+  );
   await shows(chat, "Hi|one|More|two");
   await keeps(0);
   become("visible");

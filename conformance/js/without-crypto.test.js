@@ -14,11 +14,23 @@ const contents = `
   export { chatTransport } from "@runlog/client/ai-sdk";
   export { digest } from "../../js/src/platform/digest.js";
   export { randomUUID } from "../../js/src/platform/random.js";`;
-const { outputFiles: [{ text: bundle }] } = await build({ stdin: { contents, resolveDir: import.meta.dirname }, bundle: true, format: "iife", globalName: "frontend", write: false });
+const {
+  outputFiles: [{ text: bundle }],
+} = await build({
+  stdin: { contents, resolveDir: import.meta.dirname },
+  bundle: true,
+  format: "iife",
+  globalName: "frontend",
+  write: false,
+});
 
 /** The globals that the table about React Native names. */
-const needed = readFileSync(`${import.meta.dirname}/../../docs/howto/chat.md`, "utf8").split("### React Native")[1].split("\n## ")[0]
-  .split("\n").flatMap((row) => row.split("|")[1]?.match(/(?<=`)\w+(?=`)/g) ?? []).filter((name) => name in globalThis);
+const needed = readFileSync(`${import.meta.dirname}/../../docs/howto/chat.md`, "utf8")
+  .split("### React Native")[1]
+  .split("\n## ")[0]
+  .split("\n")
+  .flatMap((row) => row.split("|")[1]?.match(/(?<=`)\w+(?=`)/g) ?? [])
+  .filter((name) => name in globalThis);
 
 /**
  * start loads the package in a context that has only the language, timers, and what the manual demands.
@@ -28,7 +40,13 @@ const needed = readFileSync(`${import.meta.dirname}/../../docs/howto/chat.md`, "
  */
 function start(globals, prelude = "") {
   const provided = Object.fromEntries(needed.map((name) => [name, /** @type {any} */ (globalThis)[name]]));
-  return runInNewContext(`${prelude}\n${bundle}\nfrontend`, { ...provided, console, setTimeout, clearTimeout, ...globals });
+  return runInNewContext(`${prelude}\n${bundle}\nfrontend`, {
+    ...provided,
+    console,
+    setTimeout,
+    clearTimeout,
+    ...globals,
+  });
 }
 
 const runtimes = {
@@ -54,7 +72,11 @@ async function chunksOf(transport, chatId, messages) {
 it("the package's SHA-256 equals that of Node.js at each length around its blocks", () => {
   for (const length of [...Array(260).keys(), 1 << 20]) {
     const bytes = randomBytes(length);
-    assert.equal(Buffer.from(sha256(bytes)).toString("hex"), createHash("sha256").update(bytes).digest("hex"), bytes.subarray(0, 260).toString("hex"));
+    assert.equal(
+      Buffer.from(sha256(bytes)).toString("hex"),
+      createHash("sha256").update(bytes).digest("hex"),
+      bytes.subarray(0, 260).toString("hex"),
+    );
   }
 });
 
@@ -72,21 +94,47 @@ for (const [name, globals] of Object.entries(runtimes)) {
       void host.serve(cashier);
       /** @type {string[]} */
       const urls = [];
-      const { runlog, chatTransport } = start(globals), chatId = crypto.randomUUID();
-      const client = runlog(cluster.urls, { fetch: (/** @type {string} */ url, /** @type {RequestInit} */ init) => (urls.push(url), fetch(url, init)) });
-      const transport = chatTransport(client), file = randomBytes(6000).toString("base64");
-      const question = { id: "m1", role: "user", parts: [{ type: "text", text: "Pay this" }, { type: "file", mediaType: "image/png", url: `data:image/png;base64,${file}` }] };
+      const { runlog, chatTransport } = start(globals),
+        chatId = crypto.randomUUID();
+      const client = runlog(cluster.urls, {
+        fetch: (/** @type {string} */ url, /** @type {RequestInit} */ init) => (urls.push(url), fetch(url, init)),
+      });
+      const transport = chatTransport(client),
+        file = randomBytes(6000).toString("base64");
+      const question = {
+        id: "m1",
+        role: "user",
+        parts: [
+          { type: "text", text: "Pay this" },
+          { type: "file", mediaType: "image/png", url: `data:image/png;base64,${file}` },
+        ],
+      };
       const [{ messageId }] = await chunksOf(transport, chatId, [question]);
-      const call = { type: "tool-pay", toolCallId: "pay-1", input: { euros: 30 }, state: "approval-responded", approval: { id: "approve-1", approved: true } };
-      const chunks = await chunksOf(transport, chatId, [question, { id: messageId, role: "assistant", parts: [{ type: "step-start" }, call] }]);
+      const call = {
+        type: "tool-pay",
+        toolCallId: "pay-1",
+        input: { euros: 30 },
+        state: "approval-responded",
+        approval: { id: "approve-1", approved: true },
+      };
+      const chunks = await chunksOf(transport, chatId, [
+        question,
+        { id: messageId, role: "assistant", parts: [{ type: "step-start" }, call] },
+      ]);
       assert.equal(chunks.map(({ delta }) => delta ?? "").join(""), "Paid");
       assert.ok(JSON.stringify(await client.history(chatId)).includes(file));
-      assert.deepEqual(urls.filter((url) => url.includes("/attachments")), [], "the digest of the file is that of the node");
+      assert.deepEqual(
+        urls.filter((url) => url.includes("/attachments")),
+        [],
+        "the digest of the file is that of the node",
+      );
       assert.match(await (await client.connect({ threadId: chatId, runId: "joined", messages: [] })).text(), /Paid/);
     });
 
     it("each ask has its own run, also if Math.random repeats itself", async () => {
-      const { runlog, randomUUID } = start(globals, sameNumbers), client = runlog(cluster.urls), input = { nonce: crypto.randomUUID() };
+      const { runlog, randomUUID } = start(globals, sameNumbers),
+        client = runlog(cluster.urls),
+        input = { nonce: crypto.randomUUID() };
       const runs = await Promise.all([1, 2, 3].map(() => client.ask(input, { agent: "nobody" })));
       assert.equal(new Set(runs.map(({ runId }) => runId)).size, 3);
       assert.match(randomUUID(), /^[\da-f]{8}-[\da-f]{4}-4[\da-f]{3}-[89ab][\da-f]{3}-[\da-f]{12}$/);
@@ -106,7 +154,9 @@ it("users with the same weak numbers do not get each other's runs", async () => 
       for (const user of [crypto.randomUUID(), crypto.randomUUID()]) {
         const client = start({}, sameNumbers).runlog(cluster.urls, { tenant });
         const { runId } = await client.ask({ user }, { agent: "nobody", threadId: hasThread ? user : undefined });
-        const { value: { event } } = await client.tail(runId, { live: false }).next();
+        const {
+          value: { event },
+        } = await client.tail(runId, { live: false }).next();
         assert.equal(event.input.user, user);
       }
     }

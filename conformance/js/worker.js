@@ -5,11 +5,15 @@ const log = runlog("http://node.test", { leaseMs: 2000, takeoverMs: 600_000 });
 const sleep = (/** @type {number} */ ms) => new Promise((done) => setTimeout(done, ms));
 
 /** The step of the first host takes `ms`. @param {number} ms */
-const agentFor = (ms) => (/** @type {import("@runlog/client").RecordContext} */ run) => run.step("model", () => sleep(run.takenOver ? 0 : ms));
+const agentFor = (ms) => (/** @type {import("@runlog/client").RecordContext} */ run) =>
+  run.step("model", () => sleep(run.takenOver ? 0 : ms));
 
-const handler = log.handler(async (run) => {
-  for (const name of ["first", "second"]) await run.step(name, () => sleep(1000));
-}, { agent: "worker", workMs: 1000, idleMs: 0 });
+const handler = log.handler(
+  async (run) => {
+    for (const name of ["first", "second"]) await run.step(name, () => sleep(1000));
+  },
+  { agent: "worker", workMs: 1000, idleMs: 0 },
+);
 
 export default {
   /**
@@ -20,7 +24,10 @@ export default {
   async fetch(request, _, context) {
     const { pathname, searchParams } = new URL(request.url);
     if (pathname === "/wake") return handler(request);
-    const run = await log.record(agentFor(Number(searchParams.get("ms"))), { runId: pathname.slice(1), waitMs: 600_000 });
+    const run = await log.record(agentFor(Number(searchParams.get("ms"))), {
+      runId: pathname.slice(1),
+      waitMs: 600_000,
+    });
     if (!searchParams.has("forget")) context.waitUntil(run.done);
     return new Response();
   },

@@ -21,34 +21,59 @@ before(async () => {
   cluster = await startCluster({ single: true, flags: [allowLoopback] });
   log = runlog(cluster.urls);
   address = `127.0.0.1:${await freePorts()}`;
-  const { dir } = cluster, here = import.meta.dirname;
+  const { dir } = cluster,
+    here = import.meta.dirname;
   for (const name of ["index.js", "src"]) cpSync(join(here, "../../js", name), join(dir, name), { recursive: true });
-  writeFileSync(join(dir, "worker.js"), readFileSync(join(here, "worker.js"), "utf8").replace('from "@runlog/client"', 'from "./index.js"').replace("http://node.test", cluster.urls[0]));
-  const sources = readdirSync(join(dir, "src"), { recursive: true, encoding: "utf8" }).filter((name) => name.endsWith(".js"));
-  const modules = ["worker.js", "index.js", ...sources.map((name) => `src/${name}`)].map((name) => `(name = "${name}", esModule = embed "${name}")`);
-  writeFileSync(join(dir, "config.capnp"), `using Workerd = import "/workerd/workerd.capnp";
+  writeFileSync(
+    join(dir, "worker.js"),
+    readFileSync(join(here, "worker.js"), "utf8")
+      .replace('from "@runlog/client"', 'from "./index.js"')
+      .replace("http://node.test", cluster.urls[0]),
+  );
+  const sources = readdirSync(join(dir, "src"), { recursive: true, encoding: "utf8" }).filter((name) =>
+    name.endsWith(".js"),
+  );
+  const modules = ["worker.js", "index.js", ...sources.map((name) => `src/${name}`)].map(
+    (name) => `(name = "${name}", esModule = embed "${name}")`,
+  );
+  writeFileSync(
+    join(dir, "config.capnp"),
+    `using Workerd = import "/workerd/workerd.capnp";
     const config :Workerd.Config = (
       sockets = [(name = "http", address = "${address}", http = (), service = "worker")],
       services = [
         (name = "worker", worker = (modules = [${modules}], compatibilityDate = "2026-01-01", compatibilityFlags = ["nodejs_compat"], globalOutbound = "node")),
         (name = "node", external = (address = "${new URL(cluster.urls[0]).host}", http = ())),
       ],
-    );`);
-  workerd = spawn(createRequire(import.meta.url)("workerd").default, ["serve", join(dir, "config.capnp")], { stdio: ["ignore", "ignore", "inherit"] });
-  await until("the worker", () => (assert.equal(workerd.exitCode, null), record("first", "ms=0").then(() => true, () => false)));
+    );`,
+  );
+  workerd = spawn(createRequire(import.meta.url)("workerd").default, ["serve", join(dir, "config.capnp")], {
+    stdio: ["ignore", "ignore", "inherit"],
+  });
+  await until(
+    "the worker",
+    () => (
+      assert.equal(workerd.exitCode, null),
+      record("first", "ms=0").then(
+        () => true,
+        () => false,
+      )
+    ),
+  );
 });
 after(() => Promise.all([workerd && kill(workerd), cluster?.stop()]));
 
 /** @type {(runId: string, query: string) => Promise<void>} */
 const record = async (runId, query) => assert.equal((await fetch(`http://${address}/${runId}?${query}`)).status, 200);
-const endOf = (/** @type {string} */ runId) => until(`the end of ${runId}`, async () => [await log.run(runId)].find((run) => run?.ended));
+const endOf = (/** @type {string} */ runId) =>
+  until(`the end of ${runId}`, async () => [await log.run(runId)].find((run) => run?.ended));
 
 describe("a client at module level", { concurrency: true }, () => {
   it("renews the leases of later requests, and hears their cancels", async () => {
     await endOf("first");
     await Promise.all([record("short", "ms=10"), record("long", "ms=25000")]);
     const left = async () => (await log.run("long"))?.lease?.expiresInMs ?? 0;
-    for (let renewals = 0, last = await left(); renewals < 3; ) {
+    for (let renewals = 0, last = await left(); renewals < 3;) {
       await until("a renewal", async () => last < (last = await left()) - 200);
       renewals++;
     }

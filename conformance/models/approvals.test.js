@@ -10,13 +10,30 @@ import { libraries } from "./libraries.js";
 import { apis, model } from "./loops.js";
 
 const question = () => ({ messages: [{ id: crypto.randomUUID(), role: "user", content: "Pay." }] });
-const answers = (decisions) => ({ resume: Object.entries(decisions).map(([interruptId, approved]) => ({ interruptId, status: "resolved", payload: { approved } })) });
-const resultsIn = async (run, api = "openai") => JSON.stringify(await historyFor(run, api, { model })).match(/paid \d|denied|bank|is_error|No result|was interrupted/g);
+const answers = (decisions) => ({
+  resume: Object.entries(decisions).map(([interruptId, approved]) => ({
+    interruptId,
+    status: "resolved",
+    payload: { approved },
+  })),
+});
+const resultsIn = async (run, api = "openai") =>
+  JSON.stringify(await historyFor(run, api, { model })).match(
+    /paid \d|denied|bank|is_error|No result|was interrupted/g,
+  );
 
 /** asking plays a run whose model makes some calls, and that asks about some of them. `amounts` has the euros of each id. */
 async function asking(amounts, { api = "openai", about = Object.keys(amounts), threadId = crypto.randomUUID() } = {}) {
-  const { url } = mock.script({ turns: [{ reasoning: "Hm.", calls: Object.entries(amounts).map(([id, euros]) => ({ id, name: "charge", args: { euros } })) }] });
-  const effects = [], next = (agent, input = question()) => play(agent, { threadId, input });
+  const { url } = mock.script({
+    turns: [
+      {
+        reasoning: "Hm.",
+        calls: Object.entries(amounts).map(([id, euros]) => ({ id, name: "charge", args: { euros } })),
+      },
+    ],
+  });
+  const effects = [],
+    next = (agent, input = question()) => play(agent, { threadId, input });
   await next(async (run) => {
     await apis[api].ask({ url, fetch: fetchFor(run) }, true, [apis[api].question("Pay.")]);
     for (const id of about) run.interrupt(id.slice(0, 3), { toolCallId: id in amounts ? id : undefined });
@@ -26,7 +43,8 @@ async function asking(amounts, { api = "openai", about = Object.keys(amounts), t
 
 for (const api of Object.keys(apis)) {
   it(`the history for ${api} has the results that the run has given so far, on each host`, async () => {
-    const { next, charge, effects } = await asking({ "a.1": 5, "a.2": 5 }, { api }), seen = [];
+    const { next, charge, effects } = await asking({ "a.1": 5, "a.2": 5 }, { api }),
+      seen = [];
     const agent = async (run, stop) => {
       seen.push(await resultsIn(run, api));
       await run.step("pay", (step) => (step.text("I pay."), charge({ euros: 5 })));
@@ -35,8 +53,13 @@ for (const api of Object.keys(apis)) {
       assert.doesNotMatch(JSON.stringify(await historyFor(run, api)), /I pay/);
       if (!run.takenOver) await stop();
     };
-    const { runId } = await next(agent, answers({ "a.1": false, "a.2": true })), before = ["denied", "No result"], after = ["denied", "paid 5"];
-    assert.deepEqual([(await play(agent, { runId })).error, seen, effects], [undefined, [before, after, before, after], [5]]);
+    const { runId } = await next(agent, answers({ "a.1": false, "a.2": true })),
+      before = ["denied", "No result"],
+      after = ["denied", "paid 5"];
+    assert.deepEqual(
+      [(await play(agent, { runId })).error, seen, effects],
+      [undefined, [before, after, before, after], [5]],
+    );
     assert.deepEqual((await next((run) => resultsIn(run, api))).result, after);
   });
 }
@@ -44,7 +67,14 @@ for (const api of Object.keys(apis)) {
 for (const [what, about, input, args, context, wanted] of [
   ["no approved call with other arguments", ["b"], answers({ b: true }), { euros: 3 }, {}, ["No result", "No result"]],
   ["the call with its id", ["b"], answers({ b: true }), { euros: 7 }, { toolCallId: "a" }, ["paid 7", "No result"]],
-  ["the call with its arguments, if the question names none", ["ok"], answers({ ok: true }), { euros: 7, tip: 0 }, {}, ["No result", "paid 7"]],
+  [
+    "the call with its arguments, if the question names none",
+    ["ok"],
+    answers({ ok: true }),
+    { euros: 7, tip: 0 },
+    {},
+    ["No result", "paid 7"],
+  ],
   ["a call of the last answer, after a plain message", [], question(), { euros: 5 }, {}, ["paid 5", "No result"]],
   ["no call with other arguments", [], question(), { euros: 3 }, {}, ["No result", "No result"]],
 ]) {
@@ -58,10 +88,20 @@ for (const [what, about, input, args, context, wanted] of [
 it("no tool runs after a refusal, and the first unclear answer gives a warning", async (t) => {
   const warn = t.mock.method(console, "warn", () => {});
   for (const { payload, means } of JSON.parse(readFileSync(new URL("../answers.json", import.meta.url), "utf8"))) {
-    const { next, charge, effects } = await asking({ a: 5 }), resume = [{ interruptId: "a", status: "resolved", payload }];
-    const { result } = await next(async (run) => [await charge({ euros: 5 }).catch(({ code }) => code), ...(await resultsIn(run))], { resume });
-    assert.deepEqual([payload, result, effects], means === "no" ? [payload, ["not_approved", "denied"], []] : [payload, ["paid 5", "paid 5"], [5]]);
-    assert.equal(warn.mock.calls.filter((call) => /expects/.test(call.arguments[0])).length, means === "unclear" ? 1 : 0);
+    const { next, charge, effects } = await asking({ a: 5 }),
+      resume = [{ interruptId: "a", status: "resolved", payload }];
+    const { result } = await next(
+      async (run) => [await charge({ euros: 5 }).catch(({ code }) => code), ...(await resultsIn(run))],
+      { resume },
+    );
+    assert.deepEqual(
+      [payload, result, effects],
+      means === "no" ? [payload, ["not_approved", "denied"], []] : [payload, ["paid 5", "paid 5"], [5]],
+    );
+    assert.equal(
+      warn.mock.calls.filter((call) => /expects/.test(call.arguments[0])).length,
+      means === "unclear" ? 1 : 0,
+    );
   }
 });
 
@@ -72,12 +112,18 @@ for (const [what, tool, wanted] of [
 ]) {
   it(`a run goes on if an older host has missed a refusal, and has ${what} the tool`, async () => {
     const { next, charge, effects } = await asking({ a: 5 });
-    const { runId } = await next(async (run, stop) => {
-      await run.step("history:results", () => ({ runId: run.runId, at: 1 }));
-      if (tool) await run.tool("a", () => tool(stop));
-      await stop();
-    }, answers({ a: 0 }));
-    const { result, error } = await play(async (run) => (await resultsIn(run), charge({ euros: 5 }).catch(({ code }) => code)), { runId });
+    const { runId } = await next(
+      async (run, stop) => {
+        await run.step("history:results", () => ({ runId: run.runId, at: 1 }));
+        if (tool) await run.tool("a", () => tool(stop));
+        await stop();
+      },
+      answers({ a: 0 }),
+    );
+    const { result, error } = await play(
+      async (run) => (await resultsIn(run), charge({ euros: 5 }).catch(({ code }) => code)),
+      { runId },
+    );
     assert.deepEqual([result, error, effects], [wanted, undefined, []]);
   });
 }
@@ -85,18 +131,26 @@ for (const [what, tool, wanted] of [
 it("a tool answers a call whose id the thread has had before", async () => {
   for (const [n, euros] of [5, 7].entries()) {
     const { next, charge } = await asking({ a: euros }, { threadId: "again" });
-    const { result } = await next(async (run) => (await charge({ euros }, { toolCallId: "a" }), resultsIn(run)), answers({ a: true }));
+    const { result } = await next(
+      async (run) => (await charge({ euros }, { toolCallId: "a" }), resultsIn(run)),
+      answers({ a: true }),
+    );
     assert.deepEqual(result, ["paid 5", "paid 7"].slice(0, n + 1));
   }
 });
 
 it("a question can name a call by an id that is too long for the log", async () => {
-  const long = "b".repeat(1020), { next, charge } = await asking({ a: 5, [long]: 5 }, { about: [long] });
-  assert.deepEqual((await next(async (run) => (await charge({ euros: 5 }), resultsIn(run)), answers({ bbb: true }))).result, ["No result", "paid 5"]);
+  const long = "b".repeat(1020),
+    { next, charge } = await asking({ a: 5, [long]: 5 }, { about: [long] });
+  assert.deepEqual(
+    (await next(async (run) => (await charge({ euros: 5 }), resultsIn(run)), answers({ bbb: true }))).result,
+    ["No result", "paid 5"],
+  );
 });
 
 it("a tool has its effect once if its run fails, and is retried or answered again", async () => {
-  const { next, charge, effects } = await asking({ a: 5 }), seen = [];
+  const { next, charge, effects } = await asking({ a: 5 }),
+    seen = [];
   const agent = async (run) => {
     seen.push([await charge({ euros: 3 }, { toolCallId: "a" }), ...(await resultsIn(run))]);
     throw new Error("the provider is down");
@@ -111,47 +165,82 @@ it("a tool has its effect once if its run fails, and is retried or answered agai
 it("a tool does not run while its question is open", async () => {
   const { next, charge, effects } = await asking({ a: 5, b: 7 });
   await next((run) => run.step("chat", (step) => step.text("It is for pizza.")));
-  for (const input of [question(), answers({ b: true })]) assert.equal((await next(() => charge({ euros: 5 }), input)).error.code, "not_approved");
+  for (const input of [question(), answers({ b: true })])
+    assert.equal((await next(() => charge({ euros: 5 }), input)).error.code, "not_approved");
   assert.deepEqual(effects, []);
 });
 
 it("a tool runs neither in the run that asks, nor before the last approval", async () => {
-  const { next, charge, effects } = await asking({ a: 7 }), { url } = mock.script({ turns: [{ calls: [{ id: "a", name: "charge", args: { euros: 5 } }] }] });
+  const { next, charge, effects } = await asking({ a: 7 }),
+    { url } = mock.script({ turns: [{ calls: [{ id: "a", name: "charge", args: { euros: 5 } }] }] });
   await next(async (run) => {
-    const [{ tool_calls: [{ id: toolCallId }] }] = await apis.openai.ask({ url, fetch: fetchFor(run) }, true, []); // the prompt lacks the open call with this id
+    const [
+      {
+        tool_calls: [{ id: toolCallId }],
+      },
+    ] = await apis.openai.ask({ url, fetch: fetchFor(run) }, true, []); // the prompt lacks the open call with this id
     for (const id of ["ann", "bob"]) run.interrupt(id, { toolCallId });
     for (const _ of [1, 2]) await assert.rejects(charge({ euros: 5 }), { code: "not_approved" });
   });
   assert.equal((await next(() => charge({ euros: 5 }), answers({ ann: true }))).error.code, "not_approved");
-  const resume = [...answers({ ann: true }).resume, ...["bob", "a"].map((interruptId) => ({ interruptId, status: "cancelled" }))];
-  assert.deepEqual((await next(async (run) => (await charge({ euros: 5 }), resultsIn(run)), { resume })).result, ["denied", "paid 5"]);
-  assert.deepEqual([(await next(() => charge({ euros: 7 }, { toolCallId: "a" }))).error.code, effects], ["not_approved", [5]]);
+  const resume = [
+    ...answers({ ann: true }).resume,
+    ...["bob", "a"].map((interruptId) => ({ interruptId, status: "cancelled" })),
+  ];
+  assert.deepEqual((await next(async (run) => (await charge({ euros: 5 }), resultsIn(run)), { resume })).result, [
+    "denied",
+    "paid 5",
+  ]);
+  assert.deepEqual(
+    [(await next(() => charge({ euros: 7 }, { toolCallId: "a" }))).error.code, effects],
+    ["not_approved", [5]],
+  );
 });
 
 it("an id names the earlier call beside an equal new one, and only once", async () => {
-  const { next, charge, effects } = await asking({ a: 5 }), { url } = mock.script({ turns: [{ calls: [{ name: "charge", args: { euros: 5 } }] }] });
-  const { error } = await next(async (run) => {
-    await apis.openai.ask({ url, fetch: fetchFor(run) }, true, []);
-    await charge({ euros: 5 }, { toolCallId: "a" });
-    await assert.rejects(charge({ euros: 5 }, { toolCallId: "a" }), /already/);
-  }, answers({ a: true }));
-  assert.deepEqual([error, (await next((run) => resultsIn(run))).result, effects], [undefined, ["paid 5", "No result"], [5]]);
+  const { next, charge, effects } = await asking({ a: 5 }),
+    { url } = mock.script({ turns: [{ calls: [{ name: "charge", args: { euros: 5 } }] }] });
+  const { error } = await next(
+    async (run) => {
+      await apis.openai.ask({ url, fetch: fetchFor(run) }, true, []);
+      await charge({ euros: 5 }, { toolCallId: "a" });
+      await assert.rejects(charge({ euros: 5 }, { toolCallId: "a" }), /already/);
+    },
+    answers({ a: true }),
+  );
+  assert.deepEqual(
+    [error, (await next((run) => resultsIn(run))).result, effects],
+    [undefined, ["paid 5", "No result"], [5]],
+  );
 });
 
 it("a late approval ends the history with a note, and no later run repeats the call", async () => {
-  const { next, charge, effects } = await asking({ a: 5 }), pay = () => charge({ euros: 5 }, { toolCallId: "a" });
+  const { next, charge, effects } = await asking({ a: 5 }),
+    pay = () => charge({ euros: 5 }, { toolCallId: "a" });
   await next((run) => run.step("chat", (step) => step.text("It is for pizza.")));
-  const { error } = await next(async (run) => {
-    await pay();
-    for (const [api, { list }] of Object.entries(apis)) assert.match(JSON.stringify((await historyFor(run, api, { model }))[list].at(-1)), /"user".*now got its result/);
-  }, answers({ a: true }));
+  const { error } = await next(
+    async (run) => {
+      await pay();
+      for (const [api, { list }] of Object.entries(apis))
+        assert.match(
+          JSON.stringify((await historyFor(run, api, { model }))[list].at(-1)),
+          /"user".*now got its result/,
+        );
+    },
+    answers({ a: true }),
+  );
   assert.deepEqual([error, (await next(pay)).error?.code, effects], [undefined, "not_approved", [5]]);
 });
 
 it("a tool keeps the step and the key that commit 55acc7f4 has given it", async () => {
-  const { next } = await asking({ a: 5 }), keys = [], charge = durableTool("charge", (_, { key }) => keys.push(key));
+  const { next } = await asking({ a: 5 }),
+    keys = [],
+    charge = durableTool("charge", (_, { key }) => keys.push(key));
   const name = `call:charge:${hash("sha256", '{"euros":5}').slice(0, 8)}`;
-  const { runId } = await next((run, stop) => run.step(name, ({ key }) => (keys.push(key), stop())), answers({ a: true }));
+  const { runId } = await next(
+    (run, stop) => run.step(name, ({ key }) => (keys.push(key), stop())),
+    answers({ a: true }),
+  );
   await play(() => charge({ euros: 5 }).then(() => assert.fail("down")), { runId });
   await next(() => charge({ euros: 5 }, { toolCallId: "a" }), answers({ a: true }));
   assert.deepEqual(keys, Array(3).fill(keys[0]));
@@ -159,34 +248,52 @@ it("a tool keeps the step and the key that commit 55acc7f4 has given it", async 
 
 it("an open question about a call without arguments does not stop other calls", async () => {
   const { next, charge } = await asking({ a: undefined });
-  assert.deepEqual([(await next(() => charge({ euros: 1 }))).result, (await next(() => charge({}))).error.code], ["paid 1", "not_approved"]);
+  assert.deepEqual(
+    [(await next(() => charge({ euros: 1 }))).result, (await next(() => charge({}))).error.code],
+    ["paid 1", "not_approved"],
+  );
 });
 
 it("the newest answer counts after a denial or a failure", async () => {
-  const { next } = await asking({ a: 5 }, { api: "anthropic" }), seen = [], keys = [];
+  const { next } = await asking({ a: 5 }, { api: "anthropic" }),
+    seen = [],
+    keys = [];
   const charge = durableTool("charge", (_, { key }) => (keys.push(key) === 1 ? assert.fail("bank") : "paid 5"));
   for (const approved of [false, false, true, true, false]) {
-    await next(async (run) => {
-      if (approved) await charge({ euros: 5 });
-      seen.push(...(await resultsIn(run, "anthropic")));
-      throw new Error("the provider is down");
-    }, answers({ a: approved }));
+    await next(
+      async (run) => {
+        if (approved) await charge({ euros: 5 });
+        seen.push(...(await resultsIn(run, "anthropic")));
+        throw new Error("the provider is down");
+      },
+      answers({ a: approved }),
+    );
   }
-  assert.deepEqual([seen, keys], [["denied", "denied", "paid 5", "paid 5"], [keys[0], keys[0]]]);
+  assert.deepEqual(
+    [seen, keys],
+    [
+      ["denied", "denied", "paid 5", "paid 5"],
+      [keys[0], keys[0]],
+    ],
+  );
 });
 
 it("an agent can answer a call by itself, and read histories in parallel", async () => {
   const { next, charge } = await asking({ a: 5, b: 5, c: 7, d: 7 }, { about: ["c", "d"] });
-  const { result, error } = await next(async (run) => {
-    await run.step("own", (step) => Promise.all(["a", "c"].map((id) => step.tool(id, () => "paid 0"))));
-    await charge({ euros: 5 });
-    return Promise.all([resultsIn(run), resultsIn(run)]);
-  }, answers({ c: false, d: false }));
+  const { result, error } = await next(
+    async (run) => {
+      await run.step("own", (step) => Promise.all(["a", "c"].map((id) => step.tool(id, () => "paid 0"))));
+      await charge({ euros: 5 });
+      return Promise.all([resultsIn(run), resultsIn(run)]);
+    },
+    answers({ c: false, d: false }),
+  );
   assert.deepEqual(result, Array(2).fill(["paid 0", "paid 5", "paid 0", "denied"]), error);
 });
 
 it("equal calls need their ids if an earlier run has begun one", async () => {
-  const { next, charge, effects } = await asking({ a: 5, b: 5 }), both = answers({ a: true, b: true });
+  const { next, charge, effects } = await asking({ a: 5, b: 5 }),
+    both = answers({ a: true, b: true });
   await next(() => charge({ euros: 5 }).then(assert.fail), both);
   assert.equal((await next(() => charge({ euros: 5 }), both)).error.code, "ambiguous_call");
   await next(() => Promise.all(["a", "b"].map((toolCallId) => charge({ euros: 5 }, { toolCallId }))), both);
@@ -196,11 +303,14 @@ it("equal calls need their ids if an earlier run has begun one", async () => {
 it("a limit keeps an earlier result short, and must have room for a message", async () => {
   const { next, charge } = await asking({ a: 5, b: 7 });
   await next((run) => run.tool("a", () => "long ".repeat(5000)), answers({ a: true }));
-  const { result, error } = await next(async (run) => {
-    await charge({ euros: 7 });
-    await assert.rejects(historyFor(run, "openai", { maxChars: 1000 }), /large enough/);
-    return JSON.stringify(await historyFor(run, "openai", { maxChars: 5000 }));
-  }, answers({ b: true }));
+  const { result, error } = await next(
+    async (run) => {
+      await charge({ euros: 7 });
+      await assert.rejects(historyFor(run, "openai", { maxChars: 1000 }), /large enough/);
+      return JSON.stringify(await historyFor(run, "openai", { maxChars: 5000 }));
+    },
+    answers({ b: true }),
+  );
   assert.match(result, /characters cut.*paid 7/, error);
 });
 
@@ -212,41 +322,65 @@ it("the next history says that an approved tool was cut off", async () => {
 });
 
 it("an approval survives each crash, and a framework goes on after it", async () => {
-  const where = { ...mock.script({ turns: [{ calls: [{ name: "charge", args: { euros: 5 } }] }, { text: "It is {results}" }] }), fetch: durableFetch };
+  const where = {
+    ...mock.script({ turns: [{ calls: [{ name: "charge", args: { euros: 5 } }] }, { text: "It is {results}" }] }),
+    fetch: durableFetch,
+  };
   const texts = new Set();
-  await crashTest(async (effect) => {
-    const charge = durableTool("charge", ({ euros }, { key }) => (effect("charge", key), `paid ${euros}`));
-    const answer = await libraries["OpenAI Agents"]({ ...where, charge });
-    return async (run) => {
-      if (!run.input.resume) return run.interrupt("ok", { toolCallId: (await apis.responses.ask(where, true, "Pay."))[0].call_id });
-      await charge({ euros: 5 });
-      texts.add(await answer("You sell pizza.", (await historyFor(run, "openai-agents", { model })).input));
-    };
-  }, { input: question(), answer: () => true, timeoutMs: 150_000 });
+  await crashTest(
+    async (effect) => {
+      const charge = durableTool("charge", ({ euros }, { key }) => (effect("charge", key), `paid ${euros}`));
+      const answer = await libraries["OpenAI Agents"]({ ...where, charge });
+      return async (run) => {
+        if (!run.input.resume)
+          return run.interrupt("ok", { toolCallId: (await apis.responses.ask(where, true, "Pay."))[0].call_id });
+        await charge({ euros: 5 });
+        texts.add(await answer("You sell pizza.", (await historyFor(run, "openai-agents", { model })).input));
+      };
+    },
+    { input: question(), answer: () => true, timeoutMs: 150_000 },
+  );
   assert.deepEqual([...texts], ["It is paid 5"]);
 });
 
 for (const { ids, runs } of JSON.parse(readFileSync(new URL("../two-interrupts.json", import.meta.url), "utf8"))) {
   it(`with ${ids} ids in two turns, the runs ${JSON.stringify(runs)} each pay what they approve`, async () => {
-    const threadId = crypto.randomUUID(), paid = [];
+    const threadId = crypto.randomUUID(),
+      paid = [];
     const charge = durableTool("charge", ({ euros }) => (paid.push(euros), "paid"));
     for (const euros of [10, 900]) {
-      const { url } = mock.script({ turns: [{ calls: [{ id: ids === "repeated" ? "call-1" : `call-${euros}`, name: "charge", args: { euros } }] }] });
-      await play(async (run) => {
-        const [{ tool_calls: calls }] = await apis.openai.ask({ url, fetch: fetchFor(run) }, true, [apis.openai.question("Pay.")]);
-        run.interrupt(String(euros), { toolCallId: calls[0].id });
-      }, { threadId, input: question() });
+      const { url } = mock.script({
+        turns: [{ calls: [{ id: ids === "repeated" ? "call-1" : `call-${euros}`, name: "charge", args: { euros } }] }],
+      });
+      await play(
+        async (run) => {
+          const [{ tool_calls: calls }] = await apis.openai.ask({ url, fetch: fetchFor(run) }, true, [
+            apis.openai.question("Pay."),
+          ]);
+          run.interrupt(String(euros), { toolCallId: calls[0].id });
+        },
+        { threadId, input: question() },
+      );
     }
     for (const { approves, denies = [], cancels = [] } of runs) {
-      const resume = [...approves, ...denies].map((euros) => ({ interruptId: String(euros), status: "resolved", payload: approves.includes(euros) }));
+      const resume = [...approves, ...denies].map((euros) => ({
+        interruptId: String(euros),
+        status: "resolved",
+        payload: approves.includes(euros),
+      }));
       resume.push(...cancels.map((euros) => ({ interruptId: String(euros), status: "cancelled" })));
-      const { error } = await play(async (run) => {
-        const { messages, interrupts } = await run.history();
-        for (const { interrupt: { toolCallId } } of interrupts.filter(({ byRunId, response }) => byRunId === run.runId && response)) {
-          const call = messages.flatMap(({ toolCalls }) => toolCalls ?? []).find(({ id }) => id === toolCallId);
-          await charge(JSON.parse(call.function.arguments), { toolCallId });
-        }
-      }, { threadId, input: { resume } });
+      const { error } = await play(
+        async (run) => {
+          const { messages, interrupts } = await run.history();
+          for (const {
+            interrupt: { toolCallId },
+          } of interrupts.filter(({ byRunId, response }) => byRunId === run.runId && response)) {
+            const call = messages.flatMap(({ toolCalls }) => toolCalls ?? []).find(({ id }) => id === toolCallId);
+            await charge(JSON.parse(call.function.arguments), { toolCallId });
+          }
+        },
+        { threadId, input: { resume } },
+      );
       assert.deepEqual([error, paid.splice(0)], [undefined, approves]);
     }
   });

@@ -28,11 +28,16 @@ const kinds = {
 };
 
 function draw(seed) {
-  const next = random(seed), pick = (list) => list[Math.floor(next() * list.length)];
+  const next = random(seed),
+    pick = (list) => list[Math.floor(next() * list.length)];
   const edit = Object.keys(edits)[seed % Object.keys(edits).length];
   const job = {
-    items: [..."abcd"].slice(0, pick([3, 4])), stages: [...new Set([pick(Object.keys(kinds)), pick(Object.keys(kinds))])], isRecursive: pick([false, true]),
-    limit: edit === "a parallel loop" ? 1 : pick([2, 3]), wording: "Explain", sharesNames: pick([false, true]),
+    items: [..."abcd"].slice(0, pick([3, 4])),
+    stages: [...new Set([pick(Object.keys(kinds)), pick(Object.keys(kinds))])],
+    isRecursive: pick([false, true]),
+    limit: edit === "a parallel loop" ? 1 : pick([2, 3]),
+    wording: "Explain",
+    sharesNames: pick([false, true]),
   };
   const steps = job.items.length * job.stages.length * (job.isRecursive ? 3 : 1);
   return { edit, job, next, stopAt: 1 + Math.floor(next() * 2 * steps) };
@@ -48,7 +53,10 @@ function agentOf({ items, stages, isRecursive, limit, wording, sharesNames }, po
   const work = async (kind, item, step) => {
     const ask = async (subject) => {
       const body = JSON.stringify({ model: "m", messages: [{ role: "user", content: `${wording} ${subject}` }] });
-      const response = await fetchFor(step, { fetch: provider })(`${mock.url}/chat/completions`, { method: "POST", body });
+      const response = await fetchFor(step, { fetch: provider })(`${mock.url}/chat/completions`, {
+        method: "POST",
+        body,
+      });
       return (await response.json()).choices[0].message.content;
     };
     await point();
@@ -58,12 +66,19 @@ function agentOf({ items, stages, isRecursive, limit, wording, sharesNames }, po
   };
   return async (run) => {
     const results = [];
-    const explore = (queue) => Promise.all(Array.from({ length: limit }, async () => {
-      for (const item of queue) {
-        for (const kind of stages) results.push({ item, got: await run.step(sharesNames ? kind : `${kind} ${item}`, (step) => work(kind, item, step)) });
-        if (isRecursive && item.length === 1) await explore([`${item}x`, `${item}y`].values());
-      }
-    }));
+    const explore = (queue) =>
+      Promise.all(
+        Array.from({ length: limit }, async () => {
+          for (const item of queue) {
+            for (const kind of stages)
+              results.push({
+                item,
+                got: await run.step(sharesNames ? kind : `${kind} ${item}`, (step) => work(kind, item, step)),
+              });
+            if (isRecursive && item.length === 1) await explore([`${item}x`, `${item}y`].values());
+          }
+        }),
+      );
     await explore(items.values());
     return results;
   };
@@ -89,7 +104,8 @@ async function deploy(log, { edit, job, next, stopAt }) {
 function judge({ edit, job }, { diverged, reordered, result, error }) {
   const keepsOrder = edit === "no edit" || edit === "a reworded prompt";
   if (keepsOrder || !job.sharesNames) assert.deepEqual(reordered, []);
-  if (keepsOrder || (!job.sharesNames && (edit === "more concurrency" || edit === "a parallel loop"))) assert.deepEqual(diverged, []);
+  if (keepsOrder || (!job.sharesNames && (edit === "more concurrency" || edit === "a parallel loop")))
+    assert.deepEqual(diverged, []);
   const isUnseen = job.sharesNames && edit === "reordered items"; // the manual says so
   if (error) {
     assert.equal(error.code, "steps_diverged", error);
@@ -107,11 +123,18 @@ function judge({ edit, job }, { diverged, reordered, result, error }) {
 
 it("each item gets its own result, or check has said why not", { concurrency: 60 }, async (t) => {
   t.mock.method(console, "warn", () => {});
-  const log = runlog(cluster.url, { leaseMs: 60_000, takeoverMs: 600_000 }), seen = new Set();
+  const log = runlog(cluster.url, { leaseMs: 60_000, takeoverMs: 600_000 }),
+    seen = new Set();
   t.after(() => log.close());
-  await Promise.all(Array.from({ length: Number(process.env.DEPLOY_SEEDS ?? 60) }, (_, seed) => {
-    const drawn = draw(seed);
-    return t.test(`seed ${seed}, ${drawn.edit}: ${JSON.stringify(drawn.job)}`, async () => void seen.add(judge(drawn, await deploy(log, drawn))));
-  }));
-  for (const outcome of ["each item has its result", "check has found the divergence", "check has found the swap"]) assert.ok(seen.has(outcome), outcome);
+  await Promise.all(
+    Array.from({ length: Number(process.env.DEPLOY_SEEDS ?? 60) }, (_, seed) => {
+      const drawn = draw(seed);
+      return t.test(
+        `seed ${seed}, ${drawn.edit}: ${JSON.stringify(drawn.job)}`,
+        async () => void seen.add(judge(drawn, await deploy(log, drawn))),
+      );
+    }),
+  );
+  for (const outcome of ["each item has its result", "check has found the divergence", "check has found the swap"])
+    assert.ok(seen.has(outcome), outcome);
 });

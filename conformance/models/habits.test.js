@@ -12,76 +12,147 @@ const old = startPlayers(11);
 
 for (const [language, player] of Object.entries(startPlayers())) {
   describe(language, () => {
-    for (const [name, { exchanges, lines, tokens = {}, next = [], frames, crashes, isNew, hasNewSteps }] of Object.entries(habits)) {
+    for (const [
+      name,
+      { exchanges, lines, tokens = {}, next = [], frames, crashes, isNew, hasNewSteps },
+    ] of Object.entries(habits)) {
       it(name, async () => {
         const { first, second, usage, history, runId, ...played } = await play(exchanges, player);
-        assert.deepEqual(exchanges.flatMap(({ body }, at) => differences(body, first.replies[at].body)), []);
+        assert.deepEqual(
+          exchanges.flatMap(({ body }, at) => differences(body, first.replies[at].body)),
+          [],
+        );
         if (frames) assert.equal(framesIn(first.replies[0].body).length, frames);
         assert.deepEqual([first.requests.length, second], [exchanges.length, { ...first, requests: [] }]);
         assert.deepEqual(played.lines, lines);
-        assert.deepEqual(Object.fromEntries(usage.filter((one) => one.totalTokens).map((one) => [one.model, [one.inputTokens, one.outputTokens, one.totalTokens]])), tokens);
+        assert.deepEqual(
+          Object.fromEntries(
+            usage
+              .filter((one) => one.totalTokens)
+              .map((one) => [one.model, [one.inputTokens, one.outputTokens, one.totalTokens]]),
+          ),
+          tokens,
+        );
         const shown = (await recordsOf(runId)).flatMap((record) => record.shown ?? []);
         assert.deepEqual(shown, [...new Set(shown)]);
         for (const [api, model] of [[exchanges[0].api, "m"], ["openai"], ["responses"], ["anthropic"], ["gemini"]]) {
           const prompt = JSON.stringify(await history(api, model));
-          for (const text of next) assert.ok(prompt.includes(text), `the prompt for ${api} ${model} lacks ${text.slice(0, 30)}: ${prompt.slice(0, 600)}`);
+          for (const text of next)
+            assert.ok(
+              prompt.includes(text),
+              `the prompt for ${api} ${model} lacks ${text.slice(0, 30)}: ${prompt.slice(0, 600)}`,
+            );
         }
       });
 
-      if (crashes) it(`${name}, with each crash`, async () => assert.ok((await player({ task: "crash", exchanges })).points >= 3));
+      if (crashes)
+        it(`${name}, with each crash`, async () => assert.ok((await player({ task: "crash", exchanges })).points >= 3));
 
       it(`${name}, in an upgrade`, async () => {
         if (!isNew) {
           const { first, second } = await play(exchanges, old[language], player);
           assert.deepEqual(second.replies, first.replies);
-          assert.deepEqual(second.requests, exchanges.filter(({ request }) => !request).map(({ path }) => path));
+          assert.deepEqual(
+            second.requests,
+            exchanges.filter(({ request }) => !request).map(({ path }) => path),
+          );
         }
         if (!hasNewSteps) {
           const played = await play(exchanges, player, old[language]);
-          assert.deepEqual([played.second.requests, played.second.replies.map(({ status }) => status), played.lines], [[], exchanges.map(() => 200), lines]);
+          assert.deepEqual(
+            [played.second.requests, played.second.replies.map(({ status }) => status), played.lines],
+            [[], exchanges.map(() => 200), lines],
+          );
         }
       });
     }
 
     it("shows a page of the AI SDK the sources, and that it must not run a built-in tool", async () => {
-      const { runId: threadId } = await play(habits["a search between two texts"].exchanges, player), history = await cluster.log.history(threadId);
-      for (const parts of [framesIn(await (await resumeResponse(cluster.log, threadId)).text()), toUIMessages(history)[1].parts]) {
-        assert.deepEqual([parts.find(({ toolCallId }) => toolCallId).providerExecuted, parts.some(({ type }) => type === "source-url")], [true, true]);
+      const { runId: threadId } = await play(habits["a search between two texts"].exchanges, player),
+        history = await cluster.log.history(threadId);
+      for (const parts of [
+        framesIn(await (await resumeResponse(cluster.log, threadId)).text()),
+        toUIMessages(history)[1].parts,
+      ]) {
+        assert.deepEqual(
+          [
+            parts.find(({ toolCallId }) => toolCallId).providerExecuted,
+            parts.some(({ type }) => type === "source-url"),
+          ],
+          [true, true],
+        );
       }
-      assert.deepEqual((await toModelMessages(history)).map(({ role }) => role), ["user", "assistant", "tool", "assistant"]);
+      assert.deepEqual(
+        (await toModelMessages(history)).map(({ role }) => role),
+        ["user", "assistant", "tool", "assistant"],
+      );
     });
 
     it("gives a shell its result in the next run", async () => {
-      const [call, result] = habits["a shell that the program runs"].exchanges, { runId: threadId } = await play([call], player);
+      const [call, result] = habits["a shell that the program runs"].exchanges,
+        { runId: threadId } = await play([call], player);
       await play([result], player, player, threadId);
-      assert.match((await cluster.log.history(threadId)).messages.find(({ role }) => role === "tool").content, /map\.txt/);
+      assert.match(
+        (await cluster.log.history(threadId)).messages.find(({ role }) => role === "tool").content,
+        /map\.txt/,
+      );
     });
 
     it("stores no unfinished poll inside a step, whose next attempt would get it again", async () => {
-      const { exchanges, lines } = habits["an answer from the background"], played = await play(exchanges.map((one) => ({ ...one, inStep: true })), player);
-      assert.deepEqual([(await recordsOf(played.runId)).flatMap(({ value }) => value?.body.status ?? []), played.lines], [["queued", "completed", "completed"], lines]);
+      const { exchanges, lines } = habits["an answer from the background"],
+        played = await play(
+          exchanges.map((one) => ({ ...one, inStep: true })),
+          player,
+        );
+      assert.deepEqual(
+        [(await recordsOf(played.runId)).flatMap(({ value }) => value?.body.status ?? []), played.lines],
+        [["queued", "completed", "completed"], lines],
+      );
     });
 
     it("takes [DONE] for no end in the middle of a call", async () => {
-      const { first, lines } = await play([streamed("openai", [chunk({ tool_calls: [{ index: 0, id: "c", function: { name: "pay", arguments: '{"euros":1' } }] })])], player);
+      const { first, lines } = await play(
+        [
+          streamed("openai", [
+            chunk({ tool_calls: [{ index: 0, id: "c", function: { name: "pay", arguments: '{"euros":1' } }] }),
+          ]),
+        ],
+        player,
+      );
       assert.deepEqual([first.requests.length, lines], [2, []]);
     });
 
     it("takes [DONE] for no end if the usage is missing, too", async () => {
-      const { first, lines } = await play([streamed("openai", [chunk({ content: "Ha" })], { stream_options: { include_usage: true } })], player);
+      const { first, lines } = await play(
+        [streamed("openai", [chunk({ content: "Ha" })], { stream_options: { include_usage: true } })],
+        player,
+      );
       assert.deepEqual([first.requests.length, lines], [2, []]);
     });
 
     it("gives the library an error that has a field of its own in the stream", async () => {
       const exchange = streamed("openai", [chunk({ content: "Ha" })]);
-      const { first, lines } = await play([{ ...exchange, body: exchange.body.replace("data: [", 'error: {"code":400,"message":"full"}\n\n$&') }], player);
-      assert.deepEqual([first.requests.length, framesIn(first.replies[0].body)[0].error.message, lines], [1, "full", []]);
+      const { first, lines } = await play(
+        [{ ...exchange, body: exchange.body.replace("data: [", 'error: {"code":400,"message":"full"}\n\n$&') }],
+        player,
+      );
+      assert.deepEqual(
+        [first.requests.length, framesIn(first.replies[0].body)[0].error.message, lines],
+        [1, "full", []],
+      );
     });
 
     it("joins a long stream of unknown deltas, so that its record fits", async () => {
-      const chunks = Array.from({ length: 500 }, (_, at) => ({ ...chunk({ content: "a" }), trace: createHash("shake128", { outputLength: 800 }).update(`${at}`).digest("base64") }));
-      const { first } = await play([streamed("openai", chunks)], player), got = framesIn(first.replies[0].body);
-      assert.deepEqual([got.length < 5, got.map(({ choices }) => choices[0].delta.content).join("")], [true, "a".repeat(500)]);
+      const chunks = Array.from({ length: 500 }, (_, at) => ({
+        ...chunk({ content: "a" }),
+        trace: createHash("shake128", { outputLength: 800 }).update(`${at}`).digest("base64"),
+      }));
+      const { first } = await play([streamed("openai", chunks)], player),
+        got = framesIn(first.replies[0].body);
+      assert.deepEqual(
+        [got.length < 5, got.map(({ choices }) => choices[0].delta.content).join("")],
+        [true, "a".repeat(500)],
+      );
     });
   });
 }

@@ -6,9 +6,13 @@ import { bindToRun, durableFetch, durableTool, fetchFor, historyFor } from "@run
 import { crashTest } from "@runlog/client/testing";
 import { apiKey, clients, historyForms, libraries } from "./libraries.js";
 
-const calls = [{ name: "charge", args: { euros: 5 } }, { name: "charge", args: { euros: 7 } }];
+const calls = [
+  { name: "charge", args: { euros: 5 } },
+  { name: "charge", args: { euros: 7 } },
+];
 const turns = [{ reasoning: "Two items.", text: "I pay 🍕🍕🍕.", calls }, { text: "Paid: {results}" }];
-const system = "You sell pizza.", question = "Two, please.";
+const system = "You sell pizza.",
+  question = "Two, please.";
 const boundTo = (run, pay) => ({ fetch: fetchFor(run), charge: bindToRun(durableTool("charge", pay), run) });
 
 for (const [name, create] of Object.entries(libraries)) {
@@ -16,13 +20,22 @@ for (const [name, create] of Object.entries(libraries)) {
     for (const stream of [true, false]) {
       it(`writes the conversation and the tokens, ${stream ? "with" : "without"} a stream`, async () => {
         const { url, requests } = mock.script({ turns });
-        const run = await play(async (run) => (await create({ url, stream, ...boundTo(run, ({ euros }) => `${euros} euros`) }))(system, question));
+        const run = await play(async (run) =>
+          (await create({ url, stream, ...boundTo(run, ({ euros }) => `${euros} euros`) }))(system, question),
+        );
         assert.equal(run.result, "Paid: 5 euros, 7 euros", run.error);
         assert.deepEqual(said(run), [
-          "reasoning: Two items.", "assistant: I pay 🍕🍕🍕.", 'call: charge{"euros":5}', 'call: charge{"euros":7}', "tool: 5 euros", "tool: 7 euros", "assistant: Paid: 5 euros, 7 euros",
+          "reasoning: Two items.",
+          "assistant: I pay 🍕🍕🍕.",
+          'call: charge{"euros":5}',
+          'call: charge{"euros":7}',
+          "tool: 5 euros",
+          "tool: 7 euros",
+          "assistant: Paid: 5 euros, 7 euros",
         ]);
         assert.equal(requests.length, 2);
-        for (const secret of [apiKey, system, question, "Charges a card", "secret=1"]) assert.ok(!JSON.stringify([run.events, run.records]).includes(secret), secret);
+        for (const secret of [apiKey, system, question, "Charges a card", "secret=1"])
+          assert.ok(!JSON.stringify([run.events, run.records]).includes(secret), secret);
         if (name === "openai" && stream) return; // it has not asked for the usage
         const [{ inputTokens, outputTokens, totalTokens, cachedInputTokens }] = run.events.at(-1).usage;
         assert.deepEqual([inputTokens, outputTokens, totalTokens, cachedInputTokens], [200, 40, 240, 120]);
@@ -30,37 +43,74 @@ for (const [name, create] of Object.entries(libraries)) {
     }
 
     it("takes the history", async () => {
-      const before = name === "OpenAI Agents" ? [{ type: "web_search_call", id: "ws_{n}", status: "completed", action: { type: "search", query: "pizza" } }] : [];
-      const { url, requests } = mock.script({ turns: [{ before, reasoning: "Thought-{n}", calls: calls.slice(0, 1) }, { reasoning: "Thought-{n}", text: "Answer-{n}" }] });
-      const answer = async (run, history) => (await create({ url, stream: true, ...boundTo(run, () => "Paid-5") }))(system, history);
-      const files = [["image", "iVBORw0KGgoAPNG1", "image/png"], ["document", "JVBERi0xLjQKPDF1", "application/pdf"]].map(([type, value, mimeType]) => ({ type, source: { type: "data", value, mimeType } }));
-      if (/anthropic|google|Agents/.test(name)) files[1].source = { type: "url", value: "https://files.example/PDF1", mimeType: "application/pdf" };
+      const before =
+        name === "OpenAI Agents"
+          ? [{ type: "web_search_call", id: "ws_{n}", status: "completed", action: { type: "search", query: "pizza" } }]
+          : [];
+      const { url, requests } = mock.script({
+        turns: [
+          { before, reasoning: "Thought-{n}", calls: calls.slice(0, 1) },
+          { reasoning: "Thought-{n}", text: "Answer-{n}" },
+        ],
+      });
+      const answer = async (run, history) =>
+        (await create({ url, stream: true, ...boundTo(run, () => "Paid-5") }))(system, history);
+      const files = [
+        ["image", "iVBORw0KGgoAPNG1", "image/png"],
+        ["document", "JVBERi0xLjQKPDF1", "application/pdf"],
+      ].map(([type, value, mimeType]) => ({ type, source: { type: "data", value, mimeType } }));
+      if (/anthropic|google|Agents/.test(name))
+        files[1].source = { type: "url", value: "https://files.example/PDF1", mimeType: "application/pdf" };
       for (const [n, model] of ["m", "m", undefined].entries()) {
-        const agent = async (run, stop) => (await answer(run, Object.values(await historyFor(run, historyForms[name], { model }))[0]), run.takenOver || stop());
-        const messages = [{ id: `q${n}`, role: "user", content: [{ type: "text", text: `Question-${n}` }, ...(n === 0 ? files : [])] }];
+        const agent = async (run, stop) => (
+          await answer(run, Object.values(await historyFor(run, historyForms[name], { model }))[0]),
+          run.takenOver || stop()
+        );
+        const messages = [
+          { id: `q${n}`, role: "user", content: [{ type: "text", text: `Question-${n}` }, ...(n === 0 ? files : [])] },
+        ];
         const first = await play(agent, { threadId: `history of ${name}`, input: { messages } });
         assert.notEqual(first.status, "failed", first.error);
         assert.equal((await play(agent, { runId: first.runId })).error, undefined);
       }
       const prompts = requests.map(({ body }) => JSON.stringify(body));
       assert.equal(prompts.length, 6);
-      assert.equal(prompts[4].match(/(Question|Paid|Answer)-\d|PNG1|PDF1/g).join(" "), "Question-0 PNG1 PDF1 Paid-5 Answer-2 Question-1 Paid-5 Answer-4 Question-2");
-      if (/anthropic|google|Agents/.test(name)) assert.deepEqual(prompts[2].match(/Thought-\d/g), ["Thought-1", "Thought-2"]); // the others drop it
+      assert.equal(
+        prompts[4].match(/(Question|Paid|Answer)-\d|PNG1|PDF1/g).join(" "),
+        "Question-0 PNG1 PDF1 Paid-5 Answer-2 Question-1 Paid-5 Answer-4 Question-2",
+      );
+      if (/anthropic|google|Agents/.test(name))
+        assert.deepEqual(prompts[2].match(/Thought-\d/g), ["Thought-1", "Thought-2"]); // the others drop it
       if (before.length > 0) assert.deepEqual(requests[2].body.input.slice(0, 5), requests[1].body.input);
     });
 
     it("survives each crash", async () => {
       const { url } = mock.script({ turns });
-      const { points } = await crashTest((effect) => async (run) => {
-        const charge = durableTool("charge", ({ euros }, { key }) => (effect(`charge ${euros}`, key), `${euros} euros`));
-        return (await create({ url, fetch: fetchFor(run), stream: true, charge: bindToRun(charge, run) }))(`${system} It is ${new Date().toISOString()}.`, question);
-      }, { timeoutMs: 150_000 });
+      const { points } = await crashTest(
+        (effect) => async (run) => {
+          const charge = durableTool(
+            "charge",
+            ({ euros }, { key }) => (effect(`charge ${euros}`, key), `${euros} euros`),
+          );
+          return (await create({ url, fetch: fetchFor(run), stream: true, charge: bindToRun(charge, run) }))(
+            `${system} It is ${new Date().toISOString()}.`,
+            question,
+          );
+        },
+        { timeoutMs: 150_000 },
+      );
       assert.ok(points >= 14, `${points} points`);
     });
 
     it("keeps the run in the async context, which the deprecated fetch needs", async () => {
-      const { url, requests } = mock.script({ turns }), charged = [];
-      const answer = await create({ url, fetch: durableFetch, stream: true, charge: durableTool("charge", ({ euros }) => (charged.push(euros), `${euros} euros`)) });
+      const { url, requests } = mock.script({ turns }),
+        charged = [];
+      const answer = await create({
+        url,
+        fetch: durableFetch,
+        stream: true,
+        charge: durableTool("charge", ({ euros }) => (charged.push(euros), `${euros} euros`)),
+      });
       const { runId } = await play(async (_, stop) => (await answer(system, question), stop()));
       const { result } = await play(() => answer(system, question), { runId });
       assert.deepEqual([result, requests.length, charged.sort()], ["Paid: 5 euros, 7 euros", 2, [5, 7]]);
@@ -85,28 +135,38 @@ async function partsOf(stream) {
 /** Each returns the final result of an SDK for a conversation. */
 const apis = {
   async openai(where, stream, history = { messages: [{ role: "user", content: question }] }) {
-    const { completions } = (await clients.openai(where)).chat, request = { model: "m", ...history };
+    const { completions } = (await clients.openai(where)).chat,
+      request = { model: "m", ...history };
     if (!stream) return completions.create(request);
-    const result = await completions.stream({ ...request, stream_options: { include_usage: true } }).finalChatCompletion();
+    const result = await completions
+      .stream({ ...request, stream_options: { include_usage: true } })
+      .finalChatCompletion();
     delete result.choices[0].message.reasoning_content; // the SDK keeps only the last piece
     return result;
   },
   async responses(where, stream, history = { input: question }) {
-    const { responses } = await clients.openai(where), request = { model: "m", instructions: system, tools: [{ type: "function", ...tool }], ...history };
+    const { responses } = await clients.openai(where),
+      request = { model: "m", instructions: system, tools: [{ type: "function", ...tool }], ...history };
     return stream ? responses.stream(request).finalResponse() : responses.create(request);
   },
   async anthropic(where, stream, history = { messages: [{ role: "user", content: question }] }) {
-    const { messages } = await clients.anthropic(where), request = { model: "m", max_tokens: 1000, ...history };
+    const { messages } = await clients.anthropic(where),
+      request = { model: "m", max_tokens: 1000, ...history };
     return stream ? messages.stream(request).finalMessage() : messages.create(request);
   },
   async gemini(where, stream, { contents, ...config } = { contents: question }) {
-    const { models } = await clients.google(where), request = { model: "m", contents, config };
+    const { models } = await clients.google(where),
+      request = { model: "m", contents, config };
     return partsOf(stream ? await models.generateContentStream(request) : [await models.generateContent(request)]);
   },
 };
 
 const quickly = { retry: { attempts: 3, delayMs: 1 } };
-const failureOf = (error) => ({ failed: error.constructor.name, status: error.status, message: error.message.replace(/\/s\d+\//, "/") });
+const failureOf = (error) => ({
+  failed: error.constructor.name,
+  status: error.status,
+  message: error.message.replace(/\/s\d+\//, "/"),
+});
 const plain = (value) => JSON.parse(JSON.stringify(value));
 
 for (const [api, ask] of Object.entries(apis)) {
@@ -114,33 +174,62 @@ for (const [api, ask] of Object.entries(apis)) {
     describe(`${api} ${stream ? "with" : "without"} a stream`, { concurrency: true }, () => {
       /** twice returns what the SDK gives on the first host. It checks that the next host gives the same without a request. */
       async function twice(script, options = quickly) {
-        const { url, requests } = mock.script(script), seen = [];
+        const { url, requests } = mock.script(script),
+          seen = [];
         const agent = async (run, stop) => {
           seen.push(await ask({ url, fetch: fetchFor(run, options) }, stream).then(plain, failureOf));
           if (seen.length === 1) await stop();
         };
-        const { runId } = await play(agent), sent = requests.length;
+        const { runId } = await play(agent),
+          sent = requests.length;
         const run = await play(agent, { runId });
         assert.deepEqual([run.status, seen[1], requests.length], ["completed", seen[0], sent]);
         return { run, result: seen[0], sent };
       }
 
       it("gives the SDK the provider's result", async () => {
-        for (const turn of turns) assert.deepEqual((await twice({ turns: [turn] })).result, plain(await ask(mock.script({ turns: [turn] }), stream)));
+        for (const turn of turns)
+          assert.deepEqual(
+            (await twice({ turns: [turn] })).result,
+            plain(await ask(mock.script({ turns: [turn] }), stream)),
+          );
       });
 
       it("reads the forms of gateways", async () => {
-        const faults = ["gzip", "crlf", "comments", "nulls"].map((form) => ({ form })), { url } = mock.script({ faults, turns: [{ text: "Answer {n}", calls: [{ name: "look", args: {} }] }] });
+        const faults = ["gzip", "crlf", "comments", "nulls"].map((form) => ({ form })),
+          { url } = mock.script({ faults, turns: [{ text: "Answer {n}", calls: [{ name: "look", args: {} }] }] });
         const run = await play(async (run) => {
-          for (const n of [1, 2, 3, 4]) assert.match(JSON.stringify(await ask({ url, fetch: fetchFor(run, quickly) }, stream)), new RegExp(`Answer ${n}`));
+          for (const n of [1, 2, 3, 4])
+            assert.match(
+              JSON.stringify(await ask({ url, fetch: fetchFor(run, quickly) }, stream)),
+              new RegExp(`Answer ${n}`),
+            );
         });
-        assert.deepEqual([run.error, said(run).filter((line) => line.startsWith("assistant"))], [undefined, [1, 2, 3, 4].map((n) => `assistant: Answer ${n}`)]);
+        assert.deepEqual(
+          [run.error, said(run).filter((line) => line.startsWith("assistant"))],
+          [undefined, [1, 2, 3, 4].map((n) => `assistant: Answer ${n}`)],
+        );
       });
 
       it("stores little more than the content", async () => {
-        const many = Array.from({ length: 30 }, (_, euros) => ({ name: "charge", args: { euros, item: "a pizza with olives and onions" } }));
-        for (const turn of [{ text: "Yes." }, { reasoning: "Hm. ".repeat(500), text: "A word. ".repeat(500) }, { calls: many }]) {
-          const { records } = await play((run) => ask({ url: mock.script({ turns: [turn], faults: turn.reasoning && [{ form: "nulls" }] }).url, fetch: fetchFor(run) }, stream));
+        const many = Array.from({ length: 30 }, (_, euros) => ({
+          name: "charge",
+          args: { euros, item: "a pizza with olives and onions" },
+        }));
+        for (const turn of [
+          { text: "Yes." },
+          { reasoning: "Hm. ".repeat(500), text: "A word. ".repeat(500) },
+          { calls: many },
+        ]) {
+          const { records } = await play((run) =>
+            ask(
+              {
+                url: mock.script({ turns: [turn], faults: turn.reasoning && [{ form: "nulls" }] }).url,
+                fetch: fetchFor(run),
+              },
+              stream,
+            ),
+          );
           const size = JSON.stringify(records.find(({ step }) => step).value).length;
           assert.ok(size <= 3 * JSON.stringify(turn).length + 2000, `${size} bytes`);
         }
@@ -148,7 +237,10 @@ for (const [api, ask] of Object.entries(apis)) {
 
       it("withdraws an answer that breaks off, and asks again", async () => {
         const faults = [{ cut: -3 }, { reset: 7 }, { error: 7 }, { status: 503 }, { status: 200, body: "<html>" }];
-        const { run, sent } = await twice({ turns: [{ text: "This is the answer to request {n}." }], faults }, { retry: { attempts: 6, delayMs: 0 } });
+        const { run, sent } = await twice(
+          { turns: [{ text: "This is the answer to request {n}." }], faults },
+          { retry: { attempts: 6, delayMs: 0 } },
+        );
         assert.deepEqual([said(run), sent], [["assistant: This is the answer to request 6."], 6]);
       });
 
@@ -161,7 +253,8 @@ for (const [api, ask] of Object.entries(apis)) {
       });
 
       it("gives the SDK a 400 as it came", async () => {
-        const faults = [{ status: 400 }], { result, sent } = await twice({ faults });
+        const faults = [{ status: 400 }],
+          { result, sent } = await twice({ faults });
         const direct = await ask(mock.script({ faults }), stream).catch(failureOf);
         assert.deepEqual([result, result.status, sent], [direct, 400, 1]);
       });
@@ -171,48 +264,109 @@ for (const [api, ask] of Object.entries(apis)) {
 
 describe("the history", () => {
   const picture = { type: "image", source: { type: "data", value: "AAAA", mimeType: "image/png" } };
-  const first = [{ id: "s", role: "system", content: "Be brief." }, { id: "q1", role: "user", content: [{ type: "text", text: "This one." }, picture] }];
-  const url = "data:image/png;base64,AAAA", id = "toolu_1_0";
+  const first = [
+    { id: "s", role: "system", content: "Be brief." },
+    { id: "q1", role: "user", content: [{ type: "text", text: "This one." }, picture] },
+  ];
+  const url = "data:image/png;base64,AAAA",
+    id = "toolu_1_0";
   const text = (text) => ({ type: "text", text });
   const wanted = {
-    openai: { messages: [
-      { role: "system", content: "Be brief." }, { role: "user", content: [text("This one."), { type: "image_url", image_url: { url } }] },
-      { role: "assistant", content: "I pay.", tool_calls: [{ id, type: "function", function: { name: "charge", arguments: '{"euros":5}' } }] },
-      { role: "tool", tool_call_id: id, content: "paid" }, { role: "assistant", content: "Done." }, { role: "user", content: "Again." },
-    ] },
-    responses: { input: [
-      { role: "system", content: "Be brief." }, { role: "user", content: [{ type: "input_text", text: "This one." }, { type: "input_image", image_url: url, detail: "auto" }] },
-      { type: "message", role: "assistant", content: "I pay." }, { type: "function_call", call_id: id, name: "charge", arguments: '{"euros":5}' },
-      { type: "function_call_output", call_id: id, output: "paid" }, { type: "message", role: "assistant", content: "Done." }, { role: "user", content: "Again." },
-    ] },
-    anthropic: { system: "Be brief.", messages: [
-      { role: "user", content: [text("This one."), { type: "image", source: { type: "base64", media_type: "image/png", data: "AAAA" } }] },
-      { role: "assistant", content: [{ type: "thinking", thinking: "One item.", signature: "signed-1" }, text("I pay."), { type: "tool_use", id, name: "charge", input: { euros: 5 } }] },
-      { role: "user", content: [{ type: "tool_result", tool_use_id: id, content: "paid" }] }, { role: "assistant", content: [text("Done.")] }, { role: "user", content: [text("Again.")] },
-    ] },
-    gemini: { systemInstruction: "Be brief.", contents: [
-      { role: "user", parts: [{ text: "This one." }, { inlineData: { mimeType: "image/png", data: "AAAA" } }] },
-      { role: "model", parts: [{ text: "I pay." }, { functionCall: { name: "charge", args: { euros: 5 } } }] },
-      { role: "user", parts: [{ functionResponse: { name: "charge", response: { output: "paid" } } }] }, { role: "model", parts: [{ text: "Done." }] }, { role: "user", parts: [{ text: "Again." }] },
-    ] },
+    openai: {
+      messages: [
+        { role: "system", content: "Be brief." },
+        { role: "user", content: [text("This one."), { type: "image_url", image_url: { url } }] },
+        {
+          role: "assistant",
+          content: "I pay.",
+          tool_calls: [{ id, type: "function", function: { name: "charge", arguments: '{"euros":5}' } }],
+        },
+        { role: "tool", tool_call_id: id, content: "paid" },
+        { role: "assistant", content: "Done." },
+        { role: "user", content: "Again." },
+      ],
+    },
+    responses: {
+      input: [
+        { role: "system", content: "Be brief." },
+        {
+          role: "user",
+          content: [
+            { type: "input_text", text: "This one." },
+            { type: "input_image", image_url: url, detail: "auto" },
+          ],
+        },
+        { type: "message", role: "assistant", content: "I pay." },
+        { type: "function_call", call_id: id, name: "charge", arguments: '{"euros":5}' },
+        { type: "function_call_output", call_id: id, output: "paid" },
+        { type: "message", role: "assistant", content: "Done." },
+        { role: "user", content: "Again." },
+      ],
+    },
+    anthropic: {
+      system: "Be brief.",
+      messages: [
+        {
+          role: "user",
+          content: [
+            text("This one."),
+            { type: "image", source: { type: "base64", media_type: "image/png", data: "AAAA" } },
+          ],
+        },
+        {
+          role: "assistant",
+          content: [
+            { type: "thinking", thinking: "One item.", signature: "signed-1" },
+            text("I pay."),
+            { type: "tool_use", id, name: "charge", input: { euros: 5 } },
+          ],
+        },
+        { role: "user", content: [{ type: "tool_result", tool_use_id: id, content: "paid" }] },
+        { role: "assistant", content: [text("Done.")] },
+        { role: "user", content: [text("Again.")] },
+      ],
+    },
+    gemini: {
+      systemInstruction: "Be brief.",
+      contents: [
+        { role: "user", parts: [{ text: "This one." }, { inlineData: { mimeType: "image/png", data: "AAAA" } }] },
+        { role: "model", parts: [{ text: "I pay." }, { functionCall: { name: "charge", args: { euros: 5 } } }] },
+        { role: "user", parts: [{ functionResponse: { name: "charge", response: { output: "paid" } } }] },
+        { role: "model", parts: [{ text: "Done." }] },
+        { role: "user", parts: [{ text: "Again." }] },
+      ],
+    },
   };
 
   for (const [api, ask] of Object.entries(apis)) {
     it(`for ${api} ends with the question on each host`, async () => {
-      const script = mock.script({ turns: [{ reasoning: "One item.", text: "I pay.", calls: calls.slice(0, 1) }, { text: "Done." }] });
-      const answerIn = (run) => libraries["@anthropic-ai/sdk"]({ url: script.url, stream: api !== "openai", ...boundTo(run, () => "paid") });
-      await play(async (run) => (await answerIn(run))(system, (await historyFor(run, "anthropic")).messages[0].content), { threadId: api, input: { messages: first } });
+      const script = mock.script({
+        turns: [{ reasoning: "One item.", text: "I pay.", calls: calls.slice(0, 1) }, { text: "Done." }],
+      });
+      const answerIn = (run) =>
+        libraries["@anthropic-ai/sdk"]({ url: script.url, stream: api !== "openai", ...boundTo(run, () => "paid") });
+      await play(
+        async (run) => (await answerIn(run))(system, (await historyFor(run, "anthropic")).messages[0].content),
+        { threadId: api, input: { messages: first } },
+      );
 
-      const next = mock.script({ turns: [{ text: "You said: {question}" }] }), seen = [];
+      const next = mock.script({ turns: [{ text: "You said: {question}" }] }),
+        seen = [];
       const agent = async (run, stop) => {
         seen.push(await historyFor(run, api));
         await ask({ url: next.url, fetch: fetchFor(run) }, true, structuredClone(seen.at(-1)));
         if (seen.length === 1) await stop();
         assert.doesNotMatch(JSON.stringify(await historyFor(run, api, { thinking: false })), /One item/);
       };
-      const { runId } = await play(agent, { threadId: api, input: { messages: [{ id: "q2", role: "user", content: "Again." }] } });
+      const { runId } = await play(agent, {
+        threadId: api,
+        input: { messages: [{ id: "q2", role: "user", content: "Again." }] },
+      });
       const run = await play(agent, { runId });
-      assert.deepEqual([run.error, seen, said(run).at(-1), next.requests.length], [undefined, [wanted[api], wanted[api]], "assistant: You said: Again.", 1]);
+      assert.deepEqual(
+        [run.error, seen, said(run).at(-1), next.requests.length],
+        [undefined, [wanted[api], wanted[api]], "assistant: You said: Again.", 1],
+      );
     });
   }
 
@@ -220,18 +374,29 @@ describe("the history", () => {
   const loops = {
     async openai({ messages }, { choices: [{ message }] }, charge) {
       messages.push(message);
-      for (const call of message.tool_calls ?? []) messages.push({ role: "tool", tool_call_id: call.id, content: await charge(JSON.parse(call.function.arguments)) });
+      for (const call of message.tool_calls ?? [])
+        messages.push({
+          role: "tool",
+          tool_call_id: call.id,
+          content: await charge(JSON.parse(call.function.arguments)),
+        });
       return message.tool_calls?.length;
     },
     async responses({ input }, { output }, charge) {
       const made = output.filter(({ call_id }) => call_id);
       input.push(...output);
-      for (const call of made) input.push({ type: "function_call_output", call_id: call.call_id, output: await charge(JSON.parse(call.arguments)) });
+      for (const call of made)
+        input.push({
+          type: "function_call_output",
+          call_id: call.call_id,
+          output: await charge(JSON.parse(call.arguments)),
+        });
       return made.length;
     },
     async anthropic({ messages }, { content }, charge) {
       const results = [];
-      for (const { id, input } of content.filter(({ id }) => id)) results.push({ type: "tool_result", tool_use_id: id, content: await charge(input) });
+      for (const { id, input } of content.filter(({ id }) => id))
+        results.push({ type: "tool_result", tool_use_id: id, content: await charge(input) });
       messages.push({ role: "assistant", content }, { role: "user", content: results });
       return results.length;
     },
@@ -239,42 +404,83 @@ describe("the history", () => {
 
   for (const [api, add] of Object.entries(loops)) {
     it(`for ${api} keeps the ids of earlier prompts if a provider repeats one`, async () => {
-      const same = calls.map((call) => ({ ...call, id: "call_0" })), charge = durableTool("charge", ({ euros }) => `paid ${euros}`);
+      const same = calls.map((call) => ({ ...call, id: "call_0" })),
+        charge = durableTool("charge", ({ euros }) => `paid ${euros}`);
       const { url, requests } = mock.script({ turns: [{ calls: same }, { calls: same.slice(1) }, { text: "Done." }] });
       for (const [n, stream] of [true, false, true].entries()) {
         const agent = async (run, stop) => {
           const history = await historyFor(run, api);
-          while (await add(history, await apis[api]({ url, fetch: fetchFor(run) }, stream, history), charge)) if (!run.takenOver) await stop();
+          while (await add(history, await apis[api]({ url, fetch: fetchFor(run) }, stream, history), charge))
+            if (!run.takenOver) await stop();
         };
-        const { runId } = await play(agent, { threadId: `ids-${api}`, input: { messages: [{ id: `q${n}`, role: "user", content: question }] } });
+        const { runId } = await play(agent, {
+          threadId: `ids-${api}`,
+          input: { messages: [{ id: `q${n}`, role: "user", content: question }] },
+        });
         assert.equal((await play(agent, { runId })).error, undefined);
       }
       const prompts = requests.map(({ body }) => JSON.stringify(body).match(/(?<=:")(call_\w+|paid \d)/g) ?? []);
-      assert.deepEqual(prompts, [0, 6, 9, 9, 15, 18, 18, 24, 27].map((length) => prompts.at(-1).slice(0, length)));
+      assert.deepEqual(
+        prompts,
+        [0, 6, 9, 9, 15, 18, 18, 24, 27].map((length) => prompts.at(-1).slice(0, length)),
+      );
     });
   }
 
   it("is sent with its thinking only as long as the system prompt and the tools stay", async () => {
-    const changes = { cached: { system: [{ type: "text", text: system, cache_control: { type: "ephemeral" } }] }, prompt: { system: "You sell pasta." }, tools: { tools: [] } };
+    const changes = {
+      cached: { system: [{ type: "text", text: system, cache_control: { type: "ephemeral" } }] },
+      prompt: { system: "You sell pasta." },
+      tools: { tools: [] },
+    };
     for (const [threadId, change] of Object.entries(changes)) {
       const { url, requests } = mock.script({ turns: [{ reasoning: "Hm.", text: "Done." }] });
       for (const [n, setup] of [{}, change, change].entries()) {
-        const agent = async (run) => apis.anthropic({ url, fetch: fetchFor(run) }, true, { system, tools: [tool], ...setup, ...(await historyFor(run, "anthropic")) });
-        assert.equal((await play(agent, { threadId, input: { messages: [{ id: `q${n}`, role: "user", content: question }] } })).status, "completed");
+        const agent = async (run) =>
+          apis.anthropic({ url, fetch: fetchFor(run) }, true, {
+            system,
+            tools: [tool],
+            ...setup,
+            ...(await historyFor(run, "anthropic")),
+          });
+        assert.equal(
+          (await play(agent, { threadId, input: { messages: [{ id: `q${n}`, role: "user", content: question }] } }))
+            .status,
+          "completed",
+        );
       }
-      const sent = requests.map(({ body }) => body.messages.flatMap(({ content }) => content).filter(({ signature }) => signature).length);
+      const sent = requests.map(
+        ({ body }) => body.messages.flatMap(({ content }) => content).filter(({ signature }) => signature).length,
+      );
       assert.deepEqual([sent, requests[1].body.messages.length], [threadId === "cached" ? [0, 1, 2] : [0, 0, 0], 3]);
       assert.match(JSON.stringify(requests[1].headers), new RegExp(apiKey));
     }
   });
 
   it("has thinking only after the messages that it was signed with", async () => {
-    for (const [threadId, pay, signatures] of [["same", () => "paid", ["signed-1", "signed-2"]], ["other", () => assert.fail("the SDK rewords this"), []]]) {
-      const { url } = mock.script({ turns: [{ reasoning: "One item.", text: "I pay.", calls: calls.slice(0, 1) }, { reasoning: "Over.", text: "Done." }] });
+    for (const [threadId, pay, signatures] of [
+      ["same", () => "paid", ["signed-1", "signed-2"]],
+      ["other", () => assert.fail("the SDK rewords this"), []],
+    ]) {
+      const { url } = mock.script({
+        turns: [
+          { reasoning: "One item.", text: "I pay.", calls: calls.slice(0, 1) },
+          { reasoning: "Over.", text: "Done." },
+        ],
+      });
       const answerIn = (run) => libraries["@anthropic-ai/sdk"]({ url, stream: true, ...boundTo(run, pay) });
-      await play(async (run) => (await answerIn(run))(system, question), { threadId, input: { messages: [{ id: "q1", role: "user", content: question }] } });
-      const { result } = await play((run) => historyFor(run, "anthropic"), { threadId, input: { messages: [{ id: "q2", role: "user", content: "Again." }] } });
-      assert.deepEqual(result.messages.flatMap(({ content }) => content.flatMap(({ signature }) => signature ?? [])), signatures);
+      await play(async (run) => (await answerIn(run))(system, question), {
+        threadId,
+        input: { messages: [{ id: "q1", role: "user", content: question }] },
+      });
+      const { result } = await play((run) => historyFor(run, "anthropic"), {
+        threadId,
+        input: { messages: [{ id: "q2", role: "user", content: "Again." }] },
+      });
+      assert.deepEqual(
+        result.messages.flatMap(({ content }) => content.flatMap(({ signature }) => signature ?? [])),
+        signatures,
+      );
     }
   });
 });

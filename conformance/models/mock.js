@@ -24,32 +24,73 @@ import { gzipSync } from "node:zlib";
 
 /** Providers send a few characters at a time, and can split a surrogate pair. */
 const pieces = (text = "") => text.match(/[^]{1,4}/g) ?? [];
-const textIn = (content) => [content ?? []].flat().map((part) => (typeof part === "string" ? part : (part.text ?? ""))).join("");
+const textIn = (content) =>
+  [content ?? []]
+    .flat()
+    .map((part) => (typeof part === "string" ? part : (part.text ?? "")))
+    .join("");
 const typed = (frames) => frames.map((frame) => `event: ${frame.type}\ndata: ${JSON.stringify(frame)}\n\n`);
-const plain = (frames, end = "\n\n") => frames.map((frame) => `data: ${typeof frame === "string" ? frame : JSON.stringify(frame)}${end}`);
+const plain = (frames, end = "\n\n") =>
+  frames.map((frame) => `data: ${typeof frame === "string" ? frame : JSON.stringify(frame)}${end}`);
 
 // `read` gives the system text and the conversation as a list of { user }, { result } and {}. `answer` gives the answer in both forms.
 const chat = {
   read: ({ messages }) => ({
     system: textIn(messages.find(({ role }) => role === "system" || role === "developer")?.content),
-    items: messages.map(({ role, content }) => ({ user: { user: textIn(content) }, tool: { result: textIn(content) } })[role] ?? {}),
+    items: messages.map(
+      ({ role, content }) => ({ user: { user: textIn(content) }, tool: { result: textIn(content) } })[role] ?? {},
+    ),
   }),
   answer({ reasoning, text, calls }, n, { model, stream_options }) {
-    const head = { id: `chatcmpl-${n}`, created: 1_700_000_000, model, system_fingerprint: "fp_mock", novelty: { kept: true } };
-    const usage = { prompt_tokens: 100, completion_tokens: 20, total_tokens: 120, prompt_tokens_details: { cached_tokens: 60 }, completion_tokens_details: { reasoning_tokens: 5 } };
-    const toolCalls = calls.map(({ name, args, id }, i) => ({ id: id ?? `call_${n}_${i}`, type: "function", function: { name, arguments: JSON.stringify(args) } }));
+    const head = {
+      id: `chatcmpl-${n}`,
+      created: 1_700_000_000,
+      model,
+      system_fingerprint: "fp_mock",
+      novelty: { kept: true },
+    };
+    const usage = {
+      prompt_tokens: 100,
+      completion_tokens: 20,
+      total_tokens: 120,
+      prompt_tokens_details: { cached_tokens: 60 },
+      completion_tokens_details: { reasoning_tokens: 5 },
+    };
+    const toolCalls = calls.map(({ name, args, id }, i) => ({
+      id: id ?? `call_${n}_${i}`,
+      type: "function",
+      function: { name, arguments: JSON.stringify(args) },
+    }));
     const finish_reason = calls.length > 0 ? "tool_calls" : "stop";
-    const chunk = (delta, finish_reason = null) => ({ ...head, object: "chat.completion.chunk", choices: [{ index: 0, delta, logprobs: null, finish_reason }], obfuscation: "x7" });
-    const message = { role: "assistant", content: text ?? null, refusal: null, reasoning_content: reasoning, tool_calls: calls.length > 0 ? toolCalls : undefined };
+    const chunk = (delta, finish_reason = null) => ({
+      ...head,
+      object: "chat.completion.chunk",
+      choices: [{ index: 0, delta, logprobs: null, finish_reason }],
+      obfuscation: "x7",
+    });
+    const message = {
+      role: "assistant",
+      content: text ?? null,
+      refusal: null,
+      reasoning_content: reasoning,
+      tool_calls: calls.length > 0 ? toolCalls : undefined,
+    };
     return {
-      whole: { ...head, object: "chat.completion", choices: [{ index: 0, message, logprobs: null, finish_reason }], usage },
+      whole: {
+        ...head,
+        object: "chat.completion",
+        choices: [{ index: 0, message, logprobs: null, finish_reason }],
+        usage,
+      },
       frames: plain([
         chunk({ role: "assistant", content: text === undefined ? null : "", refusal: null }),
         ...pieces(reasoning).map((piece) => chunk({ reasoning_content: piece })),
         ...pieces(text).map((content) => chunk({ content })),
         ...toolCalls.flatMap((call, index) => [
           chunk({ tool_calls: [{ index, ...call, function: { ...call.function, arguments: "" } }] }),
-          ...pieces(call.function.arguments).map((piece) => chunk({ tool_calls: [{ index, function: { arguments: piece } }] })),
+          ...pieces(call.function.arguments).map((piece) =>
+            chunk({ tool_calls: [{ index, function: { arguments: piece } }] }),
+          ),
         ]),
         chunk({}, finish_reason),
         ...(stream_options?.include_usage ? [{ ...chunk(), choices: [], usage }] : []),
@@ -65,26 +106,83 @@ const responses = {
     const items = typeof input === "string" ? [{ role: "user", content: input }] : input;
     return {
       system: instructions ?? textIn(items.find(({ role }) => role === "system" || role === "developer")?.content),
-      items: items.map(({ role, content, type, output }) => (role === "user" ? { user: textIn(content) } : type === "function_call_output" ? { result: textIn(output) } : {})),
+      items: items.map(({ role, content, type, output }) =>
+        role === "user" ? { user: textIn(content) } : type === "function_call_output" ? { result: textIn(output) } : {},
+      ),
     };
   },
   answer({ before, reasoning, text, calls }, n, { model, instructions = null, tools = [] }) {
     const output = [
       ...before,
-      ...(reasoning ? [{ id: `rs_${n}`, type: "reasoning", summary: [{ type: "summary_text", text: reasoning }], encrypted_content: `gAAAAA${n}` }] : []),
-      ...(text ? [{ id: `msg_${n}`, type: "message", status: "completed", role: "assistant", phase: "final_answer", content: [{ type: "output_text", text, annotations: [], logprobs: [] }] }] : []),
-      ...calls.map(({ name, args, id }, i) => ({ id: `fc_${n}_${i}`, type: "function_call", status: "completed", call_id: id ?? `call_${n}_${i}`, name, arguments: JSON.stringify(args) })),
+      ...(reasoning
+        ? [
+            {
+              id: `rs_${n}`,
+              type: "reasoning",
+              summary: [{ type: "summary_text", text: reasoning }],
+              encrypted_content: `gAAAAA${n}`,
+            },
+          ]
+        : []),
+      ...(text
+        ? [
+            {
+              id: `msg_${n}`,
+              type: "message",
+              status: "completed",
+              role: "assistant",
+              phase: "final_answer",
+              content: [{ type: "output_text", text, annotations: [], logprobs: [] }],
+            },
+          ]
+        : []),
+      ...calls.map(({ name, args, id }, i) => ({
+        id: `fc_${n}_${i}`,
+        type: "function_call",
+        status: "completed",
+        call_id: id ?? `call_${n}_${i}`,
+        name,
+        arguments: JSON.stringify(args),
+      })),
     ];
-    const usage = { input_tokens: 100, input_tokens_details: { cached_tokens: 60 }, output_tokens: 20, output_tokens_details: { reasoning_tokens: 5 }, total_tokens: 120 };
-    const whole = { id: `resp_${n}`, object: "response", created_at: 1_700_000_000, status: "completed", error: null, incomplete_details: null, instructions, model, output, tools, usage, novelty: { kept: true } };
+    const usage = {
+      input_tokens: 100,
+      input_tokens_details: { cached_tokens: 60 },
+      output_tokens: 20,
+      output_tokens_details: { reasoning_tokens: 5 },
+      total_tokens: 120,
+    };
+    const whole = {
+      id: `resp_${n}`,
+      object: "response",
+      created_at: 1_700_000_000,
+      status: "completed",
+      error: null,
+      incomplete_details: null,
+      instructions,
+      model,
+      output,
+      tools,
+      usage,
+      novelty: { kept: true },
+    };
     const begun = { ...whole, status: "in_progress", output: [], usage: null };
     const eventsOf = (item) => {
       if (before.includes(item)) return [{}, []];
       const [part] = item.content ?? item.summary ?? [];
-      const texts = (type, whole, member, at) => [...pieces(whole).map((delta) => ({ type: `response.${type}.delta`, ...at, delta })), { type: `response.${type}.done`, ...at, [member]: whole }];
-      const inPart = (type, textType, at) => [{ type: `response.${type}.added`, ...at, part: { ...part, text: "" } }, ...texts(textType, part.text, "text", at), { type: `response.${type}.done`, ...at, part }];
-      if (item.type === "reasoning") return [{ summary: [] }, inPart("reasoning_summary_part", "reasoning_summary_text", { summary_index: 0 })];
-      if (item.type === "message") return [{ status: "in_progress", content: [] }, inPart("content_part", "output_text", { content_index: 0 })];
+      const texts = (type, whole, member, at) => [
+        ...pieces(whole).map((delta) => ({ type: `response.${type}.delta`, ...at, delta })),
+        { type: `response.${type}.done`, ...at, [member]: whole },
+      ];
+      const inPart = (type, textType, at) => [
+        { type: `response.${type}.added`, ...at, part: { ...part, text: "" } },
+        ...texts(textType, part.text, "text", at),
+        { type: `response.${type}.done`, ...at, part },
+      ];
+      if (item.type === "reasoning")
+        return [{ summary: [] }, inPart("reasoning_summary_part", "reasoning_summary_text", { summary_index: 0 })];
+      if (item.type === "message")
+        return [{ status: "in_progress", content: [] }, inPart("content_part", "output_text", { content_index: 0 })];
       return [{ status: "in_progress", arguments: "" }, texts("function_call_arguments", item.arguments, "arguments")];
     };
     const frames = [
@@ -102,14 +200,27 @@ const responses = {
     ];
     return { whole, frames: typed(frames.map((frame, sequence_number) => ({ ...frame, sequence_number }))) };
   },
-  error: typed([{ type: "response.failed", response: { id: "resp_0", status: "failed", output: [], error: { code: "server_error", message: "The server had an error" } } }]),
+  error: typed([
+    {
+      type: "response.failed",
+      response: {
+        id: "resp_0",
+        status: "failed",
+        output: [],
+        error: { code: "server_error", message: "The server had an error" },
+      },
+    },
+  ]),
 };
 
 const anthropic = {
   read: ({ system, messages }) => ({
     system: textIn(system),
     items: messages.flatMap(({ role, content }) => {
-      const results = [content].flat().filter(({ type }) => type === "tool_result").map((block) => ({ result: textIn(block.content) }));
+      const results = [content]
+        .flat()
+        .filter(({ type }) => type === "tool_result")
+        .map((block) => ({ result: textIn(block.content) }));
       return role !== "user" ? [{}] : [...results, ...(textIn(content) ? [{ user: textIn(content) }] : [])];
     }),
   }),
@@ -122,20 +233,49 @@ const anthropic = {
     ];
     const end = { stop_reason: calls.length > 0 ? "tool_use" : "end_turn", stop_sequence: null };
     const usage = { input_tokens: 30, cache_read_input_tokens: 60, cache_creation_input_tokens: 10, output_tokens: 20 };
-    const whole = { id: `msg_${n}`, type: "message", role: "assistant", model, content, ...end, usage, novelty: { kept: true } };
+    const whole = {
+      id: `msg_${n}`,
+      type: "message",
+      role: "assistant",
+      model,
+      content,
+      ...end,
+      usage,
+      novelty: { kept: true },
+    };
     const deltas = (type, member, whole) => pieces(whole).map((piece) => ({ type, [member]: piece }));
-    const partsOf = (block) => ({
-      thinking: () => [{ thinking: "", signature: "" }, [...deltas("thinking_delta", "thinking", block.thinking), { type: "signature_delta", signature: block.signature }]],
-      text: () => [{ text: "", citations: undefined }, [...(block.citations ?? []).map((citation) => ({ type: "citations_delta", citation })), ...deltas("text_delta", "text", block.text)]],
-      compaction: () => [{ content: null }, [{ type: "compaction_delta", content: block.content }]],
-      tool_use: () => [{ input: {} }, deltas("input_json_delta", "partial_json", JSON.stringify(block.input))],
-    })[block.type.replace("server_", "")]?.() ?? [{}, []];
+    const partsOf = (block) =>
+      ({
+        thinking: () => [
+          { thinking: "", signature: "" },
+          [
+            ...deltas("thinking_delta", "thinking", block.thinking),
+            { type: "signature_delta", signature: block.signature },
+          ],
+        ],
+        text: () => [
+          { text: "", citations: undefined },
+          [
+            ...(block.citations ?? []).map((citation) => ({ type: "citations_delta", citation })),
+            ...deltas("text_delta", "text", block.text),
+          ],
+        ],
+        compaction: () => [{ content: null }, [{ type: "compaction_delta", content: block.content }]],
+        tool_use: () => [{ input: {} }, deltas("input_json_delta", "partial_json", JSON.stringify(block.input))],
+      })[block.type.replace("server_", "")]?.() ?? [{}, []];
     const frames = [
-      { type: "message_start", message: { ...whole, content: [], stop_reason: null, usage: { ...usage, output_tokens: 1 } } },
+      {
+        type: "message_start",
+        message: { ...whole, content: [], stop_reason: null, usage: { ...usage, output_tokens: 1 } },
+      },
       { type: "ping" },
       ...content.flatMap((block, index) => {
         const [empty, all] = partsOf(block);
-        return [{ type: "content_block_start", index, content_block: { ...block, ...empty } }, ...all.map((delta) => ({ type: "content_block_delta", index, delta })), { type: "content_block_stop", index }];
+        return [
+          { type: "content_block_start", index, content_block: { ...block, ...empty } },
+          ...all.map((delta) => ({ type: "content_block_delta", index, delta })),
+          { type: "content_block_stop", index },
+        ];
       }),
       { type: "message_delta", delta: end, usage: { output_tokens: 20 } },
       { type: "message_stop" },
@@ -149,33 +289,74 @@ const gemini = {
   read: ({ systemInstruction, contents }) => ({
     system: textIn(systemInstruction?.parts),
     items: contents.flatMap(({ role, parts }) => {
-      const results = parts.flatMap(({ functionResponse: call }) => (call ? { result: textIn(Object.values(call.response).map((value) => (typeof value === "string" ? value : JSON.stringify(value)))) } : []));
+      const results = parts.flatMap(({ functionResponse: call }) =>
+        call
+          ? {
+              result: textIn(
+                Object.values(call.response).map((value) =>
+                  typeof value === "string" ? value : JSON.stringify(value),
+                ),
+              ),
+            }
+          : [],
+      );
       return role === "model" ? [{}] : results.length > 0 ? results : [{ user: textIn(parts) }];
     }),
   }),
   answer({ before, reasoning, text, calls }, n) {
-    const usageMetadata = { promptTokenCount: 100, cachedContentTokenCount: 60, candidatesTokenCount: 15, thoughtsTokenCount: 5, totalTokenCount: 120 };
+    const usageMetadata = {
+      promptTokenCount: 100,
+      cachedContentTokenCount: 60,
+      candidatesTokenCount: 15,
+      thoughtsTokenCount: 5,
+      totalTokenCount: 120,
+    };
     const chunk = (parts, finishReason) => ({
       candidates: [{ content: { role: "model", parts }, finishReason, index: 0 }],
-      usageMetadata: finishReason ? usageMetadata : { promptTokenCount: 100, totalTokenCount: 100 }, modelVersion: "gemini-mock", responseId: `r${n}`,
+      usageMetadata: finishReason ? usageMetadata : { promptTokenCount: 100, totalTokenCount: 100 },
+      modelVersion: "gemini-mock",
+      responseId: `r${n}`,
     });
     const signature = { thoughtSignature: btoa(`signed-${n}`) };
-    const last = calls.length > 0 ? calls.map((functionCall, i) => ({ functionCall, ...(i === 0 && signature) })) : [{ text: "", ...signature }];
-    const partsOf = (split) => [...before, ...split(reasoning).map((text) => ({ text, thought: true })), ...split(text).map((text) => ({ text }))];
+    const last =
+      calls.length > 0
+        ? calls.map((functionCall, i) => ({ functionCall, ...(i === 0 && signature) }))
+        : [{ text: "", ...signature }];
+    const partsOf = (split) => [
+      ...before,
+      ...split(reasoning).map((text) => ({ text, thought: true })),
+      ...split(text).map((text) => ({ text })),
+    ];
     const chunks = [...partsOf(pieces).map((part) => chunk([part])), chunk(last, "STOP")];
-    return { whole: chunk([...partsOf((whole) => (whole ? [whole] : [])), ...last], "STOP"), frames: plain(chunks, "\r\n\r\n"), chunks };
+    return {
+      whole: chunk([...partsOf((whole) => (whole ? [whole] : [])), ...last], "STOP"),
+      frames: plain(chunks, "\r\n\r\n"),
+      chunks,
+    };
   },
   error: [JSON.stringify({ error: { code: 503, message: "The model is overloaded", status: "UNAVAILABLE" } }, null, 2)], // without `data:`
 };
 
-const formats = [[/\/chat\/completions$/, chat], [/\/responses$/, responses], [/(\/messages|\/invoke|:(streamR|r)awPredict)$/, anthropic], [/:(streamG|g)enerateContent$/, gemini]];
+const formats = [
+  [/\/chat\/completions$/, chat],
+  [/\/responses$/, responses],
+  [/(\/messages|\/invoke|:(streamR|r)awPredict)$/, anthropic],
+  [/:(streamG|g)enerateContent$/, gemini],
+];
 
 /** turnOf returns the turn of the script that answers a conversation. */
 function turnOf(turns, { system, items }, n) {
-  const asked = items.findLastIndex(({ user }) => user !== undefined), after = items.slice(asked + 1);
+  const asked = items.findLastIndex(({ user }) => user !== undefined),
+    after = items.slice(asked + 1);
   const rounds = after.filter(({ result }, i) => result !== undefined && after[i - 1]?.result === undefined).length;
-  const values = { n, system, question: items[asked]?.user, results: after.flatMap(({ result }) => result ?? []).join(", ") };
-  const fill = (_, value) => (typeof value === "string" ? value.replace(/\{(n|system|question|results)\}/g, (_, name) => values[name]) : value);
+  const values = {
+    n,
+    system,
+    question: items[asked]?.user,
+    results: after.flatMap(({ result }) => result ?? []).join(", "),
+  };
+  const fill = (_, value) =>
+    typeof value === "string" ? value.replace(/\{(n|system|question|results)\}/g, (_, name) => values[name]) : value;
   return { before: [], calls: [], ...JSON.parse(JSON.stringify(turns[Math.min(rounds, turns.length - 1)]), fill) };
 }
 
@@ -184,7 +365,11 @@ const forms = {
   crlf: (text) => text.replace(/\r?\n/g, "\r\n"),
   comments: (text) => text.replace(/^data: /gm, ": PROCESSING\ndata:"),
   // Of two members with one name, the later one counts.
-  nulls: (text) => text.replaceAll('{"', `{${["usage", "error", "tool_calls", "content", "refusal", "functionCall", "text", "thought", "finishReason", "citations"].map((name) => `"${name}":null,`).join("")}"`),
+  nulls: (text) =>
+    text.replaceAll(
+      '{"',
+      `{${["usage", "error", "tool_calls", "content", "refusal", "functionCall", "text", "thought", "finishReason", "citations"].map((name) => `"${name}":null,`).join("")}"`,
+    ),
 };
 
 async function answer(script, request, body, response) {
@@ -192,18 +377,35 @@ async function answer(script, request, body, response) {
   const n = script.requests.push({ path: request.url, headers: request.headers, body });
   const [, format] = formats.find(([path]) => path.test(pathname)) ?? [];
   const fault = script.faults.shift() ?? {};
-  const send = (status, value, headers) => response.writeHead(status, { "content-type": "application/json", ...headers }).end(typeof value === "string" ? value : JSON.stringify(value));
-  if (fault.status) return send(fault.status, fault.body ?? { error: { type: "api_error", code: fault.status, message: `fault ${fault.status}` } }, fault.headers);
+  const send = (status, value, headers) =>
+    response
+      .writeHead(status, { "content-type": "application/json", ...headers })
+      .end(typeof value === "string" ? value : JSON.stringify(value));
+  if (fault.status)
+    return send(
+      fault.status,
+      fault.body ?? { error: { type: "api_error", code: fault.status, message: `fault ${fault.status}` } },
+      fault.headers,
+    );
   if (!format) return send(200, { object: "list", data: [], n });
 
   const { whole, frames, chunks } = format.answer(turnOf(script.turns, format.read(body), n), n, body);
-  const isGeminiStream = pathname.endsWith(":streamGenerateContent"), isStream = body.stream === true || (isGeminiStream && searchParams.get("alt") === "sse");
+  const isGeminiStream = pathname.endsWith(":streamGenerateContent"),
+    isStream = body.stream === true || (isGeminiStream && searchParams.get("alt") === "sse");
   const parts = isStream ? frames : pieces(JSON.stringify(isGeminiStream ? chunks : whole));
   if (fault.form === "gzip") response.setHeader("content-encoding", "gzip");
-  response.writeHead(200, { "content-type": isStream ? "text/event-stream; charset=utf-8" : "application/json", "x-request-id": `req_${n}`, "request-id": `req_${n}`, "set-cookie": "secret=1" });
+  response.writeHead(200, {
+    "content-type": isStream ? "text/event-stream; charset=utf-8" : "application/json",
+    "x-request-id": `req_${n}`,
+    "request-id": `req_${n}`,
+    "set-cookie": "secret=1",
+  });
   if (fault.form) return response.end(forms[fault.form](parts.join("")));
-  await new Promise((done) => response.write(parts.slice(0, fault.cut ?? fault.reset ?? fault.hang ?? fault.error).join(""), done));
-  if ("reset" in fault) response.socket?.end(); // in the middle of the body
+  await new Promise((done) =>
+    response.write(parts.slice(0, fault.cut ?? fault.reset ?? fault.hang ?? fault.error).join(""), done),
+  );
+  if ("reset" in fault)
+    response.socket?.end(); // in the middle of the body
   else if (!("hang" in fault)) response.end("error" in fault ? format.error.join("") : "");
 }
 
@@ -212,12 +414,19 @@ export async function startMock() {
   const scripts = new Map();
   const server = createServer(async (request, response) => {
     try {
-      const [, first, name] = request.url.split(/[/?]/), text = await readText(request), body = text ? JSON.parse(text) : undefined;
+      const [, first, name] = request.url.split(/[/?]/),
+        text = await readText(request),
+        body = text ? JSON.parse(text) : undefined;
       if (first !== "scripts") return await answer(scripts.get(first), request, body, response);
-      if (request.method === "PUT") scripts.set(name, { turns: [{ text: "Answer {n}" }], faults: [], ...body, requests: [] });
-      response.writeHead(200, { "content-type": "application/json" }).end(JSON.stringify({ requests: scripts.get(name).requests }));
+      if (request.method === "PUT")
+        scripts.set(name, { turns: [{ text: "Answer {n}" }], faults: [], ...body, requests: [] });
+      response
+        .writeHead(200, { "content-type": "application/json" })
+        .end(JSON.stringify({ requests: scripts.get(name).requests }));
     } catch (error) {
-      response.writeHead(400, { "content-type": "application/json" }).end(JSON.stringify({ error: { message: `the mock cannot answer: ${error.stack}` } }));
+      response
+        .writeHead(400, { "content-type": "application/json" })
+        .end(JSON.stringify({ error: { message: `the mock cannot answer: ${error.stack}` } }));
     }
   });
   await new Promise((done) => server.listen(0, "127.0.0.1", done));
@@ -226,7 +435,8 @@ export async function startMock() {
     url,
     /** script returns the base URL of a new model, and the list that gets its requests. */
     script({ turns = [{ text: "Answer {n}" }], faults = [] } = {}) {
-      const name = `s${scripts.size}`, requests = [];
+      const name = `s${scripts.size}`,
+        requests = [];
       scripts.set(name, { turns, faults: [...faults], requests });
       return { url: `${url}/${name}`, requests };
     },

@@ -12,11 +12,20 @@ import { runlog } from "@runlog/client";
 import { durableTool, fetchFor, historyFor } from "@runlog/client/models";
 
 const { conversations, forms } = JSON.parse(readFileSync(new URL("plain-tools.json", import.meta.url), "utf8"));
-const paths = { openai: "chat/completions", responses: "responses", anthropic: "messages", gemini: "m:generateContent" };
+const paths = {
+  openai: "chat/completions",
+  responses: "responses",
+  anthropic: "messages",
+  gemini: "m:generateContent",
+};
 const lists = { openai: "messages", responses: "input", anthropic: "messages", gemini: "contents" };
 const answered = ["user Go", "call c0 A", "result c0 a"];
 
-const split = (line) => /(\S+) (.*)/.exec(line).slice(1).map((word) => (word === "-" ? undefined : word));
+const split = (line) =>
+  /(\S+) (.*)/
+    .exec(line)
+    .slice(1)
+    .map((word) => (word === "-" ? undefined : word));
 
 /** Requests sends prompts in one format. Its tool has a new name, because a process warns only once of each. */
 class Requests {
@@ -36,11 +45,17 @@ class Requests {
       if (groups.at(-1)?.kind !== kind) groups.push({ kind, parts: [] });
       groups.at(-1).parts.push(this.#partOf(kind, text, fields));
     }
-    return this.sendAsItIs(place, groups.flatMap((group) => this.#messagesOf(group)), rest);
+    return this.sendAsItIs(
+      place,
+      groups.flatMap((group) => this.#messagesOf(group)),
+      rest,
+    );
   }
 
   async sendAsItIs(place, prompt, { calls = [], silent } = {}) {
-    const { url } = (this.#scripts[calls.join()] ??= mock.script({ turns: [{ text: "Reply {n}", calls: calls.map((line) => this.#callOf(line)) }] }));
+    const { url } = (this.#scripts[calls.join()] ??= mock.script({
+      turns: [{ text: "Reply {n}", calls: calls.map((line) => this.#callOf(line)) }],
+    }));
     const body = JSON.stringify({ model: "m", [lists[this.format]]: prompt });
     const response = await this.fetchFor(place, { silent })(`${url}/${paths[this.format]}`, { method: "POST", body });
     assert.equal(response.status, 200, await response.text());
@@ -52,13 +67,28 @@ class Requests {
   }
 
   #partOf(kind, line, fields) {
-    if (kind === "user" || kind === "reply") return this.format === "gemini" ? { text: line } : { type: "text", text: line };
-    const [id, text] = split(line), { name, args } = this.#callOf(line), called = { name, arguments: JSON.stringify(args) };
+    if (kind === "user" || kind === "reply")
+      return this.format === "gemini" ? { text: line } : { type: "text", text: line };
+    const [id, text] = split(line),
+      { name, args } = this.#callOf(line),
+      called = { name, arguments: JSON.stringify(args) };
     const [call, result] = {
-      openai: [{ id, type: "function", function: called }, { role: "tool", tool_call_id: id, content: text, ...fields }],
-      responses: [{ type: "function_call", call_id: id, ...called }, { type: "function_call_output", call_id: id, output: text, ...fields }],
-      anthropic: [{ type: "tool_use", id, name, input: args }, { type: "tool_result", tool_use_id: id, content: text, ...fields }],
-      gemini: [{ functionCall: { id, name, args } }, { functionResponse: { id, name, response: { output: text }, ...fields } }],
+      openai: [
+        { id, type: "function", function: called },
+        { role: "tool", tool_call_id: id, content: text, ...fields },
+      ],
+      responses: [
+        { type: "function_call", call_id: id, ...called },
+        { type: "function_call_output", call_id: id, output: text, ...fields },
+      ],
+      anthropic: [
+        { type: "tool_use", id, name, input: args },
+        { type: "tool_result", tool_use_id: id, content: text, ...fields },
+      ],
+      gemini: [
+        { functionCall: { id, name, args } },
+        { functionResponse: { id, name, response: { output: text }, ...fields } },
+      ],
     }[this.format];
     return kind === "call" ? call : result;
   }
@@ -71,7 +101,10 @@ class Requests {
   }
 }
 
-const resultsOf = ({ messages }) => messages.flatMap(({ toolCalls = [] }) => toolCalls).map(({ id }) => messages.find(({ toolCallId }) => toolCallId === id)?.content ?? null);
+const resultsOf = ({ messages }) =>
+  messages
+    .flatMap(({ toolCalls = [] }) => toolCalls)
+    .map(({ id }) => messages.find(({ toolCallId }) => toolCallId === id)?.content ?? null);
 const resultEvents = ({ events }) => events.filter(({ type }) => type === "TOOL_CALL_RESULT");
 
 /** warningsOf returns a function that counts the warnings of a test that match. */
@@ -101,24 +134,30 @@ function newThread() {
 for (const [name, { only, requests, results }] of Object.entries(conversations)) {
   for (const format of only ? [only] : Object.keys(paths)) {
     it(`${name}, in ${format}, with a new host after each request`, async (t) => {
-      const sender = new Requests(format), warnings = warningsOf(t), run = await toEnd(async (run, stop) => {
-        for (const [at, request] of requests.entries()) {
-          await sender.send(run, request);
-          if (at + 1 === run.epoch) await stop();
-        }
-      });
-      assert.deepEqual([resultsOf(run), resultEvents(run).length, warnings()], [results, results.filter(Boolean).length, Number(results.some(Boolean))]);
+      const sender = new Requests(format),
+        warnings = warningsOf(t),
+        run = await toEnd(async (run, stop) => {
+          for (const [at, request] of requests.entries()) {
+            await sender.send(run, request);
+            if (at + 1 === run.epoch) await stop();
+          }
+        });
+      assert.deepEqual(
+        [resultsOf(run), resultEvents(run).length, warnings()],
+        [results, results.filter(Boolean).length, Number(results.some(Boolean))],
+      );
     });
   }
 
   it(`${name}, and each new host skips the steps with the calls`, async (t) => {
     warningsOf(t);
-    const sender = new Requests("gemini"), run = await toEnd(async (run, stop) => {
-      for (const [at, request] of requests.entries()) {
-        await run.step("ask", (step) => sender.send(step, request));
-        if (at + 1 === run.epoch) await stop();
-      }
-    });
+    const sender = new Requests("gemini"),
+      run = await toEnd(async (run, stop) => {
+        for (const [at, request] of requests.entries()) {
+          await run.step("ask", (step) => sender.send(step, request));
+          if (at + 1 === run.epoch) await stop();
+        }
+      });
     assert.deepEqual(resultsOf(run), results);
   });
 }
@@ -126,33 +165,43 @@ for (const [name, { only, requests, results }] of Object.entries(conversations))
 for (const { format, sent, content, failed } of forms) {
   it(`a result in ${format} can be ${JSON.stringify(sent).slice(0, 60)}`, async (t) => {
     warningsOf(t);
-    const sender = new Requests(format), run = await toEnd(async (run) => {
-      await sender.send(run, { prompt: ["user Go"], calls: ["c0 A"] });
-      await sender.send(run, { prompt: answered, fields: sent });
-    });
-    assert.deepEqual(resultEvents(run).map((event) => [event.content, event.metadata?.failed]), [[content, failed]]);
+    const sender = new Requests(format),
+      run = await toEnd(async (run) => {
+        await sender.send(run, { prompt: ["user Go"], calls: ["c0 A"] });
+        await sender.send(run, { prompt: answered, fields: sent });
+      });
+    assert.deepEqual(
+      resultEvents(run).map((event) => [event.content, event.metadata?.failed]),
+      [[content, failed]],
+    );
   });
 }
 
 it("the first result stays if a tool runs again, beside a durable one", async (t) => {
-  const sender = new Requests(), warnings = warningsOf(t), run = await toEnd(async (run, stop) => {
-    await sender.send(run, { prompt: ["user Go"], calls: ["c0 A", "c1 B"] });
-    await run.tool("c1", () => "b");
-    await sender.send(run, { prompt: ["user Go", "call c0 A", "call c1 B", `result c0 parcel ${run.epoch}`, "result c1 changed"] });
-    if (!run.takenOver) await stop();
-  });
+  const sender = new Requests(),
+    warnings = warningsOf(t),
+    run = await toEnd(async (run, stop) => {
+      await sender.send(run, { prompt: ["user Go"], calls: ["c0 A", "c1 B"] });
+      await run.tool("c1", () => "b");
+      await sender.send(run, {
+        prompt: ["user Go", "call c0 A", "call c1 B", `result c0 parcel ${run.epoch}`, "result c1 changed"],
+      });
+      if (!run.takenOver) await stop();
+    });
   assert.deepEqual([resultsOf(run), resultEvents(run).length, warnings()], [["parcel 1", "b"], 2, 1]);
 });
 
 it("a plain tool gets the id of a call that a durable tool has answered", async (t) => {
   warningsOf(t);
-  const sender = new Requests(), ship = durableTool(sender.tool, () => "a"), run = await toEnd(async (run, stop) => {
-    await sender.send(run, { prompt: ["user One"], calls: ["c0 A"] });
-    await ship({ order: "A" }, { toolCallId: "c0" });
-    await sender.send(run, { prompt: ["user Two"], calls: ["c0 B"] });
-    if (!run.takenOver) await stop();
-    await sender.send(run, { prompt: ["user Two", "call c0 B", "result c0 b"] });
-  });
+  const sender = new Requests(),
+    ship = durableTool(sender.tool, () => "a"),
+    run = await toEnd(async (run, stop) => {
+      await sender.send(run, { prompt: ["user One"], calls: ["c0 A"] });
+      await ship({ order: "A" }, { toolCallId: "c0" });
+      await sender.send(run, { prompt: ["user Two"], calls: ["c0 B"] });
+      if (!run.takenOver) await stop();
+      await sender.send(run, { prompt: ["user Two", "call c0 B", "result c0 b"] });
+    });
   assert.deepEqual(resultsOf(run), ["a", "b"]);
 });
 
@@ -160,17 +209,24 @@ it("this host and that of the last release continue each other's runs", async (t
   const dir = mkdtempSync(join(tmpdir(), "runlog-released-"));
   t.after(() => rmSync(dir, { recursive: true }));
   unpackRelease(15, dir, "js");
-  const released = { ...(await import(join(dir, "js/index.js"))), ...(await import(join(dir, "js/models.js"))) }, present = { runlog, fetchFor };
-  const sender = new Requests(), warnings = warningsOf(t), runId = crypto.randomUUID();
+  const released = { ...(await import(join(dir, "js/index.js"))), ...(await import(join(dir, "js/models.js"))) },
+    present = { runlog, fetchFor };
+  const sender = new Requests(),
+    warnings = warningsOf(t),
+    runId = crypto.randomUUID();
   for (const host of [released, present, released]) {
-    const log = host.runlog(cluster.url), leaving = new AbortController();
+    const log = host.runlog(cluster.url),
+      leaving = new AbortController();
     sender.fetchFor = host.fetchFor;
-    const { done } = await log.record(async (run) => {
-      await sender.send(run, { prompt: ["user Go"], calls: ["c0 A"] });
-      await sender.send(run, { prompt: answered });
-      leaving.abort();
-      await new Promise(() => {});
-    }, { runId, signal: leaving.signal, waitMs: 30_000 });
+    const { done } = await log.record(
+      async (run) => {
+        await sender.send(run, { prompt: ["user Go"], calls: ["c0 A"] });
+        await sender.send(run, { prompt: answered });
+        leaving.abort();
+        await new Promise(() => {});
+      },
+      { runId, signal: leaving.signal, waitMs: 30_000 },
+    );
     await done;
     assert.ok(leaving.signal.aborted);
     await log.close();
@@ -180,7 +236,9 @@ it("this host and that of the last release continue each other's runs", async (t
 });
 
 it("the requests inside a tool give no results, and a tool that still works keeps its call", async (t) => {
-  const sender = new Requests(), warnings = warningsOf(t), prompt = ["user Go", "call c0 A", "call c1 B", "result c0 soon", "result c1 soon"];
+  const sender = new Requests(),
+    warnings = warningsOf(t),
+    prompt = ["user Go", "call c0 A", "call c1 B", "result c0 soon", "result c1 soon"];
   const run = await toEnd(async (run) => {
     await sender.send(run, { prompt: ["user Go"], calls: ["c0 A", "c1 B"] });
     await run.tool("c0", async (step) => {
@@ -188,7 +246,8 @@ it("the requests inside a tool give no results, and a tool that still works keep
       await sender.send(step, { prompt: ["user Go", "call c2 C", "result c2 secret"] });
       return "a";
     });
-    const mayEnd = Promise.withResolvers(), late = run.tool("c1", () => mayEnd.promise);
+    const mayEnd = Promise.withResolvers(),
+      late = run.tool("c1", () => mayEnd.promise);
     await sender.send(run, { prompt });
     mayEnd.resolve("b");
     await late;
@@ -197,7 +256,9 @@ it("the requests inside a tool give no results, and a tool that still works keep
 });
 
 it("a declined call needs no warning, and the program can still change its mind", async (t) => {
-  const sender = new Requests(), warnings = warningsOf(t), ship = durableTool(sender.tool, () => "shipped");
+  const sender = new Requests(),
+    warnings = warningsOf(t),
+    ship = durableTool(sender.tool, () => "shipped");
   const run = await toEnd(async (run, stop) => {
     await sender.send(run, { prompt: ["user Go"], calls: ["c0 A"] });
     await sender.send(run, { prompt: ["user Go", "call c0 A", "result c0 declined"] });
@@ -209,20 +270,34 @@ it("a declined call needs no warning, and the program can still change its mind"
 
 for (const format of Object.keys(paths)) {
   it(`only a decision gives a call with a question its result, in ${format}`, async (t) => {
-    const sender = new Requests(format), warnings = warningsOf(t), next = newThread(), calls = ["c0 A", "c1 B", "c2 C"];
-    const tell = (run, ...texts) => sender.send(run, { prompt: ["user Go", ...calls.map((one) => `call ${one}`), ...texts.map((text, at) => `result c${at} ${text}`)] });
-    const decision = (interruptId, approved) => ({ resume: [{ interruptId, status: "resolved", payload: { approved } }] });
+    const sender = new Requests(format),
+      warnings = warningsOf(t),
+      next = newThread(),
+      calls = ["c0 A", "c1 B", "c2 C"];
+    const tell = (run, ...texts) =>
+      sender.send(run, {
+        prompt: ["user Go", ...calls.map((one) => `call ${one}`), ...texts.map((text, at) => `result c${at} ${text}`)],
+      });
+    const decision = (interruptId, approved) => ({
+      resume: [{ interruptId, status: "resolved", payload: { approved } }],
+    });
     await next(async (run) => {
       await sender.send(run, { prompt: ["user Go"], calls });
       for (const id of ["c0", "c1", "c2"]) run.interrupt(id, { toolCallId: id });
       await tell(run, "waits", "waits", "waits");
     });
     const denying = await next((run) => tell(run, "refused", "waits", "waits"), decision("c0", false));
-    assert.deepEqual([resultsOf(denying), resultEvents(denying)[0].metadata, warnings()], [["refused", null, null], { denied: true }, 0]);
-    const approving = await next(async (run) => {
-      await sender.sendAsItIs(run, (await historyFor(run, format))[lists[format]]);
-      await tell(run, "refused", "b", "waits");
-    }, decision("c1", true));
+    assert.deepEqual(
+      [resultsOf(denying), resultEvents(denying)[0].metadata, warnings()],
+      [["refused", null, null], { denied: true }, 0],
+    );
+    const approving = await next(
+      async (run) => {
+        await sender.sendAsItIs(run, (await historyFor(run, format))[lists[format]]);
+        await tell(run, "refused", "b", "waits");
+      },
+      decision("c1", true),
+    );
     assert.deepEqual([resultsOf(approving), warnings()], [["refused", "b", null], 1]);
   });
 }
@@ -239,7 +314,8 @@ it("a tool can still run after a request has given its call a placeholder", asyn
 });
 
 it("a later turn stores no made-up result", async () => {
-  const sender = new Requests(), next = newThread();
+  const sender = new Requests(),
+    next = newThread();
   await next((run) => sender.send(run, { prompt: ["user Go"], calls: ["c0 A"] }));
   assert.deepEqual(resultsOf(await next((run) => sender.send(run, { prompt: [...answered, "user Again"] }))), [null]);
 });

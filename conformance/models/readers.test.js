@@ -28,12 +28,17 @@ function randomOf(seed) {
 
 /** read gives a stream to the reader in pieces of the sizes that `size` returns. */
 async function read(format, stream, size = () => Infinity) {
-  const [path, body] = requests[format], { request } = await readRequest(mock.url + path, { method: "POST", body: JSON.stringify(body) });
-  const bytes = new TextEncoder().encode(stream), chunks = [], heard = { TEXT: "", REASONING: "", calls: [] };
+  const [path, body] = requests[format],
+    { request } = await readRequest(mock.url + path, { method: "POST", body: JSON.stringify(body) });
+  const bytes = new TextEncoder().encode(stream),
+    chunks = [],
+    heard = { TEXT: "", REASONING: "", calls: [] };
   for (let at = 0; at < bytes.length; at += chunks.at(-1).length) chunks.push(bytes.subarray(at, at + size()));
   const speaker = { say: ({ kind, text }) => text && (heard[kind] += text) };
   const response = new Response(ReadableStream.from(chunks), { headers: { "content-type": "text/event-stream" } });
-  const answer = JSON.parse(JSON.stringify(await readAnswer(request, response, { key: "k", usage: (usage) => (heard.usage = usage) }, speaker)));
+  const answer = JSON.parse(
+    JSON.stringify(await readAnswer(request, response, { key: "k", usage: (usage) => (heard.usage = usage) }, speaker)),
+  );
   heard.calls = callsIn(request, answer).map(({ name, args }) => ({ name, args: JSON.parse(args) }));
   return { answer, heard, again: (await rebuilt(request, answer)).events.join("") };
 }
@@ -41,19 +46,46 @@ async function read(format, stream, size = () => Infinity) {
 async function generated(format, random) {
   const words = ["a", " ", "🍕", "\n\n", "\r", "data: ", "[DONE]", '"', "\\", "é", "\u2028", "\ud800", "{"];
   const text = () => Array.from({ length: random(30) }, () => words[random(words.length)]).join("");
-  const turn = { reasoning: text(), text: text(), calls: Array.from({ length: random(4) }, () => ({ name: `tool${random(2)}`, args: { text: text() } })) };
+  const turn = {
+    reasoning: text(),
+    text: text(),
+    calls: Array.from({ length: random(4) }, () => ({ name: `tool${random(2)}`, args: { text: text() } })),
+  };
   const [path, body] = requests[format];
-  return { turn, stream: await (await fetch(mock.script({ turns: [turn] }).url + path, { method: "POST", body: JSON.stringify(body) })).text() };
+  return {
+    turn,
+    stream: await (
+      await fetch(mock.script({ turns: [turn] }).url + path, { method: "POST", body: JSON.stringify(body) })
+    ).text(),
+  };
 }
 
 for (const format of Object.keys(requests)) {
   describe(format, () => {
     it("is read alike in all pieces, with all line ends, and after it was rebuilt", async () => {
       for (let seed = 1; seed <= seeds; seed++) {
-        const random = randomOf(seed), { turn, stream } = await generated(format, random), whole = await read(format, stream);
-        assert.deepEqual(whole.heard, { TEXT: turn.text, REASONING: turn.reasoning, calls: turn.calls, usage: { ...whole.heard.usage, totalTokens: 120 } }, `seed ${seed}`);
-        const dressed = `\ufeff: hello\n\n${stream.replaceAll("\r\n", "\n").replaceAll("\n\n", "\nid: 1\n\n: ping\n\n").replace(/^data: \{/gm, "data:{\ndata: ")}`;
-        assert.deepEqual(await read(format, dressed.replaceAll("\n", ["\n", "\r\n", "\r"][seed % 3]), () => 1 + random(seed * 20)), whole, `seed ${seed}`);
+        const random = randomOf(seed),
+          { turn, stream } = await generated(format, random),
+          whole = await read(format, stream);
+        assert.deepEqual(
+          whole.heard,
+          {
+            TEXT: turn.text,
+            REASONING: turn.reasoning,
+            calls: turn.calls,
+            usage: { ...whole.heard.usage, totalTokens: 120 },
+          },
+          `seed ${seed}`,
+        );
+        const dressed = `\ufeff: hello\n\n${stream
+          .replaceAll("\r\n", "\n")
+          .replaceAll("\n\n", "\nid: 1\n\n: ping\n\n")
+          .replace(/^data: \{/gm, "data:{\ndata: ")}`;
+        assert.deepEqual(
+          await read(format, dressed.replaceAll("\n", ["\n", "\r\n", "\r"][seed % 3]), () => 1 + random(seed * 20)),
+          whole,
+          `seed ${seed}`,
+        );
         assert.deepEqual(await read(format, stream.trimEnd()), whole, `seed ${seed}`);
         assert.deepEqual({ ...(await read(format, whole.again)), again: whole.again }, whole, `seed ${seed}`);
       }
@@ -61,8 +93,14 @@ for (const format of Object.keys(requests)) {
 
     it("gives no answer with a part missing, wherever the stream ends", async () => {
       for (let seed = 1; seed <= seeds; seed++) {
-        const random = randomOf(seed), { turn, stream } = await generated(format, random);
-        for (const end of [0, random(stream.length), stream.length - random(1000), stream.lastIndexOf("data:", random(stream.length))]) {
+        const random = randomOf(seed),
+          { turn, stream } = await generated(format, random);
+        for (const end of [
+          0,
+          random(stream.length),
+          stream.length - random(1000),
+          stream.lastIndexOf("data:", random(stream.length)),
+        ]) {
           const { heard } = await read(format, stream.slice(0, Math.max(end, 0))).catch(() => ({}));
           if (heard) assert.deepEqual([heard.TEXT, heard.calls], [turn.text, turn.calls], `seed ${seed}`);
         }
@@ -72,48 +110,95 @@ for (const format of Object.keys(requests)) {
     it("can rebuild each damaged stream that it accepts", async () => {
       const values = [null, 7, "x", [], [null], {}, true];
       for (let seed = 1; seed <= 4 * seeds; seed++) {
-        const random = randomOf(seed), { stream } = await generated(format, randomOf(1 + (seed % 3)));
-        const damage = (name, value) => (name !== "" && random(150) === 0 ? structuredClone(values[random(values.length)]) : value);
-        const damaged = stream.replace(/^data: (\{[^\r\n]*)/gm, (_, json) => `data: ${JSON.stringify(JSON.parse(json, damage))}`);
-        await read(format, damaged).catch((error) => assert.doesNotMatch(error.stack ?? "", /at (async )?rebuilt/, `seed ${seed}: ${error.stack}`));
+        const random = randomOf(seed),
+          { stream } = await generated(format, randomOf(1 + (seed % 3)));
+        const damage = (name, value) =>
+          name !== "" && random(150) === 0 ? structuredClone(values[random(values.length)]) : value;
+        const damaged = stream.replace(
+          /^data: (\{[^\r\n]*)/gm,
+          (_, json) => `data: ${JSON.stringify(JSON.parse(json, damage))}`,
+        );
+        await read(format, damaged).catch((error) =>
+          assert.doesNotMatch(error.stack ?? "", /at (async )?rebuilt/, `seed ${seed}: ${error.stack}`),
+        );
       }
     });
   });
 }
 
 const sse = (...frames) => frames.map((frame) => `data: ${JSON.stringify(frame)}\n\n`).join("");
-const chunk = (delta, more) => ({ id: "c", choices: [{ index: 0, delta, ...more }] }), stop = chunk({}, { finish_reason: "stop" });
+const chunk = (delta, more) => ({ id: "c", choices: [{ index: 0, delta, ...more }] }),
+  stop = chunk({}, { finish_reason: "stop" });
 const deltaOf = async (...chunks) => (await read("chat", sse(...chunks, stop))).answer.frames[0].choices[0].delta;
 
 describe("real servers", () => {
   it("give several calls one index, none, or no id", async () => {
     const call = (id, args, index) => chunk({ tool_calls: [{ index, id, function: { name: "f", arguments: args } }] });
-    for (const chunks of [[call("a", "1", 0), call("b", "2", 0)], [call("a", "1"), call("b", "2")], [call("", "1"), call("", "2")], [call("a", "", 1), call("a", "2", 2), call("a", "1", 1)]]) {
+    for (const chunks of [
+      [call("a", "1", 0), call("b", "2", 0)],
+      [call("a", "1"), call("b", "2")],
+      [call("", "1"), call("", "2")],
+      [call("a", "", 1), call("a", "2", 2), call("a", "1", 1)],
+    ]) {
       const { heard, answer } = await read("chat", sse(...chunks, stop));
-      assert.deepEqual(heard.calls.map(({ args }) => args), [1, 2]);
+      assert.deepEqual(
+        heard.calls.map(({ args }) => args),
+        [1, 2],
+      );
       assert.equal(new Set(answer.callIds ?? ["a", "b"]).size, 2);
     }
   });
 
   it("send reasoning and signatures in members of their own", async () => {
-    const detail = (more) => chunk({ role: "assistant", reasoning_details: [{ type: "reasoning.text", index: 0, format: "f", ...more }] });
-    assert.deepEqual(await deltaOf(detail({ text: "a" }), detail({ text: "a" }), detail({ signature: "s" })),
-      { role: "assistant", reasoning_details: [{ type: "reasoning.text", index: 0, format: "f", text: "aa", signature: "s" }] });
-    const signed = { index: 0, id: "a", function: { name: "f", arguments: "{}" }, extra_content: { google: { thought_signature: "s" } } };
+    const detail = (more) =>
+      chunk({ role: "assistant", reasoning_details: [{ type: "reasoning.text", index: 0, format: "f", ...more }] });
+    assert.deepEqual(await deltaOf(detail({ text: "a" }), detail({ text: "a" }), detail({ signature: "s" })), {
+      role: "assistant",
+      reasoning_details: [{ type: "reasoning.text", index: 0, format: "f", text: "aa", signature: "s" }],
+    });
+    const signed = {
+      index: 0,
+      id: "a",
+      function: { name: "f", arguments: "{}" },
+      extra_content: { google: { thought_signature: "s" } },
+    };
     assert.deepEqual(await deltaOf(chunk({ tool_calls: [signed] })), { tool_calls: [signed] });
     const thinking = (text) => ({ type: "thinking", thinking: [{ type: "text", text }] });
-    assert.deepEqual(await deltaOf(chunk({ content: [thinking("a")] }), chunk({ content: [thinking("b")] }), chunk({ content: "c" })), { content: [thinking("ab"), { type: "text", text: "c" }] });
+    assert.deepEqual(
+      await deltaOf(chunk({ content: [thinking("a")] }), chunk({ content: [thinking("b")] }), chunk({ content: "c" })),
+      { content: [thinking("ab"), { type: "text", text: "c" }] },
+    );
   });
 
   it("surround an answer with the results of filters", async () => {
     const filter = { id: "", model: "", created: 0, choices: [] };
-    const { answer } = await read("chat", sse({ ...filter, prompt_filter_results: [1] }, { ...chunk({ content: "a" }), model: "m", created: 5 }, stop, { ...filter, choices: [{ index: 0, finish_reason: null }] }));
-    assert.deepEqual(answer.frames, [{ id: "c", model: "m", created: 5, prompt_filter_results: [1], choices: [{ index: 0, finish_reason: "stop", delta: { content: "a" } }] }]);
+    const { answer } = await read(
+      "chat",
+      sse({ ...filter, prompt_filter_results: [1] }, { ...chunk({ content: "a" }), model: "m", created: 5 }, stop, {
+        ...filter,
+        choices: [{ index: 0, finish_reason: null }],
+      }),
+    );
+    assert.deepEqual(answer.frames, [
+      {
+        id: "c",
+        model: "m",
+        created: 5,
+        prompt_filter_results: [1],
+        choices: [{ index: 0, finish_reason: "stop", delta: { content: "a" } }],
+      },
+    ]);
   });
 
   it("leave the output out of the last event", async () => {
     const item = { type: "message", content: [{ type: "output_text", text: "a" }] };
-    const { heard } = await read("responses", sse({ type: "response.output_item.done", output_index: 0, item }, { type: "response.incomplete", response: { output: [] } }));
+    const { heard } = await read(
+      "responses",
+      sse(
+        { type: "response.output_item.done", output_index: 0, item },
+        { type: "response.incomplete", response: { output: [] } },
+      ),
+    );
     assert.equal(heard.TEXT, "a");
   });
 

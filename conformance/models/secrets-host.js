@@ -10,7 +10,8 @@ import { OpenAI } from "openai";
 import PQueue from "p-queue-9";
 
 const { server, baseURL, databasePort, agent, words, isBound } = JSON.parse(process.argv[2]);
-const shared = new OpenAI({ baseURL, apiKey: "none", maxRetries: 0 }), limiter = new PQueue({ concurrency: 1 });
+const shared = new OpenAI({ baseURL, apiKey: "none", maxRetries: 0 }),
+  limiter = new PQueue({ concurrency: 1 });
 
 /** lazy returns a service with callbacks. `open` gets the receiver of the answers, and returns the function that sends. */
 function lazy(open) {
@@ -29,15 +30,23 @@ const query = lazy((receive) => {
 });
 
 const compute = lazy((receive) => {
-  const worker = new Worker('const { parentPort: port } = require("node:worker_threads"); port.on("message", (text) => port.postMessage(text));', { eval: true });
+  const worker = new Worker(
+    'const { parentPort: port } = require("node:worker_threads"); port.on("message", (text) => port.postMessage(text));',
+    { eval: true },
+  );
   worker.on("message", receive);
   return (text) => worker.postMessage(text);
 });
 
 /** Each runs a job in the async context of a shared thing. */
-const ways = [(job) => limiter.add(job), ...[query, compute].map((service) => (job) => new Promise((resolve) => service("go", () => resolve(job()))))];
+const ways = [
+  (job) => limiter.add(job),
+  ...[query, compute].map((service) => (job) => new Promise((resolve) => service("go", () => resolve(job())))),
+];
 
-const ask = async (openai, content) => (await openai.chat.completions.create({ model: "m", messages: [{ role: "user", content }] })).choices[0].message.content;
+const ask = async (openai, content) =>
+  (await openai.chat.completions.create({ model: "m", messages: [{ role: "user", content }] })).choices[0].message
+    .content;
 const note = durableTool("note", ({ word }) => `Noted ${word}`);
 const arrivals = new Map();
 
@@ -51,13 +60,16 @@ function arrival(round, word) {
 async function share(round, word, job) {
   const before = words[words.indexOf(word) - 1];
   if (before) await arrival(round, before).promise;
-  const results = ways.map((way, n) => way(() => arrival(round, words.at(-1)).promise.then(() => job(`${word} ${round} ${"abc"[n]}`))));
+  const results = ways.map((way, n) =>
+    way(() => arrival(round, words.at(-1)).promise.then(() => job(`${word} ${round} ${"abc"[n]}`))),
+  );
   arrival(round, word).resolve();
   return Promise.all(results);
 }
 
 function work(owner, round, word) {
-  const openai = shared.withOptions({ fetch: isBound ? fetchFor(owner) : durableFetch }), tool = isBound ? bindToRun(note, owner) : note;
+  const openai = shared.withOptions({ fetch: isBound ? fetchFor(owner) : durableFetch }),
+    tool = isBound ? bindToRun(note, owner) : note;
   return share(round, word, async (text) => [await ask(openai, text), await tool({ word: text })]);
 }
 
@@ -68,18 +80,26 @@ async function openConnection() {
   await new Promise(() => {});
 }
 
-void runlog(server).serve(async (run) => {
-  const { word } = run.input;
-  const failure = word === words[0] ? await run.step("open", openConnection).catch(({ cause }) => cause.code) : undefined;
-  const results = [await work(run, "first", word), await run.step("inner", (step) => work(step, "inner", word))];
-  if (!isBound) return run.step("stay", () => new Promise(() => {}));
-  await run.sleep("night", 3_600_000);
-  results.push(await work(run, "woken", word));
-  return { failure, epoch: run.epoch, results: results.flat(2) };
-}, { agent, result: true });
+void runlog(server).serve(
+  async (run) => {
+    const { word } = run.input;
+    const failure =
+      word === words[0] ? await run.step("open", openConnection).catch(({ cause }) => cause.code) : undefined;
+    const results = [await work(run, "first", word), await run.step("inner", (step) => work(step, "inner", word))];
+    if (!isBound) return run.step("stay", () => new Promise(() => {}));
+    await run.sleep("night", 3_600_000);
+    results.push(await work(run, "woken", word));
+    return { failure, epoch: run.epoch, results: results.flat(2) };
+  },
+  { agent, result: true },
+);
 
-const outside = words.at(-1), answers = [];
+const outside = words.at(-1),
+  answers = [];
 await arrival("open", "").promise;
-query(outside, (row) => { throw new Error(`${row} has an overdue invoice`); });
-for (const round of ["first", "inner", "woken"]) answers.push(...(await share(round, outside, (text) => ask(shared, text))));
+query(outside, (row) => {
+  throw new Error(`${row} has an overdue invoice`);
+});
+for (const round of ["first", "inner", "woken"])
+  answers.push(...(await share(round, outside, (text) => ask(shared, text))));
 console.log(JSON.stringify(answers));

@@ -13,10 +13,16 @@ import { eventsOf } from "../../js/tests/hosts.js";
 import { kill, until } from "../../js/tests/stage.js";
 import { cluster, mock, recordsOf } from "./stage.js";
 
-const { log } = cluster, words = ["apricot", "bramble", "outlander"];
-const source = join(import.meta.dirname, "secrets-host.js"), folder = mkdtempSync(join(tmpdir(), "runlog-secrets-")), bundle = join(folder, "host.mjs");
+const { log } = cluster,
+  words = ["apricot", "bramble", "outlander"];
+const source = join(import.meta.dirname, "secrets-host.js"),
+  folder = mkdtempSync(join(tmpdir(), "runlog-secrets-")),
+  bundle = join(folder, "host.mjs");
 const database = createServer((socket) => socket.on("error", () => {}).pipe(socket)).listen(0, "127.0.0.1");
-await Promise.all([once(database, "listening"), build({ entryPoints: [source], outfile: bundle, bundle: true, minify: true, platform: "node", format: "esm" })]);
+await Promise.all([
+  once(database, "listening"),
+  build({ entryPoints: [source], outfile: bundle, bundle: true, minify: true, platform: "node", format: "esm" }),
+]);
 after(() => {
   database.close();
   rmSync(folder, { recursive: true });
@@ -24,11 +30,20 @@ after(() => {
 
 /** start starts a host, and a run for each of the two tenants. */
 async function start(t, program, isBound) {
-  const agent = crypto.randomUUID(), { url: baseURL, requests } = mock.script({ turns: [{ text: "For {question}" }] }), output = { stdout: "", stderr: "" };
-  const host = spawn(process.execPath, [program, JSON.stringify({ server: cluster.url, baseURL, databasePort: database.address().port, agent, words, isBound })]);
+  const agent = crypto.randomUUID(),
+    { url: baseURL, requests } = mock.script({ turns: [{ text: "For {question}" }] }),
+    output = { stdout: "", stderr: "" };
+  const host = spawn(process.execPath, [
+    program,
+    JSON.stringify({ server: cluster.url, baseURL, databasePort: database.address().port, agent, words, isBound }),
+  ]);
   t.after(() => kill(host));
   for (const name of ["stdout", "stderr"]) host[name].on("data", (text) => (output[name] += text));
-  const runIds = await Promise.all(["acme", "globex"].map(async (tenant, n) => (await log.ask({ word: words[n] }, { agent, threadId: `${tenant}:${agent}` })).runId));
+  const runIds = await Promise.all(
+    ["acme", "globex"].map(
+      async (tenant, n) => (await log.ask({ word: words[n] }, { agent, threadId: `${tenant}:${agent}` })).runId,
+    ),
+  );
   return { runIds, requests, output };
 }
 
@@ -37,27 +52,38 @@ async function wordsIn(runId) {
   return words.filter((word) => stored.includes(word));
 }
 
-const textsOf = (word) => ["first", "inner", "woken"].flatMap((round) => [..."abc"].map((way) => `${word} ${round} ${way}`));
+const textsOf = (word) =>
+  ["first", "inner", "woken"].flatMap((round) => [..."abc"].map((way) => `${word} ${round} ${way}`));
 
 for (const [form, program] of Object.entries({ plain: source, bundled: bundle })) {
   it(`no word reaches another log in a ${form} host, also after a wake`, { timeout: 90_000 }, async (t) => {
     const { runIds, requests, output } = await start(t, program, true);
-    for (const runId of runIds) await until("the run sleeps without a host", async () => (await log.run(runId)).wait?.until);
+    for (const runId of runIds)
+      await until("the run sleeps without a host", async () => (await log.run(runId)).wait?.until);
     await cluster.skip(3_600_000);
     for (const [n, runId] of runIds.entries()) {
       const results = textsOf(words[n]).flatMap((text) => [`For ${text}`, `Noted ${text}`]);
       assert.deepEqual(await log.result(runId), { epoch: 2, results, ...(n === 0 && { failure: "callback_failed" }) });
     }
     await until("the outside caller has its answers", () => output.stdout.endsWith("\n"));
-    assert.deepEqual(JSON.parse(output.stdout), textsOf("outlander").map((text) => `For ${text}`));
+    assert.deepEqual(
+      JSON.parse(output.stdout),
+      textsOf("outlander").map((text) => `For ${text}`),
+    );
     assert.deepEqual(await Promise.all(runIds.map(wordsIn)), [["apricot"], ["bramble"]]);
     assert.equal(requests.length, 27);
-    assert.match(output.stderr.match(/^runlog: .*/gm).join("\n"), /^runlog: a callback has thrown .* outlander has an overdue invoice$/);
+    assert.match(
+      output.stderr.match(/^runlog: .*/gm).join("\n"),
+      /^runlog: a callback has thrown .* outlander has an overdue invoice$/,
+    );
   });
 }
 
 it("the same host mixes the words up if it does not name its runs, and warns once", async (t) => {
   const { runIds, requests, output } = await start(t, source, false);
-  await until("the first tenant has the word of the second", async () => requests.length >= 9 && (await wordsIn(runIds[0])).includes("bramble"));
+  await until(
+    "the first tenant has the word of the second",
+    async () => requests.length >= 9 && (await wordsIn(runIds[0])).includes("bramble"),
+  );
   assert.equal(output.stderr.match(/several runs are open.*fetchFor\(run\)/g).length, 1);
 });

@@ -7,10 +7,13 @@ import { provideBinary } from "../../js/tests/stage.js";
 import { startMock } from "./mock.js";
 
 // Some libraries call out by themselves. Such a request must fail the tests, and must not leave the machine.
-const { fetch } = globalThis, foreign = [];
+const { fetch } = globalThis,
+  foreign = [];
 globalThis.fetch = (input, init) => {
   const { hostname, protocol } = new URL(input.url ?? input);
-  return hostname === "127.0.0.1" || protocol === "data:" ? fetch(input, init) : Promise.reject(new Error(`${foreign.push(hostname)} requests to other hosts`));
+  return hostname === "127.0.0.1" || protocol === "data:"
+    ? fetch(input, init)
+    : Promise.reject(new Error(`${foreign.push(hostname)} requests to other hosts`));
 };
 
 provideBinary();
@@ -26,15 +29,27 @@ export const recordsOf = async (runId) => (await read(`${runId}/records`)).recor
 
 /** play runs an agent on a new host. With the `runId` of a run that was given up, it takes that over. `stop` gives the run up. */
 export async function play(agent, options) {
-  const log = runlog(cluster.url, { fetch }), controller = new AbortController();
+  const log = runlog(cluster.url, { fetch }),
+    controller = new AbortController();
   const stop = () => (controller.abort(), new Promise(() => {}));
-  const { runId, done } = await log.record((run) => agent(run, stop), { signal: controller.signal, waitMs: 30_000, ...options });
+  const { runId, done } = await log.record((run) => agent(run, stop), {
+    signal: controller.signal,
+    waitMs: 30_000,
+    ...options,
+  });
   const outcome = await done;
   await log.close();
-  const [{ messages }, { events }, records] = await Promise.all([read(`${runId}/transcript`), read(`${runId}/events?limit=1000`), recordsOf(runId)]);
+  const [{ messages }, { events }, records] = await Promise.all([
+    read(`${runId}/transcript`),
+    read(`${runId}/events?limit=1000`),
+    recordsOf(runId),
+  ]);
   return { ...outcome, runId, messages, events: events.map(({ event }) => event), records };
 }
 
 /** said returns a transcript as lines. */
-export const said = ({ messages }) => messages.flatMap(({ role, content, toolCalls = [] }) =>
-  [...(content ? [`${role}: ${content}`] : []), ...toolCalls.map((call) => `call: ${call.function.name}${call.function.arguments}`)]);
+export const said = ({ messages }) =>
+  messages.flatMap(({ role, content, toolCalls = [] }) => [
+    ...(content ? [`${role}: ${content}`] : []),
+    ...toolCalls.map((call) => `call: ${call.function.name}${call.function.arguments}`),
+  ]);

@@ -35,8 +35,12 @@ function withOwnLoop(format) {
     const { [provider.list]: prompt } = await historyFor(run, format, { model: "m" });
     const send = fetchFor(run, { fetch: model.fetch, retry: { attempts: 1 } });
     for (;;) {
-      const response = await send(origin + provider.path, { method: "POST", body: JSON.stringify({ model: "m", max_tokens: 1000, [provider.list]: prompt }) });
-      const body = await response.json(), { call } = model;
+      const response = await send(origin + provider.path, {
+        method: "POST",
+        body: JSON.stringify({ model: "m", max_tokens: 1000, [provider.list]: prompt }),
+      });
+      const body = await response.json(),
+        { call } = model;
       assert.ok(response.ok, body.error?.message);
       if (!call) return;
       prompt.push(...provider.added(body), provider.result(call.id, shown(await run.tool(call.id, () => call.result))));
@@ -52,16 +56,27 @@ const agents = {
     rejects: "audio",
     async answer(run, model) {
       const openai = createOpenAI({ apiKey: "none", baseURL: `${origin}/v1`, fetch: model.fetch });
-      const read = { inputSchema: jsonSchema({ type: "object" }), execute: () => model.call.result, toModelOutput: ({ output }) => ({ type: "text", value: shown(output) }) };
+      const read = {
+        inputSchema: jsonSchema({ type: "object" }),
+        execute: () => model.call.result,
+        toModelOutput: ({ output }) => ({ type: "text", value: shown(output) }),
+      };
       const streaming = wrapLanguageModel({ model: openai("gpt-5"), middleware: simulateStreamingMiddleware() });
-      await invoke(run, streamText, { model: streaming, onError() {}, tools: { read, web_search: openai.tools.webSearch() }, stopWhen: stepCountIs(20) });
+      await invoke(run, streamText, {
+        model: streaming,
+        onError() {},
+        tools: { read, web_search: openai.tools.webSearch() },
+        stopWhen: stepCountIs(20),
+      });
     },
   },
 };
 
 /** play returns the model and the error of each turn, and the number of summaries. */
 async function play({ provider, answer, rejects }, chat, summarizes) {
-  const log = runlog(cluster.url, { leaseMs: 120_000 }), id = crypto.randomUUID(), turns = [];
+  const log = runlog(cluster.url, { leaseMs: 120_000 }),
+    id = crypto.randomUUID(),
+    turns = [];
   let summaries = 0;
   const summarize = {
     aboveChars: (limits.tokens * 4) / 2,
@@ -71,7 +86,11 @@ async function play({ provider, answer, rejects }, chat, summarizes) {
     },
   };
   let ended;
-  const served = log.serve((run) => answer(run, turns.at(-1).model), { agent: id, onEnd: (end) => ended.resolve(end), ...(summarizes && { summarize }) });
+  const served = log.serve((run) => answer(run, turns.at(-1).model), {
+    agent: id,
+    onEnd: (end) => ended.resolve(end),
+    ...(summarizes && { summarize }),
+  });
   try {
     for (const [n, turn] of chat.entries()) {
       ended = Promise.withResolvers();
@@ -87,14 +106,23 @@ async function play({ provider, answer, rejects }, chat, summarizes) {
 }
 
 /** fillOfTurn returns the part of the limits that one turn takes as its agent sends it. */
-const fillOfTurn = ({ files, results, thinks, says }) => fillOf([files, results.map(shown), " ".repeat(thinks + says + 300 * results.length)]);
+const fillOfTurn = ({ files, results, thinks, says }) =>
+  fillOf([files, results.map(shown), " ".repeat(thinks + says + 300 * results.length)]);
 
 async function checkLaws(agent, chat) {
-  assert.ok(chat.every((turn) => fillOfTurn(turn) < 1 / 4), "each drawn turn is small");
-  const plain = await play(agent, chat, false), short = await play(agent, chat, true);
+  assert.ok(
+    chat.every((turn) => fillOfTurn(turn) < 1 / 4),
+    "each drawn turn is small",
+  );
+  const plain = await play(agent, chat, false),
+    short = await play(agent, chat, true);
   let isSmall = true;
   for (const [n, { model, error }] of short.turns.entries()) {
-    const without = plain.turns[n], where = `after ${chat.slice(0, n + 1).map(({ kind }) => kind).join(", ")}`;
+    const without = plain.turns[n],
+      where = `after ${chat
+        .slice(0, n + 1)
+        .map(({ kind }) => kind)
+        .join(", ")}`;
     assert.ok(!error || without.error, `${where}, only the chat with summaries fails: ${error}`);
     assert.ok(!error, `${where}, the chat stops: ${error}`);
     isSmall &&= without.model.fill < 1 / 10 && !chat[n].transforms;
@@ -111,7 +139,8 @@ const quick = { work: Object.keys(agents), tools: ["ai-sdk"], photos: [] };
 for (let seed = Number(FIRST); seed < Number(FIRST) + Number(CHATS ?? 1); seed++) {
   for (const theme of Object.keys(themes)) {
     for (const [name, agent] of Object.entries(agents)) {
-      if (CHATS || quick[theme].includes(name)) it(`seed ${seed}: ${theme} with ${name}`, () => checkLaws(agent, drawChat(`${seed} ${name}`, theme)));
+      if (CHATS || quick[theme].includes(name))
+        it(`seed ${seed}: ${theme} with ${name}`, () => checkLaws(agent, drawChat(`${seed} ${name}`, theme)));
     }
   }
 }

@@ -13,7 +13,10 @@ async function ask(run, { path, body, frames }) {
   let requests = 0;
   const text = frames?.map((frame) => `data: ${JSON.stringify(frame)}\n\n`).join("") ?? JSON.stringify(body);
   const send = fetchFor(run, { fetch: async () => (requests++, new Response(text)) });
-  const answer = await send(`http://127.0.0.1/v1${path}`, { method: "POST", body: JSON.stringify({ model: "m", max_tokens: 9, messages: [], stream: Boolean(frames) }) });
+  const answer = await send(`http://127.0.0.1/v1${path}`, {
+    method: "POST",
+    body: JSON.stringify({ model: "m", max_tokens: 9, messages: [], stream: Boolean(frames) }),
+  });
   await answer.text();
   return [answer.status, requests];
 }
@@ -33,6 +36,8 @@ it("a tool keeps its step if an older host has misread the name of its call", as
     await run.step(`call:pay:${hash("sha256", "{}").slice(0, 8)}`, () => "paid");
     await stop();
   });
-  const { result } = await play(async (run) => (await ask(run, unusual), durableTool("pay", () => "paid again")({})), { runId });
+  const { result } = await play(async (run) => (await ask(run, unusual), durableTool("pay", () => "paid again")({})), {
+    runId,
+  });
   assert.equal(result, "paid");
 });

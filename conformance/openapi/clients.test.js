@@ -11,7 +11,12 @@ after(() => cluster.stop());
 const description = await (await fetch(`${cluster.urls[0]}/openapi.json`)).text();
 mkdirSync("generated", { recursive: true });
 writeFileSync("generated/openapi.json", description);
-const env = { ...process.env, RUNLOG_SERVER: cluster.urls[0], REDOCLY_TELEMETRY: "off", REDOCLY_SUPPRESS_UPDATE_NOTICE: "true" };
+const env = {
+  ...process.env,
+  RUNLOG_SERVER: cluster.urls[0],
+  REDOCLY_TELEMETRY: "off",
+  REDOCLY_SUPPRESS_UPDATE_NOTICE: "true",
+};
 
 /** @param {string} command */
 function run(command) {
@@ -26,7 +31,8 @@ test("Redocly finds no error", () => {
 
 test("no schema makes a generator drop members or bits", () => {
   JSON.parse(description, (name, schema) => {
-    if (schema?.type === "object") assert(schema.properties || schema.allOf || schema.additionalProperties, `${name} needs additionalProperties`);
+    if (schema?.type === "object")
+      assert(schema.properties || schema.allOf || schema.additionalProperties, `${name} needs additionalProperties`);
     if (schema?.type === "integer") assert(schema.format || schema.maximum < 2 ** 31, `${name} needs format: int64`);
     return schema;
   });
@@ -36,7 +42,8 @@ test("no schema makes a generator drop members or bits", () => {
 test("the name of a oneOf sorts after the names of its objects", () => {
   const { schemas } = JSON.parse(description).components;
   for (const [name, { oneOf = [] }] of Object.entries(schemas)) {
-    for (const member of oneOf.map(({ $ref }) => $ref.split("/").at(-1))) assert(!schemas[member].properties || member < name, `${name} drops fields of ${member}`);
+    for (const member of oneOf.map(({ $ref }) => $ref.split("/").at(-1)))
+      assert(!schemas[member].properties || member < name, `${name} drops fields of ${member}`);
   }
 });
 

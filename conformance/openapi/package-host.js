@@ -11,13 +11,16 @@ async function call(service, ...values) {
   return answer.json();
 }
 
-runlog(process.argv.slice(2)).serve(async (run) => {
-  const euros = await run.step("model", async (step) => {
-    step.text("It costs ");
-    const euros = await call("model", run.messages[0].content);
-    step.text(`${euros}.`);
-    return euros;
-  });
-  const receipt = await run.step("charge", ({ key }) => call("charge", euros, key));
-  await run.step("mail", ({ key }) => call("mail", receipt, key));
-}, { agent: "shop" });
+runlog(process.argv.slice(2)).serve(
+  async (run) => {
+    const euros = await run.step("model", async (step) => {
+      step.text("It costs ");
+      const euros = await call("model", run.messages[0].content);
+      step.text(`${euros}.`);
+      return euros;
+    });
+    const receipt = await run.step("charge", ({ key }) => call("charge", euros, key));
+    await run.step("mail", ({ key }) => call("mail", receipt, key));
+  },
+  { agent: "shop" },
+);

@@ -5,7 +5,8 @@ import { after, afterEach, test } from "node:test";
 import { startCluster } from "../../js/tests/stage.js";
 import { accessible, closePages, cluster, darkAndNarrow, open, stop, until } from "./stage.js";
 
-const node = await startCluster({ secure: true, single: true, binary: cluster.binary }), [url] = node.urls;
+const node = await startCluster({ secure: true, single: true, binary: cluster.binary }),
+  [url] = node.urls;
 after(async () => {
   await node.stop();
   await stop();
@@ -14,16 +15,24 @@ afterEach(closePages);
 
 /** @param {string} method @param {string} path @param {object} [body] */
 async function api(method, path, body) {
-  const answer = await node.fetch(url + path, { method, body: JSON.stringify(body), headers: { authorization: `Bearer ${node.root}` } }), json = await answer.json();
+  const answer = await node.fetch(url + path, {
+      method,
+      body: JSON.stringify(body),
+      headers: { authorization: `Bearer ${node.root}` },
+    }),
+    json = await answer.json();
   assert.ok(answer.ok, `${path}: ${JSON.stringify(json)}`);
   return json;
 }
 await until("the level of jobs", async () => (await api("GET", "/v1/access")).level >= 11);
 
 /** @param {string} path */
-const visit = (path, credential = node.root) => open(path, {
-  url, prepare: async (page) => void await page.addInitScript((value) => sessionStorage.setItem("runlog.credential", value), credential),
-});
+const visit = (path, credential = node.root) =>
+  open(path, {
+    url,
+    prepare: async (page) =>
+      void (await page.addInitScript((value) => sessionStorage.setItem("runlog.credential", value), credential)),
+  });
 
 /** @param {string} runId @param {object} [options] */
 const ask = (runId, options) => api("POST", "/v1/runs", { runId, keepWaiting: true, input: {}, ...options });
@@ -34,7 +43,9 @@ test("the page shows the queues, and pauses and resumes agents", async () => {
   await ask("unnamed");
   await api("PATCH", `/v1/agents/${encodeURIComponent(agent)}`, { concurrency: 1 });
   await api("POST", "/v1/claims", { holder: "host-a", agent, leaseMs: 600_000 });
-  const { page, errors } = await visit("/ui/agents"), row = page.locator(`tr[data-agent="${agent}"]`), unnamed = page.locator('tr[data-agent=""]');
+  const { page, errors } = await visit("/ui/agents"),
+    row = page.locator(`tr[data-agent="${agent}"]`),
+    unnamed = page.locator('tr[data-agent=""]');
   await row.getByText("2 for a limit").waitFor();
   assert.match(await row.locator("td").nth(2).innerText(), /^1\s+at most 1$/);
   await unnamed.getByText("no host").waitFor();
@@ -66,9 +77,19 @@ test("the page shows the queues, and pauses and resumes agents", async () => {
 });
 
 test("the page shows the schedules of a prefix, page by page", async () => {
-  await Promise.all(Array.from({ length: 51 }, (_, n) => api("PUT", `/v1/schedules/acme:${100 + n}`, { cron: "0 7 29 2 *", zone: "Europe/Berlin", agent: "digest", paused: n === 1 })));
+  await Promise.all(
+    Array.from({ length: 51 }, (_, n) =>
+      api("PUT", `/v1/schedules/acme:${100 + n}`, {
+        cron: "0 7 29 2 *",
+        zone: "Europe/Berlin",
+        agent: "digest",
+        paused: n === 1,
+      }),
+    ),
+  );
   await api("PUT", "/v1/schedules/beta:often", { cron: "@every 1s", agent: "often" });
-  const { page, errors } = await visit("/ui/agents"), row = (/** @type {string} */ id) => page.locator(`tr[data-schedule-id="${id}"]`);
+  const { page, errors } = await visit("/ui/agents"),
+    row = (/** @type {string} */ id) => page.locator(`tr[data-schedule-id="${id}"]`);
   assert.match(await row("acme:100").innerText(), /agent digest.*0 7 29 2 \*\s+Europe\/Berlin(.*?2[89] Feb \d{4}){3}/s);
   await row("acme:101").getByText("paused").waitFor();
   await page.getByRole("button", { name: "Next schedules" }).click();
@@ -88,7 +109,8 @@ test("the page shows the schedules of a prefix, page by page", async () => {
 });
 
 test("the page offers only what a key may do", async () => {
-  const key = async (/** @type {object} */ grant) => (await api("POST", "/v1/keys", { name: "visitor", grants: [grant] })).key;
+  const key = async (/** @type {object} */ grant) =>
+    (await api("POST", "/v1/keys", { name: "visitor", grants: [grant] })).key;
   await ask("watched", { agent: "watched" });
   for (const id of ["own:digest", "other:digest"]) await api("PUT", `/v1/schedules/${id}`, { cron: "@monthly" });
   const observer = await visit("/ui/agents", await key({ may: ["observe"] }));
@@ -101,19 +123,35 @@ test("the page offers only what a key may do", async () => {
 });
 
 test("with UUIDs, each row shows its agent and what it waits for, also on a phone", async () => {
-  const runId = `uuid-${crypto.randomUUID()}`, agent = "refunds";
-  await ask(runId, { agent, threadId: crypto.randomUUID(), input: { messages: [{ id: "q", role: "user", content: "Please refund my order from last Tuesday." }] } });
+  const runId = `uuid-${crypto.randomUUID()}`,
+    agent = "refunds";
+  await ask(runId, {
+    agent,
+    threadId: crypto.randomUUID(),
+    input: { messages: [{ id: "q", role: "user", content: "Please refund my order from last Tuesday." }] },
+  });
   await api("POST", "/v1/claims", { holder: "host-7f3a9c", agent, leaseMs: 600_000 });
-  const body = JSON.stringify({ type: "RUN_FINISHED", outcome: { type: "interrupt", interrupts: [{ id: "ok", reason: "approval" }] } });
-  await node.fetch(`${url}/v1/runs/${runId}/events`, { method: "POST", body, headers: { authorization: `Bearer ${node.root}`, "run-epoch": "1" } });
-  const { page, errors } = await visit("/ui/?prefix=uuid-"), row = page.locator(`tr[data-run-id="${runId}"]`);
+  const body = JSON.stringify({
+    type: "RUN_FINISHED",
+    outcome: { type: "interrupt", interrupts: [{ id: "ok", reason: "approval" }] },
+  });
+  await node.fetch(`${url}/v1/runs/${runId}/events`, {
+    method: "POST",
+    body,
+    headers: { authorization: `Bearer ${node.root}`, "run-epoch": "1" },
+  });
+  const { page, errors } = await visit("/ui/?prefix=uuid-"),
+    row = page.locator(`tr[data-run-id="${runId}"]`);
   await row.getByText("waits for a decision").waitFor();
   for (const width of [1280, 700, 390]) {
     await page.setViewportSize({ width, height: 800 });
-    assert.ok(await row.getByRole("link", { name: agent }).evaluate((link) => {
-      const { right, top } = link.getBoundingClientRect();
-      return document.elementFromPoint(right - 2, top + 5) === link;
-    }), `the agent is hidden at ${width}`);
+    assert.ok(
+      await row.getByRole("link", { name: agent }).evaluate((link) => {
+        const { right, top } = link.getBoundingClientRect();
+        return document.elementFromPoint(right - 2, top + 5) === link;
+      }),
+      `the agent is hidden at ${width}`,
+    );
     await accessible(page);
   }
   assert.doesNotMatch(await row.innerText(), /host-7f3a9c/);

@@ -2,7 +2,20 @@
 // The labels of tool calls, and the card for several calls.
 import assert from "node:assert/strict";
 import { after, afterEach, test } from "node:test";
-import { accessible, api, applied, call, closePages, darkAndNarrow, open, post, result, stop, until, Writer } from "./stage.js";
+import {
+  accessible,
+  api,
+  applied,
+  call,
+  closePages,
+  darkAndNarrow,
+  open,
+  post,
+  result,
+  stop,
+  until,
+  Writer,
+} from "./stage.js";
 
 /** @import { Page } from "playwright-core" */
 
@@ -11,32 +24,55 @@ afterEach(closePages);
 
 /** Waits until the calls of a page have these labels, by id. Times are left out. @param {Page} page @param {Record<string, string>} wanted */
 async function labelled(page, wanted) {
-  const labels = () => page.locator("[role=log] .tool").evaluateAll((calls) => Object.fromEntries(calls.map((c) => [c.getAttribute("data-tool-call-id"), c.querySelector(".took b")?.textContent ?? ""])));
-  await until("the labels", async () => JSON.stringify(await labels()) === JSON.stringify(wanted)).catch(async () => assert.deepEqual(await labels(), wanted));
+  const labels = () =>
+    page
+      .locator("[role=log] .tool")
+      .evaluateAll((calls) =>
+        Object.fromEntries(
+          calls.map((c) => [c.getAttribute("data-tool-call-id"), c.querySelector(".took b")?.textContent ?? ""]),
+        ),
+      );
+  await until("the labels", async () => JSON.stringify(await labels()) === JSON.stringify(wanted)).catch(async () =>
+    assert.deepEqual(await labels(), wanted),
+  );
 }
 
 /** @param {object[]} interrupts */
-const asks = (...interrupts) => ({ type: "RUN_FINISHED", outcome: { type: "interrupt", interrupts: interrupts.map((asked) => ({ reason: "approval", ...asked })) } });
+const asks = (...interrupts) => ({
+  type: "RUN_FINISHED",
+  outcome: { type: "interrupt", interrupts: interrupts.map((asked) => ({ reason: "approval", ...asked })) },
+});
 /** @param {string} interruptId @param {unknown} payload */
 const decision = (interruptId, payload) => ({ interruptId, status: "resolved", payload });
 
 /** The message of LangChain's HumanInTheLoopMiddleware. @param {[name: string, args: string, allowed?: string[]][]} calls */
 function review(...calls) {
-  const requests = calls.map(([name, args]) => `{"name": "${name}", "args": ${args}, "description": "Check <b>${name}</b>"}`);
-  const configs = calls.map(([name, , allowed = ["approve", "edit", "reject"]]) => ({ action_name: name, allowed_decisions: allowed }));
+  const requests = calls.map(
+    ([name, args]) => `{"name": "${name}", "args": ${args}, "description": "Check <b>${name}</b>"}`,
+  );
+  const configs = calls.map(([name, , allowed = ["approve", "edit", "reject"]]) => ({
+    action_name: name,
+    allowed_decisions: allowed,
+  }));
   return `{"action_requests": [${requests.join(", ")}], "review_configs": ${JSON.stringify(configs)}}`;
 }
 
 test("a thread labels each call by what has happened to it", async () => {
-  const threadId = "labels", lost = await Writer.create("lost", { threadId });
+  const threadId = "labels",
+    lost = await Writer.create("lost", { threadId });
   await lost.add(...call("forgotten", "search", "{}"), { type: "RUN_ERROR", message: "down" });
   const asking = await Writer.create("asking", { threadId });
   await asking.add(...call("found", "search", "{}"));
   await applied();
-  const { page, errors } = await open(`/ui/threads/${threadId}`), before = { forgotten: "without a result", found: "" };
+  const { page, errors } = await open(`/ui/threads/${threadId}`),
+    before = { forgotten: "without a result", found: "" };
   await labelled(page, { ...before, found: "running" });
-  await asking.add(result("found", "order 7"), ...call("pay", "refund", '{"euros":30}'), ...call("mail", "email", "{}"),
-    asks({ id: "i-pay", toolCallId: "pay" }, { id: "i-mail", toolCallId: "mail" }));
+  await asking.add(
+    result("found", "order 7"),
+    ...call("pay", "refund", '{"euros":30}'),
+    ...call("mail", "email", "{}"),
+    asks({ id: "i-pay", toolCallId: "pay" }, { id: "i-mail", toolCallId: "mail" }),
+  );
   await labelled(page, { ...before, pay: "waits for approval", mail: "waits for approval" });
   await accessible(page);
   const { page: ofRun } = await open("/ui/runs/asking");
@@ -44,28 +80,51 @@ test("a thread labels each call by what has happened to it", async () => {
   await page.bringToFront();
 
   const resume = [decision("i-pay", { approved: true }), decision("i-mail", { approved: false })];
-  await post("/v1/runs", { runId: "paying", threadId, agent: "cashier", takeoverMs: 600_000, input: { resume } }, { "Idempotency-Key": "paying" });
+  await post(
+    "/v1/runs",
+    { runId: "paying", threadId, agent: "cashier", takeoverMs: 600_000, input: { resume } },
+    { "Idempotency-Key": "paying" },
+  );
   await labelled(page, { ...before, pay: "without a result", mail: "denied" }); // it has no host yet
-  const { runs: [{ epoch }] } = await post("/v1/claims", { holder: "host-a", agent: "cashier", leaseMs: 600_000 }, { "Idempotency-Key": "cashier" });
+  const {
+    runs: [{ epoch }],
+  } = await post(
+    "/v1/claims",
+    { holder: "host-a", agent: "cashier", leaseMs: 600_000 },
+    { "Idempotency-Key": "cashier" },
+  );
   await labelled(page, { ...before, pay: "running", mail: "denied" });
-  await new Writer("paying", epoch).add({ ...result("mail", '{"status":"denied"}'), metadata: { denied: true } }, result("pay", "paid"), { type: "RUN_ERROR", message: "down" });
+  await new Writer("paying", epoch).add(
+    { ...result("mail", '{"status":"denied"}'), metadata: { denied: true } },
+    result("pay", "paid"),
+    { type: "RUN_ERROR", message: "down" },
+  );
   await page.locator(".question").first().waitFor(); // the interrupts have reopened
   await labelled(page, { ...before, pay: "", mail: "denied" });
 
-  await Writer.create("denying", { threadId, input: { resume: [decision("i-pay", { approved: false }), decision("i-mail", { approved: true })] } });
+  await Writer.create("denying", {
+    threadId,
+    input: { resume: [decision("i-pay", { approved: false }), decision("i-mail", { approved: true })] },
+  });
   await page.locator('[data-interrupt-id="i-pay"][data-verdict=Denied]').waitFor();
   await labelled(page, { ...before, pay: "", mail: "running" }); // the money is gone, and the denial is taken back
   assert.deepEqual(errors, []);
 });
 
 test("a call that repeats the id of a denied one has its own label", async () => {
-  const threadId = "repeated", first = await Writer.create("first", { threadId });
-  await first.add(...call("c", "refund", '{"euros":900}'), asks({ id: "i-1", toolCallId: "c", metadata: { "runlog.expects": "approval" } }));
+  const threadId = "repeated",
+    first = await Writer.create("first", { threadId });
+  await first.add(
+    ...call("c", "refund", '{"euros":900}'),
+    asks({ id: "i-1", toolCallId: "c", metadata: { "runlog.expects": "approval" } }),
+  );
   const second = await Writer.create("second", { threadId, input: { resume: [decision("i-1", { approved: false })] } });
   await second.add(result("c", "not paid"), ...call("c", "refund", '{"euros":90}'));
   await applied();
   const { page } = await open(`/ui/threads/${threadId}`);
-  const ids = (await api(`/v1/threads/${threadId}`)).messages.flatMap((/** @type {any} */ m) => m.toolCalls ?? []).map((/** @type {any} */ c) => c.id);
+  const ids = (await api(`/v1/threads/${threadId}`)).messages
+    .flatMap((/** @type {any} */ m) => m.toolCalls ?? [])
+    .map((/** @type {any} */ c) => c.id);
   assert.equal(ids.length, 2);
   await labelled(page, { [ids[0]]: "denied", [ids[1]]: "running" });
   await second.add(asks({ id: "i-2", toolCallId: "c" }));
@@ -73,7 +132,8 @@ test("a call that repeats the id of a denied one has its own label", async () =>
 });
 
 test("a tool that goes on after a no is not labelled as denied", async () => {
-  const threadId = "wrapping", first = await Writer.create("asks-itself", { threadId });
+  const threadId = "wrapping",
+    first = await Writer.create("asks-itself", { threadId });
   await first.add(...call("order", "order", "{}"), asks({ id: "wrap", toolCallId: "order", message: "Gift wrap?" }));
   const second = await Writer.create("goes-on", { threadId, input: { resume: [decision("wrap", false)] } });
   await second.add(result("order", "ordered without paper"));
@@ -82,27 +142,49 @@ test("a tool that goes on after a no is not labelled as denied", async () => {
 });
 
 test("the card of LangChain's middleware shows each call, and Approve covers all", async () => {
-  const threadId = "review", run = await Writer.create("reviewed", { threadId }), args = '{"order": 12345678901234567890, "note": "a \\" ] }"}';
-  await run.add(...call("look", "search", "{}"), ...call("pay", "refund", args), ...call("mail", "email", '{"to":["ana"]}'),
-    asks({ id: "all", message: review(["refund", args], ["email", '{"to": ["ana"]}']) }));
+  const threadId = "review",
+    run = await Writer.create("reviewed", { threadId }),
+    args = '{"order": 12345678901234567890, "note": "a \\" ] }"}';
+  await run.add(
+    ...call("look", "search", "{}"),
+    ...call("pay", "refund", args),
+    ...call("mail", "email", '{"to":["ana"]}'),
+    asks({ id: "all", message: review(["refund", args], ["email", '{"to": ["ana"]}']) }),
+  );
   await applied();
-  const { page, errors } = await open(`/ui/threads/${threadId}`), card = page.locator(".question");
+  const { page, errors } = await open(`/ui/threads/${threadId}`),
+    card = page.locator(".question");
   await labelled(page, { look: "without a result", pay: "waits for approval", mail: "waits for approval" });
   assert.equal(await card.locator(".asked").textContent(), "Run all 2 calls: refund, email?");
-  assert.deepEqual((await card.locator(".wanted").allInnerTexts()).map((text) => text.replace(/\s+/g, " ")),
-    ['refund { "order": 12345678901234567890, "note": "a \\" ] }" } Check <b>refund</b>', 'email { "to": [ "ana" ] } Check <b>email</b>']);
+  assert.deepEqual(
+    (await card.locator(".wanted").allInnerTexts()).map((text) => text.replace(/\s+/g, " ")),
+    [
+      'refund { "order": 12345678901234567890, "note": "a \\" ] }" } Check <b>refund</b>',
+      'email { "to": [ "ana" ] } Check <b>email</b>',
+    ],
+  );
   await darkAndNarrow(page);
   await accessible(page);
   await card.getByRole("button", { name: "Approve" }).click();
   await page.waitForURL(/\/ui\/runs\//);
-  assert.deepEqual((await api(`/v1/threads/${threadId}?consistency=linearizable`)).interrupts[0].response, { approved: true });
+  assert.deepEqual((await api(`/v1/threads/${threadId}?consistency=linearizable`)).interrupts[0].response, {
+    approved: true,
+  });
   assert.deepEqual(errors, []);
 });
 
 test("LangChain's decisions label each of two equal calls", async () => {
-  const threadId = "decisions", run = await Writer.create("twice", { threadId });
-  await run.add(...call("one", "refund", "{}"), ...call("two", "refund", "{}"), asks({ id: "both", message: review(["refund", "{}"], ["refund", "{}"]) }));
-  const next = await Writer.create("half", { threadId, input: { resume: [decision("both", { decisions: [{ type: "reject" }, { type: "approve" }] })] } });
+  const threadId = "decisions",
+    run = await Writer.create("twice", { threadId });
+  await run.add(
+    ...call("one", "refund", "{}"),
+    ...call("two", "refund", "{}"),
+    asks({ id: "both", message: review(["refund", "{}"], ["refund", "{}"]) }),
+  );
+  const next = await Writer.create("half", {
+    threadId,
+    input: { resume: [decision("both", { decisions: [{ type: "reject" }, { type: "approve" }] })] },
+  });
   await next.add(result("one", "User rejected the tool call"));
   await applied();
   await labelled((await open(`/ui/threads/${threadId}`)).page, { one: "denied", two: "running" });
@@ -118,15 +200,29 @@ test("a card has no Approve if a call allows none, or cannot be shown whole", as
     await applied();
     const card = (await open(`/ui/threads/barred-${i}`)).page.locator(".question");
     await card.getByText(reason).waitFor();
-    assert.deepEqual([await card.getByRole("button", { name: "Approve" }).count(), await card.getByRole("button", { name: "Deny" }).count()], [0, 1]);
+    assert.deepEqual(
+      [
+        await card.getByRole("button", { name: "Approve" }).count(),
+        await card.getByRole("button", { name: "Deny" }).count(),
+      ],
+      [0, 1],
+    );
     assert.equal(await card.locator("textarea").inputValue(), '{"approved": false}');
   }
 });
 
 test("a card has no Deny if a call allows no rejection", async () => {
-  await (await Writer.create("undeniable")).add(asks({ id: "barred", message: review(["search", "{}"], ["wire", "{}", ["approve"]]) }));
+  await (
+    await Writer.create("undeniable")
+  ).add(asks({ id: "barred", message: review(["search", "{}"], ["wire", "{}", ["approve"]]) }));
   await applied();
   const card = (await open("/ui/threads/undeniable")).page.locator(".question");
   await card.getByText("wire allows no denial.").waitFor();
-  assert.deepEqual([await card.getByRole("button", { name: "Approve" }).count(), await card.getByRole("button", { name: "Deny" }).count()], [1, 0]);
+  assert.deepEqual(
+    [
+      await card.getByRole("button", { name: "Approve" }).count(),
+      await card.getByRole("button", { name: "Deny" }).count(),
+    ],
+    [1, 0],
+  );
 });

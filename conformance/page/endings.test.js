@@ -8,7 +8,14 @@ after(stop);
 afterEach(closePages);
 
 /** Returns the next run of an agent. @param {string} agent */
-const claim = async (agent) => (await post("/v1/claims", { holder: "host-a", agent, leaseMs: 600_000, waitMs: 30_000 }, { "Idempotency-Key": agent })).runs[0];
+const claim = async (agent) =>
+  (
+    await post(
+      "/v1/claims",
+      { holder: "host-a", agent, leaseMs: 600_000, waitMs: 30_000 },
+      { "Idempotency-Key": agent },
+    )
+  ).runs[0];
 
 /** @param {string} id @param {string} route @param {unknown} body */
 const asHost = (id, route, body) => post(`/v1/runs/${encodeURIComponent(id)}/${route}`, body, { "Run-Epoch": "1" });
@@ -19,8 +26,13 @@ test("a run shows its timeout and its deferred children, and a retry after their
   const { page, url, errors } = await open("/ui/runs/order");
   await page.getByText("Timeout 2 h, from its first host").waitFor();
   await claim("shop");
-  const { calls: [cleanup, refund] } = await asHost("order", "calls", {
-    calls: [{ key: "cleanup", agent: "cleanup", defer: {} }, { key: "refund", agent: "refunds", defer: { on: ["cancelled", "lost"] } }],
+  const {
+    calls: [cleanup, refund],
+  } = await asHost("order", "calls", {
+    calls: [
+      { key: "cleanup", agent: "cleanup", defer: {} },
+      { key: "refund", agent: "refunds", defer: { on: ["cancelled", "lost"] } },
+    ],
   });
   await page.getByText(/^Timeout 2 h, .* left$/).waitFor();
   await page.locator(`[data-child-run-id="${refund.runId}"]`, { hasText: /waits for its caller\s*deferred/ }).waitFor();
@@ -43,7 +55,10 @@ test("a run shows its timeout and its deferred children, and a retry after their
   page.once("dialog", (dialog) => void dialog.dismiss());
   await force.click();
   assert.deepEqual((await api("/v1/runs?parentRunId=order&consistency=linearizable")).runs, []);
-  page.once("dialog", (dialog) => void (dialog.message().includes("things that are gone") ? dialog.accept() : dialog.dismiss()));
+  page.once(
+    "dialog",
+    (dialog) => void (dialog.message().includes("things that are gone") ? dialog.accept() : dialog.dismiss()),
+  );
   await force.click();
   await page.getByRole("link", { name: "retry of order" }).waitFor();
   assert.deepEqual(errors, []);
@@ -54,7 +69,9 @@ test("a run that has timed out says so, and so does a child whose question has e
   await until("the timeout", async () => (await api("/v1/runs/slow?consistency=linearizable")).stoppedBy);
   await api("/v1/runs/slow/lease?takeoverMs=0", { method: "DELETE", headers: { "Run-Epoch": "1" } });
   await post("/v1/runs", { runId: "patient", holder: "host-a", leaseMs: 600_000 });
-  const { calls: [child] } = await asHost("patient", "calls", { calls: [{ key: "approval", agent: "asker" }] });
+  const {
+    calls: [child],
+  } = await asHost("patient", "calls", { calls: [{ key: "approval", agent: "asker" }] });
   await claim("asker");
   const interrupts = [{ id: "ok", reason: "approval", expiresAt: "2020-01-01T00:00:00Z" }];
   await asHost(child.runId, "events", { type: "RUN_FINISHED", outcome: { type: "interrupt", interrupts } });

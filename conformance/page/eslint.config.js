@@ -6,7 +6,13 @@ export default [
   js.configs.recommended,
   {
     languageOptions: { ecmaVersion: 2025, globals: globals.browser },
-    rules: { "no-empty": ["error", { allowEmptyCatch: true }], "no-unused-vars": ["error", { argsIgnorePattern: "^_" }], "no-control-regex": "off", eqeqeq: "error", "prefer-const": "error" },
+    rules: {
+      "no-empty": ["error", { allowEmptyCatch: true }],
+      "no-unused-vars": ["error", { argsIgnorePattern: "^_" }],
+      "no-control-regex": "off",
+      eqeqeq: "error",
+      "prefer-const": "error",
+    },
   },
   { files: ["*.js"], languageOptions: { globals: { ...globals.node, ...globals.browser } } },
 ];

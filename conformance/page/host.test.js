@@ -10,8 +10,15 @@ import { accessible, closePages, cluster, darkAndNarrow, open, stop, until } fro
 /** @typedef {import("../../js/index.js").ServeContext} Context */
 
 // With one node, each read has all writes.
-const node = await startCluster({ secure: true, single: true, binary: cluster.binary }), [url] = node.urls;
-const host = runlog(url, { access: node.root, fetch: node.fetch, holder: "host-a", leaseMs: 600_000, takeoverMs: 600_000 });
+const node = await startCluster({ secure: true, single: true, binary: cluster.binary }),
+  [url] = node.urls;
+const host = runlog(url, {
+  access: node.root,
+  fetch: node.fetch,
+  holder: "host-a",
+  leaseMs: 600_000,
+  takeoverMs: 600_000,
+});
 /** The agent of each thread. @type {Map<string, (run: Context) => unknown>} */
 const agents = new Map();
 const serving = host.serve((run) => agents.get(run.threadId)?.(run), { agent: "support", onEnd() {} });
@@ -28,7 +35,12 @@ const markup = `<img src=x onerror="window.hacked=1">`;
 
 /** @param {string} path @param {object} [body] @param {{method?: string, access?: string}} [options] */
 async function api(path, body, { method = body ? "POST" : "GET", access = node.root } = {}) {
-  const answer = await node.fetch(url + path, { method, body: JSON.stringify(body), headers: { authorization: `Bearer ${access}` } }), json = await answer.json();
+  const answer = await node.fetch(url + path, {
+      method,
+      body: JSON.stringify(body),
+      headers: { authorization: `Bearer ${access}` },
+    }),
+    json = await answer.json();
   assert.ok(answer.ok, `${path}: ${JSON.stringify(json)}`);
   return json;
 }
@@ -40,27 +52,37 @@ const ticket = (sub, ...may) => host.ticket([{ may, prefix: "" }], { sub });
 async function ask(threadId, agent, { access, metadata } = {}) {
   agents.set(threadId, agent);
   const input = { messages: [{ id: "question", role: "user", content: `Help with ${threadId}` }] };
-  return /** @type {string} */ ((await api("/v1/runs", { threadId, agent: "support", takeoverMs: 600_000, input, metadata }, { access })).runId);
+  return /** @type {string} */ (
+    (await api("/v1/runs", { threadId, agent: "support", takeoverMs: 600_000, input, metadata }, { access })).runId
+  );
 }
 
 /** @param {string} runId */
 const ended = (runId) => until(`the end of ${runId}`, async () => (await api(`/v1/runs/${runId}`)).ended && runId);
 
 /** @param {string} path @param {string} [credential] @param {(page: Page) => Promise<unknown>} [more] */
-const visit = (path, credential = node.root, more) => open(path, {
-  url,
-  async prepare(page) {
-    await page.addInitScript((value) => sessionStorage.setItem("runlog.credential", value), credential);
-    await more?.(page);
-  },
-});
+const visit = (path, credential = node.root, more) =>
+  open(path, {
+    url,
+    async prepare(page) {
+      await page.addInitScript((value) => sessionStorage.setItem("runlog.credential", value), credential);
+      await more?.(page);
+    },
+  });
 
 /** @param {Page} page @param {string} name */
 const step = (page, name) => page.locator(`.steps > [data-step="${name}"]`);
 
 /** Waits until a list has exactly these rows. @param {Page} page @param {string} attribute @param {string[]} ids */
-const listed = (page, attribute, ...ids) => page.waitForFunction(([name, want]) =>
-  [...document.querySelectorAll(`main [${name}]`)].map((row) => row.getAttribute(name)).sort().join() === want, [attribute, ids.sort().join()]);
+const listed = (page, attribute, ...ids) =>
+  page.waitForFunction(
+    ([name, want]) =>
+      [...document.querySelectorAll(`main [${name}]`)]
+        .map((row) => row.getAttribute(name))
+        .sort()
+        .join() === want,
+    [attribute, ids.sort().join()],
+  );
 
 /** @param {Page} page @param {string[]} errors */
 async function staysText(page, errors) {
@@ -82,16 +104,21 @@ function charging() {
       await tool.step("reserve", () => ({ reservation: `PRIVATE ${markup}` }));
       return `charged ${++outage.charges}`;
     });
-    await run.step("model", function callModel(model) {
-      if (outage.on) throw new RangeError(`429 PRIVATE ${markup}`);
-      model.text("Your card was charged.");
-    }, { retry: { attempts: 3, delayMs: 1 } });
+    await run.step(
+      "model",
+      function callModel(model) {
+        if (outage.on) throw new RangeError(`429 PRIVATE ${markup}`);
+        model.text("Your card was charged.");
+      },
+      { retry: { attempts: 3, delayMs: 1 } },
+    );
   };
   return { outage, agent };
 }
 
 test("a failed run shows its cause and its steps, and a retry continues it", async () => {
-  const { outage, agent } = charging(), id = await ended(await ask("outage", agent, { access: await ticket("customer-7", "create") }));
+  const { outage, agent } = charging(),
+    id = await ended(await ask("outage", agent, { access: await ticket("customer-7", "create") }));
   const { page, errors } = await visit("/ui/runs?threadId=outage");
   await page.locator("td.error", { hasText: `429 PRIVATE ${markup}` }).waitFor();
   await page.getByText("768 cached").waitFor();
@@ -105,14 +132,23 @@ test("a failed run shows its cause and its steps, and a retry continues it", asy
   await page.getByText(/Created by customer-7 \(key \w+\)/).waitFor();
   await page.getByText("1,000 input (768 cached) and 64 output tokens").waitFor();
   await page.getByRole("img", { name: /^Timeline: .* 4 steps/ }).waitFor();
-  assert.deepEqual(await page.locator(".steps > li").evaluateAll((all) => all.map((li) => [li.querySelector(".name")?.textContent, li.dataset.depth, li.dataset.status].join())),
-    ["model,0,finished", "charge_card,0,finished", "reserve,1,finished", "model,0,failed"]);
+  assert.deepEqual(
+    await page
+      .locator(".steps > li")
+      .evaluateAll((all) =>
+        all.map((li) => [li.querySelector(".name")?.textContent, li.dataset.depth, li.dataset.status].join()),
+      ),
+    ["model,0,finished", "charge_card,0,finished", "reserve,1,finished", "model,0,failed"],
+  );
   assert.match(await step(page, "model#1").innerText(), /large · 1,000 in \(768 cached\) \/ 64 out/);
   assert.equal(await page.getByText("took over").count(), 0);
 
   await cause.getByRole("button", { name: "in step model, after 3 attempts" }).click();
   await step(page, "model#2").locator(".details").waitFor();
-  assert.deepEqual((await page.locator(".tries > li").allInnerTexts()).map((text) => /\d m?s\s+failed\s+1\s+host-a/.test(text)), [true, true, true]);
+  assert.deepEqual(
+    (await page.locator(".tries > li").allInnerTexts()).map((text) => /\d m?s\s+failed\s+1\s+host-a/.test(text)),
+    [true, true, true],
+  );
   await accessible(page);
   await step(page, "tool:c1#1/reserve#1").getByRole("button").click();
   await page.locator(".details pre", { hasText: "reservation" }).waitFor();
@@ -126,12 +162,22 @@ test("a failed run shows its cause and its steps, and a retry continues it", asy
   await page.getByRole("tab", { name: "Events" }).click();
   await page.getByRole("row").getByText("RUN_ERROR").waitFor();
   const { events } = await api(`/v1/runs/${id}/events`);
-  await listed(page, "aria-rowindex", ...events.filter((/** @type {any} */ e) => e.event.type !== "RAW").map((/** @type {any} */ _, /** @type {number} */ n) => String(n + 1)));
+  await listed(
+    page,
+    "aria-rowindex",
+    ...events
+      .filter((/** @type {any} */ e) => e.event.type !== "RAW")
+      .map((/** @type {any} */ _, /** @type {number} */ n) => String(n + 1)),
+  );
   assert.doesNotMatch(await page.getByRole("table", { name: "Events" }).innerText(), /RAW/);
 
   outage.on = false;
   await page.getByRole("button", { name: "Retry" }).click();
-  await page.locator("section[data-run-id][data-status=completed]").getByText("Your card was charged.").first().waitFor();
+  await page
+    .locator("section[data-run-id][data-status=completed]")
+    .getByText("Your card was charged.")
+    .first()
+    .waitFor();
   assert.equal(outage.charges, 1);
   const retry = await page.locator("section[data-run-id]").getAttribute("data-run-id");
   await page.getByRole("link", { name: `retry of ${id}` }).click();
@@ -152,18 +198,28 @@ test("a credential without write learns nothing of the steps, and a refused retr
     await page.locator(".timeline .call").waitFor();
     await page.getByRole("table", { name: "Tool calls" }).waitFor();
     assert.doesNotMatch(await page.locator("main").innerHTML(), /PRIVATE|reserve|callModel|tab-steps|role="alert"/);
-    assert.deepEqual(requests.filter((address) => /\/v1\/.*\/(steps|records)/.test(address)), []);
+    assert.deepEqual(
+      requests.filter((address) => /\/v1\/.*\/(steps|records)/.test(address)),
+      [],
+    );
     if (verb === "create") {
       await page.getByRole("button", { name: "Retry" }).waitFor();
       await ended(await ask("private", () => {}));
       await page.getByRole("button", { name: "Retry" }).click();
-      await page.getByRole("alert").getByText(/The thread has gone on.*start a new one.*runlog retry --force/).waitFor();
+      await page
+        .getByRole("alert")
+        .getByText(/The thread has gone on.*start a new one.*runlog retry --force/)
+        .waitFor();
     } else assert.equal(await page.getByRole("button", { name: "Retry" }).count(), 0);
     assert.deepEqual(errors, []);
   }
 
   // This ticket names a grant that its key does not have.
-  const { ticket: hollow } = await api("/v1/tickets", { grants: [{ may: ["write"], prefix: "" }] }, { access: (await api("/v1/keys", { name: "reader", grants: [{ may: ["read"], prefix: "" }] })).key });
+  const { ticket: hollow } = await api(
+    "/v1/tickets",
+    { grants: [{ may: ["write"], prefix: "" }] },
+    { access: (await api("/v1/keys", { name: "reader", grants: [{ may: ["read"], prefix: "" }] })).key },
+  );
   const { page } = await visit(`/ui/runs/${id}`, hollow);
   await page.locator(".timeline .call").waitFor();
   assert.doesNotMatch(await page.locator("#app").innerHTML(), /PRIVATE|tab-steps|role="alert"/);
@@ -172,7 +228,9 @@ test("a credential without write learns nothing of the steps, and a refused retr
 test("the steps of an open run are live, and each earlier moment has its own", async () => {
   /** @type {(value: string) => void} */
   let finish = () => {};
-  const gate = new Promise((done) => { finish = done; });
+  const gate = new Promise((done) => {
+    finish = done;
+  });
   const id = await ask("live", async (run) => {
     await run.step("search", () => gate);
     await run.sleep("until tomorrow", 86_400_000);
@@ -191,7 +249,13 @@ test("the steps of an open run are live, and each earlier moment has its own", a
 });
 
 test("a step that another host runs again has an attempt on each host", async (t) => {
-  const other = runlog(url, { access: node.root, fetch: node.fetch, holder: "host-b", leaseMs: 600_000, takeoverMs: 600_000 });
+  const other = runlog(url, {
+    access: node.root,
+    fetch: node.fetch,
+    holder: "host-b",
+    leaseMs: 600_000,
+    takeoverMs: 600_000,
+  });
   t.after(() => other.close());
   await other.record((run) => run.step("export", () => new Promise(() => {})), { runId: "moved" });
   const { page, errors } = await visit("/ui/runs/moved?step=export%231");
@@ -207,8 +271,11 @@ test("a step that another host runs again has an attempt on each host", async (t
 /** An agent that asks about one call for each question, and then says what it got. @param {{[id: string]: object}} questions */
 const asking = (questions) => async (/** @type {Context} */ run) => {
   if (run.input.resume) return run.step("model", (model) => model.text("Thank you."));
-  await run.step("model", (model) => Object.keys(questions).forEach((id) => model.toolCall(`call-${id}`, "refund", { order: `${id} ${markup}` })));
-  for (const [id, details] of Object.entries(questions)) run.interrupt(id, { message: `Refund ${id}? ${markup}`, toolCallId: `call-${id}`, ...details });
+  await run.step("model", (model) =>
+    Object.keys(questions).forEach((id) => model.toolCall(`call-${id}`, "refund", { order: `${id} ${markup}` })),
+  );
+  for (const [id, details] of Object.entries(questions))
+    run.interrupt(id, { message: `Refund ${id}? ${markup}`, toolCallId: `call-${id}`, ...details });
 };
 
 /** @param {Page} page @param {string} id */
@@ -231,10 +298,16 @@ test("an arriving interrupt leaves the focus on Approve, and takes no click that
   const approve = (/** @type {string} */ id) => question(page, id).getByRole("button", { name: "Approve" });
   await approve("mine").focus();
   // The page sees one interrupt go and one come at once, so it moves the card between them. Its buttons then rest for ever.
-  await page.evaluate(() => { const now = performance.now(); performance.now = () => now; });
+  await page.evaluate(() => {
+    const now = performance.now();
+    performance.now = () => now;
+  });
   let changed = Promise.resolve("");
   await page.route("**/v1/interrupts?*", (route) => changed.then(() => route.continue()));
-  changed = host.deleteThread("focus:gone").then(() => ask("focus:new", asking({ new: {} }))).then(ended);
+  changed = host
+    .deleteThread("focus:gone")
+    .then(() => ask("focus:new", asking({ new: {} })))
+    .then(ended);
   await listed(page, "data-interrupt-id", "mine", "new");
   assert.ok(await approve("mine").evaluate((button) => button === document.activeElement));
   await accessible(page);
@@ -250,13 +323,19 @@ test("an arriving interrupt leaves the focus on Approve, and takes no click that
 
 for (const [list, before] of Object.entries({ short: 1, full: 48 })) {
   test(`arriving interrupts move no card of a ${list} list`, async () => {
-    const names = (/** @type {string} */ name, /** @type {number} */ length) => Array.from({ length }, (_, i) => name + i);
-    const arrive = (/** @type {string[]} */ ids) => ask(`${list}:${ids[0]}`, asking(Object.fromEntries(ids.map((id) => [id, {}])))).then(ended);
-    const shown = names("shown", before), late = names("late", 5);
+    const names = (/** @type {string} */ name, /** @type {number} */ length) =>
+      Array.from({ length }, (_, i) => name + i);
+    const arrive = (/** @type {string[]} */ ids) =>
+      ask(`${list}:${ids[0]}`, asking(Object.fromEntries(ids.map((id) => [id, {}])))).then(ended);
+    const shown = names("shown", before),
+      late = names("late", 5);
     await arrive(["oldest"]);
     await arrive(shown);
     const { page, errors } = await visit(`/ui/interrupts?prefix=${list}:`);
-    const places = () => page.locator("[data-interrupt-id]").evaluateAll((cards) => cards.map((card) => [card.dataset.interruptId, card.getBoundingClientRect().y]));
+    const places = () =>
+      page
+        .locator("[data-interrupt-id]")
+        .evaluateAll((cards) => cards.map((card) => [card.dataset.interruptId, card.getBoundingClientRect().y]));
     await listed(page, "data-interrupt-id", "oldest", ...shown);
     const first = await places();
 
@@ -274,18 +353,26 @@ for (const [list, before] of Object.entries({ short: 1, full: 48 })) {
 
 test("a thread shows each question with the call that it has asked about", async () => {
   for (const euros of [10, 900]) {
-    await ended(await ask("twice:chat", async (run) => {
-      await run.step("model", (model) => model.toolCall("call-1", "refund", { euros }));
-      run.interrupt(`refund-${euros}`, { toolCallId: "call-1" });
-    }));
+    await ended(
+      await ask("twice:chat", async (run) => {
+        await run.step("model", (model) => model.toolCall("call-1", "refund", { euros }));
+        run.interrupt(`refund-${euros}`, { toolCallId: "call-1" });
+      }),
+    );
   }
   const { page, errors } = await visit("/ui/threads/twice:chat");
-  for (const euros of [10, 900]) assert.match(await question(page, `refund-${euros}`).locator(".wanted").innerText(), new RegExp(`"euros": ?${euros}`));
+  for (const euros of [10, 900])
+    assert.match(
+      await question(page, `refund-${euros}`).locator(".wanted").innerText(),
+      new RegExp(`"euros": ?${euros}`),
+    );
   assert.deepEqual(errors, []);
 });
 
 test("the list of questions answers those of a run together, and the thread says who did", async () => {
-  const id = await ended(await ask("ask:two", asking({ first: {}, second: {}, late: { expiresAt: "2020-01-01T00:00:00Z" } })));
+  const id = await ended(
+    await ask("ask:two", asking({ first: {}, second: {}, late: { expiresAt: "2020-01-01T00:00:00Z" } })),
+  );
   const { page, errors } = await visit("/ui/interrupts?prefix=ask:&status=expired", await ticket("desk", "create"));
   await question(page, "late").getByText("Nobody can decide on it any more.").waitFor();
   assert.equal(await page.getByRole("button", { name: "Approve" }).count(), 0);
@@ -300,7 +387,9 @@ test("the list of questions answers those of a run together, and the thread says
   await question(page, "first").getByRole("button", { name: "Approve" }).click();
   await question(page, "first").getByRole("button", { name: "Approve", pressed: true }).waitFor();
   await question(page, "second").getByText("Another decision").click();
-  await question(page, "second").getByLabel("Decision as JSON").fill('{"approved":false,"ticket":12345678901234567890}');
+  await question(page, "second")
+    .getByLabel("Decision as JSON")
+    .fill('{"approved":false,"ticket":12345678901234567890}');
   await question(page, "second").getByRole("button", { name: "Send" }).click();
   await listed(page, "data-interrupt-id", "third");
   await darkAndNarrow(page);
@@ -309,7 +398,9 @@ test("the list of questions answers those of a run together, and the thread says
   await page.locator("section[data-status=completed]").getByRole("log").getByText("Thank you.").waitFor();
 
   await page.getByRole("link", { name: "ask:two", exact: true }).click();
-  await question(page, "first").getByText(/Approved by desk \(key \w+\)/).waitFor();
+  await question(page, "first")
+    .getByText(/Approved by desk \(key \w+\)/)
+    .waitFor();
   assert.match(await question(page, "second").innerText(), /Denied by desk[^]*12345678901234567890/);
   assert.match(await question(page, "late").innerText(), /Cancelled by desk/);
   assert.equal(await page.locator("tr[data-run-id]").count(), 2);
@@ -335,7 +426,8 @@ test("only a credential with write gets the buttons of a restricted question", a
 
 test("metadata, agent and time filter all four views, and a thread gets a title", async () => {
   const say = (/** @type {Context} */ run) => run.step("model", (model) => model.text("a haystack"));
-  const pro = await ended(await ask("meta:pro", say, { metadata: { plan: markup, seats: 5 } })), free = await ended(await ask("meta:free", say, { metadata: { plan: "free" } }));
+  const pro = await ended(await ask("meta:pro", say, { metadata: { plan: markup, seats: 5 } })),
+    free = await ended(await ask("meta:free", say, { metadata: { plan: "free" } }));
   await api("/v1/threads/meta:pro", { metadata: { pinned: true } }, { method: "PATCH" });
   const { page, errors } = await visit(`/ui/runs/${pro}`);
   await page.getByRole("link", { name: `plan ${markup}` }).click();
@@ -365,7 +457,11 @@ test("metadata, agent and time filter all four views, and a thread gets a title"
   }
   await page.goto(`${url}/ui/stats?metadata.seats=5`);
   assert.equal(await page.locator('[data-figure="Runs"] dd').innerText(), "1");
-  for (const [path, text] of [["runs?until=1000", "No run matches."], ["threads?agent=other", "No thread matches."], ["threads?until=1000", "No thread matches."]]) {
+  for (const [path, text] of [
+    ["runs?until=1000", "No run matches."],
+    ["threads?agent=other", "No thread matches."],
+    ["threads?until=1000", "No thread matches."],
+  ]) {
     await page.goto(`${url}/ui/${path}`);
     await page.getByText(text).waitFor();
   }
@@ -401,6 +497,9 @@ test("below level 9, the page offers nothing that the cluster would refuse or ig
   assert.equal(await page.getByRole("button", { name: "Retry" }).count(), 0);
   await page.getByRole("link", { name: "Interrupts" }).click();
   await page.getByText("This list needs a cluster of level 9.").waitFor();
-  assert.deepEqual(requests.filter((address) => /\/v1\/(interrupts|.*metadata\.)/.test(address)), []);
+  assert.deepEqual(
+    requests.filter((address) => /\/v1\/(interrupts|.*metadata\.)/.test(address)),
+    [],
+  );
   assert.deepEqual(errors, []);
 });

@@ -9,17 +9,40 @@ import { accessible, applied, cluster, darkAndNarrow, open, post, stop, Writer }
 after(stop);
 
 test("a job shows its input, its result, the instructions of its model, and the tokens of its children", async () => {
-  const agent = "accounting-for-the-northern-branches-of-the-company", log = runlog(cluster.urls);
-  const message = { role: "assistant", content: "I will pay it.", tool_calls: [{ id: "c1", type: "function", function: { name: "pay", arguments: '{"euros":12}' } }] };
-  const answer = { model: "m", choices: [{ index: 0, message, finish_reason: "tool_calls" }], usage: { prompt_tokens: 600, completion_tokens: 33 } };
-  const request = { model: "m", temperature: 0.2, tools: [{ type: "function", function: { name: "pay" } }], messages: [{ role: "system", content: "Never pay <b>twice</b>." }] };
-  void log.serve(async (run) => {
-    const ask = fetchFor(run, { storeInstructions: true, fetch: async () => Response.json(answer) });
-    await ask("http://127.0.0.1/chat/completions", { method: "POST", body: JSON.stringify(request) });
-    await run.tool("c1", () => "paid");
-    return { checked: await run.call("check", { invoice: 17 }, { agent: "checker" }), tokens: (await run.usage("spent")).totalTokens };
-  }, { agent, result: true });
-  void log.serve((run) => run.step("check", (step) => (step.usage({ inputTokens: 4000, outputTokens: 1000 }), "in order")), { agent: "checker" });
+  const agent = "accounting-for-the-northern-branches-of-the-company",
+    log = runlog(cluster.urls);
+  const message = {
+    role: "assistant",
+    content: "I will pay it.",
+    tool_calls: [{ id: "c1", type: "function", function: { name: "pay", arguments: '{"euros":12}' } }],
+  };
+  const answer = {
+    model: "m",
+    choices: [{ index: 0, message, finish_reason: "tool_calls" }],
+    usage: { prompt_tokens: 600, completion_tokens: 33 },
+  };
+  const request = {
+    model: "m",
+    temperature: 0.2,
+    tools: [{ type: "function", function: { name: "pay" } }],
+    messages: [{ role: "system", content: "Never pay <b>twice</b>." }],
+  };
+  void log.serve(
+    async (run) => {
+      const ask = fetchFor(run, { storeInstructions: true, fetch: async () => Response.json(answer) });
+      await ask("http://127.0.0.1/chat/completions", { method: "POST", body: JSON.stringify(request) });
+      await run.tool("c1", () => "paid");
+      return {
+        checked: await run.call("check", { invoice: 17 }, { agent: "checker" }),
+        tokens: (await run.usage("spent")).totalTokens,
+      };
+    },
+    { agent, result: true },
+  );
+  void log.serve(
+    (run) => run.step("check", (step) => (step.usage({ inputTokens: 4000, outputTokens: 1000 }), "in order")),
+    { agent: "checker" },
+  );
   await log.ask({ customer: "Acme" }, { runId: "invoice", agent });
   await log.result("invoice").finally(() => log.close());
   await applied();
@@ -29,7 +52,9 @@ test("a job shows its input, its result, the instructions of its model, and the 
   await page.getByRole("region", { name: "Result" }).getByText('"tokens": 5633').waitFor();
   await page.getByText("600 input and 33 output tokens", { exact: true }).waitFor();
   await page.getByText("With children: 4,600 input and 1,033 output tokens").waitFor();
-  assert.ok(await page.getByRole("link", { name: `agent ${agent}` }).evaluate((link) => link.scrollWidth <= link.clientWidth));
+  assert.ok(
+    await page.getByRole("link", { name: `agent ${agent}` }).evaluate((link) => link.scrollWidth <= link.clientWidth),
+  );
   for (const late of ["svg.timeline", "[data-child-run-id]"]) await page.locator(late).first().waitFor(); // they move the steps
   await page.locator('[data-step^="model"] button').click();
   await page.locator("[data-instructions]", { hasText: "Never pay <b>twice</b>." }).waitFor();
@@ -48,18 +73,24 @@ test("the steps of a job have the whole page until it has a message", async (t) 
   const log = runlog(cluster.urls);
   t.after(() => log.close());
   let speak = () => {};
-  const asked = new Promise((resolve) => { speak = () => resolve(null); });
-  void log.serve(async (run) => {
-    await run.step("count", () => 3);
-    await run.step("report", (step) => asked.then(() => step.text("There are three.")));
-  }, { agent: "counter" });
+  const asked = new Promise((resolve) => {
+    speak = () => resolve(null);
+  });
+  void log.serve(
+    async (run) => {
+      await run.step("count", () => 3);
+      await run.step("report", (step) => asked.then(() => step.text("There are three.")));
+    },
+    { agent: "counter" },
+  );
   await log.ask({ shelf: 7 }, { runId: "stock", agent: "counter" });
   await applied();
 
   const { page, errors } = await open("/ui/runs/stock");
-  const step = page.locator('li[data-step^="count"]'), share = () => page.getByRole("tabpanel").evaluate((panel) => panel.clientWidth / innerWidth);
+  const step = page.locator('li[data-step^="count"]'),
+    share = () => page.getByRole("tabpanel").evaluate((panel) => panel.clientWidth / innerWidth);
   await step.waitFor();
-  assert.ok(await share() > 0.9);
+  assert.ok((await share()) > 0.9);
   assert.ok(await page.getByText("Nothing was said yet").isHidden());
   await accessible(page);
 
@@ -70,7 +101,7 @@ test("the steps of a job have the whole page until it has a message", async (t) 
   speak();
   await page.getByRole("log").getByText("There are three.").waitFor();
   await step.waitFor();
-  assert.ok(await share() < 0.5);
+  assert.ok((await share()) < 0.5);
   assert.deepEqual(errors, []);
 });
 
@@ -86,14 +117,18 @@ async function panelShare(path, text) {
 }
 
 test("a job has the whole page before its first step", async () => {
-  await post("/v1/runs", { runId: "unserved", agent: "nobody", takeoverMs: 600_000, input: { shelf: 8 } }, { "Idempotency-Key": "unserved" });
-  assert.ok(await panelShare("/ui/runs/unserved", "shelf") > 0.9);
+  await post(
+    "/v1/runs",
+    { runId: "unserved", agent: "nobody", takeoverMs: 600_000, input: { shelf: 8 } },
+    { "Idempotency-Key": "unserved" },
+  );
+  assert.ok((await panelShare("/ui/runs/unserved", "shelf")) > 0.9);
 });
 
 test("a thread keeps the room for a chat until a run has ended without messages", async () => {
   const run = await Writer.create("quiet", { threadId: "quiet" });
-  assert.ok(await panelShare("/ui/runs/quiet", "Nothing was said yet") < 0.5);
-  assert.ok(await panelShare("/ui/threads/quiet", "Nothing was said yet") < 0.5);
+  assert.ok((await panelShare("/ui/runs/quiet", "Nothing was said yet")) < 0.5);
+  assert.ok((await panelShare("/ui/threads/quiet", "Nothing was said yet")) < 0.5);
   await run.add({ type: "RUN_ERROR", message: "The shelf is gone." });
-  assert.ok(await panelShare("/ui/threads/quiet", "This turn failed.") > 0.9);
+  assert.ok((await panelShare("/ui/threads/quiet", "This turn failed.")) > 0.9);
 });

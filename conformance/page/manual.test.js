@@ -8,7 +8,7 @@ after(stop);
 
 /** Presses Tab until an element has the focus. @param {import("playwright-core").Locator} target */
 async function tabTo(target) {
-  for (let presses = 0; !await target.evaluate((element) => element === document.activeElement); presses++) {
+  for (let presses = 0; !(await target.evaluate((element) => element === document.activeElement)); presses++) {
     assert.ok(presses < 20, `Tab does not reach ${target}`);
     await target.page().keyboard.press("Tab");
   }
@@ -31,7 +31,10 @@ test("the keyboard leads from the web UI through the search to a section of the 
   assert.equal(await page.locator(":target").innerText(), "Replace a pod");
   await accessible(page);
 
-  await page.getByRole("navigation", { name: "On this page" }).getByRole("link", { name: "From a file" }).press("Enter");
+  await page
+    .getByRole("navigation", { name: "On this page" })
+    .getByRole("link", { name: "From a file" })
+    .press("Enter");
   await page.locator("h3:target", { hasText: "From a file" }).waitFor();
   assert.deepEqual(errors, []);
 });
@@ -41,17 +44,22 @@ function faults() {
   const isTooWide = (/** @type {Element} */ element) => element.scrollWidth > element.clientWidth;
   const blocks = [...document.querySelectorAll("pre")];
   return [
-    ...isTooWide(document.documentElement) ? ["it scrolls sideways"] : [],
+    ...(isTooWide(document.documentElement) ? ["it scrolls sideways"] : []),
     ...blocks.filter(isTooWide).map((block) => `cut off: ${block.textContent}`),
-    ...blocks.filter((block) => /^(flowchart|sequenceDiagram)/.test(block.textContent)).map(() => "a diagram is not drawn"),
+    ...blocks
+      .filter((block) => /^(flowchart|sequenceDiagram)/.test(block.textContent))
+      .map(() => "a diagram is not drawn"),
   ];
 }
 
 /** Runs in the browser, and returns the lines of code whose text differs from that in a page's HTML. @param {string} html */
 function changedLines(html) {
-  const linesOf = (/** @type {Document} */ root) => [...root.querySelectorAll("code[data-language] > span")].map((line) => line.textContent);
+  const linesOf = (/** @type {Document} */ root) =>
+    [...root.querySelectorAll("code[data-language] > span")].map((line) => line.textContent);
   const shown = linesOf(document);
-  return shown.length ? linesOf(new DOMParser().parseFromString(html, "text/html")).filter((line, n) => line !== shown[n]) : [];
+  return shown.length
+    ? linesOf(new DOMParser().parseFromString(html, "text/html")).filter((line, n) => line !== shown[n])
+    : [];
 }
 
 test("each page of the manual fits a laptop and a phone, and asks no other host", async () => {
@@ -64,7 +72,8 @@ test("each page of the manual fits a laptop and a phone, and asks no other host"
     const response = await page.goto(`${url}/docs/${name}`);
     assert.equal(response?.status(), 200, name);
     assert.deepEqual(await page.evaluate(changedLines, await response.text()), [], name);
-    for (const width of widths.reverse()) { // the next page begins with the last width
+    for (const width of widths.reverse()) {
+      // the next page begins with the last width
       await page.setViewportSize({ width, height: 400 });
       assert.deepEqual(await page.evaluate(faults), [], `${name} at ${width} pixels`);
     }
@@ -84,8 +93,11 @@ test("a phone opens the list of pages, and code and diffs have readable colours"
   await page.waitForURL("**/howto/your-app.md");
   for (const colorScheme of /** @type {const} */ (["dark", "light"])) {
     await page.emulateMedia({ colorScheme });
-    const colours = await page.evaluate(() => ["pre", ".hljs-keyword", ".hljs-comment", ".hljs-addition", ".hljs-deletion"]
-      .map((selector) => getComputedStyle(/** @type {Element} */ (document.querySelector(selector))).color));
+    const colours = await page.evaluate(() =>
+      ["pre", ".hljs-keyword", ".hljs-comment", ".hljs-addition", ".hljs-deletion"].map(
+        (selector) => getComputedStyle(/** @type {Element} */ (document.querySelector(selector))).color,
+      ),
+    );
     assert.equal(new Set(colours).size, colours.length);
     await accessible(page);
   }

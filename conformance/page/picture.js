@@ -6,7 +6,9 @@ import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { runlog } from "../../js/index.js";
 
-const [holder, ...urls] = process.argv.slice(2), agent = "on-call", runId = "checkout-7731";
+const [holder, ...urls] = process.argv.slice(2),
+  agent = "on-call",
+  runId = "checkout-7731";
 
 /** @param {import("../../js/index.js").Step} step @param {string} text @param {number} inputTokens */
 async function say(step, text, inputTokens) {
@@ -14,25 +16,38 @@ async function say(step, text, inputTokens) {
   step.usage({ model: "large-1", inputTokens, cachedInputTokens: 1024, outputTokens: text.length });
 }
 
-const host = () => runlog(urls, { holder, leaseMs: 3000 }).serve(async (run) => {
-  await run.step("model", async (step) => {
-    await say(step, "I look at the deploys and the traces of `tax.lookup` first.", 1840);
-    step.toolCall("c1", "list_deploys", { service: "tax.lookup" });
-    step.toolCall("c2", "read_traces", { service: "tax.lookup", since: "17:04" });
-  });
-  await run.tool("c1", () => sleep(900, "no deploy since 09:12"));
-  await run.tool("c2", async () => {
-    await sleep(900);
-    if (holder === "host-a") process.kill(process.pid, "SIGKILL");
-    return "412 traces, 412 × certificate expired, 3 retries each";
-  });
-  await run.step("model", (step) => say(step, "The certificate of `tax.lookup` **expired at 17:04**. Each call fails and is retried three times. Renew it, and checkout is fast again.", 2310));
-}, { agent });
+const host = () =>
+  runlog(urls, { holder, leaseMs: 3000 }).serve(
+    async (run) => {
+      await run.step("model", async (step) => {
+        await say(step, "I look at the deploys and the traces of `tax.lookup` first.", 1840);
+        step.toolCall("c1", "list_deploys", { service: "tax.lookup" });
+        step.toolCall("c2", "read_traces", { service: "tax.lookup", since: "17:04" });
+      });
+      await run.tool("c1", () => sleep(900, "no deploy since 09:12"));
+      await run.tool("c2", async () => {
+        await sleep(900);
+        if (holder === "host-a") process.kill(process.pid, "SIGKILL");
+        return "412 traces, 412 × certificate expired, 3 retries each";
+      });
+      await run.step("model", (step) =>
+        say(
+          step,
+          "The certificate of `tax.lookup` **expired at 17:04**. Each call fails and is retried three times. Renew it, and checkout is fast again.",
+          2310,
+        ),
+      );
+    },
+    { agent },
+  );
 
 async function takePicture() {
   const { applied, cluster, open, stop } = await import("./stage.js");
   const log = runlog(cluster.urls);
-  await log.ask({ messages: [{ id: "m1", role: "user", content: "Why is checkout slow since 17:04?" }] }, { runId, threadId: "acme:incident-12", agent });
+  await log.ask(
+    { messages: [{ id: "m1", role: "user", content: "Why is checkout slow since 17:04?" }] },
+    { runId, threadId: "acme:incident-12", agent },
+  );
   await once(fork(import.meta.filename, ["host-a", ...cluster.urls]), "exit");
   const second = fork(import.meta.filename, ["host-b", ...cluster.urls]);
   try {

@@ -15,7 +15,11 @@ const browser = await chromium.launch(launchOptions);
  * All pages share this session, so that they share its cache. It waits for three minutes, like `until`. It has no motion,
  * because a colour that is changing has no defined contrast.
  */
-export const session = await browser.newContext({ viewport: { width: 1280, height: 800 }, reducedMotion: "reduce", ignoreHTTPSErrors: true });
+export const session = await browser.newContext({
+  viewport: { width: 1280, height: 800 },
+  reducedMotion: "reduce",
+  ignoreHTTPSErrors: true,
+});
 session.setDefaultTimeout(180_000);
 
 /** Closes the pages of a test. */
@@ -30,17 +34,18 @@ export async function stop() {
  * Sends a request to the first node that can answer it.
  * @param {string} path @param {RequestInit} [init] @returns {Promise<any>}
  */
-export const api = (path, init) => until(path, async () => {
-  for (const url of cluster.urls) {
-    const answer = await fetch(url + path, init).catch(() => null);
-    if (!answer || answer.status >= 500 || answer.status === 429) continue;
-    const body = answer.status === 204 ? {} : await answer.json().catch(() => null);
-    if (!body) continue; // the node was killed during its answer
-    assert.ok(answer.ok, `${path}: ${JSON.stringify(body)}`);
-    return body;
-  }
-  return null;
-});
+export const api = (path, init) =>
+  until(path, async () => {
+    for (const url of cluster.urls) {
+      const answer = await fetch(url + path, init).catch(() => null);
+      if (!answer || answer.status >= 500 || answer.status === 429) continue;
+      const body = answer.status === 204 ? {} : await answer.json().catch(() => null);
+      if (!body) continue; // the node was killed during its answer
+      assert.ok(answer.ok, `${path}: ${JSON.stringify(body)}`);
+      return body;
+    }
+    return null;
+  });
 
 /** @param {string} path @param {unknown} body @param {Record<string, string>} [headers] */
 export const post = (path, body, headers) => api(path, { method: "POST", body: JSON.stringify(body), headers });
@@ -63,31 +68,57 @@ export class Writer {
 
   /** @param {string} id @param {object} [options] */
   static async create(id, options) {
-    const run = await post("/v1/runs", { runId: id, holder: "host-a", leaseMs, takeoverMs: leaseMs, ...options }, { "Idempotency-Key": id });
+    const run = await post(
+      "/v1/runs",
+      { runId: id, holder: "host-a", leaseMs, takeoverMs: leaseMs, ...options },
+      { "Idempotency-Key": id },
+    );
     return new Writer(id, run.epoch);
   }
 
   /** @param {object[]} events */
   async add(...events) {
-    await post(`${this.path}/events`, events, { "Run-Epoch": String(this.epoch), "Producer-Id": "test", "Producer-Epoch": String(this.epoch), "Producer-Seq": String(this.seq++) });
+    await post(`${this.path}/events`, events, {
+      "Run-Epoch": String(this.epoch),
+      "Producer-Id": "test",
+      "Producer-Epoch": String(this.epoch),
+      "Producer-Seq": String(this.seq++),
+    });
   }
 
   /** Another host takes over. @param {string} holder */
   async takeOver(holder) {
-    const lease = await post(`${this.path}/lease`, { holder, leaseMs, steal: true, ifEpoch: this.epoch }, { "Idempotency-Key": holder });
+    const lease = await post(
+      `${this.path}/lease`,
+      { holder, leaseMs, steal: true, ifEpoch: this.epoch },
+      { "Idempotency-Key": holder },
+    );
     this.epoch = lease.epoch;
     this.seq = 0;
   }
 }
 
 /** @param {string} id @param {string} text */
-export const message = (id, text) => [{ type: "TEXT_MESSAGE_START", messageId: id, role: "assistant" }, { type: "TEXT_MESSAGE_CONTENT", messageId: id, delta: text }, { type: "TEXT_MESSAGE_END", messageId: id }];
+export const message = (id, text) => [
+  { type: "TEXT_MESSAGE_START", messageId: id, role: "assistant" },
+  { type: "TEXT_MESSAGE_CONTENT", messageId: id, delta: text },
+  { type: "TEXT_MESSAGE_END", messageId: id },
+];
 
 /** @param {string} id @param {string} name @param {string} args */
-export const call = (id, name, args) => [{ type: "TOOL_CALL_START", toolCallId: id, toolCallName: name }, { type: "TOOL_CALL_ARGS", toolCallId: id, delta: args }, { type: "TOOL_CALL_END", toolCallId: id }];
+export const call = (id, name, args) => [
+  { type: "TOOL_CALL_START", toolCallId: id, toolCallName: name },
+  { type: "TOOL_CALL_ARGS", toolCallId: id, delta: args },
+  { type: "TOOL_CALL_END", toolCallId: id },
+];
 
 /** @param {string} id @param {string} content */
-export const result = (id, content) => ({ type: "TOOL_CALL_RESULT", toolCallId: id, messageId: "result-" + id, content });
+export const result = (id, content) => ({
+  type: "TOOL_CALL_RESULT",
+  toolCallId: id,
+  messageId: "result-" + id,
+  content,
+});
 
 /** Gives a page the dark colours and the width of a phone. @param {import("playwright-core").Page} page */
 export async function darkAndNarrow(page) {
@@ -102,9 +133,13 @@ export async function darkAndNarrow(page) {
 export async function open(path, { node = 0, url = cluster.urls[node], prepare } = {}) {
   const page = await session.newPage();
   /** @type {string[]} */
-  const errors = [], requests = /** @type {string[]} */ ([]);
+  const errors = [],
+    requests = /** @type {string[]} */ ([]);
   page.on("pageerror", (e) => errors.push(String(e)));
-  page.on("console", (m) => m.type() === "error" && !/ERR_|Failed to load resource/.test(m.text()) && errors.push(m.text()));
+  page.on(
+    "console",
+    (m) => m.type() === "error" && !/ERR_|Failed to load resource/.test(m.text()) && errors.push(m.text()),
+  );
   page.on("request", (r) => {
     requests.push(r.url());
     if (!r.url().startsWith(url)) errors.push(`request to ${r.url()}`);
@@ -117,46 +152,72 @@ export async function open(path, { node = 0, url = cluster.urls[node], prepare }
 /** Checks that axe finds nothing serious, and that the page does not scroll sideways. @param {import("playwright-core").Page} page */
 export async function accessible(page) {
   if (await page.evaluate(() => !("axe" in globalThis))) await page.evaluate(axe.source);
-  const { violations } = await page.evaluate(() => /** @type {any} */ (globalThis).axe.run({ resultTypes: ["violations"] }));
+  const { violations } = await page.evaluate(() =>
+    /** @type {any} */ (globalThis).axe.run({ resultTypes: ["violations"] }),
+  );
   const serious = violations.filter((/** @type {any} */ v) => /serious|critical/.test(v.impact));
-  assert.deepEqual(serious.map((/** @type {any} */ v) => `${page.url()} ${v.id}: ${v.nodes[0].html} ${v.nodes[0].failureSummary}`), []);
-  assert.equal(await page.evaluate(() => document.documentElement.scrollWidth - document.documentElement.clientWidth), 0, `${page.url()} scrolls sideways`);
+  assert.deepEqual(
+    serious.map((/** @type {any} */ v) => `${page.url()} ${v.id}: ${v.nodes[0].html} ${v.nodes[0].failureSummary}`),
+    [],
+  );
+  assert.equal(
+    await page.evaluate(() => document.documentElement.scrollWidth - document.documentElement.clientWidth),
+    0,
+    `${page.url()} scrolls sideways`,
+  );
 }
 
 /** Clicks "Download as Markdown", and returns the file. @param {import("playwright-core").Page} page */
 export async function download(page) {
-  const [file] = await Promise.all([page.waitForEvent("download"), page.getByRole("button", { name: "Download as Markdown" }).click()]);
+  const [file] = await Promise.all([
+    page.waitForEvent("download"),
+    page.getByRole("button", { name: "Download as Markdown" }).click(),
+  ]);
   return { name: file.suggestedFilename(), text: readFileSync(await file.path(), "utf8") };
 }
 
 /** What a run's page shows. @param {import("playwright-core").Page} page */
-const shown = (page) => page.evaluate(() => {
-  const run = /** @type {HTMLElement} */ (document.querySelector("section[data-run-id]"));
-  return {
-    offset: Number(run.dataset.offset), status: run.dataset.status,
-    messages: [...document.querySelectorAll("[role=log] [data-message-id]")].map((m) => {
-      const { messageId, role } = /** @type {HTMLElement} */ (m).dataset;
-      return { id: messageId, role, text: m.querySelector(".markdown, .plain")?.textContent?.trim() ?? "" };
-    }),
-    calls: [...document.querySelectorAll("[role=log] [data-tool-call-id]")].map((c) => {
-      const { toolCallId, status } = /** @type {HTMLElement} */ (c).dataset;
-      return { id: toolCallId, status };
-    }),
-  };
-});
+const shown = (page) =>
+  page.evaluate(() => {
+    const run = /** @type {HTMLElement} */ (document.querySelector("section[data-run-id]"));
+    return {
+      offset: Number(run.dataset.offset),
+      status: run.dataset.status,
+      messages: [...document.querySelectorAll("[role=log] [data-message-id]")].map((m) => {
+        const { messageId, role } = /** @type {HTMLElement} */ (m).dataset;
+        return { id: messageId, role, text: m.querySelector(".markdown, .plain")?.textContent?.trim() ?? "" };
+      }),
+      calls: [...document.querySelectorAll("[role=log] [data-tool-call-id]")].map((c) => {
+        const { toolCallId, status } = /** @type {HTMLElement} */ (c).dataset;
+        return { id: toolCallId, status };
+      }),
+    };
+  });
 
 /**
  * Compares a run's page with the API at the offset that the page names. The texts must have no Markdown.
  * @param {import("playwright-core").Page} page @param {string} id @returns {Promise<number>} the offset
  */
 export async function same(page, id) {
-  const got = await shown(page), at = `?at=${got.offset}&minOffset=${got.offset}`, path = `/v1/runs/${encodeURIComponent(id)}`;
-  const [run, transcript, tools] = await Promise.all([api(path + at), api(`${path}/transcript${at}`), api(`${path}/tools${at}`)]);
+  const got = await shown(page),
+    at = `?at=${got.offset}&minOffset=${got.offset}`,
+    path = `/v1/runs/${encodeURIComponent(id)}`;
+  const [run, transcript, tools] = await Promise.all([
+    api(path + at),
+    api(`${path}/transcript${at}`),
+    api(`${path}/tools${at}`),
+  ]);
   const messages = transcript.messages.filter((/** @type {any} */ m) => m.role !== "tool");
   assert.deepEqual(got, {
-    offset: got.offset, status: run.status,
+    offset: got.offset,
+    status: run.status,
     messages: messages.map((/** @type {any} */ m) => ({ id: m.id, role: m.role, text: (m.content ?? "").trim() })),
-    calls: messages.flatMap((/** @type {any} */ m) => m.toolCalls ?? []).map((/** @type {any} */ c) => ({ id: c.id, status: tools.toolCalls.find((/** @type {any} */ t) => t.toolCallId === c.id).status })),
+    calls: messages
+      .flatMap((/** @type {any} */ m) => m.toolCalls ?? [])
+      .map((/** @type {any} */ c) => ({
+        id: c.id,
+        status: tools.toolCalls.find((/** @type {any} */ t) => t.toolCallId === c.id).status,
+      })),
   });
   return got.offset;
 }

@@ -2,7 +2,19 @@
 // Runs that wait, on the web page.
 import assert from "node:assert/strict";
 import { after, afterEach, test } from "node:test";
-import { accessible, api, applied, closePages, darkAndNarrow, message, open, post, stop, until, Writer } from "./stage.js";
+import {
+  accessible,
+  api,
+  applied,
+  closePages,
+  darkAndNarrow,
+  message,
+  open,
+  post,
+  stop,
+  until,
+  Writer,
+} from "./stage.js";
 
 after(stop);
 afterEach(closePages);
@@ -10,12 +22,21 @@ afterEach(closePages);
 const markup = "<img src=x onerror=alert(1)>";
 
 /** @param {string} runId @param {string} content @param {object} options */
-const ask = (runId, content, options) => post("/v1/runs", {
-  runId, takeoverMs: 600_000, input: { messages: [{ id: runId, role: "user", content }] }, ...options,
-}, { "Idempotency-Key": runId });
+const ask = (runId, content, options) =>
+  post(
+    "/v1/runs",
+    {
+      runId,
+      takeoverMs: 600_000,
+      input: { messages: [{ id: runId, role: "user", content }] },
+      ...options,
+    },
+    { "Idempotency-Key": runId },
+  );
 
 /** @param {string} agent */
-const claim = (agent) => post("/v1/claims", { holder: "host-a", agent, leaseMs: 600_000 }, { "Idempotency-Key": agent });
+const claim = (agent) =>
+  post("/v1/claims", { holder: "host-a", agent, leaseMs: 600_000 }, { "Idempotency-Key": agent });
 
 test("the list and the page of a run say why it waits", async () => {
   const limit = { key: "printer", max: 1 };
@@ -28,8 +49,12 @@ test("the list and the page of a run say why it waits", async () => {
   await applied();
   const { page, url, errors } = await open("/ui/");
   /** Waits until the list has exactly these runs. @param {string[]} ids */
-  const listed = (...ids) => page.waitForFunction((want) =>
-    [...document.querySelectorAll("tr[data-run-id]")].map((row) => row.getAttribute("data-run-id")).join() === want, ids.join());
+  const listed = (...ids) =>
+    page.waitForFunction(
+      (want) =>
+        [...document.querySelectorAll("tr[data-run-id]")].map((row) => row.getAttribute("data-run-id")).join() === want,
+      ids.join(),
+    );
   await page.locator('tr[data-run-id="limited"]', { hasText: /waits for a limit\s*printer, at most 1/ }).waitFor();
   await page.locator('tr[data-run-id="timed"]', { hasText: /waits for a time\s*starts in 3 h/ }).waitFor();
   await accessible(page);
@@ -44,8 +69,10 @@ test("the list and the page of a run say why it waits", async () => {
   await accessible(page);
 
   for (const [id, sentence] of Object.entries({
-    limited: "Waits for a place in the limit printer, which allows 1 run at once.", timed: "Starts in 3 h",
-    queued: "Waits until the older runs of its thread have ended.", ready: "Is ready, and waits for a host of the agent a&b.",
+    limited: "Waits for a place in the limit printer, which allows 1 run at once.",
+    timed: "Starts in 3 h",
+    queued: "Waits until the older runs of its thread have ended.",
+    ready: "Is ready, and waits for a host of the agent a&b.",
   })) {
     await page.goto(`${url}/ui/runs/${id}`);
     await page.getByText(sentence).waitFor();
@@ -78,18 +105,27 @@ test("a thread shows its queue, and follows it", async () => {
 });
 
 /** Sends a request of a host. Its answer can be empty. @param {string} runId @param {number} epoch @param {string} what @param {unknown} body */
-const asHost = (runId, epoch, what, body) => post(`/v1/runs/${encodeURIComponent(runId)}/${what}`, body, {
-  "Run-Epoch": String(epoch), ...what === "events" ? { "Producer-Id": "test", "Producer-Epoch": String(epoch), "Producer-Seq": "0" } : {},
-});
+const asHost = (runId, epoch, what, body) =>
+  post(`/v1/runs/${encodeURIComponent(runId)}/${what}`, body, {
+    "Run-Epoch": String(epoch),
+    ...(what === "events" ? { "Producer-Id": "test", "Producer-Epoch": String(epoch), "Producer-Seq": "0" } : {}),
+  });
 
 test("a run waits for a message, for its children and for a time, and no wake is a takeover", async () => {
   const options = { threadId: "study", agent: "study", onBusy: "enqueue" };
   let claims = 0;
   /** Claims the run with a new host, and returns its epoch. */
-  const next = () => until("the run", async () => {
-    const holder = `host-${++claims}`;
-    return (await post("/v1/claims", { holder, agent: "study", leaseMs: 600_000, waitMs: 1000 }, { "Idempotency-Key": holder })).runs[0]?.epoch;
-  });
+  const next = () =>
+    until("the run", async () => {
+      const holder = `host-${++claims}`;
+      return (
+        await post(
+          "/v1/claims",
+          { holder, agent: "study", leaseMs: 600_000, waitMs: 1000 },
+          { "Idempotency-Key": holder },
+        )
+      ).runs[0]?.epoch;
+    });
   await ask("study", "Compare the two offers", options);
   let epoch = await next();
   await applied();
@@ -99,13 +135,30 @@ test("a run waits for a message, for its children and for a time, and no wake is
   await page.getByText("Waits for a message in its thread. Continues at the latest in 2 h").waitFor();
   await page.locator(".timeline .silence[data-wait=message]").waitFor();
 
-  await post("/v1/runs", { runId: "picture", ...options, input: { messages: [{ id: "picture", role: "user", content: [{ type: "text", text: markup }] }] } }, { "Idempotency-Key": "picture" });
+  await post(
+    "/v1/runs",
+    {
+      runId: "picture",
+      ...options,
+      input: { messages: [{ id: "picture", role: "user", content: [{ type: "text", text: markup }] }] },
+    },
+    { "Idempotency-Key": "picture" },
+  );
   epoch = await next();
   const { events } = await asHost("study", epoch, "inbox", {});
-  await asHost("study", epoch, "events", events.map((/** @type {string} */ e) => JSON.parse(e)));
+  await asHost(
+    "study",
+    epoch,
+    "events",
+    events.map((/** @type {string} */ e) => JSON.parse(e)),
+  );
   await page.locator('[data-message-id="picture"]', { hasText: markup }).waitFor();
   const { calls } = await asHost("study", epoch, "calls", {
-    calls: ["first", "second"].map((key) => ({ key, agent: "reader", input: { messages: [{ id: key, role: "user", content: `Read the ${key} offer` }] } })),
+    calls: ["first", "second"].map((key) => ({
+      key,
+      agent: "reader",
+      input: { messages: [{ id: key, role: "user", content: `Read the ${key} offer` }] },
+    })),
   });
   await asHost("study", epoch, "wait", { calls: ["first", "second"] });
   await page.getByText("Waits for its child runs.", { exact: true }).waitFor();
@@ -121,8 +174,12 @@ test("a run waits for a message, for its children and for a time, and no wake is
     await page.locator('[data-message-id="answer"]').waitFor();
     await page.locator('[data-child-run-id][data-status="cancelled"]').waitFor();
     await page.locator(".waited[data-wait=calls]").waitFor();
-    assert.deepEqual(await page.locator("[role=log] > :is(article, [role=note])").evaluateAll((all) => all.map((e) => e.dataset.messageId ?? e.dataset.wait)),
-      ["study", "message", "picture", "calls", "answer"]);
+    assert.deepEqual(
+      await page
+        .locator("[role=log] > :is(article, [role=note])")
+        .evaluateAll((all) => all.map((e) => e.dataset.messageId ?? e.dataset.wait)),
+      ["study", "message", "picture", "calls", "answer"],
+    );
   }
   await accessible(page);
   await page.locator(".waited[data-wait=message] a").click();
@@ -145,10 +202,14 @@ test("a run waits for a message, for its children and for a time, and no wake is
 });
 
 test("the list cancels all runs of its filter, and repeats a request that fails", async () => {
-  for (let n = 0; n < 6; n++) await ask(`mail-${n}`, "Send it", { agent: "mailer", threadId: `mails-${n % 2}`, onBusy: "enqueue" });
+  for (let n = 0; n < 6; n++)
+    await ask(`mail-${n}`, "Send it", { agent: "mailer", threadId: `mails-${n % 2}`, onBusy: "enqueue" });
   await ask("spared", "Send it", { agent: "spared" });
-  const { runs: [working] } = await claim("mailer");
-  const { page, errors } = await open("/ui/?agent=mailer"), dialog = page.getByRole("dialog");
+  const {
+    runs: [working],
+  } = await claim("mailer");
+  const { page, errors } = await open("/ui/?agent=mailer"),
+    dialog = page.getByRole("dialog");
   await page.getByRole("button", { name: "Cancel all…" }).click();
   await dialog.getByRole("heading", { name: "Cancel 6 runs?" }).waitFor();
   await page.keyboard.press("Escape");
@@ -166,18 +227,30 @@ test("the list cancels all runs of its filter, and repeats a request that fails"
   await page.unrouteAll();
   await dialog.getByText("6 of 6 runs: 5 cancelled, 1 had ended.").waitFor();
   const { runs } = await api("/v1/runs?consistency=linearizable");
-  const untouched = runs.filter((/** @type {any} */ r) => /^(mailer|spared)$/.test(r.agent) && !r.cancelRequested && !r.ended);
-  assert.deepEqual(untouched.map((/** @type {any} */ r) => r.runId), ["unconfirmed", "spared"]);
+  const untouched = runs.filter(
+    (/** @type {any} */ r) => /^(mailer|spared)$/.test(r.agent) && !r.cancelRequested && !r.ended,
+  );
+  assert.deepEqual(
+    untouched.map((/** @type {any} */ r) => r.runId),
+    ["unconfirmed", "spared"],
+  );
   assert.deepEqual(errors, []);
 });
 
 test("a cancel of the list says how many questions stay open, and can cancel them", async () => {
-  for (const [id, agent] of [["bill-1", "billing"], ["bill-2", "billing"], ["offer", "sales"]]) {
+  for (const [id, agent] of [
+    ["bill-1", "billing"],
+    ["bill-2", "billing"],
+    ["offer", "sales"],
+  ]) {
     await ask(id, "Pay it", { agent, threadId: id });
-    await post(`/v1/runs/${id}/events`, [{ type: "RUN_FINISHED", outcome: { type: "interrupt", interrupts: [{ id: "pay", reason: "approval" }] } }]);
+    await post(`/v1/runs/${id}/events`, [
+      { type: "RUN_FINISHED", outcome: { type: "interrupt", interrupts: [{ id: "pay", reason: "approval" }] } },
+    ]);
   }
   await ask("bill-3", "Pay it", { agent: "billing" });
-  const { page, errors } = await open("/ui/?agent=billing"), dialog = page.getByRole("dialog");
+  const { page, errors } = await open("/ui/?agent=billing"),
+    dialog = page.getByRole("dialog");
   await page.getByRole("button", { name: "Cancel all…" }).click();
   await dialog.getByText("2 interrupts stay open.").waitFor();
   await accessible(page);
@@ -191,7 +264,10 @@ test("a cancel of the list says how many questions stay open, and can cancel the
   await dialog.getByRole("heading", { name: "Done" }).waitFor();
   assert.equal(await dialog.getByRole("status").count(), 0);
   const { interrupts } = await api("/v1/interrupts?status=cancelled&consistency=linearizable");
-  assert.deepEqual(interrupts.map((/** @type {any} */ i) => i.runId), ["bill-2", "bill-1"]);
+  assert.deepEqual(
+    interrupts.map((/** @type {any} */ i) => i.runId),
+    ["bill-2", "bill-1"],
+  );
   assert.deepEqual(errors, []);
 });
 
@@ -202,7 +278,8 @@ test("the list retries all runs of its filter, and names those that the cluster 
   }
   await post("/v1/runs/job-2/retry", {});
   await ask("later", "Never mind", { threadId: "job-3" });
-  const { page, errors } = await open("/ui/?prefix=job-&status=failed"), dialog = page.getByRole("dialog");
+  const { page, errors } = await open("/ui/?prefix=job-&status=failed"),
+    dialog = page.getByRole("dialog");
   await page.getByRole("button", { name: "Retry all…" }).click();
   assert.equal(await page.getByRole("button", { name: "Cancel all…" }).count(), 0);
   await dialog.getByRole("button", { name: "Retry 3 runs" }).click();

@@ -14,7 +14,9 @@ let cluster;
 before(async () => (cluster = await startCluster()));
 after(() => cluster.stop());
 
-const question = () => ({ messages: [{ id: crypto.randomUUID(), role: /** @type {const} */ ("user"), content: "Go" }] });
+const question = () => ({
+  messages: [{ id: crypto.randomUUID(), role: /** @type {const} */ ("user"), content: "Go" }],
+});
 const median = (/** @type {number[]} */ times) => times.toSorted((a, b) => a - b)[times.length >> 1];
 
 /**
@@ -34,7 +36,9 @@ async function behind(t, name, options) {
  * @param {string} url
  */
 async function callsAChild(url) {
-  const log = runlog(url), agent = `parent-${crypto.randomUUID()}`, child = `child-${crypto.randomUUID()}`;
+  const log = runlog(url),
+    agent = `parent-${crypto.randomUUID()}`,
+    child = `child-${crypto.randomUUID()}`;
   const serving = [
     log.serve((run) => run.call("child", {}, { agent: child }), { agent, result: true }),
     log.serve((run) => run.step("work", (step) => (step.text("x".repeat(2 << 20)), run.runId)), { agent: child }),
@@ -48,7 +52,8 @@ async function callsAChild(url) {
 }
 
 it("ids with a slash work below a path of nginx, which decodes them", async (t) => {
-  const config = "server { listen 80; client_max_body_size 18m; location /runlog/ { proxy_pass http://10.0.0.1:4437/; } }";
+  const config =
+    "server { listen 80; client_max_body_size 18m; location /runlog/ { proxy_pass http://10.0.0.1:4437/; } }";
   await callsAChild(await behind(t, "nginx", { config, path: "/runlog" }));
 });
 
@@ -56,18 +61,28 @@ it("the defaults of HAProxy do not slow a busy host down", async (t) => {
   const url = await behind(t, "HAProxy", { config: proxies.HAProxy.documented.replace("option http-no-delay", "") });
   const began = performance.now();
   // With its own `fetch`, a client does not try the long request for appends.
-  const [usual, single] = await Promise.all([runlog(url), runlog(url, { fetch })].map(async (log) => {
-    /** @type {number[]} */
-    const times = [];
-    await Promise.all(Array.from({ length: 4 }, async () => (await log.record(async (run) => {
-      for (; times.length < 20; await sleep(100)) {
-        const at = performance.now();
-        await run.step("work", () => 1);
-        if (at > began + 2000) times.push(performance.now() - at);
-      }
-    })).done));
-    return median(times);
-  }));
+  const [usual, single] = await Promise.all(
+    [runlog(url), runlog(url, { fetch })].map(async (log) => {
+      /** @type {number[]} */
+      const times = [];
+      await Promise.all(
+        Array.from(
+          { length: 4 },
+          async () =>
+            (
+              await log.record(async (run) => {
+                for (; times.length < 20; await sleep(100)) {
+                  const at = performance.now();
+                  await run.step("work", () => 1);
+                  if (at > began + 2000) times.push(performance.now() - at);
+                }
+              })
+            ).done,
+        ),
+      );
+      return median(times);
+    }),
+  );
   assert.ok(usual < 2 * single + 100, `a step takes ${usual} ms, and ${single} ms with single requests`);
 });
 
@@ -91,23 +106,35 @@ class Office {
   constructor(language, proxy, url) {
     this.name = `${language}-${proxy}`;
     this.#user = runlog(url);
-    this.#stopHost = hosts[language](url, this.name, ({ runId, status }) => (status ? this.#ends.get(runId)?.(status) : this.effects.push(runId)));
+    this.#stopHost = hosts[language](url, this.name, ({ runId, status }) =>
+      status ? this.#ends.get(runId)?.(status) : this.effects.push(runId),
+    );
   }
 
   async open() {
-    const threadId = this.name, { signal } = this.#stop;
+    const threadId = this.name,
+      { signal } = this.#stop;
     await this.ask();
-    this.#loops.push(...this.readers.map(async (texts) => {
-      for await (const { event } of this.#user.follow(threadId, { signal })) if (event.type === "TEXT_MESSAGE_CONTENT") texts.push(event.delta);
-    }).map((reading) => reading.catch((error) => assert.ok(signal.aborted, error))));
+    this.#loops.push(
+      ...this.readers
+        .map(async (texts) => {
+          for await (const { event } of this.#user.follow(threadId, { signal }))
+            if (event.type === "TEXT_MESSAGE_CONTENT") texts.push(event.delta);
+        })
+        .map((reading) => reading.catch((error) => assert.ok(signal.aborted, error))),
+    );
     await this.read();
   }
 
   /** ask starts a run of one step, and resolves with its time. */
   ask() {
-    const began = performance.now(), runId = `${this.name}-${this.runs.length}`;
+    const began = performance.now(),
+      runId = `${this.name}-${this.runs.length}`;
     const ended = new Promise((done) => this.#ends.set(runId, done));
-    const run = Promise.all([ended, this.#user.ask(question(), { runId, threadId: this.name, agent: this.name, onBusy: "allow" })]).then(([status]) => {
+    const run = Promise.all([
+      ended,
+      this.#user.ask(question(), { runId, threadId: this.name, agent: this.name, onBusy: "allow" }),
+    ]).then(([status]) => {
       assert.equal(status, "completed");
       return performance.now() - began;
     });
@@ -133,19 +160,24 @@ class Office {
  */
 async function rounds(offices, count) {
   const runs = offices.map(() => /** @type {Promise<number>[]} */ ([]));
-  for (let round = 0; round < count; round++, await sleep(500)) offices.forEach((office, i) => runs[i].push(office.ask()));
+  for (let round = 0; round < count; round++, await sleep(500))
+    offices.forEach((office, i) => runs[i].push(office.ask()));
   return runs;
 }
 
 it("hosts and readers go on while a node is silent", async (t) => {
-  const urls = Object.fromEntries(await Promise.all(Object.keys(proxies).map(async (name) => [name, await behind(t, name)])));
+  const urls = Object.fromEntries(
+    await Promise.all(Object.keys(proxies).map(async (name) => [name, await behind(t, name)])),
+  );
   await Promise.all(Object.values(urls).map(callsAChild));
-  const leader = await cluster.leader(), silent = process.env.SILENT === "leader" ? leader : leader % 3 + 1;
+  const leader = await cluster.leader(),
+    silent = process.env.SILENT === "leader" ? leader : (leader % 3) + 1;
   // The office at a healthy node shows how fast the machine is in each moment.
   const offices = [new Office("JavaScript", "direct", cluster.urls[silent % 3])];
   for (const [name, url] of Object.entries(urls)) {
     // nginx learns of a silent node from the requests of its clients, so two offices would help each other.
-    for (const language of Object.keys(hosts)) offices.push(new Office(language, name, name === "nginx" ? await behind(t, name) : url));
+    for (const language of Object.keys(hosts))
+      offices.push(new Office(language, name, name === "nginx" ? await behind(t, name) : url));
   }
   const pid = cluster.pidOf(silent) ?? assert.fail("the node is down");
   t.after(() => Promise.all(offices.map((office) => office.close())));
@@ -160,8 +192,11 @@ it("hosts and readers go on while a node is silent", async (t) => {
   for (const [i, office] of [...offices.entries()].slice(1)) {
     await t.test(office.name, async (t) => {
       const [was, is] = [median(usual[i]), median(later[i])];
-      const load = median(later[0]) / median(usual[0]), longest = Math.max(...later[i]);
-      t.diagnostic(`${was.toFixed(0)} ms before, ${is.toFixed(0)} ms after: ratio ${(is / was).toFixed(2)}, or ${(is / was / load).toFixed(2)} at equal load. Longest: ${longest.toFixed(0)} ms`);
+      const load = median(later[0]) / median(usual[0]),
+        longest = Math.max(...later[i]);
+      t.diagnostic(
+        `${was.toFixed(0)} ms before, ${is.toFixed(0)} ms after: ratio ${(is / was).toFixed(2)}, or ${(is / was / load).toFixed(2)} at equal load. Longest: ${longest.toFixed(0)} ms`,
+      );
       assert.ok(is <= 2 * Math.max(was * load, median(later[0])) + 50, "a run takes at most twice its usual time");
       // A request that goes to the silent node waits for at least 3 s.
       assert.ok(longest < 2 * Math.max(...later[0]) + 2500, "no run waits for the silent node");

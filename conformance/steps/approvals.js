@@ -41,118 +41,221 @@ const cutOff = { answer: yes, program: [pay], lostAt: "pay" };
 export const approvals = {
   "a finished tool does not run after a second yes": {
     turns: [paid, { answer: yes, program: [pay], ran: [], got: { pay: "pay 1" } }],
-    sees: ["pay 1"], shows: ["pay 1"],
+    sees: ["pay 1"],
+    shows: ["pay 1"],
   },
   "a finished tool returns its JSON, also if the question names no call": {
     unnamed: true,
-    turns: [{ answer: yes, program: [tool("pay", { json: true })] }, { answer: yes, program: [pay], ran: [], got: { pay: '{"word":"pay 1"}' } }],
-    sees: ['{"word":"pay 1"}'], shows: ['{"word":"pay 1"}'],
+    turns: [
+      { answer: yes, program: [tool("pay", { json: true })] },
+      { answer: yes, program: [pay], ran: [], got: { pay: '{"word":"pay 1"}' } },
+    ],
+    sees: ['{"word":"pay 1"}'],
+    shows: ['{"word":"pay 1"}'],
   },
   "after a later no, the model and the page learn of the effect": {
     turns: [paid, { answer: no, program: [], ran: [] }],
-    sees: ["pay 1"], shows: ["pay 1"],
+    sees: ["pay 1"],
+    shows: ["pay 1"],
   },
   "after another question, the model and the page learn of the effect": {
     turns: [paid, { program: [], ran: [] }],
-    sees: ["pay 1"], shows: ["pay 1"],
+    sees: ["pay 1"],
+    shows: ["pay 1"],
   },
   "a tool that was cut off runs again with its key": {
-    turns: [cutOff, { answer: yesInOtherOrder, program: [pay], ran: ["pay, attempt 2, key of run 1"], got: { pay: "pay 2" } }],
-    sees: [], shows: ["pay 2"],
+    turns: [
+      cutOff,
+      { answer: yesInOtherOrder, program: [pay], ran: ["pay, attempt 2, key of run 1"], got: { pay: "pay 2" } },
+    ],
+    sees: [],
+    shows: ["pay 2"],
   },
   "a tool that was cancelled runs again with its key": {
-    turns: [{ answer: yes, program: [pay], cancelledAt: "pay" }, { answer: yes, program: [pay], ran: ["pay, attempt 2, key of run 1"], got: { pay: "pay 2" } }],
-    sees: ["cancelled"], seesBeside: [], shows: ["pay 2"],
+    turns: [
+      { answer: yes, program: [pay], cancelledAt: "pay" },
+      { answer: yes, program: [pay], ran: ["pay, attempt 2, key of run 1"], got: { pay: "pay 2" } },
+    ],
+    sees: ["cancelled"],
+    seesBeside: [],
+    shows: ["pay 2"],
   },
   "a tool that has failed runs again with its key": {
-    turns: [{ answer: yes, program: [tool("pay", { fails: true })] }, { answer: yes, program: [pay], ran: ["pay, attempt 2, key of run 1"], got: { pay: "pay 2" } }],
-    sees: ["failed: pay 1"], seesBeside: [], shows: ["pay 2"],
+    turns: [
+      { answer: yes, program: [tool("pay", { fails: true })] },
+      { answer: yes, program: [pay], ran: ["pay, attempt 2, key of run 1"], got: { pay: "pay 2" } },
+    ],
+    sees: ["failed: pay 1"],
+    seesBeside: [],
+    shows: ["pay 2"],
   },
   "a failure stays if the agent has acted on it": {
-    turns: [{ answer: yes, program: [tool("pay", { fails: true }), step("apologise")] }, { answer: yes, program: [pay], ran: [], got: { pay: "failed: pay 1" } }],
-    sees: ["failed: pay 1"], shows: ["failed: pay 1"],
+    turns: [
+      { answer: yes, program: [tool("pay", { fails: true }), step("apologise")] },
+      { answer: yes, program: [pay], ran: [], got: { pay: "failed: pay 1" } },
+    ],
+    sees: ["failed: pay 1"],
+    shows: ["failed: pay 1"],
   },
   "a tool with repeat: false that was cut off does not run again": {
-    turns: [{ ...cutOff, program: [payOnce] }, { answer: yes, program: [payOnce], ran: [], got: { pay: "interrupted" } }],
-    sees: [], shows: ["interrupted"],
+    turns: [
+      { ...cutOff, program: [payOnce] },
+      { answer: yes, program: [payOnce], ran: [], got: { pay: "interrupted" } },
+    ],
+    sees: [],
+    shows: ["interrupted"],
   },
   "a tool that was cut off does not run after a no": {
     turns: [cutOff, { answer: no, program: [pay], ran: [], got: { pay: "interrupted" } }],
-    sees: ["interrupted"], shows: ["interrupted"],
+    sees: ["interrupted"],
+    shows: ["interrupted"],
   },
   "a tool that was cut off does not run after the question is dismissed": {
     unnamed: true,
     turns: [cutOff, { answer: dismissed, program: [pay], ran: [], got: { pay: "interrupted" } }],
-    sees: ["interrupted"], shows: ["interrupted"],
+    sees: ["interrupted"],
+    shows: ["interrupted"],
   },
   "a tool that was cut off gets a result after another question": {
     turns: [cutOff, { program: [], ran: [] }],
-    sees: ["interrupted"], shows: ["interrupted"],
+    sees: ["interrupted"],
+    shows: ["interrupted"],
   },
   "a tool that has not begun runs after a no and a yes": {
-    turns: [{ answer: no, program: [step("regret")] }, { answer: yes, program: [pay], ran: ["pay, attempt 1, key of run 2"], got: { pay: "pay 1" } }],
-    sees: [], shows: ["pay 1"],
+    turns: [
+      { answer: no, program: [step("regret")] },
+      { answer: yes, program: [pay], ran: ["pay, attempt 1, key of run 2"], got: { pay: "pay 1" } },
+    ],
+    sees: [],
+    shows: ["pay 1"],
   },
   "the attempts of three runs and two hosts have one key": {
     turns: [
       cutOff,
       { ...cutOff, ran: ["pay, attempt 2, key of run 1"] },
-      { answer: yes, program: [pay], killedAt: "pay", ran: ["pay, attempt 3, key of run 1", "pay, attempt 4, key of run 1"], got: { pay: "pay 4" } },
+      {
+        answer: yes,
+        program: [pay],
+        killedAt: "pay",
+        ran: ["pay, attempt 3, key of run 1", "pay, attempt 4, key of run 1"],
+        got: { pay: "pay 4" },
+      },
     ],
-    sees: [], shows: ["pay 4"],
+    sees: [],
+    shows: ["pay 4"],
   },
   "a result lasts through several failed runs": {
-    turns: [cutOff, { ...paid, got: { pay: "pay 2" } }, { ...paid, ran: [] }, { answer: no, program: [pay], ran: [], got: { pay: "pay 2" } }],
-    sees: ["pay 2"], shows: ["pay 2"],
+    turns: [
+      cutOff,
+      { ...paid, got: { pay: "pay 2" } },
+      { ...paid, ran: [] },
+      { answer: no, program: [pay], ran: [], got: { pay: "pay 2" } },
+    ],
+    sees: ["pay 2"],
+    shows: ["pay 2"],
   },
   "a new call with the same id is another call": {
-    turns: [paid, { answer: yes, program: [model("again", "pay"), newPay], killedAt: "new pay", got: { "new pay": "new pay 2" },
-      ran: ["again, attempt 1, key of run 2", "new pay, attempt 1, key of run 2", "new pay, attempt 2, key of run 2"] }],
-    sees: ["pay 1"], shows: ["pay 1", "new pay 2"],
+    turns: [
+      paid,
+      {
+        answer: yes,
+        program: [model("again", "pay"), newPay],
+        killedAt: "new pay",
+        got: { "new pay": "new pay 2" },
+        ran: ["again, attempt 1, key of run 2", "new pay, attempt 1, key of run 2", "new pay, attempt 2, key of run 2"],
+      },
+    ],
+    sees: ["pay 1"],
+    shows: ["pay 1", "new pay 2"],
   },
   "a new call with the same id follows the old one": {
-    turns: [cutOff, { answer: yes, program: [pay, model("again", "pay"), newPay], got: { pay: "pay 2", "new pay": "new pay 1" },
-      ran: ["pay, attempt 2, key of run 1", "again, attempt 1, key of run 2", "new pay, attempt 1, key of run 2"] }],
-    sees: [], shows: ["pay 2", "new pay 1"],
+    turns: [
+      cutOff,
+      {
+        answer: yes,
+        program: [pay, model("again", "pay"), newPay],
+        got: { pay: "pay 2", "new pay": "new pay 1" },
+        ran: ["pay, attempt 2, key of run 1", "again, attempt 1, key of run 2", "new pay, attempt 1, key of run 2"],
+      },
+    ],
+    sees: [],
+    shows: ["pay 2", "new pay 1"],
   },
   "the steps inside a tool go on": {
     turns: [
       { answer: yes, program: [payInSteps], lostAt: "charge" },
-      { answer: yes, program: [payInSteps], killedAt: "receipt", got: { reserve: "reserve 1", charge: "charge 2", pay: "pay 3" }, ran: [
-        "pay, attempt 2, key of run 1", "charge, attempt 2, key of run 1", "receipt, attempt 1, key of run 1",
-        "pay, attempt 3, key of run 1", "receipt, attempt 2, key of run 1",
-      ] },
+      {
+        answer: yes,
+        program: [payInSteps],
+        killedAt: "receipt",
+        got: { reserve: "reserve 1", charge: "charge 2", pay: "pay 3" },
+        ran: [
+          "pay, attempt 2, key of run 1",
+          "charge, attempt 2, key of run 1",
+          "receipt, attempt 1, key of run 1",
+          "pay, attempt 3, key of run 1",
+          "receipt, attempt 2, key of run 1",
+        ],
+      },
     ],
-    sees: [], shows: ["pay 3"],
+    sees: [],
+    shows: ["pay 3"],
   },
   "a step with repeat: false inside a tool does not run again": {
     turns: [
       { answer: yes, program: [tool("pay", { inner: [step("charge", { once: true })] })], lostAt: "charge" },
-      { answer: yes, program: [tool("pay", { inner: [step("charge", { once: true })] })], ran: ["pay, attempt 2, key of run 1"], got: { charge: "interrupted" } },
+      {
+        answer: yes,
+        program: [tool("pay", { inner: [step("charge", { once: true })] })],
+        ran: ["pay, attempt 2, key of run 1"],
+        got: { charge: "interrupted" },
+      },
     ],
-    sees: [], shows: ["pay 2"],
+    sees: [],
+    shows: ["pay 2"],
   },
   "a tool keeps its key and its steps under another name": {
     turns: [
       { answer: yes, program: [step("node", { inner: [payInSteps] })], lostAt: "receipt" },
-      { answer: yes, program: [payInSteps], ran: ["pay, attempt 2, key of run 1", "receipt, attempt 2, key of run 1"], got: { charge: "charge 1" } },
+      {
+        answer: yes,
+        program: [payInSteps],
+        ran: ["pay, attempt 2, key of run 1", "receipt, attempt 2, key of run 1"],
+        got: { charge: "charge 1" },
+      },
     ],
-    sees: [], shows: ["pay 2"],
+    sees: [],
+    shows: ["pay 2"],
   },
   "other steps keep their keys after the same answer": {
     turns: [
-      { answer: yes, program: [step("book"), step("mail", { once: true }), step("call", { once: true })], lostAt: "call" },
-      { answer: yes, program: [step("book"), step("mail", { once: true }), step("call", { once: true }), step("log")],
-        ran: ["book, attempt 1, key of run 1", "log, attempt 1, key of run 2"], got: { book: "book 2", mail: "mail 1", call: "interrupted" } },
+      {
+        answer: yes,
+        program: [step("book"), step("mail", { once: true }), step("call", { once: true })],
+        lostAt: "call",
+      },
+      {
+        answer: yes,
+        program: [step("book"), step("mail", { once: true }), step("call", { once: true }), step("log")],
+        ran: ["book, attempt 1, key of run 1", "log, attempt 1, key of run 2"],
+        got: { book: "book 2", mail: "mail 1", call: "interrupted" },
+      },
     ],
-    sees: [], shows: [],
+    sees: [],
+    shows: [],
   },
   "other steps are new after another answer": {
     turns: [
       { answer: yes, program: [step("mail", { once: true })] },
-      { answer: no, program: [step("mail", { once: true })], ran: ["mail, attempt 1, key of run 2"], got: { mail: "mail 2" } },
+      {
+        answer: no,
+        program: [step("mail", { once: true })],
+        ran: ["mail, attempt 1, key of run 2"],
+        got: { mail: "mail 2" },
+      },
     ],
-    sees: [], shows: [],
+    sees: [],
+    shows: [],
   },
 };
 
@@ -165,38 +268,54 @@ export const approvals = {
  * @param {Host} later
  * @param {boolean} beside whether each run follows the question, as after "regenerate"
  */
-export const playApproval = (stage, { turns, sees, seesBeside = sees, shows, unnamed }, first, later, beside) => play(stage, async (thread) => {
-  const asking = await askForApproval(thread, unnamed);
-  for (const turn of turns) {
-    const run = await thread.ask({ resume: turn.answer && [{ interruptId: "ok", ...turn.answer }], parentRunId: beside ? asking.id : undefined });
-    await (turn === turns.at(-1) ? complete(run, turn, later, first === later ? ["start", turn.killedAt, "end"] : [turn.killedAt]) : breakOff(run, turn, turn === turns[0] ? first : later));
-    checkAgreement(run);
-    if (turn.ran) assert.deepEqual(await attemptsOf(run), turn.ran);
-    for (const [label, text] of Object.entries(turn.got ?? {})) assert.equal(run.jobs.flatMap((job) => job.all("got", label)).map(textOf)[0], text, label);
-  }
-  const last = thread.runs[turns.length];
-  for (const job of last.jobs) {
-    const { messages } = job.all("history")[0];
-    assert.deepEqual(resultsOf(messages), beside ? seesBeside : sees, "the conversation of the agent");
-    assert.ok(messages.every(({ role }, at) => role !== "tool" || messages[at - 1].toolCalls), "a result follows its call");
-  }
-  assert.deepEqual(resultsOf(await last.messages("branch")), shows, "the branch");
-});
+export const playApproval = (stage, { turns, sees, seesBeside = sees, shows, unnamed }, first, later, beside) =>
+  play(stage, async (thread) => {
+    const asking = await askForApproval(thread, unnamed);
+    for (const turn of turns) {
+      const run = await thread.ask({
+        resume: turn.answer && [{ interruptId: "ok", ...turn.answer }],
+        parentRunId: beside ? asking.id : undefined,
+      });
+      await (turn === turns.at(-1)
+        ? complete(run, turn, later, first === later ? ["start", turn.killedAt, "end"] : [turn.killedAt])
+        : breakOff(run, turn, turn === turns[0] ? first : later));
+      checkAgreement(run);
+      if (turn.ran) assert.deepEqual(await attemptsOf(run), turn.ran);
+      for (const [label, text] of Object.entries(turn.got ?? {}))
+        assert.equal(run.jobs.flatMap((job) => job.all("got", label)).map(textOf)[0], text, label);
+    }
+    const last = thread.runs[turns.length];
+    for (const job of last.jobs) {
+      const { messages } = job.all("history")[0];
+      assert.deepEqual(resultsOf(messages), beside ? seesBeside : sees, "the conversation of the agent");
+      assert.ok(
+        messages.every(({ role }, at) => role !== "tool" || messages[at - 1].toolCalls),
+        "a result follows its call",
+      );
+    }
+    assert.deepEqual(resultsOf(await last.messages("branch")), shows, "the branch");
+  });
 
 /** @param {any[]} messages */
-const resultsOf = (messages) => messages.filter(({ role }) => role === "tool").map(({ content }) => textOf({ value: content }));
+const resultsOf = (messages) =>
+  messages.filter(({ role }) => role === "tool").map(({ content }) => textOf({ value: content }));
 
 /** @param {Thread} thread @param {boolean | undefined} unnamed */
 async function askForApproval(thread, unnamed) {
   const run = await thread.ask();
   const { epoch } = await thread.send("POST", `/v1/runs/${run.id}/lease`, { holder: "test" });
   const interrupts = [{ id: "ok", reason: "approval", toolCallId: unnamed ? undefined : "pay" }];
-  await thread.send("POST", `/v1/runs/${run.id}/events`, [
-    { type: "TOOL_CALL_START", toolCallId: "pay", toolCallName: "f", parentMessageId: "plan" },
-    { type: "TOOL_CALL_ARGS", toolCallId: "pay", delta: "{}" },
-    { type: "TOOL_CALL_END", toolCallId: "pay" },
-    { type: "RUN_FINISHED", threadId: thread.id, runId: run.id, outcome: { type: "interrupt", interrupts } },
-  ], { "Run-Epoch": String(epoch) });
+  await thread.send(
+    "POST",
+    `/v1/runs/${run.id}/events`,
+    [
+      { type: "TOOL_CALL_START", toolCallId: "pay", toolCallName: "f", parentMessageId: "plan" },
+      { type: "TOOL_CALL_ARGS", toolCallId: "pay", delta: "{}" },
+      { type: "TOOL_CALL_END", toolCallId: "pay" },
+      { type: "RUN_FINISHED", threadId: thread.id, runId: run.id, outcome: { type: "interrupt", interrupts } },
+    ],
+    { "Run-Epoch": String(epoch) },
+  );
   return run;
 }
 
@@ -228,6 +347,11 @@ async function complete(run, { program }, host, kills) {
 async function attemptsOf(run) {
   const { runs } = run.thread;
   const names = (await Promise.all(runs.map((it) => it.records()))).flat().flatMap(({ begin }) => begin ?? []);
-  return run.jobs.flatMap((job) => job.all("began")).filter(({ label }) => label !== "answer").map(({ label, attempt, key }) =>
-    `${label}, attempt ${attempt}, key of run ${runs.findIndex(({ id }) => names.some((name) => keyOf(id, name) === key))}`);
+  return run.jobs
+    .flatMap((job) => job.all("began"))
+    .filter(({ label }) => label !== "answer")
+    .map(
+      ({ label, attempt, key }) =>
+        `${label}, attempt ${attempt}, key of run ${runs.findIndex(({ id }) => names.some((name) => keyOf(id, name) === key))}`,
+    );
 }

@@ -12,51 +12,116 @@ import { optionNames } from "../../js/src/options/names.js";
 /** @type {(uses: string, how: string) => Place} */
 const instead = (uses, how) => ({ uses, how });
 
-const emits = instead("Step.emit Client.append", "an agent returns no events, so none must be aligned after a takeover. A step emits them");
-const connects = "it gives an AG-UI client in a browser its Response. Other programs read the thread, and follow it from its cursor";
+const emits = instead(
+  "Step.emit Client.append",
+  "an agent returns no events, so none must be aligned after a takeover. A step emits them",
+);
+const connects =
+  "it gives an AG-UI client in a browser its Response. Other programs read the thread, and follow it from its cursor";
 const submits = "it takes the list of an AG-UI client in a browser. Other programs name the run that an edit follows";
-const asksInSteps = instead("steps.Do steps.Step.Text steps.Step.ToolCall steps.Step.Usage", "the program calls the model in a step of its own");
-const step = { repeat: { go: "steps.NoRepeat" }, retry: { go: "steps.WithRetry" }, timeoutMs: { go: "steps.WithTimeout" } };
+const asksInSteps = instead(
+  "steps.Do steps.Step.Text steps.Step.ToolCall steps.Step.Usage",
+  "the program calls the model in a step of its own",
+);
+const step = {
+  repeat: { go: "steps.NoRepeat" },
+  retry: { go: "steps.WithRetry" },
+  timeoutMs: { go: "steps.WithTimeout" },
+};
 
 /** @type {Feature[]} */
 export const features = [
-  ["runlog", "Client.__init__", "client.New client.Config steps.Host steps.Config", {
-    keepWaiting: { go: "client.NewRun.KeepWaiting" },
-    tenant: { go: instead("steps.Host.Prefix event.RunFilter.Prefix", "no library chooses its ids, so the program begins them with the tenant") },
-    fetch: { python: instead("Client.__init__.headers Client.__init__.access", "HTTPS_PROXY, NO_PROXY and SSL_CERT_FILE set its connections up"), go: "HTTPClient" },
-    headers: { go: "HTTPClient" },
-    globalHooks: { go: instead("", "the package installs no hooks") },
-    onRetry: { python: instead("", "a handler of the logger `runlog` gets a request that has failed at all nodes and is repeated"), go: "Logger" },
-  }],
+  [
+    "runlog",
+    "Client.__init__",
+    "client.New client.Config steps.Host steps.Config",
+    {
+      keepWaiting: { go: "client.NewRun.KeepWaiting" },
+      tenant: {
+        go: instead(
+          "steps.Host.Prefix event.RunFilter.Prefix",
+          "no library chooses its ids, so the program begins them with the tenant",
+        ),
+      },
+      fetch: {
+        python: instead(
+          "Client.__init__.headers Client.__init__.access",
+          "HTTPS_PROXY, NO_PROXY and SSL_CERT_FILE set its connections up",
+        ),
+        go: "HTTPClient",
+      },
+      headers: { go: "HTTPClient" },
+      globalHooks: { go: instead("", "the package installs no hooks") },
+      onRetry: {
+        python: instead(
+          "",
+          "a handler of the logger `runlog` gets a request that has failed at all nodes and is repeated",
+        ),
+        go: "Logger",
+      },
+    },
+  ],
   ["defineAgent", "TypedAgent", "steps.TypedAgent"],
-  ["log.record", "Client.record", "steps.Run client.NewRun client.Takeover steps.Config", {
-    onTakeover: { python: emits, go: "client.Handle.Replay" },
-    leaseMs: { python: "Client.__init__.lease" },
-    takeoverMs: { python: "Client.__init__.takeover" },
-  }],
+  [
+    "log.record",
+    "Client.record",
+    "steps.Run client.NewRun client.Takeover steps.Config",
+    {
+      onTakeover: { python: emits, go: "client.Handle.Replay" },
+      leaseMs: { python: "Client.__init__.lease" },
+      takeoverMs: { python: "Client.__init__.takeover" },
+    },
+  ],
   ["log.ask", "Client.ask", "client.Client.CreateRun client.NewRun", { key: { go: "IdempotencyKey" } }],
-  ["log.retry", "Client.retry", "client.Client.Retry", {
-    force: { go: "client.Client.ForceRetry" },
-    from: { python: "from_step", go: "client.Client.RetryFrom" },
-    retryKept: { go: "client.Client.RetryKept" },
-  }],
-  ["log.serve", "Client.serve", "steps.Host.Serve steps.Host steps.Config", { onTakeover: { python: emits, go: "client.Handle.Replay" } }],
-  ["log.handler", "Client.handler", instead("steps.Host.Serve steps.Host.Idle steps.Config.Drain", "a timer closes `Drain`, and `Serve` returns when the process may be frozen"), {
-    onTakeover: { python: emits },
-  }],
+  [
+    "log.retry",
+    "Client.retry",
+    "client.Client.Retry",
+    {
+      force: { go: "client.Client.ForceRetry" },
+      from: { python: "from_step", go: "client.Client.RetryFrom" },
+      retryKept: { go: "client.Client.RetryKept" },
+    },
+  ],
+  [
+    "log.serve",
+    "Client.serve",
+    "steps.Host.Serve steps.Host steps.Config",
+    { onTakeover: { python: emits, go: "client.Handle.Replay" } },
+  ],
+  [
+    "log.handler",
+    "Client.handler",
+    instead(
+      "steps.Host.Serve steps.Host.Idle steps.Config.Drain",
+      "a timer closes `Drain`, and `Serve` returns when the process may be frozen",
+    ),
+    {
+      onTakeover: { python: emits },
+    },
+  ],
   ["log.holder", "Client.__init__.holder", "steps.Host.Holder"],
   ["log.check", "Client.check", "steps.Check steps.CheckOptions"],
   ["log.result", "Client.result", "client.Client.Result", { agent: { go: "steps.TypedAgent.Result" } }],
   ["log.tail", "Client.tail", "client.Client.Tail", { after: { go: "from" }, live: { go: "client.Client.Events" } }],
   ["log.follow", "Client.follow", "client.Client.ThreadTail"],
   ["log.submit", instead("Client.ask", submits), instead("client.Client.CreateRun", submits)],
-  ["log.connect", instead("Client.thread Client.follow", connects), instead("client.Client.Thread client.Client.ThreadTail", connects)],
+  [
+    "log.connect",
+    instead("Client.thread Client.follow", connects),
+    instead("client.Client.Thread client.Client.ThreadTail", connects),
+  ],
   ["log.run", "Client.run", "client.Client.Run"],
   ["log.thread", "Client.thread", "client.Client.Thread"],
   ["log.history", "Client.history", "client.Client.Branch client.PageQuery"],
   ["log.search", "Client.search", "client.Client.Search event.SearchQuery event.RunFilter"],
   ["log.stats", "Client.stats", "client.Client.Stats event.RunFilter"],
-  ["log.threads", "Client.threads", "client.Client.ListThreads client.ThreadListQuery", { children: { go: "NoChildren" } }],
+  [
+    "log.threads",
+    "Client.threads",
+    "client.Client.ListThreads client.ThreadListQuery",
+    { children: { go: "NoChildren" } },
+  ],
   ["log.runs", "Client.runs", "client.Client.Runs event.RunQuery"],
   ["log.interrupts", "Client.interrupts", "client.Client.Interrupts event.InterruptQuery"],
   ["log.changes", "Client.changes", "client.Client.Changes client.ChangesFrom", { from: { python: "after" } }],
@@ -69,7 +134,12 @@ export const features = [
   ["log.patchThread", "Client.patch_thread", "client.Client.PatchThread"],
   ["log.deleteThread", "Client.delete_thread", "client.Client.DeleteThreadWith client.DeleteThreadOptions"],
   ["log.cancel", "Client.cancel", "client.Client.Cancel"],
-  ["log.ticket", "Client.ticket", "client.Client.CreateTicket client.NewTicket", { expiresInMs: { go: "Life" }, sub: { go: "Subject" } }],
+  [
+    "log.ticket",
+    "Client.ticket",
+    "client.Client.CreateTicket client.NewTicket",
+    { expiresInMs: { go: "Life" }, sub: { go: "Subject" } },
+  ],
   ["log.drain", "Client.drain", "steps.Config.Drain", { withinMs: { go: "steps.Config.DrainWithin" } }],
   ["log.close", "Client.__aexit__", "client.Client.ReleaseAll"],
 
@@ -108,15 +178,29 @@ export const features = [
   ["step.toolCall", "Step.tool_call", "steps.Step.ToolCall"],
   ["step.progress", "Step.progress", "steps.Step.Progress"],
   ["step.emit", "Step.emit", "steps.Step.Emit"],
-  ["step.usage", "Step.usage", "steps.Step.Usage steps.Usage", Object.fromEntries(optionNames.usage.map((name) => [name, { python: "tokens" }]))],
+  [
+    "step.usage",
+    "Step.usage",
+    "steps.Step.Usage steps.Usage",
+    Object.fromEntries(optionNames.usage.map((name) => [name, { python: "tokens" }])),
+  ],
 
   ["fetchFor", "transport_for", asksInSteps, { fetch: { python: "transport" } }],
   ["durableFetch", "DurableTransport", asksInSteps],
   ["createDurableFetch", "DurableTransport.__init__", asksInSteps, { fetch: { python: "transport" } }],
   ["durableTool", "durable_tool", "steps.Tool"],
   ["bindToRun", "bind_to_run", instead("", "a job gets its context as an argument")],
-  ["historyFor", "history_for", instead("steps.Conversation.Messages", "the program converts the messages for its SDK")],
+  [
+    "historyFor",
+    "history_for",
+    instead("steps.Conversation.Messages", "the program converts the messages for its SDK"),
+  ],
 ];
 
 /** The methods that only Python has, and what JavaScript uses for the same work. */
-export const onlyPython = { "Client.append": "log.record", "Client.drain_on": "process.on with log.drain", "Run.race": "Promise.race", "Client.state": "the STATE_SNAPSHOT of log.connect" };
+export const onlyPython = {
+  "Client.append": "log.record",
+  "Client.drain_on": "process.on with log.drain",
+  "Run.race": "Promise.race",
+  "Client.state": "the STATE_SNAPSHOT of log.connect",
+};

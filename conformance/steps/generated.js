@@ -24,8 +24,15 @@ import { returns, sleep as takes } from "./program.js";
 export function generate(first, count) {
   const flags = ["-first", String(first), "-count", String(count), "-without", "crash"];
   const command = ["run", "-buildvcs=false", "./proptest/sim/program/print", ...flags];
-  const lines = execFileSync("go", command, { cwd: resolve(import.meta.dirname, "../.."), encoding: "utf8", maxBuffer: Infinity });
-  return lines.split("\n").filter(Boolean).map((line) => JSON.parse(line));
+  const lines = execFileSync("go", command, {
+    cwd: resolve(import.meta.dirname, "../.."),
+    encoding: "utf8",
+    maxBuffer: Infinity,
+  });
+  return lines
+    .split("\n")
+    .filter(Boolean)
+    .map((line) => JSON.parse(line));
 }
 
 /** Script translates a generated job for the hosts, and decides at its gates what their functions do. */
@@ -64,9 +71,15 @@ class Script {
       this.instructions.set(generated.label, { ...generated, deferred });
       const { child, branches, inner, ms = 0, ...it } = generated;
       if (child) return { ...it, ...this.translate(child, deferred || it.op === "defer") };
-      if (branches) return { ...it, branches: branches.map((/** @type {Generated[]} */ branch) => this.#program(branch, deferred)) };
-      if (it.op === "try") return { ...it, inner: this.#program(inner, deferred), catch: this.#program(it.catch, deferred) };
-      if (it.op === "step" || it.op === "tool") return { ...it, fails: false, deaf: it.hangs, inner: [...this.#program(inner, deferred), takes(ms)] };
+      if (branches)
+        return {
+          ...it,
+          branches: branches.map((/** @type {Generated[]} */ branch) => this.#program(branch, deferred)),
+        };
+      if (it.op === "try")
+        return { ...it, inner: this.#program(inner, deferred), catch: this.#program(it.catch, deferred) };
+      if (it.op === "step" || it.op === "tool")
+        return { ...it, fails: false, deaf: it.hangs, inner: [...this.#program(inner, deferred), takes(ms)] };
       return { ...it, ms };
     });
   }
@@ -106,7 +119,9 @@ class User {
 
   /** @param {string} what @returns {Promise<any[]>} */
   async #list(what) {
-    return (await this.run.thread.send("GET", `/v1/${what}?prefix=${this.office.prefix}&limit=1000&consistency=linearizable`))[what];
+    return (
+      await this.run.thread.send("GET", `/v1/${what}?prefix=${this.office.prefix}&limit=1000&consistency=linearizable`)
+    )[what];
   }
 
   /** The questions that somebody can still approve. */
@@ -145,7 +160,13 @@ class User {
     assert.ok(!word || word !== this.#failures.at(-1), `a retry has failed with the stored error ${word}`);
     this.script.repaired = true;
     try {
-      this.run = await this.run.retry().catch((error) => (["later_step", "cleaned_up", "child"].includes(error.problem?.reason) ? this.run.retry({ force: true }) : Promise.reject(error)));
+      this.run = await this.run
+        .retry()
+        .catch((error) =>
+          ["later_step", "cleaned_up", "child"].includes(error.problem?.reason)
+            ? this.run.retry({ force: true })
+            : Promise.reject(error),
+        );
     } catch (error) {
       if (/** @type {any} */ (error).problem?.reason === "thread_moved_on") return false;
       throw error;
@@ -158,7 +179,7 @@ class User {
   async finish() {
     for (const end = Date.now() + 300_000; ; await sleep(500)) {
       const wasBusy = await this.isBusy();
-      if (!await this.act() && !wasBusy) return;
+      if (!(await this.act()) && !wasBusy) return;
       assert.ok(Date.now() < end, "a run does not end");
     }
   }
@@ -168,7 +189,8 @@ class User {
 function checkSteps({ job, instructions, failures }) {
   for (const [label, { op, once, deferred, child }] of instructions) {
     if (deferred) continue;
-    const began = job.all("began", label), values = job.all("got", label).flatMap(({ value }) => (value === undefined ? [] : JSON.stringify(value)));
+    const began = job.all("began", label),
+      values = job.all("got", label).flatMap(({ value }) => (value === undefined ? [] : JSON.stringify(value)));
     assert.ok(new Set(began.map(({ key }) => key)).size <= 1, `${label} has one key`);
     assert.ok(!once || began.length <= 1 + (failures.get(label) ?? 0), `${label} must not run again`);
     assert.ok(new Set(values.filter((value) => !value.includes("interrupted"))).size <= 1, `${label} has one result`);
@@ -179,48 +201,68 @@ function checkSteps({ job, instructions, failures }) {
 /** checkHeard checks that one inbox has got a message, or that it had its turn. @param {Job} job @param {Run} message @param {boolean} completed */
 async function checkHeard(job, message, completed) {
   const { takenBy } = await message.end();
-  const inboxes = new Set(job.all("got").filter(({ value }) => Array.isArray(value) && JSON.stringify(value).includes(`"${message.id}-question"`)).map(({ label }) => label));
-  assert.ok(inboxes.size === (takenBy ? 1 : 0) || (takenBy && !completed && inboxes.size === 0), `${message.id} was taken by ${takenBy}, and heard by ${[...inboxes]}`);
+  const inboxes = new Set(
+    job
+      .all("got")
+      .filter(({ value }) => Array.isArray(value) && JSON.stringify(value).includes(`"${message.id}-question"`))
+      .map(({ label }) => label),
+  );
+  assert.ok(
+    inboxes.size === (takenBy ? 1 : 0) || (takenBy && !completed && inboxes.size === 0),
+    `${message.id} was taken by ${takenBy}, and heard by ${[...inboxes]}`,
+  );
 }
 
 /** @param {import("./play.js").Stage} stage @param {{ seed: number, job: Generated }} generated @param {Host[]} hosts */
-export const playGenerated = (stage, { seed, job: generated }, hosts) => play(stage, async (thread) => {
-  const next = random(seed), below = (/** @type {number} */ n) => Math.floor(next() * n);
-  const office = new Office(thread, hosts[0]);
-  const script = new Script(office.child([]).job, office.prefix);
-  const { input, ...options } = script.translate(generated);
-  const first = await new Thread(stage, `${office.prefix}user`, thread.runs).ask({ ...input, ...options });
-  const user = new User(office, script, first);
-  const hears = [...script.instructions.values()].some(({ op }) => op === "inbox");
-  const serve = (/** @type {number} */ n, /** @type {import("./processes.js").Fate} */ fate) =>
-    office.serve({ maxTakeovers: 100, ...(fate === "dies" && { leaseMs: 2000 }) }, fate, hosts[(seed + n) % hosts.length]);
+export const playGenerated = (stage, { seed, job: generated }, hosts) =>
+  play(stage, async (thread) => {
+    const next = random(seed),
+      below = (/** @type {number} */ n) => Math.floor(next() * n);
+    const office = new Office(thread, hosts[0]);
+    const script = new Script(office.child([]).job, office.prefix);
+    const { input, ...options } = script.translate(generated);
+    const first = await new Thread(stage, `${office.prefix}user`, thread.runs).ask({ ...input, ...options });
+    const user = new User(office, script, first);
+    const hears = [...script.instructions.values()].some(({ op }) => op === "inbox");
+    const serve = (/** @type {number} */ n, /** @type {import("./processes.js").Fate} */ fate) =>
+      office.serve(
+        { maxTakeovers: 100, ...(fate === "dies" && { leaseMs: 2000 }) },
+        fate,
+        hosts[(seed + n) % hosts.length],
+      );
 
-  const messages = [];
-  const kills = 1 + below(2);
-  for (let n = 0; n < kills; n++) {
-    const calls = script.job.all("called").length, host = serve(n, "dies");
-    script.allow(1 + below(5));
-    for (let ticks = 0; script.budget >= 0 && ticks < 10; ticks += script.job.all("called").length > calls ? 1 : 0.25) await sleep(300);
-    if (hears && below(2) === 0) messages.push((await office.say(first, "More", {}, [])).run);
-    await host.process.kill(host);
-    if (below(2) === 0) await user.act();
-  }
+    const messages = [];
+    const kills = 1 + below(2);
+    for (let n = 0; n < kills; n++) {
+      const calls = script.job.all("called").length,
+        host = serve(n, "dies");
+      script.allow(1 + below(5));
+      for (let ticks = 0; script.budget >= 0 && ticks < 10; ticks += script.job.all("called").length > calls ? 1 : 0.25)
+        await sleep(300);
+      if (hears && below(2) === 0) messages.push((await office.say(first, "More", {}, [])).run);
+      await host.process.kill(host);
+      if (below(2) === 0) await user.act();
+    }
 
-  const host = serve(kills, "lives");
-  if (below(4) === 0 && user.run === first) {
-    script.allow(below(3));
-    await sleep(below(4000));
-    script.allow(0);
-    await first.cancel(1000).catch((error) => assert.equal(error.problem?.code, "run_ended"));
-  }
-  const cancelled = (await first.read()).cancelRequested && (await first.end()).status === "cancelled";
-  if (!cancelled) script.allow(Infinity); // after a cancel, all runs must end with closed gates
-  else assert.deepEqual(await user.questions(), [], "a question is open below a cancelled run");
-  await user.finish();
-  await stop(host);
+    const host = serve(kills, "lives");
+    if (below(4) === 0 && user.run === first) {
+      script.allow(below(3));
+      await sleep(below(4000));
+      script.allow(0);
+      await first.cancel(1000).catch((error) => assert.equal(error.problem?.code, "run_ended"));
+    }
+    const cancelled = (await first.read()).cancelRequested && (await first.end()).status === "cancelled";
+    if (!cancelled)
+      script.allow(Infinity); // after a cancel, all runs must end with closed gates
+    else assert.deepEqual(await user.questions(), [], "a question is open below a cancelled run");
+    await user.finish();
+    await stop(host);
 
-  checkSteps(script);
-  const { status } = await user.run.read();
-  assert.ok(["completed", "failed", "waiting", ...(cancelled ? ["cancelled"] : [])].includes(status), `the job is ${status}`);
-  for (const message of messages) await checkHeard(script.job, message, status === "completed");
-});
+    checkSteps(script);
+    const { status } = await user.run.read();
+    assert.ok(
+      ["completed", "failed", "waiting", ...(cancelled ? ["cancelled"] : [])].includes(status),
+      `the job is ${status}`,
+    );
+    for (const message of messages) await checkHeard(script.job, message, status === "completed");
+  });

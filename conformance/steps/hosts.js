@@ -34,11 +34,14 @@ export function buildHosts(dir, languages) {
   const old = unpackOld();
   if (languages.includes("Go")) buildGo(repository, `./${hosts}/go`, join(dir, "host"));
   return {
-    "Go": { program: join(dir, "host"), args: [] },
+    Go: { program: join(dir, "host"), args: [] },
     "old Go": { program: join(old, "host"), args: [] },
-    "JavaScript": inJavaScript(repository, "host.js"),
+    JavaScript: inJavaScript(repository, "host.js"),
     "old JavaScript": inJavaScript(old, "host.js", pathToFileURL(join(old, "js/index.js")).href),
-    ...(languages.includes("Python") && { "Python": inPython(repository, "host.py"), "old Python": inPython(old, "host.py") }),
+    ...(languages.includes("Python") && {
+      Python: inPython(repository, "host.py"),
+      "old Python": inPython(old, "host.py"),
+    }),
     ...(languages.includes("Python") && { "newest Python": inPython(repository, "host.py", "newest") }),
   };
 }
@@ -53,16 +56,18 @@ export function releasedHosts(release, dir, languages) {
   unpackRelease(release, dir, ...files);
   if (languages.includes("Go")) buildGo(dir, `./${hosts}/go`, join(dir, "host"));
   return {
-    "Go": { program: join(dir, "host"), args: [] },
-    "JavaScript": inJavaScript(dir, "host.js"),
-    ...(languages.includes("Python") && { "Python": inPython(dir, "host.py") }),
+    Go: { program: join(dir, "host"), args: [] },
+    JavaScript: inJavaScript(dir, "host.js"),
+    ...(languages.includes("Python") && { Python: inPython(dir, "host.py") }),
   };
 }
 
 /** oldAnswerer returns the command of a host that only serves, with the old package. @param {"JavaScript" | "Python"} language */
 export function oldAnswerer(language) {
   const old = unpackOld();
-  return language === "Python" ? inPython(old, "answer.py") : inJavaScript(old, "answer.js", pathToFileURL(join(old, "js/index.js")).href);
+  return language === "Python"
+    ? inPython(old, "answer.py")
+    : inJavaScript(old, "answer.js", pathToFileURL(join(old, "js/index.js")).href);
 }
 
 /** strictHost returns the command of hosts/strict.py, with the Python package below a folder. @param {string} root @returns {Command} */
@@ -81,7 +86,12 @@ function unpackOld() {
   const draft = mkdtempSync(`${old}-`);
   try {
     unpackRelease(oldPackages, draft, "go.mod", "go.sum", "client", "event", "internal", "js", "python/src");
-    unpackRelease(oldHosts, draft, hosts, ...["changed", "reports", "serve", "waits"].map((name) => `:!${hosts}/go/${name}.go`));
+    unpackRelease(
+      oldHosts,
+      draft,
+      hosts,
+      ...["changed", "reports", "serve", "waits"].map((name) => `:!${hosts}/go/${name}.go`),
+    );
     buildGo(draft, `./${hosts}/go`, join(draft, "host"));
     renameSync(draft, old);
   } catch (error) {
@@ -92,10 +102,20 @@ function unpackOld() {
 }
 
 /** Much of the suite's time goes into starts. So hosts load no certificates, and Python compiles each module only once. */
-const quickStart = { NODE_EXTRA_CA_CERTS: "", SSL_CERT_FILE: "", SSL_CERT_DIR: cache, PYTHONDONTWRITEBYTECODE: "", PYTHONPYCACHEPREFIX: join(cache, "python") };
+const quickStart = {
+  NODE_EXTRA_CA_CERTS: "",
+  SSL_CERT_FILE: "",
+  SSL_CERT_DIR: cache,
+  PYTHONDONTWRITEBYTECODE: "",
+  PYTHONPYCACHEPREFIX: join(cache, "python"),
+};
 
 /** @type {(root: string, file: string, ...args: string[]) => Command} */
-const inJavaScript = (root, file, ...args) => ({ program: process.execPath, args: [join(root, hosts, file), ...args], env: quickStart });
+const inJavaScript = (root, file, ...args) => ({
+  program: process.execPath,
+  args: [join(root, hosts, file), ...args],
+  env: quickStart,
+});
 
 /** The interpreter of each environment. @type {Record<string, string>} */
 const pythons = {};
@@ -103,6 +123,12 @@ const pythons = {};
 /** @param {string} root @param {string} file @returns {Command} */
 function inPython(root, file, environment = "oldest") {
   const command = [environment, "sh", "-c", "command -v python"];
-  const python = (pythons[environment] ??= execFileSync(join(repository, "python/check"), command, { encoding: "utf8" }).trim());
-  return { program: python, args: [join(root, hosts, file)], env: { ...quickStart, PYTHONPATH: join(root, "python/src") } };
+  const python = (pythons[environment] ??= execFileSync(join(repository, "python/check"), command, {
+    encoding: "utf8",
+  }).trim());
+  return {
+    program: python,
+    args: [join(root, hosts, file)],
+    env: { ...quickStart, PYTHONPATH: join(root, "python/src") },
+  };
 }

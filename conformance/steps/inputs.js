@@ -10,7 +10,12 @@ const question = step("ok", { asks: true });
 const members = { order: 7, euros: 30 };
 
 /** seenBy returns what each host of a run has got, without the program. @param {Asked} asked */
-const seenBy = ({ job }) => job.all("got", "inputs").map(({ value }) => /** @type {any[]} */ (value).map((it) => it && [it.order, it.euros, it.messages?.length ?? 0, "resume" in it]));
+const seenBy = ({ job }) =>
+  job
+    .all("got", "inputs")
+    .map(({ value }) =>
+      /** @type {any[]} */ (value).map((it) => it && [it.order, it.euros, it.messages?.length ?? 0, "resume" in it]),
+    );
 
 const first = [7, 30, 1, false];
 
@@ -26,11 +31,14 @@ async function asks(asking) {
  * answer approves the question of a run. The input has no member `messages`.
  * @param {Office} office @param {Pick<Asked, "run">} asked @param {import("./program.js").Program} program @param {object} [own]
  */
-const answer = (office, { run }, program, own) => office.askIn(run.thread, program, { ...approval("ok"), members: { messages: undefined, ...own } });
+const answer = (office, { run }, program, own) =>
+  office.askIn(run.thread, program, { ...approval("ok"), members: { messages: undefined, ...own } });
 
 /** @type {import("./waits/sleeps.js").Scenarios} */
 export const firstInputs = {
-  async "it outlasts questions with one id, retries and a takeover, and completes the input of a declared agent"(office) {
+  async "it outlasts questions with one id, retries and a takeover, and completes the input of a declared agent"(
+    office,
+  ) {
     let host = office.serve({ agent, declared: true });
     const begun = await office.ask([inputs, uncaught(step("check")), question], { agent, members });
     await begun.job.fail("check");
@@ -64,7 +72,8 @@ export const firstInputs = {
   },
 
   async "that of a child is the input of its call"(office) {
-    const host = office.serve(), { job, input } = office.child([question]);
+    const host = office.serve(),
+      { job, input } = office.child([question]);
     const { run } = await office.ask([call("child", { input: { ...input, order: 8, euros: 1 } })], { members });
     const answered = await answer(office, await asks(run.child().then((run) => ({ run, job }))), [inputs]);
     await run.ended("completed");

@@ -60,7 +60,9 @@ export class Office {
 
   /** @param {Partial<Service>} [options] @param {import("./processes.js").Fate} [fate] */
   serve(options, fate = "lives", host = this.host) {
-    return this.#thread.assign(host, fate, { serve: { prefix: this.prefix, concurrency: 1000, leaseMs: 600_000, maxTakeovers: 5, ...options } });
+    return this.#thread.assign(host, fate, {
+      serve: { prefix: this.prefix, concurrency: 1000, leaseMs: 600_000, maxTakeovers: 5, ...options },
+    });
   }
 
   /**
@@ -71,7 +73,9 @@ export class Office {
   async expire(holders) {
     const open = (await Promise.all(this.#thread.runs.map((run) => run.read()))).filter(({ ended }) => !ended);
     for (const holder of holders) {
-      const runs = open.filter(({ lease }) => lease?.holder === holder && lease.state === "held" && lease.expiresInMs > 1000).map(({ runId, epoch }) => ({ runId, epoch }));
+      const runs = open
+        .filter(({ lease }) => lease?.holder === holder && lease.state === "held" && lease.expiresInMs > 1000)
+        .map(({ runId, epoch }) => ({ runId, epoch }));
       if (runs.length > 0) await this.#thread.send("PUT", "/v1/leases", { holder, runs, leaseMs: 1000 });
     }
     return open.length === 0;

@@ -23,7 +23,13 @@ function randomProgram(below, sharedNames) {
   /** @param {number} depth @param {string} branch makes the names of a branch its own */
   const randomStep = (depth, branch) => {
     const label = `s${++labels}`;
-    const options = { fails: below(6) === 0, once: below(6) === 0, json: below(3) === 0, speaks: below(3) === 0, inner: depth > 0 && below(4) === 0 ? sequence(depth - 1, "") : [] };
+    const options = {
+      fails: below(6) === 0,
+      once: below(6) === 0,
+      json: below(3) === 0,
+      speaks: below(3) === 0,
+      inner: depth > 0 && below(4) === 0 ? sequence(depth - 1, "") : [],
+    };
     if (below(4) > 0) return step(label, { ...options, name: branch + "xy"[below(2)] });
     calls.push(label);
     return tool(label, options);
@@ -71,7 +77,11 @@ export function playOrders(stage, seed, hosts) {
         else job.open(label);
       }
       // The kill waits for other tests. A steal ends the appends of this host at once, also between two gates.
-      const { epoch } = await thread.send("POST", `/v1/runs/${run.id}/lease`, { holder: "test", steal: true, ifEpoch: job.epoch });
+      const { epoch } = await thread.send("POST", `/v1/runs/${run.id}/lease`, {
+        holder: "test",
+        steal: true,
+        ifEpoch: job.epoch,
+      });
       await job.process.kill(job);
       await run.free(epoch);
     }

@@ -7,7 +7,20 @@ import { setTimeout as delay } from "node:timers/promises";
 import { random, until } from "../../js/tests/stage.js";
 import { Office, stop } from "./office.js";
 import { play, Thread } from "./play.js";
-import { call, eager, group, nap, parallel, race, returns, sleep, step, storedRace, timeout, uncaught } from "./program.js";
+import {
+  call,
+  eager,
+  group,
+  nap,
+  parallel,
+  race,
+  returns,
+  sleep,
+  step,
+  storedRace,
+  timeout,
+  uncaught,
+} from "./program.js";
 
 /**
  * @import { Host } from "./hosts.js"
@@ -167,36 +180,39 @@ function untilAllHaveEnded(thread, prefix) {
 }
 
 /** @param {Stage} stage @param {number} seed @param {Host} language */
-export const playOutage = (stage, seed, language) => play(stage, async (thread) => {
-  const office = new Office(thread, language);
-  const { job } = office.child([]);
-  const outage = new Outage(seed, job, language);
-  const { forwardedProps } = outage.inputOf(outage.program());
-  let run = await new Thread(stage, `${office.prefix}user`, thread.runs).ask({ forwardedProps });
-  let host = office.serve();
-  await run.ended("failed", "agent_failed");
-  if (seed % 5 === 0) { // a retry that comes too early
-    run = await retry(run, false);
+export const playOutage = (stage, seed, language) =>
+  play(stage, async (thread) => {
+    const office = new Office(thread, language);
+    const { job } = office.child([]);
+    const outage = new Outage(seed, job, language);
+    const { forwardedProps } = outage.inputOf(outage.program());
+    let run = await new Thread(stage, `${office.prefix}user`, thread.runs).ask({ forwardedProps });
+    let host = office.serve();
     await run.ended("failed", "agent_failed");
-  }
-  await untilAllHaveEnded(thread, office.prefix);
-  outage.isRepaired = true;
-
-  for (let retries = 1; ; retries++) {
-    run = await retry(run, retries > 1 || seed % 3 === 0);
-    if (seed % 2 === 0) { // another host takes over at some moment
-      await delay(seed % 700);
-      await stop(host);
-      host = office.serve();
+    if (seed % 5 === 0) {
+      // a retry that comes too early
+      run = await retry(run, false);
+      await run.ended("failed", "agent_failed");
     }
-    const { status, error } = await run.end();
-    if (status === "completed") break;
-    const program = JSON.stringify(forwardedProps.program);
-    assert.equal(error.code, "agent_failed", `${error.message}: ${program}`);
-    const hasReason = outage.compensates ? retries < 5 : retries < 3 && run.keptFailures.length > 0;
-    assert.ok(hasReason, `the retry has failed, and has named [${run.keptFailures}]: ${program}`);
     await untilAllHaveEnded(thread, office.prefix);
-  }
-  await stop(host);
-  checkEffects(job, outage);
-});
+    outage.isRepaired = true;
+
+    for (let retries = 1; ; retries++) {
+      run = await retry(run, retries > 1 || seed % 3 === 0);
+      if (seed % 2 === 0) {
+        // another host takes over at some moment
+        await delay(seed % 700);
+        await stop(host);
+        host = office.serve();
+      }
+      const { status, error } = await run.end();
+      if (status === "completed") break;
+      const program = JSON.stringify(forwardedProps.program);
+      assert.equal(error.code, "agent_failed", `${error.message}: ${program}`);
+      const hasReason = outage.compensates ? retries < 5 : retries < 3 && run.keptFailures.length > 0;
+      assert.ok(hasReason, `the retry has failed, and has named [${run.keptFailures}]: ${program}`);
+      await untilAllHaveEnded(thread, office.prefix);
+    }
+    await stop(host);
+    checkEffects(job, outage);
+  });

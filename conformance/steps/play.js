@@ -42,13 +42,18 @@ async function answerTo(url, options, body) {
 }
 
 /** problemOf returns why the cluster refuses a request. @param {Promise<unknown>} request @returns {Promise<any>} */
-export const problemOf = (request) => request.then(() => assert.fail("the request was accepted"), (error) => error.problem ?? Promise.reject(error));
+export const problemOf = (request) =>
+  request.then(
+    () => assert.fail("the request was accepted"),
+    (error) => error.problem ?? Promise.reject(error),
+  );
 
 /** @param {string} runId @param {string} name */
 export const keyOf = (runId, name) => createHash("sha256").update(`${runId}\0${name}`).digest("hex").slice(0, 32);
 
 /** localNameOf returns the name of a step's records inside its scope, without the number. @param {import("./program.js").Step} step */
-export const localNameOf = ({ op, name }) => `${op === "tool" ? "tool:" : ""}${name.replace(/[%/#]/g, encodeURIComponent)}#`;
+export const localNameOf = ({ op, name }) =>
+  `${op === "tool" ? "tool:" : ""}${name.replace(/[%/#]/g, encodeURIComponent)}#`;
 
 /**
  * play calls a test with a new thread. If the test fails, its error tells what each host has done.
@@ -60,7 +65,11 @@ export async function play(stage, test) {
   try {
     await Promise.race([test(thread), thread.crash]);
   } catch (error) {
-    const story = [...await Promise.all(thread.runs.map((run) => run.describe())), "children", ...thread.children.slice(0, 20).map(storyOf)];
+    const story = [
+      ...(await Promise.all(thread.runs.map((run) => run.describe()))),
+      "children",
+      ...thread.children.slice(0, 20).map(storyOf),
+    ];
     throw new Error(`${/** @type {Error} */ (error).message}\n${story.join("\n")}`, { cause: error });
   } finally {
     await Promise.all(thread.mortal.map((job) => job.process.kill(job))); // other tests wait for this
@@ -68,8 +77,17 @@ export async function play(stage, test) {
 }
 
 /** @param {Job} job */
-const storyOf = ({ process, messages }) => `  ${process?.host}: ${messages.slice(0, 200).map((message) => Object.entries(message)
-  .flatMap(([name, value]) => (["id", "key", "messages"].includes(name) ? [] : [typeof value === "string" ? value : JSON.stringify(value)])).join(" ")).join("; ")}`;
+const storyOf = ({ process, messages }) =>
+  `  ${process?.host}: ${messages
+    .slice(0, 200)
+    .map((message) =>
+      Object.entries(message)
+        .flatMap(([name, value]) =>
+          ["id", "key", "messages"].includes(name) ? [] : [typeof value === "string" ? value : JSON.stringify(value)],
+        )
+        .join(" "),
+    )
+    .join("; ")}`;
 
 export class Thread {
   /** The jobs of the runs that agents create. @type {Job[]} */
@@ -106,9 +124,21 @@ export class Thread {
   }
 
   /** ask creates a run without a host. @param {{ runId?: string, resume?: object[], parentRunId?: string, agent?: string, forwardedProps?: object, members?: object, content?: string } & Queueing} [options] */
-  async ask({ resume, forwardedProps, members, content = "Hello", runId = `${this.id.replaceAll("/", "-")}-${this.runs.length}`, ...options } = {}) {
+  async ask({
+    resume,
+    forwardedProps,
+    members,
+    content = "Hello",
+    runId = `${this.id.replaceAll("/", "-")}-${this.runs.length}`,
+    ...options
+  } = {}) {
     const run = new Run(this, runId);
-    const input = { messages: resume ? [] : [{ id: `${run.id}-question`, role: "user", content }], resume, forwardedProps, ...members };
+    const input = {
+      messages: resume ? [] : [{ id: `${run.id}-question`, role: "user", content }],
+      resume,
+      forwardedProps,
+      ...members,
+    };
     await this.send("POST", "/v1/runs", { runId, threadId: this.id, takeoverMs: 600_000, input, ...options });
     this.runs.push(run);
     return run;
@@ -118,7 +148,8 @@ export class Thread {
   async send(method, path, body, headers) {
     const answer = await answerTo(this.stage.urls[0] + path, { method, headers }, JSON.stringify(body));
     const content = await text(answer);
-    if (answer.statusCode >= 300) throw Object.assign(new Error(`${method} ${path}: ${content}`), { problem: JSON.parse(content) });
+    if (answer.statusCode >= 300)
+      throw Object.assign(new Error(`${method} ${path}: ${content}`), { problem: JSON.parse(content) });
     return content && JSON.parse(content);
   }
 }
@@ -157,7 +188,8 @@ export class Run {
   async records() {
     /** @type {any[]} */
     const stored = [];
-    for (let page = { next: 0, tail: 1, records: [] }; page.next < page.tail; stored.push(...page.records)) page = await this.read("/records", `&from=${page.next}`);
+    for (let page = { next: 0, tail: 1, records: [] }; page.next < page.tail; stored.push(...page.records))
+      page = await this.read("/records", `&from=${page.next}`);
     return stored.map((/** @type {any} */ { epoch, event }) => ({ ...event.event, epoch }));
   }
 
@@ -186,9 +218,16 @@ export class Run {
 
   /** hasBegins reports whether each function that a job has called has its start record. A step need not wait for that. @param {Job} job */
   async #hasBegins(job) {
-    const called = job.all("began").flatMap(({ label }) => this.steps.get(label) ?? []).map(localNameOf);
-    const stored = (await this.records()).flatMap(({ begin, epoch }) => (begin && epoch === job.epoch ? begin.replace(/^.*\/|\d+$/gs, "") : []));
-    return called.every((name) => called.filter((it) => it === name).length <= stored.filter((it) => it === name).length);
+    const called = job
+      .all("began")
+      .flatMap(({ label }) => this.steps.get(label) ?? [])
+      .map(localNameOf);
+    const stored = (await this.records()).flatMap(({ begin, epoch }) =>
+      begin && epoch === job.epoch ? begin.replace(/^.*\/|\d+$/gs, "") : [],
+    );
+    return called.every(
+      (name) => called.filter((it) => it === name).length <= stored.filter((it) => it === name).length,
+    );
   }
 
   /** @param {string} what @param {(event: any) => boolean} is */
@@ -217,7 +256,9 @@ export class Run {
 
   /** free ends a lease, and stores nothing in the run. @param {number} epoch */
   async free(epoch, takeoverMs = 600_000) {
-    await this.thread.send("DELETE", `${this.path}/lease?takeoverMs=${takeoverMs}`, undefined, { "Run-Epoch": String(epoch) });
+    await this.thread.send("DELETE", `${this.path}/lease?takeoverMs=${takeoverMs}`, undefined, {
+      "Run-Epoch": String(epoch),
+    });
   }
 
   /**
@@ -233,7 +274,11 @@ export class Run {
 
   /** steal takes the run from its host, which lives on, and frees it for the next one. */
   async steal() {
-    const { epoch } = await this.thread.send("POST", `${this.path}/lease`, { holder: "test", steal: true, ifEpoch: (await this.read()).epoch });
+    const { epoch } = await this.thread.send("POST", `${this.path}/lease`, {
+      holder: "test",
+      steal: true,
+      ifEpoch: (await this.read()).epoch,
+    });
     await this.free(epoch);
   }
 
@@ -254,14 +299,22 @@ export class Run {
   async end() {
     const state = await this.read();
     if (state.ended) return state;
-    await this.#untilEvent("the end of the run", ({ type }) => type === "RUN_FINISHED" || type === "RUN_ERROR", state.tail);
+    await this.#untilEvent(
+      "the end of the run",
+      ({ type }) => type === "RUN_FINISHED" || type === "RUN_ERROR",
+      state.tail,
+    );
     return this.read();
   }
 
   /** ended waits for the end of the run, and checks it. @param {string} status @param {string} [code] of its error */
   async ended(status, code) {
     const state = await this.end();
-    assert.deepEqual([state.status, code && state.error?.code], [status, code], `the run has ended as ${state.status} ${state.error?.code ?? ""}, not as ${status} ${code ?? ""}`);
+    assert.deepEqual(
+      [state.status, code && state.error?.code],
+      [status, code],
+      `the run has ended as ${state.status} ${state.error?.code ?? ""}, not as ${status} ${code ?? ""}`,
+    );
     return state;
   }
 
@@ -272,7 +325,10 @@ export class Run {
 
   /** questions returns the statuses of the questions of the run's thread. @returns {Promise<string[]>} */
   async questions() {
-    const { interrupts } = await this.thread.send("GET", `/v1/threads/${encodeURIComponent(this.thread.id)}?messages=false&consistency=linearizable`);
+    const { interrupts } = await this.thread.send(
+      "GET",
+      `/v1/threads/${encodeURIComponent(this.thread.id)}?messages=false&consistency=linearizable`,
+    );
     return interrupts.map((/** @type {any} */ { status }) => status);
   }
 
@@ -283,7 +339,9 @@ export class Run {
 
   /** recorded waits for a step record with this member. @param {"begin" | "step"} kind @param {string} name */
   recorded(kind, name) {
-    return this.#untilState(`the record ${kind} ${name}`, async () => (await this.records()).some((record) => record[kind] === name));
+    return this.#untilState(`the record ${kind} ${name}`, async () =>
+      (await this.records()).some((record) => record[kind] === name),
+    );
   }
 
   /** untilState checks a condition after each append. @param {string} what @param {(state: any) => Promise<boolean>} is */
@@ -298,8 +356,13 @@ export class Run {
 
   /** children returns the runs that this one has called. @returns {Promise<Run[]>} */
   async children() {
-    const { runs } = await this.thread.send("GET", `/v1/runs?callerRunId=${encodeURIComponent(this.id)}&limit=1000&consistency=linearizable`);
-    return runs.map((/** @type {any} */ { runId, threadId }) => new Run(new Thread(this.thread.stage, threadId), runId));
+    const { runs } = await this.thread.send(
+      "GET",
+      `/v1/runs?callerRunId=${encodeURIComponent(this.id)}&limit=1000&consistency=linearizable`,
+    );
+    return runs.map(
+      (/** @type {any} */ { runId, threadId }) => new Run(new Thread(this.thread.stage, threadId), runId),
+    );
   }
 
   /** child waits for the first run that this one calls. */
@@ -316,7 +379,13 @@ export class Run {
 
   async describe() {
     const { status, wait, error } = await this.read();
-    const records = JSON.stringify(await this.records(), (name, value) => (name === "stack" ? undefined : typeof value === "string" ? value.slice(0, 300) : value));
-    return [`run ${this.id}: ${JSON.stringify({ status, wait, error })}`, ...this.jobs.map(storyOf), `  records: ${records}`].join("\n");
+    const records = JSON.stringify(await this.records(), (name, value) =>
+      name === "stack" ? undefined : typeof value === "string" ? value.slice(0, 300) : value,
+    );
+    return [
+      `run ${this.id}: ${JSON.stringify({ status, wait, error })}`,
+      ...this.jobs.map(storyOf),
+      `  records: ${records}`,
+    ].join("\n");
   }
 }

@@ -78,7 +78,8 @@ export class Job {
   /** @param {Message} message */
   receive(message) {
     this.messages.push(message);
-    if (message.kind === "began") this.process.send({ id: message.id, word: (message.word = this.#nextWord(message.label)) });
+    if (message.kind === "began")
+      this.process.send({ id: message.id, word: (message.word = this.#nextWord(message.label)) });
     if (message.kind === "gate") {
       this.held.set(message.label, message);
       this.#askers.set(message.label, this.process);
@@ -101,11 +102,15 @@ export class Job {
    * @returns {Promise<NonNullable<T>>}
    */
   async until(what, is) {
-    for (let silent = false; ; ) {
+    for (let silent = false; ;) {
       const value = is();
       if (value) return value;
-      if (silent || this.all("done").length > 0) throw new Error(`${this.process?.host ?? "a host"} did not get to ${what}`);
-      silent = await once(this.#changes, "message", { signal: AbortSignal.timeout(patienceMs) }).then(() => false, () => true);
+      if (silent || this.all("done").length > 0)
+        throw new Error(`${this.process?.host ?? "a host"} did not get to ${what}`);
+      silent = await once(this.#changes, "message", { signal: AbortSignal.timeout(patienceMs) }).then(
+        () => false,
+        () => true,
+      );
     }
   }
 
@@ -184,9 +189,13 @@ class HostProcess {
     });
     this.closed = once(this.child, "close");
     /** It rejects if the process ends by itself. @type {Promise<never>} */
-    this.crash = new Promise((_, reject) => void this.closed.then(([code, signal]) => {
-      if (!this.child.killed || signal !== "SIGKILL") reject(new Error(`the process of ${host} has ended with ${code ?? signal}:\n${this.log.slice(-4000)}`));
-    }));
+    this.crash = new Promise(
+      (_, reject) =>
+        void this.closed.then(([code, signal]) => {
+          if (!this.child.killed || signal !== "SIGKILL")
+            reject(new Error(`the process of ${host} has ended with ${code ?? signal}:\n${this.log.slice(-4000)}`));
+        }),
+    );
     this.crash.catch(() => {});
   }
 
@@ -237,8 +246,18 @@ export class Processes {
    */
   assign(host, fate, assignment, nextWord) {
     let process = this.#taking.get(`${host} ${fate}`);
-    if (!process || process.child.killed || (process.child.exitCode ?? process.child.signalCode) !== null || fate === "alone") {
-      process = new HostProcess(host, this.#commands[host], fate === "cut" ? [this.#cutter] : this.#urls, this.#claimable);
+    if (
+      !process ||
+      process.child.killed ||
+      (process.child.exitCode ?? process.child.signalCode) !== null ||
+      fate === "alone"
+    ) {
+      process = new HostProcess(
+        host,
+        this.#commands[host],
+        fate === "cut" ? [this.#cutter] : this.#urls,
+        this.#claimable,
+      );
       this.#all.push(process);
       this.#taking.set(`${host} ${fate}`, process);
     }

@@ -76,7 +76,12 @@ export const pause = (label) => ({ op: "pause", label });
 export const sleep = (ms) => ({ op: "sleep", ms });
 
 /** @type {(label: string, time: number | Date) => Wait} */
-export const nap = (label, time) => ({ op: "nap", label, name: label, ...(time instanceof Date ? { until: time.getTime() } : { ms: time }) });
+export const nap = (label, time) => ({
+  op: "nap",
+  label,
+  name: label,
+  ...(time instanceof Date ? { until: time.getTime() } : { ms: time }),
+});
 
 /** @type {(label: string, waitMs?: number) => Wait} */
 export const inbox = (label, waitMs) => ({ op: "inbox", label, name: label, waitMs });
@@ -143,17 +148,24 @@ export const fail = { op: "fail" };
  * @param {Program} program
  * @returns {Instruction[]}
  */
-export const instructionsOf = (program) => program.flatMap((it) => [
-  ...instructionsOf("branches" in it ? it.branches.flat() : "inner" in it ? (it.inner ?? []) : []),
-  ...instructionsOf("catch" in it ? it.catch : []),
-  it,
-]);
+export const instructionsOf = (program) =>
+  program.flatMap((it) => [
+    ...instructionsOf("branches" in it ? it.branches.flat() : "inner" in it ? (it.inner ?? []) : []),
+    ...instructionsOf("catch" in it ? it.catch : []),
+    it,
+  ]);
 
 /** @param {Program} program */
-export const stepsOf = (program) => instructionsOf(program).filter((it) => it.op === "step" || it.op === "tool").map((it) => /** @type {Step} */ (it));
+export const stepsOf = (program) =>
+  instructionsOf(program)
+    .filter((it) => it.op === "step" || it.op === "tool")
+    .map((it) => /** @type {Step} */ (it));
 
 /** gatesOf returns the labels of the gates, in an order in which they can be opened. @param {Program} program */
-export const gatesOf = (program) => instructionsOf(program).flatMap((it) => (it.op === "step" || it.op === "tool" || it.op === "pause" ? [it.label] : []));
+export const gatesOf = (program) =>
+  instructionsOf(program).flatMap((it) =>
+    it.op === "step" || it.op === "tool" || it.op === "pause" ? [it.label] : [],
+  );
 
 /** Tells the `toolCall` of each interrupt of the history that has one. @type {Instruction} */
 export const approved = { op: "approved" };

@@ -11,10 +11,19 @@ import { call, fail, quick, returns, spent, step } from "./program.js";
  */
 
 /** The usage of some model calls, which have this number of input tokens together. @type {(calls: number, inputTokens: number) => object[]} */
-const usageOf = (calls, inputTokens) => [{ provider: "p", model: "m", inputTokens, outputTokens: calls, cachedInputTokens: 2 * calls }];
+const usageOf = (calls, inputTokens) => [
+  { provider: "p", model: "m", inputTokens, outputTokens: calls, cachedInputTokens: 2 * calls },
+];
 
 /** tokensOf returns the members of a usage that the hosts report. @param {any} [holder] */
-const tokensOf = (holder) => holder?.usage?.map((/** @type {any} */ { provider, model, inputTokens, outputTokens, cachedInputTokens }) => ({ provider, model, inputTokens, outputTokens, cachedInputTokens }));
+const tokensOf = (holder) =>
+  holder?.usage?.map((/** @type {any} */ { provider, model, inputTokens, outputTokens, cachedInputTokens }) => ({
+    provider,
+    model,
+    inputTokens,
+    outputTokens,
+    cachedInputTokens,
+  }));
 
 const twice = { attempts: 2, delayMs: 1 };
 
@@ -29,10 +38,16 @@ export const reports = {
     assert.match(failure.message, /the program fails/);
     assert.ok(failure.name);
     const events = await run.events();
-    assert.deepEqual(events.slice(-2).map(({ type }) => type), ["RAW", "RUN_ERROR"]);
+    assert.deepEqual(
+      events.slice(-2).map(({ type }) => type),
+      ["RAW", "RUN_ERROR"],
+    );
     assert.doesNotMatch(JSON.stringify(events), /the program fails/);
     const tree = await run.read("/steps");
-    assert.deepEqual([tree.failure.message, tree.steps[0].status, tree.steps[0].attempts[0].host], [failure.message, "failed", lease.holder]);
+    assert.deepEqual(
+      [tree.failure.message, tree.steps[0].status, tree.steps[0].attempts[0].host],
+      [failure.message, "failed", lease.holder],
+    );
     const [begin, end] = await run.records();
     assert.deepEqual([begin.host, typeof end.tookMs], [lease.holder, "number"]);
     await stop(host);
@@ -40,8 +55,14 @@ export const reports = {
 
   async "progress is live and in order, stays after a failure, and is dropped if it is too large"(office) {
     const lengths = [...Array.from({ length: 1200 }, (_, i) => i % 10), 100_000, 1];
-    const { run, job } = await office.ask([step("a", { progress: lengths }), step("b", { progress: [2, 17 << 20, 3], uncaught: true })]);
-    const reported = async () => (await run.events()).filter(({ type }) => type === "CUSTOM").map(({ name, value }) => (name === "data-progress" ? value.length : name));
+    const { run, job } = await office.ask([
+      step("a", { progress: lengths }),
+      step("b", { progress: [2, 17 << 20, 3], uncaught: true }),
+    ]);
+    const reported = async () =>
+      (await run.events())
+        .filter(({ type }) => type === "CUSTOM")
+        .map(({ name, value }) => (name === "data-progress" ? value.length : name));
     const host = office.serve();
     await job.message("gate", "a");
     await until("the progress", async () => (await reported()).length >= lengths.length);
@@ -57,7 +78,13 @@ export const reports = {
     job.openAll();
     const host = office.serve();
     await run.ended("completed");
-    assert.deepEqual((await run.records()).filter(({ begin }) => !begin).map(tokensOf), [usageOf(1, 10), usageOf(1, 100), usageOf(1, 100), usageOf(1, 1000), undefined]);
+    assert.deepEqual((await run.records()).filter(({ begin }) => !begin).map(tokensOf), [
+      usageOf(1, 10),
+      usageOf(1, 100),
+      usageOf(1, 100),
+      usageOf(1, 1000),
+      undefined,
+    ]);
     assert.deepEqual(tokensOf((await run.events()).at(-1)), usageOf(4, 1210));
     await stop(host);
   },
@@ -73,15 +100,27 @@ export const reports = {
   },
 
   async "run.usage adds the children that have ended, and is stored"(office) {
-    const below = office.child([step("a", { tokens: 1000 })]), child = office.child([step("a", { tokens: 100 }), call("below", below)]);
-    const { run, job } = await office.ask([step("a", { tokens: 10 }), spent("before"), call("child", child), spent("after")]);
+    const below = office.child([step("a", { tokens: 1000 })]),
+      child = office.child([step("a", { tokens: 100 }), call("below", below)]);
+    const { run, job } = await office.ask([
+      step("a", { tokens: 10 }),
+      spent("before"),
+      call("child", child),
+      spent("after"),
+    ]);
     for (const one of [job, child.job, below.job]) one.openAll();
     const host = office.serve();
     assert.deepEqual(tokensOf(await run.ended("completed")), usageOf(1, 10));
-    const sums = { before: { inputTokens: 10, outputTokens: 1, cachedInputTokens: 2, totalTokens: 11 }, after: { inputTokens: 1110, outputTokens: 3, cachedInputTokens: 6, totalTokens: 1113 } };
+    const sums = {
+      before: { inputTokens: 10, outputTokens: 1, cachedInputTokens: 2, totalTokens: 11 },
+      after: { inputTokens: 1110, outputTokens: 3, cachedInputTokens: 6, totalTokens: 1113 },
+    };
     const records = await run.records();
     for (const [label, sum] of Object.entries(sums)) {
-      assert.deepEqual([(await job.message("got", label)).value, records.find(({ step }) => step === `${label}#1`)?.value], [sum, sum]);
+      assert.deepEqual(
+        [(await job.message("got", label)).value, records.find(({ step }) => step === `${label}#1`)?.value],
+        [sum, sum],
+      );
     }
     assert.equal((await run.read("/usage")).withChildren.inputTokens, 1110);
     await stop(host);
@@ -99,13 +138,18 @@ export const reports = {
   async "tokens count in a lost run, and once after a takeover"(office) {
     const program = [step("a", { tokens: 10, fails: true, retry: twice }), step("b"), step("c", { tokens: 100 })];
     const [{ run: lost }, { run: continued }] = [await office.ask([]), await office.ask([])];
-    await Promise.all([lost, continued].map(async (run) => {
-      const job = run.start(office.host, "dies", program).openAll("b");
-      await run.reach(job, "b");
-      await run.kill(job, run === lost ? 0 : undefined);
-    }));
+    await Promise.all(
+      [lost, continued].map(async (run) => {
+        const job = run.start(office.host, "dies", program).openAll("b");
+        await run.reach(job, "b");
+        await run.kill(job, run === lost ? 0 : undefined);
+      }),
+    );
     assert.deepEqual(tokensOf(await lost.ended("lost")), usageOf(2, 20));
-    assert.deepEqual(tokensOf(await continued.done(continued.start(office.host, "lives", program).openAll())), usageOf(3, 120));
+    assert.deepEqual(
+      tokensOf(await continued.done(continued.start(office.host, "lives", program).openAll())),
+      usageOf(3, 120),
+    );
   },
 
   async "a quick step is one append, and two with repeat: false"(office, cutter) {
@@ -118,7 +162,10 @@ export const reports = {
         const before = line.writes;
         const { run } = await office.ask(Array.from({ length: n }, (_, i) => quick(`s${i}`, { name: "s", once })));
         await run.ended("completed");
-        assert.deepEqual((await run.records()).map(({ begin, step }) => begin ?? step), Array.from({ length: 2 * n }, (_, i) => `s#${1 + Math.floor(i / 2)}`));
+        assert.deepEqual(
+          (await run.records()).map(({ begin, step }) => begin ?? step),
+          Array.from({ length: 2 * n }, (_, i) => `s#${1 + Math.floor(i / 2)}`),
+        );
         writes.push(line.writes - before);
       }
       assert.ok(writes[0] < 2 * n && writes[1] > 2 * n, `${writes} appends`); // on a busy machine, a few steps are not quick
@@ -138,8 +185,16 @@ export const reports = {
   async "the return value is the result of the run only if the host wants that"(office) {
     const value = { answer: ["\u{1F600}", 1.5, null] };
     const hosts = [office.serve({ agent: "open", result: true }), office.serve()];
-    const asked = [await office.ask([returns(value)], { agent: "open" }), await office.ask([], { agent: "open" }), await office.ask([quick("work"), returns(value)])];
-    assert.deepEqual(await Promise.all(asked.map(async ({ run }) => (await run.ended("completed")).result)), [value, undefined, undefined]);
+    const asked = [
+      await office.ask([returns(value)], { agent: "open" }),
+      await office.ask([], { agent: "open" }),
+      await office.ask([quick("work"), returns(value)]),
+    ];
+    assert.deepEqual(await Promise.all(asked.map(async ({ run }) => (await run.ended("completed")).result)), [
+      value,
+      undefined,
+      undefined,
+    ]);
     await Promise.all(hosts.map(stop));
   },
 
@@ -147,9 +202,14 @@ export const reports = {
     const asking = office.child([step("ok", { asks: true, needs: "write", expects: "approval" })]);
     const { run } = await office.ask([call("child", asking)]);
     asking.job.openAll();
-    const host = office.serve(), child = await run.child();
-    assert.deepEqual((await child.ended("waiting")).outcome.interrupts[0].metadata, { "runlog.needs": "write", "runlog.expects": "approval" });
-    const answer = (/** @type {unknown} */ approved) => office.askIn(child.thread, [], { resume: [{ interruptId: "ok", status: "resolved", payload: { approved } }] });
+    const host = office.serve(),
+      child = await run.child();
+    assert.deepEqual((await child.ended("waiting")).outcome.interrupts[0].metadata, {
+      "runlog.needs": "write",
+      "runlog.expects": "approval",
+    });
+    const answer = (/** @type {unknown} */ approved) =>
+      office.askIn(child.thread, [], { resume: [{ interruptId: "ok", status: "resolved", payload: { approved } }] });
     assert.equal((await problemOf(answer("false"))).code, "invalid_event");
     await answer(false);
     await run.ended("completed");

@@ -45,7 +45,12 @@ async function survive(t, hosts, build) {
   t.after(() => stage.processes.stop().then(cluster.stop));
   const restore = async () => {
     await cluster.restore("backup");
-    await until("a ready node", () => fetch(`${cluster.urls[0]}/readyz`).then(({ ok }) => ok, () => false));
+    await until("a ready node", () =>
+      fetch(`${cluster.urls[0]}/readyz`).then(
+        ({ ok }) => ok,
+        () => false,
+      ),
+    );
   };
 
   const cases = [];
@@ -56,15 +61,21 @@ async function survive(t, hosts, build) {
       cases.push({ name: `${host}, ${past}`, host, run, gates });
     }
   }
-  await Promise.all(cases.map(async ({ host, run, gates }) => {
-    for (const gate of gates) await run.killAt(host, program, gate);
-  }));
+  await Promise.all(
+    cases.map(async ({ host, run, gates }) => {
+      for (const gate of gates) await run.killAt(host, program, gate);
+    }),
+  );
   const plain = await new Thread(stage).ask();
   const acquire = () => plain.thread.send("POST", `${plain.path}/lease`, { holder: "plain", leaseMs: 600_000 });
   const append = (/** @type {{ epoch: number }} */ { epoch }) =>
-    plain.thread.send("POST", `${plain.path}/events`, [{ type: "CUSTOM", name: "n", value: 1 }], { "Run-Epoch": String(epoch) });
+    plain.thread.send("POST", `${plain.path}/events`, [{ type: "CUSTOM", name: "n", value: 1 }], {
+      "Run-Epoch": String(epoch),
+    });
 
-  execFileSync(cluster.binary, ["backup", "-o", join(cluster.dir, "backup"), "--server", cluster.urls[0]], { stdio: "pipe" });
+  execFileSync(cluster.binary, ["backup", "-o", join(cluster.dir, "backup"), "--server", cluster.urls[0]], {
+    stdio: "pipe",
+  });
   const survivors = await Promise.all(cases.map(({ run, host }) => reachPayment(run, host, "lives")));
   const lostLeases = [await acquire()];
   await restore();
@@ -75,7 +86,10 @@ async function survive(t, hosts, build) {
       assert.equal((await survivors[n].openAll().message("done")).status, "fenced");
       await run.done(next.openAll());
       const said = (await run.messages()).filter(({ role }) => role === "assistant").map(({ content }) => content);
-      assert.deepEqual(said, next.all("got").map(({ value }) => `${value}.`));
+      assert.deepEqual(
+        said,
+        next.all("got").map(({ value }) => `${value}.`),
+      );
     });
   }
 

@@ -34,7 +34,10 @@ const patient = { attempts: 3, delayMs: 1 };
 /** @type {Record<string, Chain>} */
 export const chains = {
   "finished steps do not run again, and the failed one does": {
-    tries: [{ program: shop, fails: ["answer"], ran: shopped }, { ran: ["answer 2"], got: { plan: "plan 1", pay: "pay 1", answer: "answer 2" } }],
+    tries: [
+      { program: shop, fails: ["answer"], ran: shopped },
+      { ran: ["answer 2"], got: { plan: "plan 1", pay: "pay 1", answer: "answer 2" } },
+    ],
     conversation: ["plan 1.", "pay 1", "answer 2."],
   },
   "a run that is lost in the middle of a text": {
@@ -46,7 +49,10 @@ export const chains = {
     conversation: ["plan 1.", "pay 2", "answer 1."],
   },
   "the result of a tool replaces its failure": {
-    tries: [{ program: [model("plan", "pay"), uncaught(tool("pay")), answer], fails: ["pay"], ran: ["plan 1", "pay 1"] }, { ran: ["pay 2", "answer 1"] }],
+    tries: [
+      { program: [model("plan", "pay"), uncaught(tool("pay")), answer], fails: ["pay"], ran: ["plan 1", "pay 1"] },
+      { ran: ["pay 2", "answer 1"] },
+    ],
     conversation: ["plan 1.", "pay 2", "answer 1."],
   },
   "a retry of a retry, and a takeover in it": {
@@ -61,46 +67,88 @@ export const chains = {
     tries: [
       { program: [step("a"), ...shop], fails: ["answer"], ran: ["a 1", ...shopped] },
       { fails: ["answer"], ran: ["answer 2"] },
-      { retry: { from: "model#1", force: true }, killedAt: "answer", ran: ["plan 2", "pay 2", "answer 3", "answer 4"], got: { a: "a 1", pay: "pay 2" } },
+      {
+        retry: { from: "model#1", force: true },
+        killedAt: "answer",
+        ran: ["plan 2", "pay 2", "answer 3", "answer 4"],
+        got: { a: "a 1", pay: "pay 2" },
+      },
     ],
     conversation: ["plan 2.", "pay 2", "answer 4."],
   },
   "a retry from a step repeats no step with repeat: false, and can leave out others": {
     tries: [
-      { program: [model("plan"), step("mail", { once: true }), step("left"), answer], fails: ["mail", "left", "answer"], ran: ["plan 1", "mail 1", "left 1", "answer 1"] },
-      { retry: { from: "model#1", force: true }, program: [model("plan"), step("mail", { once: true }), answer], ran: ["plan 2", "answer 2"], got: { mail: "interrupted" } },
+      {
+        program: [model("plan"), step("mail", { once: true }), step("left"), answer],
+        fails: ["mail", "left", "answer"],
+        ran: ["plan 1", "mail 1", "left 1", "answer 1"],
+      },
+      {
+        retry: { from: "model#1", force: true },
+        program: [model("plan"), step("mail", { once: true }), answer],
+        ran: ["plan 2", "answer 2"],
+        got: { mail: "interrupted" },
+      },
     ],
     conversation: ["plan 2.", "answer 2."],
   },
   "the option retry gets all its attempts again": {
     tries: [
-      { program: [step("a"), { ...answer, retry: patient }], fails: ["answer", "answer", "answer"], ran: ["a 1", "answer 1", "answer 2", "answer 3"] },
+      {
+        program: [step("a"), { ...answer, retry: patient }],
+        fails: ["answer", "answer", "answer"],
+        ran: ["a 1", "answer 1", "answer 2", "answer 3"],
+      },
       { fails: ["answer", "answer"], ran: ["answer 4", "answer 5", "answer 6"] },
     ],
     conversation: ["answer 6."],
   },
   "repeat: false holds for a tool that was cut off": {
-    tries: [{ program: [model("plan", "mail"), tool("mail", { once: true }), answer], lostAt: "mail", ran: ["plan 1", "mail 1"] }, { ran: ["answer 1"], got: { mail: "interrupted" } }],
+    tries: [
+      {
+        program: [model("plan", "mail"), tool("mail", { once: true }), answer],
+        lostAt: "mail",
+        ran: ["plan 1", "mail 1"],
+      },
+      { ran: ["answer 1"], got: { mail: "interrupted" } },
+    ],
     conversation: ["plan 1.", "interrupted", "answer 1."],
   },
   "repeat: false holds for a step that has failed": {
-    tries: [{ program: [step("mail", { once: true }), fail], fails: ["mail"], ran: ["mail 1"] }, { program: [step("mail", { once: true })], ran: [], got: { mail: "interrupted" } }],
+    tries: [
+      { program: [step("mail", { once: true }), fail], fails: ["mail"], ran: ["mail 1"] },
+      { program: [step("mail", { once: true })], ran: [], got: { mail: "interrupted" } },
+    ],
   },
   "a failure runs again although a parallel step has finished after it": {
     tries: [
-      { program: [parallel([step("a")], [step("b")]), fail], held: ["a", "b"], fails: ["a"], passes: ["b"], ran: ["a 1", "b 1"] },
+      {
+        program: [parallel([step("a")], [step("b")]), fail],
+        held: ["a", "b"],
+        fails: ["a"],
+        passes: ["b"],
+        ran: ["a 1", "b 1"],
+      },
       { program: [parallel([step("a")], [step("b")]), step("c")], ran: ["a 2", "c 1"], got: { a: "a 2", b: "b 1" } },
     ],
   },
   "steps inside a failed step keep their results": {
     tries: [
-      { program: [uncaught(step("outer", { inner: [step("good", { once: true }), uncaught(step("bad"))] }))], fails: ["bad"], ran: ["outer 1", "good 1", "bad 1"] },
+      {
+        program: [uncaught(step("outer", { inner: [step("good", { once: true }), uncaught(step("bad"))] }))],
+        fails: ["bad"],
+        ran: ["outer 1", "good 1", "bad 1"],
+      },
       { ran: ["outer 2", "bad 2"], got: { good: "good 1", bad: "bad 2", outer: "outer 2" } },
     ],
   },
   "a failure stays if a finished step has followed it": {
     tries: [
-      { program: [step("a"), step("fallback"), answer], fails: ["a", "answer"], ran: ["a 1", "fallback 1", "answer 1"] },
+      {
+        program: [step("a"), step("fallback"), answer],
+        fails: ["a", "answer"],
+        ran: ["a 1", "fallback 1", "answer 1"],
+      },
       { ran: ["answer 2"], got: { a: "failed: a 1", fallback: "fallback 1" } },
     ],
   },
@@ -112,12 +160,24 @@ export const chains = {
   },
   "a fallback that is called again counts its attempts, and repeat: false holds for it": {
     tries: [
-      { program: [step("a"), step("b"), step("c", { once: true }), fail], fails: ["a", "b", "c"], ran: ["a 1", "b 1", "c 1"] },
-      { program: [step("a"), step("b"), step("c", { once: true })], fails: ["a"], ran: ["a 2", "b 2"], got: { a: "failed: a 2", c: "interrupted" } },
+      {
+        program: [step("a"), step("b"), step("c", { once: true }), fail],
+        fails: ["a", "b", "c"],
+        ran: ["a 1", "b 1", "c 1"],
+      },
+      {
+        program: [step("a"), step("b"), step("c", { once: true })],
+        fails: ["a"],
+        ran: ["a 2", "b 2"],
+        got: { a: "failed: a 2", c: "interrupted" },
+      },
     ],
   },
   "an agent that has failed before its first step": {
-    tries: [{ program: [history, pause("start"), fail], ran: [] }, { program: shop, ran: shopped }],
+    tries: [
+      { program: [history, pause("start"), fail], ran: [] },
+      { program: shop, ran: shopped },
+    ],
     conversation: ["plan 1.", "pay 1", "answer 1."],
   },
 };
@@ -137,29 +197,52 @@ async function playTry(run, { held = [], fails = [], passes = [], lostAt, killed
 }
 
 /** @param {import("./play.js").Stage} stage @param {Chain} chain @param {Host} first @param {Host} later */
-export const playChain = (stage, { tries, conversation }, first, later) => play(stage, async (thread) => {
-  /** @type {Program} */
-  let program = [];
-  for (const [n, one] of tries.entries()) {
-    if (one.retry?.force) await assert.rejects(thread.runs[n - 1].retry({ from: one.retry.from }), /later_step/);
-    const run = n === 0 ? await thread.ask() : await thread.runs[n - 1].retry(one.retry);
-    await playTry(run, one, (program = one.program ?? program), n === 0 ? first : later, n === tries.length - 1 ? "completed" : "failed");
-    assert.deepEqual(run.jobs.flatMap(attemptsOf).sort(), one.ran.toSorted(), `the functions of run ${n}`);
-    const last = run.jobs[run.jobs.length - 1];
-    for (const [label, text] of Object.entries(one.got ?? {})) assert.equal(textOf(last.all("got", label)[0]), text, `${label} in run ${n}`);
-    for (const { messages } of last.all("history")) assert.deepEqual(messages.map(({ content }) => content), ["Hello"], `the history of run ${n}`);
-  }
+export const playChain = (stage, { tries, conversation }, first, later) =>
+  play(stage, async (thread) => {
+    /** @type {Program} */
+    let program = [];
+    for (const [n, one] of tries.entries()) {
+      if (one.retry?.force) await assert.rejects(thread.runs[n - 1].retry({ from: one.retry.from }), /later_step/);
+      const run = n === 0 ? await thread.ask() : await thread.runs[n - 1].retry(one.retry);
+      await playTry(
+        run,
+        one,
+        (program = one.program ?? program),
+        n === 0 ? first : later,
+        n === tries.length - 1 ? "completed" : "failed",
+      );
+      assert.deepEqual(run.jobs.flatMap(attemptsOf).sort(), one.ran.toSorted(), `the functions of run ${n}`);
+      const last = run.jobs[run.jobs.length - 1];
+      for (const [label, text] of Object.entries(one.got ?? {}))
+        assert.equal(textOf(last.all("got", label)[0]), text, `${label} in run ${n}`);
+      for (const { messages } of last.all("history"))
+        assert.deepEqual(
+          messages.map(({ content }) => content),
+          ["Hello"],
+          `the history of run ${n}`,
+        );
+    }
 
-  const { runs } = thread;
-  const keys = (await Promise.all(runs.map((run) => run.records()))).flat().flatMap(({ begin }) => (begin ? keyOf(runs[0].id, begin) : []));
-  const began = runs.flatMap(({ jobs }) => jobs.flatMap((job) => job.all("began")));
-  for (const { label, key } of began) assert.ok(keys.includes(key) && key === began.find((it) => it.label === label)?.key, `${label} has the key of the first run`);
-  if (!conversation) return;
-  for (const scope of ["thread", "branch"]) {
-    const messages = await runs[runs.length - 1].messages(scope);
-    assert.deepEqual(messages.map(({ content }) => textOf({ value: content })), ["Hello", ...conversation], `the ${scope} has each message once`);
-  }
-});
+    const { runs } = thread;
+    const keys = (await Promise.all(runs.map((run) => run.records())))
+      .flat()
+      .flatMap(({ begin }) => (begin ? keyOf(runs[0].id, begin) : []));
+    const began = runs.flatMap(({ jobs }) => jobs.flatMap((job) => job.all("began")));
+    for (const { label, key } of began)
+      assert.ok(
+        keys.includes(key) && key === began.find((it) => it.label === label)?.key,
+        `${label} has the key of the first run`,
+      );
+    if (!conversation) return;
+    for (const scope of ["thread", "branch"]) {
+      const messages = await runs[runs.length - 1].messages(scope);
+      assert.deepEqual(
+        messages.map(({ content }) => textOf({ value: content })),
+        ["Hello", ...conversation],
+        `the ${scope} has each message once`,
+      );
+    }
+  });
 
 /** Retries that a host claims. @type {import("./waits/sleeps.js").Scenarios} */
 export const claimedRetries = {
@@ -171,8 +254,14 @@ export const claimedRetries = {
     job.openAll();
     const [retry, same] = await Promise.all([run.retry(), run.retry()]);
     const { retryOf, firstRunId } = await retry.ended("completed");
-    assert.deepEqual([same.id, retryOf, firstRunId, attemptsOf(job)], [retry.id, run.id, run.id, ["a 1", "answer 1", "answer 2"]]);
-    assert.deepEqual(job.all("history").map(({ messages }) => messages.map(({ content }) => content)), [["Hello"], ["Hello"]]);
+    assert.deepEqual(
+      [same.id, retryOf, firstRunId, attemptsOf(job)],
+      [retry.id, run.id, run.id, ["a 1", "answer 1", "answer 2"]],
+    );
+    assert.deepEqual(
+      job.all("history").map(({ messages }) => messages.map(({ content }) => content)),
+      [["Hello"], ["Hello"]],
+    );
     await assert.rejects(retry.retry(), /not_retryable.*"reason":"status"/);
     await stop(host);
   },

@@ -22,20 +22,25 @@ const cluster = await startCluster({ single: true });
 const oldFiles = join(cluster.dir, "release");
 mkdirSync(oldFiles);
 const commands = buildHosts(cluster.dir, languages);
-for (const [language, command] of Object.entries(releasedHosts(lastRelease(), oldFiles, languages))) commands[`old ${language}`] = command;
+for (const [language, command] of Object.entries(releasedHosts(lastRelease(), oldFiles, languages)))
+  commands[`old ${language}`] = command;
 const stage = { urls: cluster.urls, processes: new Processes(commands, cluster.urls) };
 after(() => stage.processes.stop().then(cluster.stop));
 
 const messages = [{ id: "u", role: "user", content: "Hello" }];
 
 /** fieldsSeen returns the names in each input and first input that the hosts of a job have got. @param {Job} job */
-const fieldsSeen = (job) => job.all("got", "inputs").flatMap(({ value }) => /** @type {object[]} */ (value).map((input) => Object.keys(input).sort().join()));
+const fieldsSeen = (job) =>
+  job
+    .all("got", "inputs")
+    .flatMap(({ value }) => /** @type {object[]} */ (value).map((input) => Object.keys(input).sort().join()));
 const sent = "forwardedProps,messages";
 
 /** @type {Record<string, (office: Office) => Promise<void>>} */
 const scenarios = {
   async "a claim and a takeover"(office) {
-    const first = office.serve(), { run, job } = await office.ask([inputs, step("work")]);
+    const first = office.serve(),
+      { run, job } = await office.ask([inputs, step("work")]);
     await job.message("gate", "work");
     await cutOff(first);
     await run.free((await run.read()).epoch);
@@ -48,15 +53,21 @@ const scenarios = {
   },
 
   async "an input that is too large for a claim"(office) {
-    const host = office.serve(), { run, job } = await office.ask([inputs], { content: "word ".repeat(1 << 20) });
+    const host = office.serve(),
+      { run, job } = await office.ask([inputs], { content: "word ".repeat(1 << 20) });
     await run.ended("completed");
     await stop(host);
     assert.deepEqual(fieldsSeen(job), [sent, sent]);
   },
 
   async "a retry, and its copy of a deferred child"(office) {
-    const host = office.serve(), child = office.child([inputs]);
-    const { run, job } = await office.ask([inputs, defer("later", { input: { ...child.input, messages } }, { on: ["completed"] }), uncaught(step("work"))]);
+    const host = office.serve(),
+      child = office.child([inputs]);
+    const { run, job } = await office.ask([
+      inputs,
+      defer("later", { input: { ...child.input, messages } }, { on: ["completed"] }),
+      uncaught(step("work")),
+    ]);
     await job.fail("work");
     await run.ended("failed");
     job.openAll();
@@ -67,7 +78,8 @@ const scenarios = {
   },
 
   async "a child"(office) {
-    const host = office.serve(), { job, input } = office.child([inputs]);
+    const host = office.serve(),
+      { job, input } = office.child([inputs]);
     const { run } = await office.ask([call("child", { input: { ...input, messages } })]);
     await run.ended("completed");
     await stop(host);
@@ -75,7 +87,8 @@ const scenarios = {
   },
 
   async "a resume"(office) {
-    const host = office.serve(), { run, job } = await office.ask([step("ok", { asks: true })]);
+    const host = office.serve(),
+      { run, job } = await office.ask([step("ok", { asks: true })]);
     job.openAll();
     await run.ended("waiting");
     const resumed = await office.askIn(run.thread, [inputs], approval("ok"));
@@ -98,8 +111,10 @@ const scenarios = {
   },
 
   async "a schedule"(office) {
-    const host = office.serve(), { job, input } = office.child([inputs]);
-    const operator = new Thread(stage), path = `/v1/schedules/${office.prefix}often`;
+    const host = office.serve(),
+      { job, input } = office.child([inputs]);
+    const operator = new Thread(stage),
+      path = `/v1/schedules/${office.prefix}often`;
     await operator.send("PUT", path, { cron: "@every 1s", input: { ...input, messages } });
     await job.message("got", "inputs");
     await operator.send("DELETE", path);
@@ -110,23 +125,36 @@ const scenarios = {
 
 describe("the input as it was sent", { concurrency: true }, () => {
   for (const host of languages.flatMap((language) => /** @type {const} */ ([language, `old ${language}`]))) {
-    for (const [name, test] of Object.entries(scenarios)) it(`${host}: ${name}`, () => play(stage, (thread) => test(new Office(thread, host))));
+    for (const [name, test] of Object.entries(scenarios))
+      it(`${host}: ${name}`, () => play(stage, (thread) => test(new Office(thread, host))));
   }
 
   for (const [agent, root] of Object.entries({ present: resolve(import.meta.dirname, "../.."), old: oldFiles })) {
-    it(`${agent} Python: a typed agent that forbids extra fields, also after a takeover`, { skip: !languages.includes("Python") }, async (t) => {
-      const ask = (/** @type {object} */ more) => new Thread(stage).ask({ agent, members: { messages, ...more } });
-      const takenOver = await ask({});
-      const { epoch } = await takenOver.thread.send("POST", `${takenOver.path}/lease`, { holder: "first", agent });
-      await takenOver.thread.send("POST", `${takenOver.path}/events`, { type: "CUSTOM", name: "begun", value: 1 }, { "Run-Epoch": String(epoch) });
-      await takenOver.free(epoch);
-      const { program, args, env } = strictHost(root);
-      const host = spawn(program, [...args, agent, ...cluster.urls], { env: { ...process.env, ...env }, stdio: "ignore" });
-      t.after(() => kill(host));
-      await takenOver.ended("completed");
-      await (await ask({})).ended("completed");
-      await (await ask({ threadId: "extra" })).ended("failed");
-    });
+    it(
+      `${agent} Python: a typed agent that forbids extra fields, also after a takeover`,
+      { skip: !languages.includes("Python") },
+      async (t) => {
+        const ask = (/** @type {object} */ more) => new Thread(stage).ask({ agent, members: { messages, ...more } });
+        const takenOver = await ask({});
+        const { epoch } = await takenOver.thread.send("POST", `${takenOver.path}/lease`, { holder: "first", agent });
+        await takenOver.thread.send(
+          "POST",
+          `${takenOver.path}/events`,
+          { type: "CUSTOM", name: "begun", value: 1 },
+          { "Run-Epoch": String(epoch) },
+        );
+        await takenOver.free(epoch);
+        const { program, args, env } = strictHost(root);
+        const host = spawn(program, [...args, agent, ...cluster.urls], {
+          env: { ...process.env, ...env },
+          stdio: "ignore",
+        });
+        t.after(() => kill(host));
+        await takenOver.ended("completed");
+        await (await ask({})).ended("completed");
+        await (await ask({ threadId: "extra" })).ended("failed");
+      },
+    );
   }
 
   it("a repeated ask finds its run, on old and new nodes and with both packages", async (t) => {
@@ -140,20 +168,32 @@ describe("the input as it was sent", { concurrency: true }, () => {
     /** askEverywhere sends new keys first to each node with each package, and repeats all keys so far. @param {string} phase */
     async function askEverywhere(phase) {
       const logs = mixed.urls.flatMap((url) => packages.map((open) => open(url)));
-      const ask = async (/** @type {typeof logs[0]} */ log, /** @type {string} */ key) => (await log.ask({ messages }, { threadId: key, key, keepWaiting: true })).runId;
+      const ask = async (/** @type {typeof logs[0]} */ log, /** @type {string} */ key) =>
+        (await log.ask({ messages }, { threadId: key, key, keepWaiting: true })).runId;
       for (const [n, log] of logs.entries()) runs.set(`${phase}-${n}`, await ask(log, `${phase}-${n}`));
-      for (const [key, runId] of runs) assert.deepEqual(await Promise.all(logs.map((log) => ask(log, key))), logs.map(() => runId));
+      for (const [key, runId] of runs)
+        assert.deepEqual(
+          await Promise.all(logs.map((log) => ask(log, key))),
+          logs.map(() => runId),
+        );
       await Promise.all(logs.map((log) => log.close()));
     }
 
     const operator = new Thread({ ...stage, urls: mixed.urls });
-    await until("the level of the release", async () => (await operator.send("GET", "/v1/cluster")).level === lastRelease());
+    await until(
+      "the level of the release",
+      async () => (await operator.send("GET", "/v1/cluster")).level === lastRelease(),
+    );
     await askEverywhere("old");
     await mixed.replace(1, provideBinary(), []);
     await askEverywhere("mixed");
     for (const node of [2, 3]) await mixed.replace(node, provideBinary(), []);
     await askEverywhere("new");
     assert.equal((await operator.send("GET", "/v1/runs?consistency=linearizable")).runs.length, runs.size);
-    for (const runId of runs.values()) assert.deepEqual((await new Run(operator, runId).events()).map(({ input }) => input), [{ messages }]);
+    for (const runId of runs.values())
+      assert.deepEqual(
+        (await new Run(operator, runId).events()).map(({ input }) => input),
+        [{ messages }],
+      );
   });
 });

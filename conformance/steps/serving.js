@@ -13,7 +13,8 @@ export const servings = {
     const host = office.serve({ concurrency: 2 });
     for (const [n, { run, job }] of asked.entries()) {
       await Promise.all(asked.slice(n, n + 2).map((it) => it.job.message("gate")));
-      for (const later of asked.slice(n + 2)) assert.deepEqual([(await later.run.read()).epoch, later.job.messages], [0, []]);
+      for (const later of asked.slice(n + 2))
+        assert.deepEqual([(await later.run.read()).epoch, later.job.messages], [0, []]);
       job.openAll();
       await run.ended("completed");
     }
@@ -21,8 +22,12 @@ export const servings = {
   },
 
   async "tenants take turns, so the only job of one does not wait behind the backlogs of others"(office) {
-    const agent = `${office.prefix}agent`, asked = [await office.ask([step("work")], { agent })];
-    for (const id of ["a:1", "a:2", "a:3", "b:1", "b:2", "small:1"]) asked.push(await office.askIn(new Thread(asked[0].run.thread.stage, office.prefix + id), [step("work")], { agent }));
+    const agent = `${office.prefix}agent`,
+      asked = [await office.ask([step("work")], { agent })];
+    for (const id of ["a:1", "a:2", "a:3", "b:1", "b:2", "small:1"])
+      asked.push(
+        await office.askIn(new Thread(asked[0].run.thread.stage, office.prefix + id), [step("work")], { agent }),
+      );
     const host = office.serve({ agent, concurrency: 1 });
     for (const n of [0, 1, 4, 6, 2, 5, 3]) {
       asked[n].job.openAll();
@@ -45,7 +50,11 @@ export const servings = {
   },
 
   async "a drain lets a step finish and starts no new one, and the next host does not repeat it"(office) {
-    const long = await office.ask([step("plan", { calls: ["charge"] }), tool("charge", { once: true, inner: [step("reserve"), step("book")] }), step("answer")]);
+    const long = await office.ask([
+      step("plan", { calls: ["charge"] }),
+      tool("charge", { once: true, inner: [step("reserve"), step("book")] }),
+      step("answer"),
+    ]);
     const short = await office.ask([step("answer")]);
     const host = office.serve();
     await Promise.all([long.job.openAll("reserve").message("gate", "reserve"), short.job.message("gate")]);
@@ -55,7 +64,10 @@ export const servings = {
     for (const { job } of [long, short, late]) job.openAll();
     assert.equal((await host.message("done")).status, "served");
     assert.deepEqual(attemptsOf(long.job), ["plan 1", "charge 1", "reserve 1", "book 1"]);
-    assert.deepEqual([(await long.run.read()).lease.state, (await short.run.read()).status, late.job.messages], ["released", "completed", []]);
+    assert.deepEqual(
+      [(await long.run.read()).lease.state, (await short.run.read()).status, late.job.messages],
+      ["released", "completed", []],
+    );
 
     const next = office.serve();
     await Promise.all([long.run.ended("completed"), late.run.ended("completed")]);
@@ -83,7 +95,11 @@ export const servings = {
 
   // The first renewal comes later than the suite waits, so it cannot bring the cancel.
   async "a cancel reaches a silent step, and only that one"(office) {
-    const asked = [await office.ask([step("work")]), await office.ask([step("work")]), await office.ask([step("work")])];
+    const asked = [
+      await office.ask([step("work")]),
+      await office.ask([step("work")]),
+      await office.ask([step("work")]),
+    ];
     const host = office.serve();
     await Promise.all(asked.map(({ job }) => job.message("gate")));
     for (const { run, job } of asked.slice(0, 2)) {
@@ -99,14 +115,22 @@ export const servings = {
   // A healthy run needs some time for its step, so it usually dies whenever it shares a host with the poison run.
   async "a run that kills its only host fails, and the healthy runs beside it complete"(office) {
     const work = () => office.ask([step("work", { inner: [sleep(300)] })]);
-    const [first, second, poison, third] = [await work(), await work(), await office.ask([step("crash")]), await work()];
+    const [first, second, poison, third] = [
+      await work(),
+      await work(),
+      await office.ask([step("crash")]),
+      await work(),
+    ];
     const healthy = [first, second, third];
     /** @type {string[]} */
     const dead = [];
-    for (let ended = false; !ended; ) {
+    for (let ended = false; !ended;) {
       assert.ok(dead.length < 12, "the poison run does not end");
       const host = office.serve({ maxTakeovers: 1 }, "alone");
-      await until("a crash, or the end of all runs", async () => poison.job.held.has("crash") || (ended = await office.expire(dead)));
+      await until(
+        "a crash, or the end of all runs",
+        async () => poison.job.held.has("crash") || (ended = await office.expire(dead)),
+      );
       await host.process.kill(host);
       dead.push((await poison.run.read()).lease.holder);
       poison.job.held.clear();

@@ -62,15 +62,21 @@ const later = STEPS_LATER === "old" ? old : (language) => language;
 const pairs = languages.flatMap((first, n) => {
   const all = STEPS_PAIRS === "all";
   const next = all ? languages : [...new Set([first, languages[(n + 1) % languages.length]])];
-  return /** @type {[Host, Host][]} */ ([...next.map((it) => [first, later(it)]), ...(all ? languages : [first]).map((it) => [old(first), later(it)])]);
+  return /** @type {[Host, Host][]} */ ([
+    ...next.map((it) => [first, later(it)]),
+    ...(all ? languages : [first]).map((it) => [old(first), later(it)]),
+  ]);
 });
 
 /** The other pairs of languages get only the few scenarios that depend on both. */
-const otherPairs = languages.flatMap((first) => languages.map((next) => /** @type {[Host, Host]} */ ([first, later(next)])))
+const otherPairs = languages
+  .flatMap((first) => languages.map((next) => /** @type {[Host, Host]} */ ([first, later(next)])))
   .filter((pair) => !pairs.some((it) => String(it) === String(pair)));
 
 /** A release also makes a host continue its own language, so a cut usually changes the language. */
-const cutPairs = pairs.filter(([first, next]) => !first.startsWith("old") && (first !== next || STEPS_PAIRS === "all" || languages.length === 1));
+const cutPairs = pairs.filter(
+  ([first, next]) => !first.startsWith("old") && (first !== next || STEPS_PAIRS === "all" || languages.length === 1),
+);
 
 /** @type {import("../../js/tests/stage.js").Cluster} */
 let cluster;
@@ -99,7 +105,10 @@ function group(title, concurrency, cases) {
   describe(title, { concurrency }, () => {
     /** @type {Stage | undefined} */
     let stage;
-    for (const [name, test] of chosen) it(name, () => test((stage ??= { urls: cluster.urls, processes: new Processes(commands, cluster.urls, cutter.url) })));
+    for (const [name, test] of chosen)
+      it(name, () =>
+        test((stage ??= { urls: cluster.urls, processes: new Processes(commands, cluster.urls, cutter.url) })),
+      );
     after(() => stage?.processes.stop());
   });
 }
@@ -108,14 +117,19 @@ function group(title, concurrency, cases) {
 function* inEachLanguage(tables) {
   for (const [subject, table] of Object.entries(tables)) {
     for (const [name, test] of Object.entries(table)) {
-      for (const language of languages) yield [`${language}, ${subject}: ${name}`, (stage) => play(stage, (thread) => test(new Office(thread, language), cutter))];
+      for (const language of languages)
+        yield [
+          `${language}, ${subject}: ${name}`,
+          (stage) => play(stage, (thread) => test(new Office(thread, language), cutter)),
+        ];
     }
   }
 }
 
 /** @param {(first: Host, next: Host) => Iterable<Case>} casesOf @param {[Host, Host][]} chosen @returns {Generator<Case>} */
 function* inPairs(casesOf, chosen = pairs) {
-  for (const [first, next] of chosen) for (const [name, test] of casesOf(first, next)) yield [`${first}, then ${next}: ${name}`, test];
+  for (const [first, next] of chosen)
+    for (const [name, test] of casesOf(first, next)) yield [`${first}, then ${next}: ${name}`, test];
 }
 
 /** @param {import("./deploys.js").Deploy} scenario */
@@ -127,7 +141,8 @@ const inFull = (first, next) => first === next.replace("old ", "") || STEPS_PAIR
 /** @param {Host} first @param {Host} next @returns {Generator<Case>} */
 function* slowDeploys(first, next) {
   for (const [name, scenario] of Object.entries(deploys)) {
-    if (waits(scenario) && (inFull(first, next) || name === "a step is renamed")) yield [name, (stage) => playDeploy(stage, scenario, first, next)];
+    if (waits(scenario) && (inFull(first, next) || name === "a step is renamed"))
+      yield [name, (stage) => playDeploy(stage, scenario, first, next)];
   }
 }
 
@@ -135,15 +150,19 @@ function* slowDeploys(first, next) {
 function* kills(first, next) {
   const isOld = first.startsWith("old");
   for (const [name, test] of Object.entries(stops)) {
-    if (!isOld && (inFull(first, next) || name.includes("takeover"))) yield [name, (stage) => play(stage, (thread) => test(thread, first, next))];
+    if (!isOld && (inFull(first, next) || name.includes("takeover")))
+      yield [name, (stage) => play(stage, (thread) => test(thread, first, next))];
   }
   yield* takeoversOf(first, next, false);
-  for (const [name, scenario] of Object.entries(deploys)) if (!waits(scenario)) yield [name, (stage) => playDeploy(stage, scenario, first, next)];
+  for (const [name, scenario] of Object.entries(deploys))
+    if (!waits(scenario)) yield [name, (stage) => playDeploy(stage, scenario, first, next)];
   for (const [name, scenario] of Object.entries(approvals)) {
     yield [name, (stage) => playApproval(stage, scenario, first, next, false)];
-    if (inFull(first, next)) yield [`${name}, on another branch`, (stage) => playApproval(stage, scenario, first, next, true)];
+    if (inFull(first, next))
+      yield [`${name}, on another branch`, (stage) => playApproval(stage, scenario, first, next, true)];
   }
-  for (const [name, chain] of Object.entries(chains).slice(0, isOld ? 2 : Infinity)) yield [`the retry of a run: ${name}`, (stage) => playChain(stage, chain, first, next)];
+  for (const [name, chain] of Object.entries(chains).slice(0, isOld ? 2 : Infinity))
+    yield [`the retry of a run: ${name}`, (stage) => playChain(stage, chain, first, next)];
 }
 
 /** @param {Host} first @param {Host} next @returns {Generator<Case>} */
@@ -155,16 +174,30 @@ function* forEveryPair(first, next) {
 /** @param {Host} first @param {Host} next @param {boolean} everyPair @returns {Generator<Case>} */
 function* takeoversOf(first, next, everyPair) {
   for (const [name, scenario] of Object.entries(takeovers)) {
-    if (Boolean(scenario.everyPair) !== everyPair || !(scenario.first?.test(first) ?? true) || !(scenario.later?.test(next) ?? true)) continue;
-    for (const gate of orderOf(scenario)) yield [`${name}: killed at ${gate}`, (stage) => playTakeover(stage, scenario, gate, first, next)];
+    if (
+      Boolean(scenario.everyPair) !== everyPair ||
+      !(scenario.first?.test(first) ?? true) ||
+      !(scenario.later?.test(next) ?? true)
+    )
+      continue;
+    for (const gate of orderOf(scenario))
+      yield [`${name}: killed at ${gate}`, (stage) => playTakeover(stage, scenario, gate, first, next)];
   }
 }
 
 /** @returns {Generator<Case>} */
 function* orders() {
-  for (const [n, hosts] of /** @type {Language[][]} */ ([["JavaScript"], ["Python"], ["JavaScript", "Python"]]).entries()) {
+  for (const [n, hosts] of /** @type {Language[][]} */ ([
+    ["JavaScript"],
+    ["Python"],
+    ["JavaScript", "Python"],
+  ]).entries()) {
     if (!hosts.every((language) => languages.includes(language))) continue;
-    for (let seed = (n + 1) * 1e6; seed < (n + 1) * 1e6 + Number(STEPS_SEEDS); seed++) yield [`random orders in ${hosts.join(" and ")}: seed ${seed}`, (stage) => playOrders(stage, seed, hosts.map(later))];
+    for (let seed = (n + 1) * 1e6; seed < (n + 1) * 1e6 + Number(STEPS_SEEDS); seed++)
+      yield [
+        `random orders in ${hosts.join(" and ")}: seed ${seed}`,
+        (stage) => playOrders(stage, seed, hosts.map(later)),
+      ];
   }
 }
 
@@ -172,7 +205,10 @@ function* orders() {
 function* outages() {
   for (let seed = 0; seed < Number(STEPS_SEEDS); seed++) {
     for (const language of languages) {
-      yield [`${language}: seed ${seed}`, (stage) => playOutage(stage, seed, language === "Python" ? "newest Python" : language)];
+      yield [
+        `${language}: seed ${seed}`,
+        (stage) => playOutage(stage, seed, language === "Python" ? "newest Python" : language),
+      ];
     }
   }
 }
@@ -180,31 +216,72 @@ function* outages() {
 /** @param {Host} first @param {Host} next @returns {Case[]} */
 function cutsOf(first, next) {
   const seed = STEPS_WAITS === "all" ? undefined : cutPairs.findIndex((pair) => pair[0] === first && pair[1] === next);
-  return Object.entries(cuts).map(([name, scenario]) => [name, (stage) => playCuts(stage, cutter, scenario, first, next, seed)]);
+  return Object.entries(cuts).map(([name, scenario]) => [
+    name,
+    (stage) => playCuts(stage, cutter, scenario, first, next, seed),
+  ]);
 }
 
 /** @param {Host} first @param {Host} next @returns {Case[]} */
 function summariesOf(first, next) {
-  return Object.entries(summaries).map(([name, test]) => [name, (stage) => play(stage, (thread) => test(new Office(thread, first), next))]);
+  return Object.entries(summaries).map(([name, test]) => [
+    name,
+    (stage) => play(stage, (thread) => test(new Office(thread, first), next)),
+  ]);
 }
 
 /** @returns {Generator<Case>} */
 function* habitCells() {
   for (const [name, { only = allLanguages }] of Object.entries(habits)) {
     for (const language of languages.filter((it) => only.includes(it))) {
-      for (const [what, meeting] of Object.entries(meetings)) yield [`${language} ${name}, and meets ${what}`, (stage) => playHabit(stage, language, name, meeting)];
+      for (const [what, meeting] of Object.entries(meetings))
+        yield [`${language} ${name}, and meets ${what}`, (stage) => playHabit(stage, language, name, meeting)];
     }
   }
 }
 
 describe("steps", { concurrency: true }, () => {
-  group("kills", 72, [...inPairs(kills), ...inPairs(forEveryPair, [...pairs, ...otherPairs]), ...orders(), ...languages.flatMap(approvedCallsOf)]);
+  group("kills", 72, [
+    ...inPairs(kills),
+    ...inPairs(forEveryPair, [...pairs, ...otherPairs]),
+    ...orders(),
+    ...languages.flatMap(approvedCallsOf),
+  ]);
   group("deploys with long waits", 72, inPairs(slowDeploys));
   group("hosts with old code", 6, inEachLanguage({ rollouts }));
   group("a kill after a write", STEPS_WAITS === "all" ? 4 : 12, inPairs(cutsOf, cutPairs));
-  group("claims", 36, inEachLanguage({ servings, reports, claimedRetries, sleeps, timeouts, inboxes, retries, calls, errors, continuing, parallelFailures, defers, cancels, questions, functions, firstInputs, limits }));
+  group(
+    "claims",
+    36,
+    inEachLanguage({
+      servings,
+      reports,
+      claimedRetries,
+      sleeps,
+      timeouts,
+      inboxes,
+      retries,
+      calls,
+      errors,
+      continuing,
+      parallelFailures,
+      defers,
+      cancels,
+      questions,
+      functions,
+      firstInputs,
+      limits,
+    }),
+  );
   group("summaries", 15, inPairs(summariesOf, cutPairs));
   group("habits", 24, habitCells());
   group("programs with outages", 30, outages());
-  group("generated programs", 30, generate(seedOffset, Number(STEPS_SEEDS)).map((it) => [`seed ${it.seed}`, (stage) => playGenerated(stage, it, languages)]));
+  group(
+    "generated programs",
+    30,
+    generate(seedOffset, Number(STEPS_SEEDS)).map((it) => [
+      `seed ${it.seed}`,
+      (stage) => playGenerated(stage, it, languages),
+    ]),
+  );
 });

@@ -11,7 +11,14 @@ import { checkPromises, textOf } from "./promises.js";
  * @typedef {(thread: Thread, first: Host, later: Host) => Promise<void>} Stop
  */
 
-const shop = [model("plan", "email", "charge"), pause("between"), tool("email"), tool("charge"), model("answer"), pause("last")];
+const shop = [
+  model("plan", "email", "charge"),
+  pause("between"),
+  tool("email"),
+  tool("charge"),
+  model("answer"),
+  pause("last"),
+];
 
 /** @param {any[]} messages */
 const linesOf = (messages) => messages.map(({ role, content }) => `${role}: ${textOf({ value: content })}`);
@@ -20,7 +27,9 @@ const beforeCharge = ["user: Hello", "assistant: plan 1.", "tool: email 1"];
 /** @param {string} gate @returns {Stop} */
 const pausedAt = (gate) => async (thread, first, later) => {
   const run = await thread.ask();
-  const paused = run.start(first, "alone", [parallel(shop, [pause("watch")])], { leaseMs: shortLeaseMs }).openAll(gate, "watch");
+  const paused = run
+    .start(first, "alone", [parallel(shop, [pause("watch")])], { leaseMs: shortLeaseMs })
+    .openAll(gate, "watch");
   await run.reach(paused, gate);
   paused.process.child.kill("SIGSTOP");
   await sleep(shortLeaseMs / 3 + 50); // until then, the host may rely on its lease and begin a step that can be repeated
@@ -31,7 +40,10 @@ const pausedAt = (gate) => async (thread, first, later) => {
 
   paused.openAll("watch").process.child.kill("SIGCONT");
   await paused.message("stopped", "watch");
-  assert.deepEqual([(await paused.message("done")).status, paused.all("began"), (await run.read()).tail], ["fenced", began, tail]);
+  assert.deepEqual(
+    [(await paused.message("done")).status, paused.all("began"), (await run.read()).tail],
+    ["fenced", began, tail],
+  );
   await run.done(next.openAll());
   await checkPromises(run);
 };
@@ -72,7 +84,10 @@ export const stops = {
   "a host that is paused between steps starts nothing when it wakes": pausedAt("between"),
   "a host that is paused in a tool stores nothing when it wakes": pausedAt("charge"),
   "a host that is paused in an answer stores nothing when it wakes": pausedAt("answer"),
-  "a cancel stops the agent, and each open call gets a result": cancelledAt("charge", [...beforeCharge, "tool: cancelled"]),
+  "a cancel stops the agent, and each open call gets a result": cancelledAt("charge", [
+    ...beforeCharge,
+    "tool: cancelled",
+  ]),
   "a cancel keeps the text so far": cancelledAt("plan", ["user: Hello", "assistant: plan 1"]),
   "after a lost run, each call has a result": lostAt("charge", [...beforeCharge, "tool: interrupted"]),
   "a lost run keeps the text so far": lostAt("answer", [...beforeCharge, "tool: charge 1", "assistant: answer 1"]),
@@ -92,7 +107,10 @@ export const stops = {
     released.release();
     await released.message("stopped", "plan");
     assert.equal((await released.message("done")).status, "released");
-    assert.deepEqual((await run.records()).map((record) => record.begin ?? record), ["model#1", { released: true, epoch: 1 }]);
+    assert.deepEqual(
+      (await run.records()).map((record) => record.begin ?? record),
+      ["model#1", { released: true, epoch: 1 }],
+    );
     await run.killAt(first, shop, "plan", { maxTakeovers: 1 });
     assert.equal((await run.killAt(later, shop, "plan", { maxTakeovers: 1 })).all("began")[0].attempt, 3);
     await checkTooManyTakeovers(run, later, ["user: Hello"]);

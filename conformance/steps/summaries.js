@@ -13,33 +13,51 @@ import { history, model, prompt, step } from "./program.js";
 
 /** Two of the turns below fit, and one stays after a summary. */
 const summarize = { aboveChars: 3000, keepChars: 1500 };
-const roomy = { aboveChars: 100_000 }, tight = { aboveChars: 1 };
+const roomy = { aboveChars: 100_000 },
+  tight = { aboveChars: 1 };
 const answer = [history, prompt, model("answer")];
 
 /** chat creates a run whose input has so many earlier turns. @param {Office} office @param {number} turns */
 function chat(office, turns, program = answer) {
   const messages = Array.from({ length: turns + 1 }, (_, n) => [
-    { id: `q${n}`, role: "user", content: `Q${n}` }, { id: `a${n}`, role: "assistant", content: "a".repeat(1000) },
+    { id: `q${n}`, role: "user", content: `Q${n}` },
+    { id: `a${n}`, role: "assistant", content: "a".repeat(1000) },
   ]);
   return office.ask(program, { members: { messages: messages.flat().slice(0, -1) } });
 }
 
 /** seenBy returns the user's messages in each conversation that a job has reported. A summary is "S". @param {Job} job */
-const seenBy = (job) => job.all("history").map(({ messages }) =>
-  messages.filter(({ role }) => role === "user").map(({ content }) => (content.startsWith("[Summary") ? "S" : content)).join(" "));
+const seenBy = (job) =>
+  job.all("history").map(({ messages }) =>
+    messages
+      .filter(({ role }) => role === "user")
+      .map(({ content }) => (content.startsWith("[Summary") ? "S" : content))
+      .join(" "),
+  );
 
 /** begun waits until the log has the start of a step. @param {Run} run @param {string} name */
-const begun = (run, name) => until(`${name} has begun`, async () => JSON.stringify(await run.records()).includes(`"${name}"`));
+const begun = (run, name) =>
+  until(`${name} has begun`, async () => JSON.stringify(await run.records()).includes(`"${name}"`));
 
 /** `next` is the language of a later host. @type {Record<string, (office: Office, next: Host) => Promise<void>>} */
 export const summaries = {
   async "a long thread catches up, and only hosts with the option see that"(office, next) {
-    const { run, job } = await chat(office, 5), host = office.serve({ summarize }).openAll();
+    const { run, job } = await chat(office, 5),
+      host = office.serve({ summarize }).openAll();
     job.openAll();
     const { usage } = await run.ended("completed");
-    assert.deepEqual([seenBy(host), seenBy(job)], [["Q0 Q1", "S Q2 Q3"], ["S Q4 Q5", "S Q4 Q5"]]);
+    assert.deepEqual(
+      [seenBy(host), seenBy(job)],
+      [
+        ["Q0 Q1", "S Q2 Q3"],
+        ["S Q4 Q5", "S Q4 Q5"],
+      ],
+    );
     for (const { messages } of job.all("history")) assert.ok(messages[0].content.endsWith(host.all("began")[1].word));
-    assert.deepEqual((await run.messages()).slice(10).map(({ role }) => role), ["user", "activity", "activity", "assistant"]);
+    assert.deepEqual(
+      (await run.messages()).slice(10).map(({ role }) => role),
+      ["user", "activity", "activity", "assistant"],
+    );
     assert.equal(usage[0].inputTokens, 14);
 
     const ordinary = await office.say(run, "Q6", {}, answer);
@@ -48,7 +66,8 @@ export const summaries = {
     assert.doesNotMatch(JSON.stringify(await ordinary.run.records()), /%summary/);
     await stop(host);
 
-    const plain = office.serve({}, "lives", next), last = await office.say(run, "Q7", {}, [history]);
+    const plain = office.serve({}, "lives", next),
+      last = await office.say(run, "Q7", {}, [history]);
     await last.run.ended("completed");
     await last.job.message("history"); // the program has no gate, so its report can come after the run's end
     assert.deepEqual(seenBy(last.job), ["Q0 Q1 Q2 Q3 Q4 Q5 Q6 Q7"]);
@@ -57,8 +76,13 @@ export const summaries = {
 
   async "write gets the names of files, and a short form of a large turn"(office) {
     const bill = { type: "document", source: { type: "url", value: "https://files.example/bill.pdf" } };
-    const messages = [{ id: "q0", role: "user", content: [bill] }, { id: "a0", role: "assistant", content: "a".repeat(50_000) }, { id: "q1", role: "user", content: "Q1" }];
-    const { run, job } = await office.ask(answer, { members: { messages } }), host = office.serve({ summarize }).openAll();
+    const messages = [
+      { id: "q0", role: "user", content: [bill] },
+      { id: "a0", role: "assistant", content: "a".repeat(50_000) },
+      { id: "q1", role: "user", content: "Q1" },
+    ];
+    const { run, job } = await office.ask(answer, { members: { messages } }),
+      host = office.serve({ summarize }).openAll();
     job.openAll();
     await run.ended("completed");
     assert.deepEqual([seenBy(host), seenBy(job)], [[`[left out: document ${bill.source.value}]`], ["S Q1", "S Q1"]]);
@@ -78,7 +102,8 @@ export const summaries = {
       await cutOff(host);
       assert.deepEqual([job.all("history")[n + 1].messages, seenBy(host)], [job.all("history")[0].messages, []]);
     }
-    const { epoch } = await run.read(), plain = office.serve({}, "lives", next);
+    const { epoch } = await run.read(),
+      plain = office.serve({}, "lives", next);
     await until("a host without the option has given the run back", async () => {
       const state = await run.read();
       return state.epoch > epoch && state.lease?.state !== "held";
@@ -90,8 +115,12 @@ export const summaries = {
   },
 
   async "the next host finishes a summary, or drops it if the conversation fits"(office, next) {
-    for (const [limits, seen] of /** @type {const} */ ([[summarize, "S Q2 Q3"], [roomy, "Q0 Q1 Q2 Q3"]])) {
-      const { run, job } = await chat(office, 3), first = office.serve({ summarize });
+    for (const [limits, seen] of /** @type {const} */ ([
+      [summarize, "S Q2 Q3"],
+      [roomy, "Q0 Q1 Q2 Q3"],
+    ])) {
+      const { run, job } = await chat(office, 3),
+        first = office.serve({ summarize });
       await begun(run, "%summary#1");
       await cutOff(first);
       job.openAll();
@@ -122,7 +151,8 @@ export const summaries = {
   },
 
   async "no summary in a run that has begun, or that answers a question"(office, next) {
-    const { run, job } = await chat(office, 3, [history, step("ask", { asks: true })]), plain = office.serve();
+    const { run, job } = await chat(office, 3, [history, step("ask", { asks: true })]),
+      plain = office.serve();
     await begun(run, "ask#1");
     await cutOff(plain);
     job.openAll();

@@ -24,30 +24,53 @@ const present = /^(?!old)/;
 export const takeovers = {
   "a model, two parallel tools and a model": {
     program: [
-      { ...model("plan", "charge", "email"), thinks: true }, pause("between"),
+      { ...model("plan", "charge", "email"), thinks: true },
+      pause("between"),
       parallel([tool("charge", { json: true })], [tool("email")]),
-      { ...model("answer"), thinks: true }, pause("last"),
+      { ...model("answer"), thinks: true },
+      pause("last"),
     ],
     order: ["plan", "between", "email", "charge", "answer", "last"],
   },
   "names and results with special characters": {
-    program: [model("é😀", "a/#%"), tool("a/#%", { inner: [step('"50%"#1/')] }), step("%changed:x", { json: true }), pause("last")],
+    program: [
+      model("é😀", "a/#%"),
+      tool("a/#%", { inner: [step('"50%"#1/')] }),
+      step("%changed:x", { json: true }),
+      pause("last"),
+    ],
   },
   "a failure is a result, and withdraws the text": {
-    program: [{ ...model("first try", "never"), fails: true }, model("second try", "pay"), tool("pay", { fails: true }), pause("last")],
+    program: [
+      { ...model("first try", "never"), fails: true },
+      model("second try", "pay"),
+      tool("pay", { fails: true }),
+      pause("last"),
+    ],
   },
   "repeat: false": {
-    program: [model("plan", "mail"), tool("mail", { once: true, speaks: true }), step("notify", { once: true }), model("answer")],
+    program: [
+      model("plan", "mail"),
+      tool("mail", { once: true, speaks: true }),
+      step("notify", { once: true }),
+      model("answer"),
+    ],
   },
   "the name of an inner step counts only inside its step": {
     program: [
       model("plan", "research"),
-      tool("research", { json: true, inner: [model("inner"), step("deep", { inner: [model("deepest"), step("send", { once: true })] })] }),
+      tool("research", {
+        json: true,
+        inner: [model("inner"), step("deep", { inner: [model("deepest"), step("send", { once: true })] })],
+      }),
       model("answer"),
     ],
   },
   "parallel branches with an outer step each": {
-    program: [parallel([step("a", { inner: [model("a1"), model("a2")] })], [step("b", { inner: [model("b1"), model("b2")] })]), pause("last")],
+    program: [
+      parallel([step("a", { inner: [model("a1"), model("a2")] })], [step("b", { inner: [model("b1"), model("b2")] })]),
+      pause("last"),
+    ],
     order: ["b1", "a1", "a2", "b2", "b", "a", "last"],
   },
   "parallel branches with their own names": {
@@ -60,12 +83,23 @@ export const takeovers = {
   },
   "branches that share a name get their own results": {
     ...ordered,
-    program: [parallel(...["ann", "bob", "eve"].map((who) => [step(`find ${who}`, { name: "find" }), step(`bill ${who}`, { name: "bill" })])), pause("last")],
+    program: [
+      parallel(
+        ...["ann", "bob", "eve"].map((who) => [
+          step(`find ${who}`, { name: "find" }),
+          step(`bill ${who}`, { name: "bill" }),
+        ]),
+      ),
+      pause("last"),
+    ],
     order: ["find eve", "find bob", "bill bob", "find ann", "bill ann", "bill eve", "last"],
   },
   "branches inside a tool share a name": {
     ...ordered,
-    program: [model("plan", "both"), tool("both", { inner: [parallel([step("a"), model("about a")], [step("b"), model("about b")])] })],
+    program: [
+      model("plan", "both"),
+      tool("both", { inner: [parallel([step("a"), model("about a")], [step("b"), model("about b")])] }),
+    ],
     order: ["plan", "b", "a", "about a", "about b", "both"],
   },
   "a race keeps its winner": {
@@ -75,7 +109,13 @@ export const takeovers = {
   },
   "a race keeps its winner, also if no step has followed": {
     ...ordered,
-    program: [race("offer", [step("slow"), step("book slow")], [step("fast", { fails: true }), pause("decided"), step("book fast")])],
+    program: [
+      race(
+        "offer",
+        [step("slow"), step("book slow")],
+        [step("fast", { fails: true }), pause("decided"), step("book fast")],
+      ),
+    ],
     order: ["fast", "slow", "decided", "book fast"],
   },
   "a timer that has won wins again": {
@@ -105,12 +145,20 @@ export const takeovers = {
   "a race of waits keeps its winner, also if only the later host cancels the loser": {
     first: present,
     everyPair: true,
-    program: [timeout("limit", [nap("night", 600_000), step("late")], [nap("moment", 10), step("soon")]), pause("last")],
+    program: [
+      timeout("limit", [nap("night", 600_000), step("late")], [nap("moment", 10), step("soon")]),
+      pause("last"),
+    ],
     order: ["soon", "last"],
   },
   "changed is true in a new run": {
     first: present,
-    program: [step("a"), changed("v2", [step("new")], [step("old")]), step("b", { inner: [changed("inner v2", [step("inner new")], [], "v2")] }), changed("v2 again", [pause("last")], [], "v2")],
+    program: [
+      step("a"),
+      changed("v2", [step("new")], [step("old")]),
+      step("b", { inner: [changed("inner v2", [step("inner new")], [], "v2")] }),
+      changed("v2 again", [pause("last")], [], "v2"),
+    ],
     order: ["a", "new", "inner new", "b", "last"],
   },
 };
@@ -126,18 +174,23 @@ export const orderOf = ({ program, order }) => order ?? gatesOf(program);
  * @param {Host} first
  * @param {Host} later
  */
-export const playTakeover = (stage, scenario, gate, first, later) => play(stage, async (thread) => {
-  const { program, slow = [], status } = scenario;
-  const order = orderOf(scenario);
-  const run = await thread.ask();
-  const dead = run.start(first, "dies", program);
-  for (const label of slow) await run.reach(dead, label);
-  for (const label of order.slice(0, order.indexOf(gate))) await dead.pass(label);
-  await run.reach(dead, gate);
-  await run.kill(dead);
+export const playTakeover = (stage, scenario, gate, first, later) =>
+  play(stage, async (thread) => {
+    const { program, slow = [], status } = scenario;
+    const order = orderOf(scenario);
+    const run = await thread.ask();
+    const dead = run.start(first, "dies", program);
+    for (const label of slow) await run.reach(dead, label);
+    for (const label of order.slice(0, order.indexOf(gate))) await dead.pass(label);
+    await run.reach(dead, gate);
+    await run.kill(dead);
 
-  if (first === later) await run.killAt(later, [...program, pause("end")], "end");
-  await run.done(run.start(later, "lives", program).openAll(), status);
-  await checkPromises(run);
-  if (run.steps.has(gate)) assert.ok(run.jobs.some((job) => job.all("got", gate).length > 0), `${gate} gets an outcome`);
-});
+    if (first === later) await run.killAt(later, [...program, pause("end")], "end");
+    await run.done(run.start(later, "lives", program).openAll(), status);
+    await checkPromises(run);
+    if (run.steps.has(gate))
+      assert.ok(
+        run.jobs.some((job) => job.all("got", gate).length > 0),
+        `${gate} gets an outcome`,
+      );
+  });

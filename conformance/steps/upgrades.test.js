@@ -32,11 +32,15 @@ class Chat {
   /** turn checks one answer. @param {Promise<unknown>} [paid] the payment takes until then */
   async turn(paid) {
     const { log, thread, agent } = this;
-    const n = this.turns + 1, pay = `pay-${n}`;
+    const n = this.turns + 1,
+      pay = `pay-${n}`;
     const program = [history, model("plan", pay), tool(pay, { once: true }), nap("rest", 10), model("answer")];
     const job = thread.stage.processes.expect(thread.nextWord).openAll(pay);
     void Promise.resolve(paid).then(() => job.openAll());
-    const input = { messages: [{ id: `question-${n}`, role: "user", content: "Hello" }], forwardedProps: { job: job.number, program } };
+    const input = {
+      messages: [{ id: `question-${n}`, role: "user", content: "Hello" }],
+      forwardedProps: { job: job.number, program },
+    };
     const { runId } = await log.ask(input, { threadId: thread.id, agent });
     let read = "";
     for await (const { event } of log.tail(runId)) {
@@ -58,7 +62,8 @@ async function upgrade(t, holdLevel) {
   const oldFiles = join(cluster.dir, "release");
   mkdirSync(oldFiles);
   const commands = buildHosts(cluster.dir, languages);
-  for (const [language, command] of Object.entries(releasedHosts(release, oldFiles, languages))) commands[`old ${language}`] = command;
+  for (const [language, command] of Object.entries(releasedHosts(release, oldFiles, languages)))
+    commands[`old ${language}`] = command;
   const stage = { urls: cluster.urls, processes: new Processes(commands, cluster.urls) };
   /** @type {Log} */
   const log = (await import(pathToFileURL(join(oldFiles, "js/index.js")).href)).runlog(cluster.urls);
@@ -66,8 +71,12 @@ async function upgrade(t, holdLevel) {
 
   const operator = new Thread(stage);
   const status = () => operator.send("GET", "/v1/cluster");
-  const serve = (/** @type {"old " | ""} */ age) => languages.map((agent) =>
-    operator.assign(`${age}${agent}`, "lives", { serve: { agent, prefix: "", concurrency: 1000, leaseMs: 600_000, maxTakeovers: 5 } }));
+  const serve = (/** @type {"old " | ""} */ age) =>
+    languages.map((agent) =>
+      operator.assign(`${age}${agent}`, "lives", {
+        serve: { agent, prefix: "", concurrency: 1000, leaseMs: 600_000, maxTakeovers: 5 },
+      }),
+    );
   const newChats = () => languages.map((agent) => new Chat(log, new Thread(stage), agent));
   await until("the level of the release", async () => (await status()).level === release);
   const oldHosts = serve("old ");
@@ -106,9 +115,12 @@ async function upgrade(t, holdLevel) {
     over = true;
   }
 
-  await Promise.all([upgradeAll(), ...chats.map(async (chat) => {
-    while (!over) await chat.turn();
-  })]);
+  await Promise.all([
+    upgradeAll(),
+    ...chats.map(async (chat) => {
+      while (!over) await chat.turn();
+    }),
+  ]);
   t.diagnostic(`${chats.reduce((sum, { turns }) => sum + turns, 0)} turns`);
 }
 

@@ -27,9 +27,14 @@ function more(n) {
   for (const wake of waiting.splice(0)) wake();
 }
 
-const answer = (run) => chat({
-  adapter: scripted(permit), tools: [lookup], messages: [{ role: "user", content: "What is the answer?" }], runId: run, threadId: threadOf(run),
-});
+const answer = (run) =>
+  chat({
+    adapter: scripted(permit),
+    tools: [lookup],
+    messages: [{ role: "user", content: "What is the answer?" }],
+    runId: run,
+    threadId: threadOf(run),
+  });
 
 // oneRun sends only one RUN_FINISHED, at the end. chat sends one for each turn of the model.
 async function* oneRun(chunks) {
@@ -47,7 +52,11 @@ async function renew() {
   if (runs.length === 0) return;
   await fetch(`${RUNLOG}/v1/leases`, {
     method: "PUT",
-    body: JSON.stringify({ holder: HOLDER, leaseMs: Number(LEASE_MS), runs: runs.map(({ runId, epoch }) => ({ runId, epoch })) }),
+    body: JSON.stringify({
+      holder: HOLDER,
+      leaseMs: Number(LEASE_MS),
+      runs: runs.map(({ runId, epoch }) => ({ runId, epoch })),
+    }),
   });
 }
 setInterval(() => renew().catch(() => {}), Number(LEASE_MS) / 3);
@@ -64,14 +73,20 @@ async function takeOver(run) {
   more(100);
   let body = "";
   for await (const c of oneRun(answer(run))) body += JSON.stringify(c) + "\n";
-  return fetch(`${url}/replay`, { method: "POST", headers: { "Run-Epoch": epoch, "Content-Type": "application/x-ndjson" }, body });
+  return fetch(`${url}/replay`, {
+    method: "POST",
+    headers: { "Run-Epoch": epoch, "Content-Type": "application/x-ndjson" },
+    body,
+  });
 }
 
 async function route(url) {
   const run = url.searchParams.get("run");
   switch (url.pathname) {
     case "/api/chat":
-      return toDurableStreamResponse(oneRun(answer(run)), { stream: { writeUrl: streamURL(run), headers: { ...holding, "Run-Thread": threadOf(run) } } });
+      return toDurableStreamResponse(oneRun(answer(run)), {
+        stream: { writeUrl: streamURL(run), headers: { ...holding, "Run-Thread": threadOf(run) } },
+      });
     case "/api/takeover":
       return takeOver(run);
     case "/more":
@@ -83,7 +98,9 @@ async function route(url) {
 
 const server = createServer(async (req, res) => {
   req.resume();
-  const r = await route(new URL(req.url, "http://host")).catch((e) => Response.json({ error: String(e) }, { status: 500 }));
+  const r = await route(new URL(req.url, "http://host")).catch((e) =>
+    Response.json({ error: String(e) }, { status: 500 }),
+  );
   res.writeHead(r.status, Object.fromEntries(r.headers)).end(await r.text());
 });
 server.listen(0, "127.0.0.1", () => console.log(`http://127.0.0.1:${server.address().port}`));

@@ -26,12 +26,15 @@ async function* frames(body) {
 // readRecords returns the chunks of a stream from its start until it is closed. It reconnects after each
 // window.
 export async function* readRecords(url) {
-  let offset = "-1", cursor, last = 0;
+  let offset = "-1",
+    cursor,
+    last = 0;
   for (;;) {
     const query = new URLSearchParams({ offset, live: "sse", ...(cursor && { cursor }) });
     const r = await fetch(`${url}?${query}`);
     if (r.status !== 200) throw new Error(`${r.status} ${await r.text()}`);
-    let controls = 0, open = false; // true after a data event until its control event
+    let controls = 0,
+      open = false; // true after a data event until its control event
     for await (const { name, data } of frames(r.body)) {
       if (name === "data") {
         if (open) throw new Error("two data events and no control between");
@@ -51,6 +54,7 @@ export async function* readRecords(url) {
       controls++;
     }
     if (controls === 0 || open) throw new Error("the window ended without a control");
-    if (offset === query.get("offset") && cursor === query.get("cursor")) throw new Error("the window made no progress");
+    if (offset === query.get("offset") && cursor === query.get("cursor"))
+      throw new Error("the window made no progress");
   }
 }

@@ -15,7 +15,9 @@ const whole = opening + answered;
 let cluster;
 const hosts = [];
 
-before(async () => { cluster = await startCluster(); });
+before(async () => {
+  cluster = await startCluster();
+});
 after(async () => {
   await Promise.all(hosts.map((h) => kill(h.process)));
   await cluster?.stop();
@@ -50,13 +52,20 @@ const native = (node, path) => fetch(`${cluster.urls[node]}${path}?consistency=l
 
 // expire shortens the lease of a run to one second.
 async function expire(run) {
-  const r = await fetch(`${cluster.urls[0]}/v1/runs/${run}/lease`, { method: "PUT", headers: { "Run-Epoch": "1" }, body: '{"leaseMs":1000}' });
+  const r = await fetch(`${cluster.urls[0]}/v1/runs/${run}/lease`, {
+    method: "PUT",
+    headers: { "Run-Epoch": "1" },
+    body: '{"leaseMs":1000}',
+  });
   assert.equal(r.status, 200, await r.text());
 }
 
 // release ends the first lease of a run at once. So no test depends on how much happens within a lease.
 async function release(run) {
-  const r = await fetch(`${cluster.urls[0]}/v1/runs/${run}/lease?takeoverMs=600000`, { method: "DELETE", headers: { "Run-Epoch": "1" } });
+  const r = await fetch(`${cluster.urls[0]}/v1/runs/${run}/lease?takeoverMs=600000`, {
+    method: "DELETE",
+    headers: { "Run-Epoch": "1" },
+  });
   assert.ok(r.ok, await r.text());
 }
 
@@ -78,17 +87,33 @@ function tab(node, run, options) {
   const text = () => {
     let shown = "";
     for (const c of chunks) {
-      if (c.type === "MESSAGES_SNAPSHOT") shown = c.messages.flatMap((m) => m.parts).map((p) => p.content).join("");
+      if (c.type === "MESSAGES_SNAPSHOT")
+        shown = c.messages
+          .flatMap((m) => m.parts)
+          .map((p) => p.content)
+          .join("");
       if (c.type === "TEXT_MESSAGE_CONTENT") shown += c.delta;
     }
     return shown;
   };
   return {
-    chunks, done, text,
+    chunks,
+    done,
+    text,
     shows: async (want) => {
       while (text() !== want) {
-        assert.ok(want.startsWith(text()), `shows ${JSON.stringify(text())}, which is no part of ${JSON.stringify(want)}`);
-        await Promise.race([new Promise((r) => { wake = r; }), done.then(() => { if (text() !== want) throw new Error(`ended showing ${text()}`); })]);
+        assert.ok(
+          want.startsWith(text()),
+          `shows ${JSON.stringify(text())}, which is no part of ${JSON.stringify(want)}`,
+        );
+        await Promise.race([
+          new Promise((r) => {
+            wake = r;
+          }),
+          done.then(() => {
+            if (text() !== want) throw new Error(`ended showing ${text()}`);
+          }),
+        ]);
       }
     },
     close: () => leave.abort(),
@@ -109,8 +134,18 @@ test("a chat with a tool, end to end", async () => {
   await page.done; // the stream ends with the run
   assert.equal(page.text(), whole);
   assert.deepEqual(types(page.chunks), [
-    "RUN_STARTED", "TEXT_MESSAGE_START", "TEXT_MESSAGE_CONTENT", "TEXT_MESSAGE_END", "TOOL_CALL_START", "TOOL_CALL_ARGS", "TOOL_CALL_END",
-    "TOOL_CALL_RESULT", "TEXT_MESSAGE_START", "TEXT_MESSAGE_CONTENT", "TEXT_MESSAGE_END", "RUN_FINISHED",
+    "RUN_STARTED",
+    "TEXT_MESSAGE_START",
+    "TEXT_MESSAGE_CONTENT",
+    "TEXT_MESSAGE_END",
+    "TOOL_CALL_START",
+    "TOOL_CALL_ARGS",
+    "TOOL_CALL_END",
+    "TOOL_CALL_RESULT",
+    "TEXT_MESSAGE_START",
+    "TEXT_MESSAGE_CONTENT",
+    "TEXT_MESSAGE_END",
+    "RUN_FINISHED",
   ]);
   assert.deepEqual(page.chunks, await stored(2, "whole"));
   const { status, threadId } = await native(2, "/v1/runs/whole");
@@ -118,7 +153,10 @@ test("a chat with a tool, end to end", async () => {
   const { messages } = await native(2, "/v1/runs/whole/transcript");
   assert.equal(messages.at(-1).content, answered);
   const { toolCalls } = await native(2, "/v1/runs/whole/tools");
-  assert.deepEqual(toolCalls.map((c) => [c.name, c.status, c.result]), [["lookup", "completed", `{"value":42}`]]);
+  assert.deepEqual(
+    toolCalls.map((c) => [c.name, c.status, c.result]),
+    [["lookup", "completed", `{"value":42}`]],
+  );
 });
 
 test("a page reloaded in the middle of an answer, and a second tab", async () => {
@@ -185,7 +223,11 @@ test("a host that comes back from the dead can neither append nor close", async 
   const holder = (name) => ({ "Run-Holder": name, "Run-Lease-Ms": "600000", "Run-Takeover-Ms": "600000" });
   const zombie = as(0, holder("a"));
   await zombie.create();
-  await append(zombie, record(1, { type: "RUN_STARTED" }), record(2, { type: "TEXT_MESSAGE_START", messageId: "m", role: "assistant" }));
+  await append(
+    zombie,
+    record(1, { type: "RUN_STARTED" }),
+    record(2, { type: "TEXT_MESSAGE_START", messageId: "m", role: "assistant" }),
+  );
   const reading = [0, 1, 2].map(async (node) => {
     const all = [];
     for await (const r of readRecords(url(node))) all.push(r);
@@ -194,10 +236,16 @@ test("a host that comes back from the dead can neither append nor close", async 
   await append(zombie, record(3, delta("one ")));
   await expire("zombie");
   const heir = as(1, holder("b"));
-  while (!(await heir.create().then(() => true, (e) => {
-    assert.equal(e.status, 403); // another host has a live lease
-    return false;
-  }))) await sleep(100); // poll
+  while (
+    !(await heir.create().then(
+      () => true,
+      (e) => {
+        assert.equal(e.status, 403); // another host has a live lease
+        return false;
+      },
+    ))
+  )
+    await sleep(100); // poll
   const old = as(2, { ...holder("a"), "Run-Epoch": "1" });
   for (const s of [zombie, old, as(0, {}), as(1, { "Run-Holder": "a" })]) {
     await assert.rejects(append(s, record(4, delta("zombie "))), (e) => e.status === 403);
@@ -210,7 +258,10 @@ test("a host that comes back from the dead can neither append nor close", async 
   await heir.close();
   await assert.rejects(old.close(), (e) => e.status === 403);
   for (const all of await Promise.all(reading)) {
-    assert.deepEqual(all.map((r) => r.seq), [1, 2, 3, 4, 5, 6]);
+    assert.deepEqual(
+      all.map((r) => r.seq),
+      [1, 2, 3, 4, 5, 6],
+    );
     assert.equal(all.map((r) => r.chunk.delta ?? "").join(""), "one two");
   }
 });
@@ -220,7 +271,12 @@ test("the cluster's last words are records where the run's are, even if there is
   const headers = { "Run-Holder": "short", "Run-Lease-Ms": "600000" };
   for (const run of ["silent", "cut"]) {
     const s = await DurableStream.create({ url: url(0, run), contentType: "application/json", headers });
-    if (run === "cut") await append(s, record(7, { type: "RUN_STARTED" }), record(9, { type: "TOOL_CALL_START", toolCallId: "c", toolCallName: "t" }));
+    if (run === "cut")
+      await append(
+        s,
+        record(7, { type: "RUN_STARTED" }),
+        record(9, { type: "TOOL_CALL_START", toolCallId: "c", toolCallName: "t" }),
+      );
     await expire(run);
   }
   const read = async (run) => {
@@ -229,8 +285,17 @@ test("the cluster's last words are records where the run's are, even if there is
     return all;
   };
   const [silent, cut] = await Promise.all(["silent", "cut"].map(read));
-  assert.deepEqual(silent.map((r) => r.seq), silent.map((_, i) => i + 1));
-  assert.deepEqual(cut.map((r) => r.seq), [7, 9, 10, 11, 12]);
-  assert.deepEqual(cut.slice(2).map((r) => r.chunk.type), ["TOOL_CALL_END", "TOOL_CALL_RESULT", "RUN_ERROR"]);
+  assert.deepEqual(
+    silent.map((r) => r.seq),
+    silent.map((_, i) => i + 1),
+  );
+  assert.deepEqual(
+    cut.map((r) => r.seq),
+    [7, 9, 10, 11, 12],
+  );
+  assert.deepEqual(
+    cut.slice(2).map((r) => r.chunk.type),
+    ["TOOL_CALL_END", "TOOL_CALL_RESULT", "RUN_ERROR"],
+  );
   for (const all of [silent, cut]) assert.equal(all.at(-1).chunk.code, "host_lost");
 });

@@ -12,5 +12,7 @@ export const tracer = trace.getTracer("test");
 export function report(name) {
   const span = tracer.startSpan(name);
   span.end();
-  console.log(JSON.stringify({ name, traceId: span.spanContext().traceId, parentSpanId: span.parentSpanContext?.spanId }));
+  console.log(
+    JSON.stringify({ name, traceId: span.spanContext().traceId, parentSpanId: span.parentSpanContext?.spanId }),
+  );
 }

@@ -10,7 +10,12 @@ export async function* agent({ runId, input, signal }) {
   const question = input.messages?.at(-1)?.content ?? "";
   if (resume) {
     const approved = resume.status === "resolved" && resume.payload?.approved === true;
-    yield { type: "TOOL_CALL_RESULT", messageId: resume.interruptId + "-result", toolCallId: resume.interruptId, content: approved ? "ordered" : "refused" };
+    yield {
+      type: "TOOL_CALL_RESULT",
+      messageId: resume.interruptId + "-result",
+      toolCallId: resume.interruptId,
+      content: approved ? "ordered" : "refused",
+    };
     yield* say(runId, approved ? "The pizza is on its way." : "Then no pizza.", signal);
   } else if (/pizza/i.test(question)) {
     yield* say(runId, "I can order one.", signal);
@@ -18,7 +23,12 @@ export async function* agent({ runId, input, signal }) {
     yield { type: "TOOL_CALL_START", toolCallId, toolCallName: "order" };
     yield { type: "TOOL_CALL_ARGS", toolCallId, delta: '{"dish":"pizza"}' };
     yield { type: "TOOL_CALL_END", toolCallId };
-    const approval = { id: toolCallId, reason: "approval", message: "Order a pizza for 12 €?", metadata: { "runlog.expects": "approval" } };
+    const approval = {
+      id: toolCallId,
+      reason: "approval",
+      message: "Order a pizza for 12 €?",
+      metadata: { "runlog.expects": "approval" },
+    };
     yield { type: "RUN_FINISHED", outcome: { type: "interrupt", interrupts: [approval] } };
   } else {
     const length = Number(/\d+/.exec(question)?.[0] ?? 40);

@@ -1,7 +1,15 @@
 // A chat page without a library. ?thread=NAME chooses the conversation.
 const threadId = `chat-page:${new URLSearchParams(location.search).get("thread") ?? "demo"}`;
 const thread = "/v1/threads/" + encodeURIComponent(threadId);
-const [log, queue, questions, problem, say, text, halt] = ["log", "queue", "questions", "problem", "say", "text", "halt"].map((id) => document.getElementById(id));
+const [log, queue, questions, problem, say, text, halt] = [
+  "log",
+  "queue",
+  "questions",
+  "problem",
+  "say",
+  "text",
+  "halt",
+].map((id) => document.getElementById(id));
 
 const pause = (ms) => new Promise((done) => setTimeout(done, ms));
 const newId = () => crypto.getRandomValues(new Uint32Array(4)).join("-"); // randomUUID needs HTTPS
@@ -46,9 +54,13 @@ function show({ id, role = "assistant", content = "" }) {
 /** question returns the element of a question of the agent. The answer is the input of the next run. */
 function question({ id, message }) {
   const box = Object.assign(document.createElement("p"), { id: "q-" + id, textContent: message + " " });
-  for (const [label, approved] of [["Approve", true], ["Refuse", false]]) {
+  for (const [label, approved] of [
+    ["Approve", true],
+    ["Refuse", false],
+  ]) {
     const button = box.appendChild(Object.assign(document.createElement("button"), { textContent: label }));
-    button.onclick = () => start(newId(), "reject", { resume: [{ interruptId: id, status: "resolved", payload: { approved } }] });
+    button.onclick = () =>
+      start(newId(), "reject", { resume: [{ interruptId: id, status: "resolved", payload: { approved } }] });
   }
   return box;
 }
@@ -61,8 +73,16 @@ let queued = []; // the messages that wait in the cluster, from all tabs
 
 /** showQueue shows the messages that have not had their turn. */
 function showQueue() {
-  const waiting = new Map([...queued, ...outbox].map(({ id, content }) => [id, content]).filter(([id]) => !document.getElementById("m-" + id)));
-  queue.replaceChildren(...[...waiting.values()].map((textContent) => Object.assign(document.createElement("li"), { className: "user waiting", textContent })));
+  const waiting = new Map(
+    [...queued, ...outbox]
+      .map(({ id, content }) => [id, content])
+      .filter(([id]) => !document.getElementById("m-" + id)),
+  );
+  queue.replaceChildren(
+    ...[...waiting.values()].map((textContent) =>
+      Object.assign(document.createElement("li"), { className: "user waiting", textContent }),
+    ),
+  );
 }
 
 /** showWaiting shows what waits in a thread: messages for the agent, and questions for the user. */
@@ -70,13 +90,17 @@ function showWaiting(state) {
   queued = state.queued.flatMap(({ messages }) => messages);
   showQueue();
   const open = state.interrupts.filter(({ status }) => status === "pending");
-  questions.replaceChildren(...open.map(({ interrupt }) => document.getElementById("q-" + interrupt.id) ?? question(interrupt)));
+  questions.replaceChildren(
+    ...open.map(({ interrupt }) => document.getElementById("q-" + interrupt.id) ?? question(interrupt)),
+  );
 }
 
 /** read returns the state of the thread. It tries until it succeeds. */
 async function read(query) {
   for (; ; await pause(1000)) {
-    const state = await ask(`${thread}?consistency=linearizable&${query}`).then((answer) => answer.ok && answer.json()).catch(() => null);
+    const state = await ask(`${thread}?consistency=linearizable&${query}`)
+      .then((answer) => answer.ok && answer.json())
+      .catch(() => null);
     if (state) return state;
   }
 }
@@ -139,7 +163,8 @@ function follow(cursor) {
 }
 
 /** start creates a run. The same key never makes two runs, so the request can be repeated. */
-const start = (key, onBusy, input) => post("/v1/runs", { threadId, input, onBusy, takeoverMs: 60_000 }, { "Idempotency-Key": key });
+const start = (key, onBusy, input) =>
+  post("/v1/runs", { threadId, input, onBusy, takeoverMs: 60_000 }, { "Idempotency-Key": key });
 
 let sending = false;
 

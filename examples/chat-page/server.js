@@ -8,7 +8,12 @@ import { runlog } from "@runlog/client";
 import { agent } from "./agent.js";
 
 const nodes = (process.env.RUNLOG ?? "http://127.0.0.1:4437,http://127.0.0.1:4438,http://127.0.0.1:4439").split(",");
-const log = runlog(nodes, { tenant: "chat-page", access: process.env.RUNLOG_KEY, leaseMs: 3000, onRetry: (error) => console.warn(error.message) });
+const log = runlog(nodes, {
+  tenant: "chat-page",
+  access: process.env.RUNLOG_KEY,
+  leaseMs: 3000,
+  onRetry: (error) => console.warn(error.message),
+});
 const files = { "/": ["index.html", "text/html"], "/page.js": ["page.js", "text/javascript"] };
 
 let problem; // why this process cannot answer
@@ -21,7 +26,11 @@ async function ticket(thread, response) {
   try {
     if (problem) throw problem;
     // The page reaches only the hosts without an agent name. In an application, the key of the limit is the user's id.
-    response.end(await log.ticket([{ may: ["read", "create"], thread, runs: { agent: "", onBusy: "enqueue", limit: { key: thread, max: 1 } } }]));
+    response.end(
+      await log.ticket([
+        { may: ["read", "create"], thread, runs: { agent: "", onBusy: "enqueue", limit: { key: thread, max: 1 } } },
+      ]),
+    );
   } catch (error) {
     response.writeHead(403).end(error.message);
   }
@@ -38,11 +47,14 @@ async function pass(request, response) {
     const { protocol, hostname } = new URL(node);
     const servername = isIP(hostname) ? "" : hostname; // of the node's certificate, not of this server
     const answer = await new Promise((done) => {
-      const passed = (protocol === "https:" ? https : http).request(node + url, { method, headers, servername }, done).on("error", () => done(null));
+      const passed = (protocol === "https:" ? https : http)
+        .request(node + url, { method, headers, servername }, done)
+        .on("error", () => done(null));
       response.on("close", () => passed.destroy());
       passed.end(body);
     });
-    if (answer && answer.statusCode < 500) return pipeline(answer, response.writeHead(answer.statusCode, answer.headers));
+    if (answer && answer.statusCode < 500)
+      return pipeline(answer, response.writeHead(answer.statusCode, answer.headers));
   }
   response.writeHead(502).end("no node answers: start a cluster with `runlog dev`");
 }

@@ -4,5 +4,9 @@ import { crashTest } from "@runlog/client/testing";
 import { agent } from "./agent.js";
 
 test("an order survives each crash", async () => {
-  await crashTest(() => agent, { status: "completed", input: { messages: [{ id: "1", role: "user", content: "A pizza, please." }] }, answer: () => ({ approved: true }) });
+  await crashTest(() => agent, {
+    status: "completed",
+    input: { messages: [{ id: "1", role: "user", content: "A pizza, please." }] },
+    answer: () => ({ approved: true }),
+  });
 });

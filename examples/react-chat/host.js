@@ -2,8 +2,15 @@
 import { runlog } from "@runlog/client";
 import { agent } from "./agent.js";
 
-export const nodes = (process.env.RUNLOG ?? "http://127.0.0.1:4437,http://127.0.0.1:4438,http://127.0.0.1:4439").split(",");
-const log = runlog(nodes, { tenant: "react-chat", access: process.env.RUNLOG_KEY, leaseMs: 3000, onRetry: (error) => console.warn(error.message) });
+export const nodes = (process.env.RUNLOG ?? "http://127.0.0.1:4437,http://127.0.0.1:4438,http://127.0.0.1:4439").split(
+  ",",
+);
+const log = runlog(nodes, {
+  tenant: "react-chat",
+  access: process.env.RUNLOG_KEY,
+  leaseMs: 3000,
+  onRetry: (error) => console.warn(error.message),
+});
 
 let problem; // why this process cannot answer
 
@@ -29,7 +36,11 @@ export async function ticket(request, response) {
   try {
     if (problem) throw problem;
     // The page reaches only the hosts without an agent name. In an application, the key of the limit is the user's id.
-    response.end(await log.ticket([{ may: ["read", "create"], thread, runs: { agent: "", onBusy: "enqueue", limit: { key: thread, max: 1 } } }]));
+    response.end(
+      await log.ticket([
+        { may: ["read", "create"], thread, runs: { agent: "", onBusy: "enqueue", limit: { key: thread, max: 1 } } },
+      ]),
+    );
   } catch (error) {
     response.writeHead(403).end(error.message);
   }

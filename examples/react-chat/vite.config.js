@@ -15,5 +15,9 @@ const host = {
 export default {
   plugins: [react(), host],
   resolve: { dedupe: ["@tanstack/ai"] }, // only because @runlog/client is a link to a folder outside this project
-  server: { host: "127.0.0.1", port: Number(process.env.PORT ?? 3000), proxy: { "/v1": { target: nodes[0], changeOrigin: true } } },
+  server: {
+    host: "127.0.0.1",
+    port: Number(process.env.PORT ?? 3000),
+    proxy: { "/v1": { target: nodes[0], changeOrigin: true } },
+  },
 };

@@ -9,7 +9,9 @@ export async function researcher(run, cities = ["Lisbon", "Oslo", "Prague", "Tur
   const messages = [...run.messages];
 
   await say(`I send scouts to ${cities.join(", ")}.`);
-  const reports = Promise.allSettled(cities.map((city) => run.call(city, { messages: [{ id: city, role: "user", content: city }] }, { agent: "scout" })));
+  const reports = Promise.allSettled(
+    cities.map((city) => run.call(city, { messages: [{ id: city, role: "user", content: city }] }, { agent: "scout" })),
+  );
 
   // While the scouts work, the user can send messages.
   let scoutsWork = true;
@@ -38,4 +40,5 @@ export async function researcher(run, cities = ["Lisbon", "Oslo", "Prague", "Tur
  * The caller gets the text of the model.
  * @param {import("@runlog/client").ServeContext} run
  */
-export const scout = (run) => invoke(run, streamText, { model: scoutModel, instructions: "Find the price of a meeting room in this city." });
+export const scout = (run) =>
+  invoke(run, streamText, { model: scoutModel, instructions: "Find the price of a meeting room in this city." });

@@ -10,8 +10,13 @@ export const scoutModel = scripted((_, [city]) => {
 });
 
 export const researcherModel = scripted((instructions, questions) => {
-  const offers = [...instructions.matchAll(/Best offer in (\w+): (\d+)/g)].map(([, city, euros]) => ({ city, euros: Number(euros) }));
-  const wanted = offers.filter(({ city }) => !questions.some((text) => text.includes(`leave out ${city}`))).sort((a, b) => a.euros - b.euros);
+  const offers = [...instructions.matchAll(/Best offer in (\w+): (\d+)/g)].map(([, city, euros]) => ({
+    city,
+    euros: Number(euros),
+  }));
+  const wanted = offers
+    .filter(({ city }) => !questions.some((text) => text.includes(`leave out ${city}`)))
+    .sort((a, b) => a.euros - b.euros);
   if (wanted.length === 0) return "I have found no city.";
   return `I recommend ${wanted[0].city}. The prices are: ${wanted.map(({ city, euros }) => `${city} ${euros} euros`).join(", ")}.`;
 });
@@ -30,7 +35,9 @@ export function scripted(reply) {
     doGenerate: () => Promise.reject(new Error("a scripted model can only stream")),
     async doStream({ prompt, abortSignal }) {
       const instructions = prompt.flatMap((message) => (message.role === "system" ? message.content : [])).join("\n");
-      const questions = prompt.flatMap((message) => (message.role === "user" ? message.content : [])).map((part) => (part.type === "text" ? part.text : ""));
+      const questions = prompt
+        .flatMap((message) => (message.role === "user" ? message.content : []))
+        .map((part) => (part.type === "text" ? part.text : ""));
       const words = reply(instructions, questions).split(/(?<= )/);
       return {
         stream: new ReadableStream({
@@ -49,4 +56,7 @@ export function scripted(reply) {
   };
 }
 
-const usage = { inputTokens: { total: 0, noCache: 0, cacheRead: 0, cacheWrite: 0 }, outputTokens: { total: 0, text: 0, reasoning: 0 } };
+const usage = {
+  inputTokens: { total: 0, noCache: 0, cacheRead: 0, cacheWrite: 0 },
+  outputTokens: { total: 0, text: 0, reasoning: 0 },
+};

@@ -20,7 +20,9 @@ export async function startCluster() {
   const repository = join(folder, "../..");
   const builds = !process.env.RUNLOG_BINARY && existsSync(join(repository, "cmd/runlog"));
   if (builds) execFileSync("go", ["build", "-o", "bin/", "./cmd/runlog"], { cwd: repository, stdio: "inherit" });
-  const dev = spawn(builds ? join(repository, "bin/runlog") : (process.env.RUNLOG_BINARY ?? "runlog"), ["dev"], { stdio: ["ignore", "pipe", "inherit"] });
+  const dev = spawn(builds ? join(repository, "bin/runlog") : (process.env.RUNLOG_BINARY ?? "runlog"), ["dev"], {
+    stdio: ["ignore", "pipe", "inherit"],
+  });
   process.once("exit", () => dev.kill());
   await once(dev, "spawn");
   for await (const line of createInterface(dev.stdout)) {
@@ -52,6 +54,8 @@ export class Hosts {
   }
 
   #start() {
-    return [1, 2].map(() => fork(join(folder, "host.js"), { env: this.#env }).once("exit", (code) => code && process.exit(code))); // the host has said what is wrong
+    return [1, 2].map(() =>
+      fork(join(folder, "host.js"), { env: this.#env }).once("exit", (code) => code && process.exit(code)),
+    ); // the host has said what is wrong
   }
 }

@@ -16,11 +16,19 @@ const threadId = `research-${crypto.randomUUID().slice(0, 8)}`;
  */
 function say(content) {
   console.log(`The user says: ${content}`);
-  return log.ask({ messages: [{ id: crypto.randomUUID(), role: "user", content }] }, { threadId, agent: "researcher", onBusy: "enqueue", keepWaiting: true });
+  return log.ask(
+    { messages: [{ id: crypto.randomUUID(), role: "user", content }] },
+    { threadId, agent: "researcher", onBusy: "enqueue", keepWaiting: true },
+  );
 }
 
 /** scoutsOf returns the children of a run. @param {string} callerRunId @returns {Promise<import("@runlog/client").RunInfo[]>} */
-const scoutsOf = async (callerRunId) => (await (await fetch(`${nodes[0]}/v1/runs?${new URLSearchParams({ callerRunId, consistency: "linearizable" })}`)).json()).runs;
+const scoutsOf = async (callerRunId) =>
+  (
+    await (
+      await fetch(`${nodes[0]}/v1/runs?${new URLSearchParams({ callerRunId, consistency: "linearizable" })}`)
+    ).json()
+  ).runs;
 
 const { runId } = await say("Find a city for our team meeting.");
 while ((await scoutsOf(runId)).length < 5 && !(await log.run(runId))?.ended) await sleep(100);

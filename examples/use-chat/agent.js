@@ -7,11 +7,12 @@ import { isStepCount, streamText } from "ai";
  * @param {typeof import("./tools.js").tools} tools
  * @returns {(run: import("@runlog/client").ServeContext) => unknown}
  */
-export const agentOf = (model, tools) => (run) => invoke(run, streamText, {
-  model,
-  tools,
-  instructions: "You help to plan trips. Answer briefly and in plain text.",
-  toolApproval: { book: "user-approval" },
-  stopWhen: isStepCount(10),
-  steer: run.input.forwardedProps?.steer === true,
-});
+export const agentOf = (model, tools) => (run) =>
+  invoke(run, streamText, {
+    model,
+    tools,
+    instructions: "You help to plan trips. Answer briefly and in plain text.",
+    toolApproval: { book: "user-approval" },
+    stopWhen: isStepCount(10),
+    steer: run.input.forwardedProps?.steer === true,
+  });

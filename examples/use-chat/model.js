@@ -5,4 +5,8 @@ import { scripted } from "./scripted.js";
 
 const { ANTHROPIC_API_KEY, OPENAI_API_KEY, MODEL } = process.env;
 
-export const model = ANTHROPIC_API_KEY ? anthropic(MODEL ?? "claude-haiku-4-5") : OPENAI_API_KEY ? openai(MODEL ?? "gpt-5-mini") : scripted;
+export const model = ANTHROPIC_API_KEY
+  ? anthropic(MODEL ?? "claude-haiku-4-5")
+  : OPENAI_API_KEY
+    ? openai(MODEL ?? "gpt-5-mini")
+    : scripted;

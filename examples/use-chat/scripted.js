@@ -9,12 +9,26 @@ import { setTimeout as sleep } from "node:timers/promises";
 /** @param {string[]} choices */
 const any = (...choices) => choices[randomInt(choices.length)];
 
-const advice = () => [
-  any("In the morning,", "After lunch,", "Before sunset,", "On a rainy day,", "If you have time,", "On your last day,"),
-  any("walk to", "take the tram to", "cycle to", "ask for the way to", "take a boat to"),
-  any("the old market", "the castle", "the botanical garden", "the harbour", "the tile museum", "the lighthouse"),
-  any("and try the pastries.", "and enjoy the view.", "and stay for the music.", "and buy a postcard.", "and rest in the shade."),
-].join(" ");
+const advice = () =>
+  [
+    any(
+      "In the morning,",
+      "After lunch,",
+      "Before sunset,",
+      "On a rainy day,",
+      "If you have time,",
+      "On your last day,",
+    ),
+    any("walk to", "take the tram to", "cycle to", "ask for the way to", "take a boat to"),
+    any("the old market", "the castle", "the botanical garden", "the harbour", "the tile museum", "the lighthouse"),
+    any(
+      "and try the pastries.",
+      "and enjoy the view.",
+      "and stay for the music.",
+      "and buy a postcard.",
+      "and rest in the shade.",
+    ),
+  ].join(" ");
 
 /**
  * reply decides what the model says, and which tool it calls.
@@ -22,7 +36,8 @@ const advice = () => [
  * @returns {{ text: string, toolName?: string, input?: object }}
  */
 function reply(prompt) {
-  const tips = (/** @type {number} */ count) => `Tip ${randomInt(1e5, 1e6)}: ${Array.from({ length: count }, advice).join(" ")} Anything else?`;
+  const tips = (/** @type {number} */ count) =>
+    `Tip ${randomInt(1e5, 1e6)}: ${Array.from({ length: count }, advice).join(" ")} Anything else?`;
   const last = prompt[prompt.length - 1];
   if (last.role === "tool") {
     const result = last.content.find((part) => part.type === "tool-result");
@@ -30,10 +45,17 @@ function reply(prompt) {
     if (result.toolName === "book") return { text: `Your room is booked. ${tips(1)}` };
     return { text: `I found three hotels, and I can book one for you. ${tips(8)}` };
   }
-  const question = last.role === "user" ? last.content.map((part) => (part.type === "text" ? part.text : "")).join(" ") : "";
+  const question =
+    last.role === "user" ? last.content.map((part) => (part.type === "text" ? part.text : "")).join(" ") : "";
   const promise = any("One moment.", "Of course.", "With pleasure.", "Let me see.");
-  if (/book/i.test(question)) return { text: promise, toolName: "book", input: { hotel: /Harbour View|Garden House/i.exec(question)?.[0] ?? "Old Mill" } };
-  if (/hotel/i.test(question)) return { text: promise, toolName: "findHotels", input: { city: /\bin (\p{L}+)/u.exec(question)?.[1] ?? "Lisbon" } };
+  if (/book/i.test(question))
+    return {
+      text: promise,
+      toolName: "book",
+      input: { hotel: /Harbour View|Garden House/i.exec(question)?.[0] ?? "Old Mill" },
+    };
+  if (/hotel/i.test(question))
+    return { text: promise, toolName: "findHotels", input: { city: /\bin (\p{L}+)/u.exec(question)?.[1] ?? "Lisbon" } };
   return { text: tips(/long/i.test(question) ? 200 : 8) };
 }
 
@@ -59,7 +81,10 @@ export const modelOf = (script) => ({
     chunks.push({
       type: "finish",
       finishReason: { unified: toolName ? "tool-calls" : "stop", raw: undefined },
-      usage: { inputTokens: { total: 0, noCache: 0, cacheRead: 0, cacheWrite: 0 }, outputTokens: { total: words.length, text: words.length, reasoning: 0 } },
+      usage: {
+        inputTokens: { total: 0, noCache: 0, cacheRead: 0, cacheWrite: 0 },
+        outputTokens: { total: words.length, text: words.length, reasoning: 0 },
+      },
     });
     const stream = new ReadableStream({
       async pull(controller) {

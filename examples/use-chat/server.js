@@ -14,7 +14,11 @@ async function ticket(request, response) {
   if (!thread) return void response.writeHead(400).end("The parameter thread is missing.");
   try {
     // The page reaches only the hosts without an agent name. In an application, the key of the limit is the user's id.
-    response.end(await log.ticket([{ may: ["read", "create"], thread, runs: { agent: "", onBusy: "enqueue", limit: { key: thread, max: 1 } } }]));
+    response.end(
+      await log.ticket([
+        { may: ["read", "create"], thread, runs: { agent: "", onBusy: "enqueue", limit: { key: thread, max: 1 } } },
+      ]),
+    );
   } catch (error) {
     response.writeHead(403).end(error instanceof Error ? error.message : String(error));
   }

@@ -29,7 +29,10 @@ async function startCluster() {
   const inRepository = existsSync("../../cmd/runlog");
   if (inRepository) execFileSync("go", ["build", "-o", "bin/", "./cmd/runlog"], { cwd: "../..", stdio: "inherit" });
   const env = { RUNLOG_HTTP_PORT: String(port + 1), RUNLOG_RAFT_PORT: String(port + 4), ...process.env };
-  const dev = spawn(inRepository ? resolve("../../bin/runlog") : "runlog", ["dev"], { env, stdio: ["ignore", "pipe", "inherit"] });
+  const dev = spawn(inRepository ? resolve("../../bin/runlog") : "runlog", ["dev"], {
+    env,
+    stdio: ["ignore", "pipe", "inherit"],
+  });
   process.once("exit", () => dev.kill());
   await once(dev, "spawn").catch(() => {
     throw new Error("The program runlog is not in your PATH. Install it, or set RUNLOG to the addresses of a cluster.");
@@ -56,7 +59,11 @@ async function install(nodes) {
   const folder = mkdtempSync(join(tmpdir(), "use-chat-"));
   try {
     writeFileSync(join(folder, "client.tgz"), client);
-    execFileSync("npm", ["install", "--no-save", "--no-audit", "--no-fund", "--loglevel=error", join(folder, "client.tgz")], { stdio: "inherit" });
+    execFileSync(
+      "npm",
+      ["install", "--no-save", "--no-audit", "--no-fund", "--loglevel=error", join(folder, "client.tgz")],
+      { stdio: "inherit" },
+    );
   } finally {
     rmSync(folder, { recursive: true });
   }
@@ -65,10 +72,11 @@ async function install(nodes) {
 /** startHost runs host.js, and starts it again when it was killed. */
 function startHost() {
   let drains = false;
-  const start = () => fork("host.js").once("exit", (code) => {
-    if (code) process.exit(code); // the host has said what is wrong
-    if (!drains) host = start();
-  });
+  const start = () =>
+    fork("host.js").once("exit", (code) => {
+      if (code) process.exit(code); // the host has said what is wrong
+      if (!drains) host = start();
+    });
   let host = start();
   process.once("exit", () => host.kill("SIGINT"));
   return {

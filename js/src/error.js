@@ -29,4 +29,7 @@ export function hasCode(error, ...codes) {
  * fallback returns a function for `catch`. It gives a value in place of the errors with these codes.
  * @type {<T>(value: T, ...codes: string[]) => (error: unknown) => T | Promise<never>}
  */
-export const fallback = (value, ...codes) => (error) => (hasCode(error, ...codes) ? value : Promise.reject(error));
+export const fallback =
+  (value, ...codes) =>
+  (error) =>
+    hasCode(error, ...codes) ? value : Promise.reject(error);

@@ -16,7 +16,8 @@ const recordSource = "runlog.record";
  * interruptedResult returns the result of a tool that was cut off or has timed out, and must not run again.
  * @param {string} [code] of its record
  */
-export const interruptedResult = (code) => `{"status":"interrupted","reason":"${code === timeoutCode ? "timeout" : "host_lost"}"}`;
+export const interruptedResult = (code) =>
+  `{"status":"interrupted","reason":"${code === timeoutCode ? "timeout" : "host_lost"}"}`;
 
 /** The result of a tool that ran when somebody cancelled the run. The cluster writes the same. */
 export const cancelledResult = '{"status":"interrupted","reason":"cancelled"}';
@@ -34,7 +35,9 @@ export const stepRecord = (event) => ({ type: "RAW", source: recordSource, event
  */
 export function withdrawal(kind, id) {
   const metadata = { "runlog.withdrawn": true };
-  return kind === "CALL" ? { type: "TOOL_CALL_END", toolCallId: id, metadata } : { type: `${kind}_MESSAGE_END`, messageId: id, metadata };
+  return kind === "CALL"
+    ? { type: "TOOL_CALL_END", toolCallId: id, metadata }
+    : { type: `${kind}_MESSAGE_END`, messageId: id, metadata };
 }
 
 /** @param {{ metadata?: Metadata }} event */
@@ -58,8 +61,18 @@ export const callEvents = ({ parentMessageId, toolCallId, toolCallName, args, me
  * @param {boolean} [exact] as for `encode`
  */
 export function resultEvent(toolCallId, value, metadata, exact) {
-  const { json: content, types } = typeof value === "string" ? { json: value, types: undefined } : encode(value, exact, `the result of the call ${toolCallId}`);
-  return { type: "TOOL_CALL_RESULT", messageId: `${toolCallId}-result`, toolCallId, role: "tool", content, metadata: types ? { ...metadata, [typesKey]: types } : metadata };
+  const { json: content, types } =
+    typeof value === "string"
+      ? { json: value, types: undefined }
+      : encode(value, exact, `the result of the call ${toolCallId}`);
+  return {
+    type: "TOOL_CALL_RESULT",
+    messageId: `${toolCallId}-result`,
+    toolCallId,
+    role: "tool",
+    content,
+    metadata: types ? { ...metadata, [typesKey]: types } : metadata,
+  };
 }
 
 /** The type of the activity with a summary. In a short conversation, it is the member of the metadata that marks the summary. */

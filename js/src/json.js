@@ -13,5 +13,11 @@ export function parsed(text) {
 }
 
 /** canonical returns JSON with sorted members, so equal values have the same text. @param {unknown} value */
-export const canonical = (value) => JSON.stringify(value, (_, member) =>
-  (typeof member === "bigint" ? String(member) : isObject(member) ? Object.fromEntries(Object.entries(member).sort(([a], [b]) => (a < b ? -1 : 1))) : member)) ?? "";
+export const canonical = (value) =>
+  JSON.stringify(value, (_, member) =>
+    typeof member === "bigint"
+      ? String(member)
+      : isObject(member)
+        ? Object.fromEntries(Object.entries(member).sort(([a], [b]) => (a < b ? -1 : 1)))
+        : member,
+  ) ?? "";

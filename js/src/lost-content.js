@@ -9,14 +9,23 @@ import { warnOnce } from "./warnings.js";
 export function lossWatcher(what) {
   let hasLostGetters = false; // the parts of such an object often have getters, too
   return (key, member) => {
-    if (typeof member !== "object" || member === null || Array.isArray(member) || ArrayBuffer.isView(member)) return member;
-    const where = () => (key ? `the member ${JSON.stringify(key)} of ${what}` : what), type = emptiedTypeOf(member);
+    if (typeof member !== "object" || member === null || Array.isArray(member) || ArrayBuffer.isView(member))
+      return member;
+    const where = () => (key ? `the member ${JSON.stringify(key)} of ${what}` : what),
+      type = emptiedTypeOf(member);
     if (type) {
-      warnOnce(`${where()} has the type ${type}, whose content JSON drops. Use plain objects, arrays and texts`, `emptied ${type}`);
+      warnOnce(
+        `${where()} has the type ${type}, whose content JSON drops. Use plain objects, arrays and texts`,
+        `emptied ${type}`,
+      );
     } else if (!hasLostGetters) {
       const getters = lostGettersOf(member).join(", ");
       hasLostGetters = getters !== "";
-      if (hasLostGetters) warnOnce(`${where()} loses these fields, because JSON drops getters: ${getters}. Copy the fields that you need into a plain object`, `getters ${getters}`);
+      if (hasLostGetters)
+        warnOnce(
+          `${where()} loses these fields, because JSON drops getters: ${getters}. Copy the fields that you need into a plain object`,
+          `getters ${getters}`,
+        );
     }
     return member;
   };
@@ -29,7 +38,9 @@ export function lossWatcher(what) {
 function emptiedTypeOf(value) {
   if (value.constructor === Object) return undefined;
   const type = Object.prototype.toString.call(value).slice(8, -1);
-  const isKept = ["Object", "Number", "String", "Boolean"].includes(type) || (Object.keys(value).length > 0 && !(value instanceof Error));
+  const isKept =
+    ["Object", "Number", "String", "Boolean"].includes(type) ||
+    (Object.keys(value).length > 0 && !(value instanceof Error));
   return isKept ? undefined : type;
 }
 
@@ -42,7 +53,8 @@ function lostGettersOf(value) {
   const lost = [];
   for (let owner = value; owner !== null && owner !== Object.prototype; owner = Object.getPrototypeOf(owner)) {
     for (const name of Object.getOwnPropertyNames(owner)) {
-      if (Object.prototype.propertyIsEnumerable.call(value, name) || name.startsWith("_") || lost.includes(name)) continue;
+      if (Object.prototype.propertyIsEnumerable.call(value, name) || name.startsWith("_") || lost.includes(name))
+        continue;
       if (Object.getOwnPropertyDescriptor(owner, name)?.get) lost.push(name);
     }
   }

@@ -1,5 +1,15 @@
 // The types that many modules use. `Usage` is that of records, not the public one.
-import type { Agent, CallOptions, DeferOptions, Recording, RecordOptions, Runlog, Step, StepOptions, StepRunner } from "../index.js";
+import type {
+  Agent,
+  CallOptions,
+  DeferOptions,
+  Recording,
+  RecordOptions,
+  Runlog,
+  Step,
+  StepOptions,
+  StepRunner,
+} from "../index.js";
 import type { Level } from "./cluster/level.js";
 import type { Nodes } from "./cluster/nodes.js";
 import type { Tenant } from "./cluster/tenant.js";
@@ -43,6 +53,11 @@ export interface Client extends Runlog {
   readonly _tenant: Tenant;
   readonly _level: Level;
   /** Calls an agent for a run that this process has. `more` returns further members of its context. */
-  _start(hold: Hold, agent: (context: any) => unknown, options: RecordOptions, more?: (steps: Steps) => Promise<object>): Recording;
+  _start(
+    hold: Hold,
+    agent: (context: any) => unknown,
+    options: RecordOptions,
+    more?: (steps: Steps) => Promise<object>,
+  ): Recording;
   readonly _leases: Leases;
 }

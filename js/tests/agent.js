@@ -37,4 +37,5 @@ function* message(kind, messageId, text, cut) {
  * @param {string} text
  * @param {number} cut
  */
-const pieces = (text, cut) => Array.from({ length: Math.ceil(text.length / cut) }, (_, i) => text.slice(i * cut, (i + 1) * cut));
+const pieces = (text, cut) =>
+  Array.from({ length: Math.ceil(text.length / cut) }, (_, i) => text.slice(i * cut, (i + 1) * cut));

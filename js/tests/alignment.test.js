@@ -6,7 +6,9 @@ import { random, startCluster } from "./stage.js";
 
 /** @type {Awaited<ReturnType<typeof startCluster>>} */
 let cluster;
-before(async () => { cluster = await startCluster(); });
+before(async () => {
+  cluster = await startCluster();
+});
 after(() => cluster.stop());
 
 /** @typedef {(most: number) => number} Pick returns a number from 0 to most-1 */
@@ -20,7 +22,8 @@ function walk(pick) {
   const events = [{ type: "RUN_STARTED" }];
   /** @type {Map<string, "TEXT_MESSAGE" | "REASONING_MESSAGE" | "TOOL_CALL">} */
   const open = new Map();
-  const idOf = (/** @type {string} */ kind, /** @type {string} */ id) => (kind === "TOOL_CALL" ? { toolCallId: id } : { messageId: id });
+  const idOf = (/** @type {string} */ kind, /** @type {string} */ id) =>
+    kind === "TOOL_CALL" ? { toolCallId: id } : { messageId: id };
   const delta = () => "abcäé🚀\n".slice(pick(4), 4 + pick(5)).repeat(pick(3));
   for (let steps = 5 + pick(25), id = 0; steps > 0; steps--) {
     const [key, kind] = [...open][pick(open.size + 1)] ?? [];
@@ -32,14 +35,23 @@ function walk(pick) {
     } else if (pick(3) > 0) {
       const started = /** @type {const} */ (["TEXT_MESSAGE", "REASONING_MESSAGE", "TOOL_CALL"])[pick(3)];
       open.set(`i${++id}`, started);
-      const role = { TEXT_MESSAGE: { role: "assistant" }, REASONING_MESSAGE: { role: "reasoning" }, TOOL_CALL: { toolCallName: "f" } }[started];
+      const role = {
+        TEXT_MESSAGE: { role: "assistant" },
+        REASONING_MESSAGE: { role: "reasoning" },
+        TOOL_CALL: { toolCallName: "f" },
+      }[started];
       events.push({ type: `${started}_START`, ...idOf(started, `i${id}`), ...role });
     } else {
-      events.push([
-        { type: "CUSTOM", name: "n", value: pick(3) }, { type: "RAW", event: { n: pick(3) } }, { type: "STATE_SNAPSHOT", snapshot: { b: 1, a: [pick(3)] } },
-        { type: "TEXT_MESSAGE_CHUNK", messageId: `c${id}`, delta: delta() }, { type: "STATE_DELTA", delta: [{ op: "add", path: "/x", value: pick(3) }] },
-        { type: "CUSTOM", name: "progress", value: null },
-      ][pick(6)]);
+      events.push(
+        [
+          { type: "CUSTOM", name: "n", value: pick(3) },
+          { type: "RAW", event: { n: pick(3) } },
+          { type: "STATE_SNAPSHOT", snapshot: { b: 1, a: [pick(3)] } },
+          { type: "TEXT_MESSAGE_CHUNK", messageId: `c${id}`, delta: delta() },
+          { type: "STATE_DELTA", delta: [{ op: "add", path: "/x", value: pick(3) }] },
+          { type: "CUSTOM", name: "progress", value: null },
+        ][pick(6)],
+      );
     }
   }
   for (const [key, kind] of open) events.push({ type: `${kind}_END`, ...idOf(kind, key) });
@@ -62,7 +74,8 @@ function again(pick, events) {
       const at = pick(event.delta.length + 1);
       if (isDelta(last) && idOf(last) === idOf(event) && pick(2)) last.delta += event.delta;
       else if (isDelta(last) && idOf(last) !== idOf(event) && pick(2)) sent.splice(-1, 0, { ...event });
-      else if (pick(2)) sent.push({ ...event, delta: event.delta.slice(0, at) }, { ...event, delta: event.delta.slice(at) });
+      else if (pick(2))
+        sent.push({ ...event, delta: event.delta.slice(0, at) }, { ...event, delta: event.delta.slice(at) });
       else sent.push({ ...event });
     } else if (event.type !== "CUSTOM" || pick(3) > 0) {
       sent.push({ timestamp: pick(1000), ...event });
@@ -74,7 +87,11 @@ function again(pick, events) {
 /** @param {any[]} log @param {any[]} sent */
 async function align(log, sent) {
   const result = [...log];
-  const alignment = new Alignment(async (from) => log.slice(from, from + 7), { runId: "", threadId: "", tail: log.length });
+  const alignment = new Alignment(async (from) => log.slice(from, from + 7), {
+    runId: "",
+    threadId: "",
+    tail: log.length,
+  });
   try {
     for (const [i, event] of sent.entries()) {
       if (alignment.done) return { events: [...result, ...sent.slice(i)] };
@@ -126,7 +143,11 @@ it("agrees with the server", async () => {
     }
     const [here, there] = await Promise.all([align(log, sent), replay(`seed-${seed}`, log, sent)]);
     if (there === undefined) continue;
-    assert.deepEqual(here, there, `seed ${seed}\nlog\n${log.map((e) => JSON.stringify(e)).join("\n")}\nsent\n${sent.map((e) => JSON.stringify(e)).join("\n")}`);
+    assert.deepEqual(
+      here,
+      there,
+      `seed ${seed}\nlog\n${log.map((e) => JSON.stringify(e)).join("\n")}\nsent\n${sent.map((e) => JSON.stringify(e)).join("\n")}`,
+    );
     outcomes[here.events ? "same" : "different"]++;
   }
   assert.ok(hasBothOutcomes(), JSON.stringify(outcomes));

@@ -16,18 +16,26 @@ after(() => cluster.stop());
 /** @type {Record<string, (work: () => Promise<unknown>) => () => any>} */
 const agents = {
   function: (work) => work,
-  generator: (work) => async function* () {
-    yield { type: "CUSTOM", name: "begins", value: 1 };
-    await work();
-  },
+  generator: (work) =>
+    async function* () {
+      yield { type: "CUSTOM", name: "begins", value: 1 };
+      await work();
+    },
 };
 
 for (const [agent, create] of Object.entries(agents)) {
   it(`keeps the place of a ${agent} until the time of the cancel is over`, async () => {
-    const { log } = cluster, { runId } = await log.ask({}, { agent, limit: { key: agent, max: 1 } });
+    const { log } = cluster,
+      { runId } = await log.ask({}, { agent, limit: { key: agent, max: 1 } });
     /** @type {string | undefined} */
     let status;
-    await new Promise((begun) => void log.serve(create(() => new Promise(begun)), { agent, onEnd: (end) => (status = end.status) }));
+    await new Promise(
+      (begun) =>
+        void log.serve(
+          create(() => new Promise(begun)),
+          { agent, onEnd: (end) => (status = end.status) },
+        ),
+    );
     await log.cancel(runId, { withinMs: 1000 });
     assert.equal(await until("the end", async () => status), "cancelled");
     assert.equal((await log.run(runId))?.lease?.state, "lapsed");
@@ -35,7 +43,8 @@ for (const [agent, create] of Object.entries(agents)) {
 }
 
 it("keeps the place while the run cannot be read", async (t) => {
-  const agent = "unread", { runId } = await cluster.log.ask({}, { agent, limit: { key: agent, max: 1 } });
+  const agent = "unread",
+    { runId } = await cluster.log.ask({}, { agent, limit: { key: agent, max: 1 } });
   let isBusy = false;
   const log = new Runlog(cluster.url, {
     leaseMs: 5000,
@@ -43,7 +52,10 @@ it("keeps the place while the run cannot be read", async (t) => {
       const answer = await fetch(url, init);
       if (!isBusy || !String(url).includes(`/runs/${runId}?`)) return answer;
       isBusy = false;
-      return Response.json({ status: 503, code: "unavailable" }, { status: 503, headers: { "Content-Type": "application/problem+json", "Retry-After": "5" } });
+      return Response.json(
+        { status: 503, code: "unavailable" },
+        { status: 503, headers: { "Content-Type": "application/problem+json", "Retry-After": "5" } },
+      );
     },
   });
   t.after(() => log.close());

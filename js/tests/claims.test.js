@@ -32,7 +32,8 @@ const echo = (run) => run.step("echo", (step) => step.text(run.messages.map(({ c
 const aborted = async (signal) => void (signal.aborted || (await once(signal, "abort")));
 
 /** @param {string} runId */
-const endOf = async (runId) => (await until(`the end of ${runId}`, () => log.run(runId).then((run) => run?.ended && run)) || undefined)?.status;
+const endOf = async (runId) =>
+  ((await until(`the end of ${runId}`, () => log.run(runId).then((run) => run?.ended && run))) || undefined)?.status;
 
 /** A promise that the test resolves. */
 function gate() {
@@ -47,21 +48,37 @@ function gate() {
  * @param {(body: any, send: () => Promise<Response>, init: RequestInit) => Promise<Response>} spy
  * @param {import("../index.js").Options} [options]
  */
-const spied = (path, spy, options) => runlog(cluster.urls, {
-  ...options, fetch: (url, init = {}) => (new URL(String(url)).pathname.endsWith(path) && init.body ? spy(JSON.parse(String(init.body)), () => fetch(url, init), init) : fetch(url, init)),
-});
+const spied = (path, spy, options) =>
+  runlog(cluster.urls, {
+    ...options,
+    fetch: (url, init = {}) =>
+      new URL(String(url)).pathname.endsWith(path) && init.body
+        ? spy(JSON.parse(String(init.body)), () => fetch(url, init), init)
+        : fetch(url, init),
+  });
 
 describe("ask", () => {
   it("names the option that is wrong", async () => {
     /** @type {[any, RegExp][]} */
     const cases = [
-      [{ agent: "" }, /agent must/], [{ agent: 7 }, /agent must/], [{ onBusy: "queue" }, /onBusy must.*not "queue"/],
-      [{ startAt: new Date("never") }, /startAt must.*Invalid Date/], [{ startAt: "2030-01-01" }, /startAt must/], [{ startAt: NaN }, /startAt must/],
-      [{ startAt: 60_000 }, /startAt must.*delay/], [{ limit: 3 }, /limit must/], [{ limit: { max: 1 } }, /limit.key must/], [{ limit: { key: "k" } }, /limit.max must/], [{ limit: { key: "k", max: 1.5 } }, /limit.max must/],
+      [{ agent: "" }, /agent must/],
+      [{ agent: 7 }, /agent must/],
+      [{ onBusy: "queue" }, /onBusy must.*not "queue"/],
+      [{ startAt: new Date("never") }, /startAt must.*Invalid Date/],
+      [{ startAt: "2030-01-01" }, /startAt must/],
+      [{ startAt: NaN }, /startAt must/],
+      [{ startAt: 60_000 }, /startAt must.*delay/],
+      [{ limit: 3 }, /limit must/],
+      [{ limit: { max: 1 } }, /limit.key must/],
+      [{ limit: { key: "k" } }, /limit.max must/],
+      [{ limit: { key: "k", max: 1.5 } }, /limit.max must/],
     ];
     for (const [options, message] of cases) await assert.rejects(log.ask({}, options), { name: "TypeError", message });
     for (const options of [{ concurrency: 0 }, { concurrency: "4" }, { idleMs: -1 }, { idleMs: NaN }, { agent: "" }]) {
-      await assert.rejects(log.serve(echo, /** @type {any} */ (options)), { name: "TypeError", message: new RegExp(`${Object.keys(options)[0]} must`) });
+      await assert.rejects(log.serve(echo, /** @type {any} */ (options)), {
+        name: "TypeError",
+        message: new RegExp(`${Object.keys(options)[0]} must`),
+      });
     }
     await assert.rejects(log.drain({ withinMs: NaN }), /withinMs must/);
     await assert.rejects(log.drain(/** @type {any} */ (5000)), /an object with withinMs/);
@@ -71,15 +88,23 @@ describe("ask", () => {
   });
 
   it("sends the agent, the time and the limit", async () => {
-    const startAt = new Date(Date.now() + 3_600_000), limit = { key: "user-7", max: 2 };
+    const startAt = new Date(Date.now() + 3_600_000),
+      limit = { key: "user-7", max: 2 };
     const run = await log.run((await log.ask({}, { agent: "later", startAt, limit })).runId);
     assert.deepEqual([run?.agent, run?.limit, run?.wait], ["later", limit, { for: "time", until: startAt.getTime() }]);
   });
 
   it("queues messages with the ids of its tenant, and each answer knows the one before", async () => {
     const acme = runlog(cluster.urls, { tenant: "acme" });
-    for (const runId of ["a", "b", "c"]) await acme.ask(question(runId), { runId, threadId: "chat", onBusy: "enqueue" });
-    assert.deepEqual((await acme.thread("chat")).queued?.map(({ runId, threadId }) => [runId, threadId]), [["b", "chat"], ["c", "chat"]]);
+    for (const runId of ["a", "b", "c"])
+      await acme.ask(question(runId), { runId, threadId: "chat", onBusy: "enqueue" });
+    assert.deepEqual(
+      (await acme.thread("chat")).queued?.map(({ runId, threadId }) => [runId, threadId]),
+      [
+        ["b", "chat"],
+        ["c", "chat"],
+      ],
+    );
     for await (const { event } of acme.follow("chat")) {
       if (event.name !== "runlog.queued") continue;
       assert.deepEqual(event.value.runIds, ["b", "c"]);
@@ -88,7 +113,10 @@ describe("ask", () => {
     await acme.cancel("b");
     const serving = acme.serve(echo);
     assert.equal(await endOf("acme:c"), "completed");
-    assert.deepEqual((await acme.history("chat")).messages.map(({ content }) => content), ["a", "a", "c", "a|a|c"]);
+    assert.deepEqual(
+      (await acme.history("chat")).messages.map(({ content }) => content),
+      ["a", "a", "c", "a|a|c"],
+    );
     await acme.close();
     await serving;
   });
@@ -106,11 +134,15 @@ describe("ask", () => {
 describe("serve", () => {
   it("with idleMs works off a backlog, and then resolves", async () => {
     const asked = await Promise.all(Array.from({ length: 20 }, () => log.ask(question("?"), { agent: "idle" })));
-    let now = 0, most = 0;
-    await runlog(cluster.urls).serve(async (run) => {
-      most = Math.max(most, ++now);
-      await echo(run).finally(() => now--);
-    }, { agent: "idle", concurrency: 3, idleMs: 0 });
+    let now = 0,
+      most = 0;
+    await runlog(cluster.urls).serve(
+      async (run) => {
+        most = Math.max(most, ++now);
+        await echo(run).finally(() => now--);
+      },
+      { agent: "idle", concurrency: 3, idleMs: 0 },
+    );
     for (const { runId } of asked) assert.equal((await log.run(runId))?.status, "completed");
     assert.equal(most, 3);
   });
@@ -119,20 +151,37 @@ describe("serve", () => {
     await Promise.all(Array.from({ length: 19 }, () => log.ask(question("?"), { agent: "burst" })));
     /** @type {Map<string, number>} */
     const claims = new Map();
-    await spied("/v1/claims", ({ max }, send, { headers }) => (claims.set(String(new Headers(headers).get("Idempotency-Key")), max), send()))
-      .serve(echo, { agent: "burst", idleMs: 0 });
+    await spied(
+      "/v1/claims",
+      ({ max }, send, { headers }) => (claims.set(String(new Headers(headers).get("Idempotency-Key")), max), send()),
+    ).serve(echo, { agent: "burst", idleMs: 0 });
     assert.deepEqual([...claims.values()].slice(0, 3), [4, 6, 9]);
   });
 
   it("fails the run of an agent that throws before its first step or event", async () => {
     const error = new Error("no database");
-    const broken = () => { throw error; };
-    for (const agent of [broken, async () => broken(), async function* () { yield broken(); }]) {
+    const broken = () => {
+      throw error;
+    };
+    for (const agent of [
+      broken,
+      async () => broken(),
+      async function* () {
+        yield broken();
+      },
+    ]) {
       const { runId } = await log.ask(question("?"), { agent: "broken" });
       /** @type {unknown[]} */
       const outcomes = [];
-      await runlog(cluster.urls).serve(agent, { agent: "broken", idleMs: 0, onEnd: (end) => void outcomes.push(end.status, end.error) });
-      assert.deepEqual([outcomes, (await log.run(runId))?.error], [["failed", error], { message: "The agent failed.", code: "agent_failed" }]);
+      await runlog(cluster.urls).serve(agent, {
+        agent: "broken",
+        idleMs: 0,
+        onEnd: (end) => void outcomes.push(end.status, end.error),
+      });
+      assert.deepEqual(
+        [outcomes, (await log.run(runId))?.error],
+        [["failed", error], { message: "The agent failed.", code: "agent_failed" }],
+      );
     }
   });
 
@@ -146,20 +195,27 @@ describe("serve", () => {
 
   it("is not idle while it has a run", async () => {
     const first = await log.ask(question("?"), { agent: "slow" });
-    let claims = 0, second = "";
-    await spied("/v1/claims", (_, send) => (claims++, send())).serve((run) => run.step("wait", async () => {
-      if (run.runId !== first.runId) return;
-      await until("claims that get nothing", () => claims > 3);
-      ({ runId: second } = await log.ask(question("?"), { agent: "slow" }));
-    }), { agent: "slow", idleMs: 1 });
+    let claims = 0,
+      second = "";
+    await spied("/v1/claims", (_, send) => (claims++, send())).serve(
+      (run) =>
+        run.step("wait", async () => {
+          if (run.runId !== first.runId) return;
+          await until("claims that get nothing", () => claims > 3);
+          ({ runId: second } = await log.ask(question("?"), { agent: "slow" }));
+        }),
+      { agent: "slow", idleMs: 1 },
+    );
     assert.equal((await log.run(second))?.status, "completed");
   });
 
   it("shows that it is alive while it is full", async () => {
     const asked = [await log.ask(question("?"), { agent: "full" }), await log.ask(question("?"), { agent: "full" })];
     const full = gate();
-    await spied("/v1/claims", ({ max, waitMs }, send) => (max === 0 && waitMs > 0 && full.open(), send()))
-      .serve((run) => run.step("wait", () => full.opened), { agent: "full", concurrency: 1, idleMs: 0 });
+    await spied("/v1/claims", ({ max, waitMs }, send) => (max === 0 && waitMs > 0 && full.open(), send())).serve(
+      (run) => run.step("wait", () => full.opened),
+      { agent: "full", concurrency: 1, idleMs: 0 },
+    );
     for (const { runId } of asked) assert.equal((await log.run(runId))?.status, "completed");
   });
 
@@ -169,18 +225,24 @@ describe("serve", () => {
     const host = spied("/v1/claims", async (_, send) => {
       const { runs } = await (await send()).json();
       if (++claims === 1) throw new TypeError("the answer was lost");
-      return Response.json({ runs: runs.map((/** @type {object} */ run) => ({ ...run, input: undefined, messages: undefined })) });
+      return Response.json({
+        runs: runs.map((/** @type {object} */ run) => ({ ...run, input: undefined, messages: undefined })),
+      });
     });
     /** @type {unknown[]} */
     const seen = [];
-    await host.serve((run) => (seen.push(run.epoch, run.input.forwardedProps, run.messages[0].content), []), { agent: "lost", idleMs: 0 });
+    await host.serve((run) => (seen.push(run.epoch, run.input.forwardedProps, run.messages[0].content), []), {
+      agent: "lost",
+      idleMs: 0,
+    });
     assert.deepEqual([seen, await endOf(runId)], [[1, 7, "lost"], "completed"]);
   });
 
   for (const how of ["close", "drain", "signal"]) {
     it(`gives back a run whose answer is on its way at a ${how}`, async () => {
       const { runId } = await log.ask(question("?"), { agent: how });
-      const given = gate(), stop = new AbortController();
+      const given = gate(),
+        stop = new AbortController();
       const host = spied("/v1/claims", async ({ max }, send, { signal }) => {
         const answer = await send();
         if (max === 0) return answer;
@@ -209,10 +271,13 @@ describe("serve", () => {
     });
     /** @type {AbortSignal[]} */
     const signals = [];
-    const serving = host.serve((run) => {
-      silent = signals.push(run.signal) === 1;
-      return run.step("work", () => (silent ? aborted(run.signal) : undefined));
-    }, { agent: "paused", onEnd() {} });
+    const serving = host.serve(
+      (run) => {
+        silent = signals.push(run.signal) === 1;
+        return run.step("work", () => (silent ? aborted(run.signal) : undefined));
+      },
+      { agent: "paused", onEnd() {} },
+    );
     assert.deepEqual([await endOf(runId), signals[0].reason.code], ["completed", "fenced"]);
     await host.close();
     await serving;
@@ -235,10 +300,12 @@ describe("drain", () => {
     const host = runlog(cluster.urls);
     const [fast, slow, events] = [gate(), gate(), gate()];
     let began = 0;
-    const stepped = await host.record((run) => Promise.all([
-      run.step("fast", () => (began++, fast.opened)).then(() => run.step("next", () => began++)),
-      run.step("slow", () => (began++, slow.opened)),
-    ]));
+    const stepped = await host.record((run) =>
+      Promise.all([
+        run.step("fast", () => (began++, fast.opened)).then(() => run.step("next", () => began++)),
+        run.step("slow", () => (began++, slow.opened)),
+      ]),
+    );
     const plain = await host.record(async function* () {
       await events.opened;
       yield { type: "CUSTOM", name: "n", value: 1 };
@@ -247,11 +314,16 @@ describe("drain", () => {
     const drained = host.drain({ withinMs: Infinity });
     await host.serve(echo);
     fast.open();
-    await until("the first result", async () => (await recordsOf(cluster.urls[0], stepped.runId)).some(({ step }) => step));
+    await until("the first result", async () =>
+      (await recordsOf(cluster.urls[0], stepped.runId)).some(({ step }) => step),
+    );
     slow.open();
     assert.equal((await stepped.done).status, "released");
     const records = await recordsOf(cluster.urls[0], stepped.runId);
-    assert.deepEqual([began, records.slice(2).map(({ step, released }) => step ?? released)], [2, ["fast#1", "slow#1", true]]);
+    assert.deepEqual(
+      [began, records.slice(2).map(({ step, released }) => step ?? released)],
+      [2, ["fast#1", "slow#1", true]],
+    );
     events.open();
     await drained;
     assert.equal((await plain.done).status, "completed");

@@ -15,7 +15,10 @@ const olderRelease = 15;
 const count = 100;
 const padding = { type: "CUSTOM", name: "padding", value: "x".repeat(250_000) };
 
-for (const [nodes, program] of Object.entries({ "present nodes": provideBinary, "older nodes": () => releasedBinary(olderRelease) })) {
+for (const [nodes, program] of Object.entries({
+  "present nodes": provideBinary,
+  "older nodes": () => releasedBinary(olderRelease),
+})) {
   describe(nodes, () => {
     /** @type {import("./stage.js").Cluster} */
     let cluster;
@@ -35,11 +38,13 @@ for (const [nodes, program] of Object.entries({ "present nodes": provideBinary, 
     function fetchWith(act) {
       /** @type {Promise<unknown> | undefined} */
       let acted;
-      return /** @type {typeof fetch} */ (async (...request) => {
-        const response = await fetch(...request);
-        await (acted ??= act());
-        return response;
-      });
+      return /** @type {typeof fetch} */ (
+        async (...request) => {
+          const response = await fetch(...request);
+          await (acted ??= act());
+          return response;
+        }
+      );
     }
 
     /** stopFirstNode resolves when the node has begun to stop. It starts again by itself. */
@@ -47,14 +52,21 @@ for (const [nodes, program] of Object.entries({ "present nodes": provideBinary, 
       process.kill(/** @type {number} */ (cluster.pidOf(1)), "SIGTERM");
       await until("a node that stops", async () => !(await isFirstNodeReady()));
     }
-    const isFirstNodeReady = () => fetch(`${cluster.urls[0]}/readyz`).then(({ ok }) => ok, () => false);
+    const isFirstNodeReady = () =>
+      fetch(`${cluster.urls[0]}/readyz`).then(
+        ({ ok }) => ok,
+        () => false,
+      );
 
     for (const [kind, last] of Object.entries({ ended: { type: "RUN_FINISHED" }, open: padding })) {
       it(`tail gives all events of an ${kind} run whose node stops`, async () => {
         await writeLongRun(kind, last);
         await until("a ready node", isFirstNodeReady);
         const offsets = [];
-        for await (const { offset } of runlog(cluster.urls, { fetch: fetchWith(stopFirstNode) }).tail(kind, { live: false })) offsets.push(offset);
+        for await (const { offset } of runlog(cluster.urls, { fetch: fetchWith(stopFirstNode) }).tail(kind, {
+          live: false,
+        }))
+          offsets.push(offset);
         assert.deepEqual(offsets, [...Array(count).keys()]);
       });
     }
@@ -62,24 +74,42 @@ for (const [nodes, program] of Object.entries({ "present nodes": provideBinary, 
     it("a takeover finds the open message at the end of a run whose node stops", async () => {
       await writeLongRun("taken", { type: "TEXT_MESSAGE_START", messageId: "half" });
       await until("a ready node", isFirstNodeReady);
-      const source = (async function* () { yield { type: "RUN_FINISHED" }; })();
-      const hold = /** @type {any} */ ({ runId: "taken", epoch: 2 }), events = [];
-      for await (const event of afterEarlierHosts(source, new Nodes(cluster.urls, { fetch: fetchWith(stopFirstNode) }), hold, "taken")) events.push(event);
+      const source = (async function* () {
+        yield { type: "RUN_FINISHED" };
+      })();
+      const hold = /** @type {any} */ ({ runId: "taken", epoch: 2 }),
+        events = [];
+      for await (const event of afterEarlierHosts(
+        source,
+        new Nodes(cluster.urls, { fetch: fetchWith(stopFirstNode) }),
+        hold,
+        "taken",
+      ))
+        events.push(event);
       assert.deepEqual(events, [{ type: "TEXT_MESSAGE_END", messageId: "half" }, { type: "RUN_FINISHED" }]);
     });
 
     it("tail throws if the run is deleted", async () => {
       await writeLongRun("deleted", { type: "RUN_FINISHED" });
       await until("a ready node", isFirstNodeReady);
-      const log = runlog(cluster.urls, { fetch: fetchWith(() => new Nodes(cluster.urls).json("/v1/runs/deleted", { method: "DELETE" })) });
-      await assert.rejects(async () => { for await (const _ of log.tail("deleted", { live: false })); }, { code: "run_deleted" });
+      const log = runlog(cluster.urls, {
+        fetch: fetchWith(() => new Nodes(cluster.urls).json("/v1/runs/deleted", { method: "DELETE" })),
+      });
+      await assert.rejects(
+        async () => {
+          for await (const _ of log.tail("deleted", { live: false }));
+        },
+        { code: "run_deleted" },
+      );
     });
   });
 }
 
 it("a thread does not count as deleted because an older node stops while it waits for a leader", async () => {
   const bodies = ["retry: 1000\n\n:\n\n", 'retry: 1000\n\nid: c0.2\ndata: {"type":"RUN_FINISHED"}\n\n'];
-  const nodes = new Nodes("http://a.test", { fetch: async () => new Response(bodies.shift(), { headers: { "Content-Type": "text/event-stream" } }) });
+  const nodes = new Nodes("http://a.test", {
+    fetch: async () => new Response(bodies.shift(), { headers: { "Content-Type": "text/event-stream" } }),
+  });
   assert.equal(await wasDeleted(nodes, /** @type {any} */ ({ threadId: "t", cursor: "c1.0", runs: [] })), false);
 });
 
@@ -87,5 +117,8 @@ it("a thread does not count as deleted because an older node stops while it wait
 it("a response without a stream is not the end of a run", async () => {
   const headers = new Headers({ "Content-Type": "text/event-stream" });
   const fetch = async () => /** @type {Response} */ ({ ok: true, status: 200, headers });
-  await assert.rejects(runlog("http://127.0.0.1:1", { fetch }).tail("r").next(), { name: "TypeError", message: /option fetch/ });
+  await assert.rejects(runlog("http://127.0.0.1:1", { fetch }).tail("r").next(), {
+    name: "TypeError",
+    message: /option fetch/,
+  });
 });

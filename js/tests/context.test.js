@@ -31,15 +31,18 @@ function overlapping(context, next, prefix) {
 it("a new host restores the changes of parallel tools that build on each other", () => {
   for (let seed = 1; seed <= 200; seed++) {
     const [first, second] = [contextOf({}), contextOf({})];
-    for (const { step, context } of overlapping(first, random(seed), "a")) assert.equal(context && second.restore(step, context, () => true), undefined, `seed ${seed}`);
+    for (const { step, context } of overlapping(first, random(seed), "a"))
+      assert.equal(context && second.restore(step, context, () => true), undefined, `seed ${seed}`);
     assert.deepEqual(second.objects, first.objects, `seed ${seed}`);
   }
 });
 
 it("a later run restores the changes in the order in which the tools have ended, also over several runs", () => {
   for (let seed = 1; seed <= 200; seed++) {
-    const next = random(seed), [first, second, third] = [contextOf({}), contextOf({}), contextOf({})];
-    const byName = (/** @type {import("../src/records/past.js").Finished[]} */ all) => [...all].sort((a, b) => b.step.localeCompare(a.step));
+    const next = random(seed),
+      [first, second, third] = [contextOf({}), contextOf({}), contextOf({})];
+    const byName = (/** @type {import("../src/records/past.js").Finished[]} */ all) =>
+      [...all].sort((a, b) => b.step.localeCompare(a.step));
     const records = overlapping(first, next, "a");
     second.restoreEarlier(byName(records));
     assert.deepEqual(second.objects, first.objects, `seed ${seed}`);

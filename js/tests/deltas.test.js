@@ -43,28 +43,36 @@ it("sends the first delta at once, joins those that wait, and repeats an append 
   /** @type {import("../index.js").Step} */
   let speaker;
   let repeated = () => {};
-  const events = await recorded((run) => run.step("model", async (step) => {
-    (speaker = step).text("first");
-    await new Promise((done) => (repeated = () => done(undefined)));
-  }), (body) => {
-    if (!body.includes("first")) return;
-    for (const delta of ["\ud83d", "\ude80", '"}\\']) speaker.text(delta);
-    if (bodies.push(body) === 1) throw new TypeError("the answer was lost");
-    repeated();
-  });
+  const events = await recorded(
+    (run) =>
+      run.step("model", async (step) => {
+        (speaker = step).text("first");
+        await new Promise((done) => (repeated = () => done(undefined)));
+      }),
+    (body) => {
+      if (!body.includes("first")) return;
+      for (const delta of ["\ud83d", "\ude80", '"}\\']) speaker.text(delta);
+      if (bodies.push(body) === 1) throw new TypeError("the answer was lost");
+      repeated();
+    },
+  );
   assert.deepEqual(bodies, [bodies[0], bodies[0]]);
   assert.deepEqual(deltasIn(events), ["first", '🚀"}\\🚀"}\\']);
 });
 
 it("keeps the order of a step's messages, and of text and other events", async () => {
-  const events = await recorded((run) => run.step("model", async (step) => {
-    for (const letter of "abCDefG") (letter < "a" ? step.text : step.reasoning)(letter);
-    const inner = step.step("inner", () => step.text("I"));
-    step.text("H");
-    await inner;
-  }));
+  const events = await recorded((run) =>
+    run.step("model", async (step) => {
+      for (const letter of "abCDefG") (letter < "a" ? step.text : step.reasoning)(letter);
+      const inner = step.step("inner", () => step.text("I"));
+      step.text("H");
+      await inner;
+    }),
+  );
   assert.deepEqual(deltasIn(events), ["ab", "CD", "ef", "GH", "I"]);
-  assert.ok(events.findIndex(({ delta }) => delta === "I") > events.findIndex(({ event }) => event?.begin?.includes("inner")));
+  assert.ok(
+    events.findIndex(({ delta }) => delta === "I") > events.findIndex(({ event }) => event?.begin?.includes("inner")),
+  );
 });
 
 it("joins the text of each parallel step", async () => {
@@ -72,12 +80,18 @@ it("joins the text of each parallel step", async () => {
   const steps = [];
   let spoken = () => {};
   const end = new Promise((done) => (spoken = () => done(undefined)));
-  const events = await recorded((run) => Promise.all(["a", "b"].map((name) => run.step(name, (step) => {
-    step.text(name);
-    if (steps.push(step) < 2) return end;
-    for (const digit of "123") for (const each of steps) each.text(digit);
-    spoken();
-  }))));
+  const events = await recorded((run) =>
+    Promise.all(
+      ["a", "b"].map((name) =>
+        run.step(name, (step) => {
+          step.text(name);
+          if (steps.push(step) < 2) return end;
+          for (const digit of "123") for (const each of steps) each.text(digit);
+          spoken();
+        }),
+      ),
+    ),
+  );
   assert.deepEqual(deltasIn(events), ["a", "b123", "123"]);
 });
 
@@ -85,12 +99,16 @@ it("keeps long texts within the limits of proxies, and divides no character", as
   const next = random(56);
   const parts = [`a${"🚀".repeat(60_000)}`, ...Array.from({ length: 3000 }, () => "\x01é🚀".repeat(50 * next()))];
   let largest = 0;
-  const events = await recorded((run) => run.step("model", async (step) => {
-    for (const part of parts) {
-      step.text(part);
-      if (next() < 0.002) await later();
-    }
-  }), (body) => (largest = Math.max(largest, Buffer.byteLength(body))));
+  const events = await recorded(
+    (run) =>
+      run.step("model", async (step) => {
+        for (const part of parts) {
+          step.text(part);
+          if (next() < 0.002) await later();
+        }
+      }),
+    (body) => (largest = Math.max(largest, Buffer.byteLength(body))),
+  );
   const deltas = deltasIn(events);
   assert.equal(deltas.join(""), parts.join(""));
   assert.ok(deltas.length < 30 && deltas.every((delta) => delta.length <= 100_000 && !/\p{Surrogate}/u.test(delta)));
@@ -98,8 +116,11 @@ it("keeps long texts within the limits of proxies, and divides no character", as
 });
 
 it("keeps the events that an agent returns or emits", async () => {
-  const message = [{ type: "TEXT_MESSAGE_START" }, ...["a", "b"].map((delta) => ({ type: "TEXT_MESSAGE_CONTENT", delta })), { type: "TEXT_MESSAGE_END" }]
-    .map((event) => ({ ...event, messageId: "m" }));
+  const message = [
+    { type: "TEXT_MESSAGE_START" },
+    ...["a", "b"].map((delta) => ({ type: "TEXT_MESSAGE_CONTENT", delta })),
+    { type: "TEXT_MESSAGE_END" },
+  ].map((event) => ({ ...event, messageId: "m" }));
   assert.deepEqual(deltasIn(await recorded(() => message)), ["a", "b"]);
   assert.deepEqual(deltasIn(await recorded((run) => run.step("emit", (step) => step.emit(...message)))), ["a", "b"]);
 });
@@ -108,21 +129,35 @@ it("keeps the events that an agent returns or emits", async () => {
 function paced(pace) {
   /** @type {{ text: string, answer: () => void, fail: (error: Error) => void }[]} */
   const appends = [];
-  const appendWhole = (/** @type {string[]} */ events) => new Promise((done, fail) => {
-    appends.push({ text: events.map((event) => JSON.parse(event).delta ?? "|").join(""), answer: () => done(undefined), fail });
-  });
+  const appendWhole = (/** @type {string[]} */ events) =>
+    new Promise((done, fail) => {
+      appends.push({
+        text: events.map((event) => JSON.parse(event).delta ?? "|").join(""),
+        answer: () => done(undefined),
+        fail,
+      });
+    });
   const run = () => {
-    const outbox = new Outbox(/** @type {any} */ ({ pace, appendWhole })), speaker = {};
-    return { outbox, say: (/** @type {string} */ delta) => outbox.say(speaker, { type: "TEXT_MESSAGE_CONTENT", messageId: "m", delta }) };
+    const outbox = new Outbox(/** @type {any} */ ({ pace, appendWhole })),
+      speaker = {};
+    return {
+      outbox,
+      say: (/** @type {string} */ delta) =>
+        outbox.say(speaker, { type: "TEXT_MESSAGE_CONTENT", messageId: "m", delta }),
+    };
   };
   return { runs: [run(), run(), run()], appends, sent: async () => (await later(), appends.map(({ text }) => text)) };
 }
 
 it("lets the runs of a busy host take turns, and their text grow until then", async () => {
-  const { runs: [a, b, c], appends, sent } = paced(new Pace(1, 600_000));
-  a.say("a"), b.say("b"), c.say("c");
+  const {
+    runs: [a, b, c],
+    appends,
+    sent,
+  } = paced(new Pace(1, 600_000));
+  (a.say("a"), b.say("b"), c.say("c"));
   assert.deepEqual(await sent(), ["a"]);
-  a.say("1"), b.say("2"), c.say("3");
+  (a.say("1"), b.say("2"), c.say("3"));
   appends[0].answer();
   assert.deepEqual(await sent(), ["a", "b2"]);
   c.say("4");
@@ -141,11 +176,14 @@ const urgent = {
 };
 for (const [what, write] of Object.entries(urgent)) {
   it(`does not let ${what} wait for the text of other runs`, async () => {
-    const { runs: [a, b, c], sent } = paced(new Pace(1, 600_000));
-    a.say("a"), b.say("b");
+    const {
+      runs: [a, b, c],
+      sent,
+    } = paced(new Pace(1, 600_000));
+    (a.say("a"), b.say("b"));
     assert.deepEqual(await sent(), ["a"]);
     c.say("c");
-    void write(b.outbox), void write(c.outbox);
+    (void write(b.outbox), void write(c.outbox));
     assert.deepEqual((await sent()).map(([first]) => first).sort(), ["a", "b", "c"]);
   });
 }

@@ -13,8 +13,10 @@ it("moves all tails that end together to the next node", async () => {
       return new Response(body, { headers: { "Content-Type": "text/event-stream" } });
     },
   });
-  await Promise.all(["1", "2", "3"].map(async (runId) => {
-    for await (const { offset } of tail(nodes, runId, {})) assert.equal(offset, 0);
-  }));
+  await Promise.all(
+    ["1", "2", "3"].map(async (runId) => {
+      for await (const { offset } of tail(nodes, runId, {})) assert.equal(offset, 0);
+    }),
+  );
   assert.equal(asked.join(""), "aaabbb");
 });

@@ -5,5 +5,7 @@ import { stepFailureOf } from "../src/records/failure.js";
 
 it("keeps a member of 2,000 characters", () => {
   const fits = "€".repeat(2000);
-  assert.deepEqual(stepFailureOf(Object.assign(new Error(), { fits, long: "x".repeat(2001) })).cause?.members, { fits });
+  assert.deepEqual(stepFailureOf(Object.assign(new Error(), { fits, long: "x".repeat(2001) })).cause?.members, {
+    fits,
+  });
 });

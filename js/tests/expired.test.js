@@ -15,7 +15,9 @@ after(() => cluster?.stop());
  * @param {import("node:test").TestContext} t
  */
 function paying(t) {
-  const agent = crypto.randomUUID(), log = runlog(cluster.urls), seen = { starts: 0, payments: 0, isRenewed: false };
+  const agent = crypto.randomUUID(),
+    log = runlog(cluster.urls),
+    seen = { starts: 0, payments: 0, isRenewed: false };
   const host = runlog(cluster.urls, {
     leaseMs: 1000,
     async fetch(url, init) {

@@ -23,12 +23,16 @@ async function mock(t, answer) {
 }
 
 /** node answers each request of these tests. @type {Listener} */
-const node = ({ headers }, response) => headers.accept === "text/event-stream"
-  ? response.setHeader("Content-Type", "text/event-stream").end('id: 0\ndata: {"type":"RUN_FINISHED"}\n\n')
-  : response.end('{"runId":"r","tail":5,"open":true,"level":11,"runs":[]}');
+const node = ({ headers }, response) =>
+  headers.accept === "text/event-stream"
+    ? response.setHeader("Content-Type", "text/event-stream").end('id: 0\ndata: {"type":"RUN_FINISHED"}\n\n')
+    : response.end('{"runId":"r","tail":5,"open":true,"level":11,"runs":[]}');
 
 /** @type {(status: number, body?: string, headers?: Record<string, string>) => Listener} */
-const page = (status, body = "", headers = {}) => (_, response) => response.writeHead(status, headers).end(body);
+const page =
+  (status, body = "", headers = {}) =>
+  (_, response) =>
+    response.writeHead(status, headers).end(body);
 
 const pages = {
   "a login page": page(200, "<html>Sign in</html>"),
@@ -43,7 +47,8 @@ const pages = {
 };
 
 const head = { runId: "r", runEpoch: 1, producerId: "p", producerEpoch: 1, producerSeq: 0 };
-const append = (/** @type {Nodes} */ nodes, events = "[]") => new Appends(nodes).send(head, events, { signal: new AbortController().signal, patienceMs: Infinity });
+const append = (/** @type {Nodes} */ nodes, events = "[]") =>
+  new Appends(nodes).send(head, events, { signal: new AbortController().signal, patienceMs: Infinity });
 
 /** Each use fails unless it gets the answer of the node. @type {Record<string, (log: any) => Promise<unknown>>} */
 const uses = {
@@ -57,27 +62,38 @@ const uses = {
 describe("the page of a proxy", { concurrency: true }, () => {
   for (const [kind, answer] of Object.entries(pages)) {
     it(`is no answer: ${kind}`, async (t) => {
-      await Promise.all(Object.values(uses).map(async (use) => {
-        let left = 0;
-        const log = runlog(await mock(t, (request, response) => (left > 0 ? answer : node)(request, response)), { onRetry: () => void left-- });
-        await use(log);
-        left = 2;
-        await use(log);
-        assert.equal(left, 0);
-      }));
+      await Promise.all(
+        Object.values(uses).map(async (use) => {
+          let left = 0;
+          const log = runlog(await mock(t, (request, response) => (left > 0 ? answer : node)(request, response)), {
+            onRetry: () => void left--,
+          });
+          await use(log);
+          left = 2;
+          await use(log);
+          assert.equal(left, 0);
+        }),
+      );
     });
 
-    if (kind !== "521") it(`means a wrong address if runlog has never answered: ${kind}`, async (t) => {
-      const url = await mock(t, answer);
-      await Promise.all(Object.values(uses).map((use) => assert.rejects(use(runlog(url)), { code: "unreachable", message: /not from a runlog node/ })));
-    });
+    if (kind !== "521")
+      it(`means a wrong address if runlog has never answered: ${kind}`, async (t) => {
+        const url = await mock(t, answer);
+        await Promise.all(
+          Object.values(uses).map((use) =>
+            assert.rejects(use(runlog(url)), { code: "unreachable", message: /not from a runlog node/ }),
+          ),
+        );
+      });
   }
 
   it("can last long at a right address", async (t) => {
     const warn = t.mock.method(console, "warn", () => {});
     const warned = () => warn.mock.calls.some((call) => /not from a runlog node: 410/.test(String(call.arguments[0]))); // other tests can warn, too
     let blocked = false;
-    const log = runlog(await mock(t, (request, response) => (blocked && !warned() ? page(410) : node)(request, response)));
+    const log = runlog(
+      await mock(t, (request, response) => (blocked && !warned() ? page(410) : node)(request, response)),
+    );
     await uses.ask(log);
     blocked = true;
     await uses.tail(log);
@@ -86,8 +102,12 @@ describe("the page of a proxy", { concurrency: true }, () => {
 });
 
 it("a large request fails at once if each address has a lower limit", async (t) => {
-  const limited = await mock(t, page(413)), large = JSON.stringify(["x".repeat(20_000)]);
-  await assert.rejects(new Nodes(limited).json("/v1/runs", { method: "POST", body: large }), { code: "too_large", message: /a proxy/ });
+  const limited = await mock(t, page(413)),
+    large = JSON.stringify(["x".repeat(20_000)]);
+  await assert.rejects(new Nodes(limited).json("/v1/runs", { method: "POST", body: large }), {
+    code: "too_large",
+    message: /a proxy/,
+  });
   assert.equal((await append(new Nodes([limited, await mock(t, node)]), large)).tail, 5);
 });
 
@@ -98,9 +118,14 @@ it("a redirect is followed only if it leaves the request as it is", async (t) =>
         /** @type {unknown[]} */
         const arrived = [];
         const to = await mock(t, (request, response) => (arrived.push(request.method), node(request, response)));
-        const sent = new Nodes(await mock(t, page(status, "", { Location: to })), options).json("/v1/runs", { method, once: true });
+        const sent = new Nodes(await mock(t, page(status, "", { Location: to })), options).json("/v1/runs", {
+          method,
+          once: true,
+        });
         const follows = !("access" in options) && (method === "GET" || status >= 307);
-        await (follows ? sent : assert.rejects(sent, { code: "unreachable", message: new RegExp(`${status} redirect to ${to}`) }));
+        await (follows
+          ? sent
+          : assert.rejects(sent, { code: "unreachable", message: new RegExp(`${status} redirect to ${to}`) }));
         assert.deepEqual(arrived, follows ? [method] : []);
       }
     }
@@ -111,7 +136,9 @@ it("a browser, which hides the status of a redirect, follows the same ones with 
   /** @type {typeof fetch} */
   const browser = async (url, init) => {
     const answer = await fetch(url, init);
-    return answer.headers.has("Location") ? Object.defineProperty(Response.error(), "type", { value: "opaqueredirect" }) : answer;
+    return answer.headers.has("Location")
+      ? Object.defineProperty(Response.error(), "type", { value: "opaqueredirect" })
+      : answer;
   };
   for (const access of [undefined, "secret"]) {
     for (const status of [301, 302, 303, 307, 308]) {
@@ -121,7 +148,9 @@ it("a browser, which hides the status of a redirect, follows the same ones with 
         if (request.url !== "/v1/access") arrived.push(request.method);
         (request.url === "/v1/access" && request.method !== "GET" ? page(405) : node)(request, response);
       });
-      const from = await mock(t, (request, response) => page(status, "", { Location: to + request.url })(request, response));
+      const from = await mock(t, (request, response) =>
+        page(status, "", { Location: to + request.url })(request, response),
+      );
       const sent = new Nodes(from, { fetch: browser, access }).json("/v1/runs", { method: "POST", once: true });
       const follows = !access && status >= 307;
       await (follows ? sent : assert.rejects(sent, { code: "unreachable", message: /a redirect/ }));
@@ -132,7 +161,13 @@ it("a browser, which hides the status of a redirect, follows the same ones with 
 
 it("other JSON is neither a conversation nor the keys of the cluster", async (t) => {
   const nodes = new Nodes(await mock(t, pages["other JSON"]));
-  for (const path of ["/v1/runs/r/transcript", "/v1/threads/t/envelope", "/v1/search?q=a", "/v1/stats", "/v1/stream/__ds/jwks.json"]) {
+  for (const path of [
+    "/v1/runs/r/transcript",
+    "/v1/threads/t/envelope",
+    "/v1/search?q=a",
+    "/v1/stats",
+    "/v1/stream/__ds/jwks.json",
+  ]) {
     await assert.rejects(nodes.json(path, { once: true }), { code: "unreachable" });
   }
 });
@@ -182,13 +217,22 @@ it("requests soon leave a silent node behind one address, and a slow node still 
     const waits = [];
     /** @type {typeof fetch} */
     const silent = async (_, init) => {
-      if (waits.length === 3) return Response.json({ runId: "r", tail: 1, ended: true, status: "completed", changes: [{ offset: 0, threadId: "t" }] });
+      if (waits.length === 3)
+        return Response.json({
+          runId: "r",
+          tail: 1,
+          ended: true,
+          status: "completed",
+          changes: [{ offset: 0, threadId: "t" }],
+        });
       let seconds = 0;
       for (; !init?.signal?.aborted; seconds++) t.mock.timers.tick(1000);
       waits.push(seconds);
       throw init.signal.reason;
     };
-    await use(runlog("http://127.0.0.1", { fetch: silent, onRetry: () => queueMicrotask(() => t.mock.timers.tick(2000)) }));
+    await use(
+      runlog("http://127.0.0.1", { fetch: silent, onRetry: () => queueMicrotask(() => t.mock.timers.tick(2000)) }),
+    );
     return waits;
   };
   assert.deepEqual(await secondsOf((log) => log.run("r")), [4, 4, 15]);
@@ -199,7 +243,11 @@ it("requests soon leave a silent node behind one address, and a slow node still 
 it("a probe finds a silent node behind one address", async (t) => {
   let requests = 0;
   const nodes = new Nodes(await mock(t, (request, response) => [1, 4].includes(++requests) || node(request, response)));
-  const reading = nodes.json("/v1/runs/r", { attemptMs: 60_000, patienceMs: Infinity, signal: AbortSignal.timeout(30_000) });
+  const reading = nodes.json("/v1/runs/r", {
+    attemptMs: 60_000,
+    patienceMs: Infinity,
+    signal: AbortSignal.timeout(30_000),
+  });
   await until("the first attempt", () => requests > 0);
   await nodes.probe(1000);
   await reading;
@@ -211,14 +259,20 @@ it("a response may take any time, unless it is silent or its caller gives up", a
   function read(pauseMs, signal) {
     const bytes = [...new TextEncoder().encode('{"runId":"Zoë 😀"}')];
     /** @type {typeof globalThis.fetch} */
-    const fetch = async (_, init) => new Response(new ReadableStream({
-      pull(out) {
-        t.mock.timers.tick(pauseMs);
-        init?.signal?.throwIfAborted();
-        if (bytes.length > 0) out.enqueue(Uint8Array.from(bytes.splice(0, 1)));
-        else out.close();
-      },
-    }, { highWaterMark: 0 }));
+    const fetch = async (_, init) =>
+      new Response(
+        new ReadableStream(
+          {
+            pull(out) {
+              t.mock.timers.tick(pauseMs);
+              init?.signal?.throwIfAborted();
+              if (bytes.length > 0) out.enqueue(Uint8Array.from(bytes.splice(0, 1)));
+              else out.close();
+            },
+          },
+          { highWaterMark: 0 },
+        ),
+      );
     return new Nodes("http://127.0.0.1", { fetch }).json("/v1/runs/r", { once: true, signal });
   }
   assert.deepEqual(await read(19_000), { runId: "Zoë 😀" });

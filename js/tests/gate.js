@@ -21,7 +21,10 @@ export async function gate(point, detail) {
  */
 export async function host(agent) {
   process.on("disconnect", () => process.exit());
-  const run = await runlog(options.urls, { leaseMs: 1000, ...options.client }).record(agent, { waitMs: 60_000, ...options.record });
+  const run = await runlog(options.urls, { leaseMs: 1000, ...options.client }).record(agent, {
+    waitMs: 60_000,
+    ...options.record,
+  });
   const { status, result, error } = await run.done;
   await gate("done", { status, result, error: /** @type {any} */ (error)?.message, aborted: run.signal.aborted });
   process.exit();

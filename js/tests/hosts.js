@@ -16,7 +16,8 @@ export function startHost(program, options) {
   /** @type {Array<{ point: string, detail: any }>} */
   const passed = [];
   child.on("message", (message) => passed.push(/** @type {any} */ (message)));
-  const reached = async (/** @type {string} */ point) => (await until(`the host reaches ${point}`, () => passed.find((gate) => gate.point === point))).detail;
+  const reached = async (/** @type {string} */ point) =>
+    (await until(`the host reaches ${point}`, () => passed.find((gate) => gate.point === point))).detail;
   return {
     child,
     reached,
@@ -55,7 +56,8 @@ export async function wholeRecordsOf(url, runId) {
 }
 
 /** steady returns a record without the members that differ from one test to the next. @param {any} record */
-export const steady = (record) => Object.fromEntries(Object.entries(record).filter(([name]) => !["host", "tookMs", "stack"].includes(name)));
+export const steady = (record) =>
+  Object.fromEntries(Object.entries(record).filter(([name]) => !["host", "tookMs", "stack"].includes(name)));
 
 /**
  * @param {string} url

@@ -9,7 +9,9 @@ import { pathToFileURL } from "node:url";
  * @param {string} suite a folder with node_modules
  */
 export function install(suite) {
-  const root = mkdtempSync(join(tmpdir(), "runlog-installed-")), dir = join(root, "app"), copy = join(dir, "node_modules/@runlog/client");
+  const root = mkdtempSync(join(tmpdir(), "runlog-installed-")),
+    dir = join(root, "app"),
+    copy = join(dir, "node_modules/@runlog/client");
   process.once("exit", () => rmSync(root, { recursive: true }));
   symlinkSync(join(suite, "node_modules"), join(root, "node_modules"));
   mkdirSync(copy, { recursive: true });

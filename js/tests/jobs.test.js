@@ -17,19 +17,32 @@ function client(t, options) {
 }
 
 it("keepWaiting is an option of ask and of a client, but not of record", async (t) => {
-  const plain = client(t), patient = client(t, { keepWaiting: true });
-  for (const [log, keepWaiting, wanted] of /** @type {const} */ ([[plain, undefined, undefined], [plain, true, true], [patient, undefined, true], [patient, false, undefined]])) {
+  const plain = client(t),
+    patient = client(t, { keepWaiting: true });
+  for (const [log, keepWaiting, wanted] of /** @type {const} */ ([
+    [plain, undefined, undefined],
+    [plain, true, true],
+    [patient, undefined, true],
+    [patient, false, undefined],
+  ])) {
     const asked = await log.ask({}, { agent: "absent", keepWaiting });
     assert.equal((await log.run(asked.runId))?.keepWaiting, wanted);
   }
   assert.equal((await (await patient.record(() => {})).done).status, "completed");
-  await assert.rejects(plain.record(() => {}, /** @type {any} */ ({ keepWaiting: true })), /record has no keepWaiting/);
+  await assert.rejects(
+    plain.record(() => {}, /** @type {any} */ ({ keepWaiting: true })),
+    /record has no keepWaiting/,
+  );
 });
 
 it("a job outlasts the window, also after its host has given it up", async (t) => {
-  const log = client(t, { takeoverMs: 1 }), release = new AbortController();
+  const log = client(t, { takeoverMs: 1 }),
+    release = new AbortController();
   const job = await log.ask({}, { threadId: "job", keepWaiting: true });
-  const { done } = await log.record(() => (release.abort(), new Promise(() => {})), { runId: job.runId, signal: release.signal });
+  const { done } = await log.record(() => (release.abort(), new Promise(() => {})), {
+    runId: job.runId,
+    signal: release.signal,
+  });
   assert.equal((await done).status, "released");
   const chat = await log.ask({}, { threadId: "chat", agent: "nobody" });
   await until("the end of the chat", async () => (await log.run(chat.runId))?.status === "lost");
@@ -38,24 +51,35 @@ it("a job outlasts the window, also after its host has given it up", async (t) =
 });
 
 it("a host gets the highest priority first, and a child inherits the options", async (t) => {
-  const log = client(t), /** @type {unknown[]} */ order = [];
+  const log = client(t),
+    /** @type {unknown[]} */ order = [];
   const low = await log.ask({ name: "low" }, { agent: "sorted", priority: "low", keepWaiting: true });
   await log.ask({ name: "usual" }, { agent: "sorted" });
   await log.ask({ name: "high" }, { agent: "sorted", priority: "high" });
   log.serve((run) => run.runId, { agent: "child" });
-  log.serve(async (run) => {
-    await run.step("note", () => void order.push(run.input.name));
-    assert.equal(run.scheduledAt, undefined);
-    if (run.input.name === "low") return run.call("child", {}, { agent: "child" });
-  }, { agent: "sorted", concurrency: 1, result: true });
+  log.serve(
+    async (run) => {
+      await run.step("note", () => void order.push(run.input.name));
+      assert.equal(run.scheduledAt, undefined);
+      if (run.input.name === "low") return run.call("child", {}, { agent: "child" });
+    },
+    { agent: "sorted", concurrency: 1, result: true },
+  );
   const child = await log.run(/** @type {string} */ (await log.result(low.runId)));
   assert.deepEqual([order, child?.priority, child?.keepWaiting], [["high", "usual", "low"], "low", true]);
 });
 
 it("wrong values create no run", async (t) => {
-  const log = client(t), wrong = (/** @type {unknown} */ options) => /** @type {any} */ (options);
+  const log = client(t),
+    wrong = (/** @type {unknown} */ options) => /** @type {any} */ (options);
   assert.throws(() => runlog(cluster.urls, wrong({ keepWaiting: "false" })), /keepWaiting must be true or false/);
-  await assert.rejects(log.ask({}, wrong({ threadId: "wrong", keepWaiting: "false" })), /keepWaiting must be true or false/);
-  await assert.rejects(log.ask({}, wrong({ threadId: "wrong", priority: 1 })), /priority must be "high", "normal" or "low"/);
+  await assert.rejects(
+    log.ask({}, wrong({ threadId: "wrong", keepWaiting: "false" })),
+    /keepWaiting must be true or false/,
+  );
+  await assert.rejects(
+    log.ask({}, wrong({ threadId: "wrong", priority: 1 })),
+    /priority must be "high", "normal" or "low"/,
+  );
   assert.deepEqual((await log.thread("wrong")).runs, []);
 });

@@ -8,7 +8,10 @@ import { startCluster, until } from "./stage.js";
 it("the package sends its level, and a page on another origin needs no header for it", async (t) => {
   const cluster = await startCluster({ single: true });
   t.after(() => cluster.stop());
-  await until("the level of the package", async () => (await (await fetch(`${cluster.urls[0]}/v1/cluster`)).json()).level === packageLevel);
+  await until(
+    "the level of the package",
+    async () => (await (await fetch(`${cluster.urls[0]}/v1/cluster`)).json()).level === packageLevel,
+  );
   /** @type {Request[]} */
   const sent = [];
   const log = runlog(cluster.urls, {

@@ -11,18 +11,22 @@ let cluster;
 /** @type {import("../index.js").Runlog} */
 let log;
 /** @param {import("../index.js").Options} options */
-const client = (options) => runlog(cluster.urls, { fetch: cluster.fetch, access: cluster.root, tenant: "acme", takeoverMs: 600_000, ...options });
+const client = (options) =>
+  runlog(cluster.urls, { fetch: cluster.fetch, access: cluster.root, tenant: "acme", takeoverMs: 600_000, ...options });
 
 /** The runs that have failed once. */
 const failed = new Set();
 before(async () => {
   cluster = await startCluster({ secure: true, single: true });
   log = client({});
-  void log.serve(async ({ input: { ask, failsOnce, value }, createdBy, retryOf, threadId, interrupt }) => {
-    if (ask) interrupt("refund", ask);
-    if (failsOnce && !failed.has(threadId)) throw (failed.add(threadId), new Error("the first time"));
-    return value ?? { sub: createdBy?.sub, retryOf };
-  }, { result: true });
+  void log.serve(
+    async ({ input: { ask, failsOnce, value }, createdBy, retryOf, threadId, interrupt }) => {
+      if (ask) interrupt("refund", ask);
+      if (failsOnce && !failed.has(threadId)) throw (failed.add(threadId), new Error("the first time"));
+      return value ?? { sub: createdBy?.sub, retryOf };
+    },
+    { result: true },
+  );
 });
 after(async () => {
   await log.close();
@@ -50,23 +54,42 @@ it("node:http trusts NODE_EXTRA_CA_CERTS", async () => {
   const program = `import { runlog } from ${JSON.stringify(import.meta.resolve("../index.js"))};
     console.log(await runlog(process.argv[1], { access: process.argv[2] }).run("unknown"));`;
   const env = { ...process.env, NODE_EXTRA_CA_CERTS: cluster.ca, NO_COLOR: "1" };
-  assert.equal((await promisify(execFile)(process.execPath, ["--input-type=module", "-e", program, cluster.urls[0], cluster.root], { env })).stdout, "null\n");
+  assert.equal(
+    (
+      await promisify(execFile)(
+        process.execPath,
+        ["--input-type=module", "-e", program, cluster.urls[0], cluster.root],
+        { env },
+      )
+    ).stdout,
+    "null\n",
+  );
 });
 
 it("two retries make one run, whose agent sees who has created the first one", async () => {
   const page = client({ access: await log.ticket([{ may: ["read", "create"], thread: "again" }], { sub: "ann" }) });
   const { runId } = await page.ask({ failsOnce: true }, { threadId: "again" });
-  await assert.rejects(page.result(runId), (/** @type {any} */ { code, problem }) => code === "not_completed" && problem.run.status === "failed");
+  await assert.rejects(
+    page.result(runId),
+    (/** @type {any} */ { code, problem }) => code === "not_completed" && problem.run.status === "failed",
+  );
   const [next, same] = await Promise.all([log.retry(runId), log.retry(runId)]);
-  assert.deepEqual([next.threadId, same, await page.result(next.runId)], ["again", next, { sub: "ann", retryOf: runId }]);
+  assert.deepEqual(
+    [next.threadId, same, await page.result(next.runId)],
+    ["again", next, { sub: "ann", retryOf: runId }],
+  );
   await assert.rejects(log.retry(next.runId), { code: "not_retryable" });
 });
 
 it("questions are listed, and a page cannot answer one that needs write", async () => {
   await assert.rejects(answered({ ask: { needs: "write" } }, { threadId: "ask-1" }), /status waiting/);
-  await assert.rejects(answered({ ask: { expiresAt: "2020-01-01T01:00:00+01:00" } }, { threadId: "ask-2" }), /status waiting/);
+  await assert.rejects(
+    answered({ ask: { expiresAt: "2020-01-01T01:00:00+01:00" } }, { threadId: "ask-2" }),
+    /status waiting/,
+  );
   await assert.rejects(answered({ ask: { needs: "read" } }, { threadId: "ask-3" }), /status failed/);
-  const threadsWith = async (/** @type {any} */ status) => (await all(log.interrupts({ prefix: "ask-", status }))).map(({ threadId }) => threadId);
+  const threadsWith = async (/** @type {any} */ status) =>
+    (await all(log.interrupts({ prefix: "ask-", status }))).map(({ threadId }) => threadId);
   assert.deepEqual([await threadsWith(undefined), await threadsWith("expired")], [["ask-1"], ["ask-2"]]);
   const page = client({ access: await log.ticket([{ may: ["read", "create"], thread: "ask-1" }]) });
   const yes = { resume: [{ interruptId: "refund", status: "resolved", payload: true }] };
@@ -77,15 +100,23 @@ it("questions are listed, and a page cannot answer one that needs write", async 
 
 it("lists follow their cursors, and filter by metadata and duration", async () => {
   const ids = Array.from({ length: 105 }, (_, i) => `many-${i}`);
-  for (const [i, id] of ids.entries()) await log.ask({}, { runId: id, threadId: id, agent: "nobody", metadata: { "a&b": "x y", even: i % 2 === 0 } });
+  for (const [i, id] of ids.entries())
+    await log.ask({}, { runId: id, threadId: id, agent: "nobody", metadata: { "a&b": "x y", even: i % 2 === 0 } });
   await client({ tenant: "other" }).ask({}, { threadId: "many-0", agent: "nobody", metadata: { "a&b": "x y" } });
-  assert.deepEqual((await all(log.runs({ metadata: { "a&b": "x y" } }))).map(({ runId }) => runId).sort(), ids.toSorted());
+  assert.deepEqual(
+    (await all(log.runs({ metadata: { "a&b": "x y" } }))).map(({ runId }) => runId).sort(),
+    ids.toSorted(),
+  );
   assert.equal((await all(log.runs({ metadata: { even: false }, agent: "nobody" }))).length, 52);
   await log.cancel((await log.ask({}, { runId: "timed", threadId: "timed", agent: "nobody" })).runId);
   const { startedAt, endedAt } = /** @type {any} */ (await log.run("timed"));
-  const lasting = async (/** @type {number} */ minDurationMs) => (await all(log.runs({ threadId: "timed", minDurationMs }))).length;
+  const lasting = async (/** @type {number} */ minDurationMs) =>
+    (await all(log.runs({ threadId: "timed", minDurationMs }))).length;
   assert.deepEqual([await lasting(endedAt - startedAt), await lasting(endedAt - startedAt + 1)], [1, 0]);
-  assert.deepEqual((await all(log.threads({ prefix: "many-" }))).map(({ threadId, activeRuns }) => `${threadId} ${activeRuns}`).sort(), ids.map((id) => `${id} ${id}`).sort());
+  assert.deepEqual(
+    (await all(log.threads({ prefix: "many-" }))).map(({ threadId, activeRuns }) => `${threadId} ${activeRuns}`).sort(),
+    ids.map((id) => `${id} ${id}`).sort(),
+  );
   assert.deepEqual(await all(log.threads({ until: new Date(1000) })), []);
   await assert.rejects(all(log.threads({ metadata: { user: /** @type {any} */ (undefined) } })), TypeError);
 });
@@ -93,8 +124,12 @@ it("lists follow their cursors, and filter by metadata and duration", async () =
 it("a thread is patched and deleted", async () => {
   await answered({}, { threadId: "titled" });
   await log.patchThread("titled", { metadata: { title: "Refund", pinned: true } });
-  assert.deepEqual(await log.patchThread("titled", { metadata: { title: null, votes: 2 } }), { threadId: "titled", metadata: { pinned: true, votes: 2 } });
-  const pinned = async () => (await all(log.threads({ metadata: { pinned: true, votes: 2 } }))).map(({ threadId }) => threadId);
+  assert.deepEqual(await log.patchThread("titled", { metadata: { title: null, votes: 2 } }), {
+    threadId: "titled",
+    metadata: { pinned: true, votes: 2 },
+  });
+  const pinned = async () =>
+    (await all(log.threads({ metadata: { pinned: true, votes: 2 } }))).map(({ threadId }) => threadId);
   assert.deepEqual(await pinned(), ["titled"]);
   await log.deleteThread("titled");
   assert.deepEqual(await pinned(), []);
@@ -112,7 +147,10 @@ it("changes are those of the tenant, and continue at an offset", async () => {
     return seen;
   }
   const [seen] = await Promise.all([untilEnd(), answered({}, { runId: "followed" })]);
-  assert.deepEqual(seen.map(({ runId, change }) => `${runId} ${change}`), ["followed created", "followed acquired", "followed ended"]);
+  assert.deepEqual(
+    seen.map(({ runId, change }) => `${runId} ${change}`),
+    ["followed created", "followed acquired", "followed ended"],
+  );
   assert.deepEqual(await untilEnd(seen[0].offset + 1), seen.slice(1));
 });
 
@@ -122,20 +160,31 @@ it("sync lists a user's runs and follows them without a gap, with a filter and w
     await log.result(runId);
     return runId;
   };
-  const old = await ended("user-7/old"), page = client({ access: await log.ticket([{ may: ["read"], prefix: "user-7/" }]) });
+  const old = await ended("user-7/old"),
+    page = client({ access: await log.ticket([{ may: ["read"], prefix: "user-7/" }]) });
   const readers = [log.sync({ threadPrefix: "user-7/", from: null }), page.sync({ from: "9000000000" })];
   /** Both readers must yield the same. @param {string} last */
   const upTo = async (last) => {
-    const [items, others] = await Promise.all(readers.map(async (reader) => {
-      const all = [];
-      do all.push(/** @type {import("../index.js").SyncItem} */ ((await reader.next()).value)); while (all.at(-1)?.change !== last);
-      return all;
-    }));
+    const [items, others] = await Promise.all(
+      readers.map(async (reader) => {
+        const all = [];
+        do all.push(/** @type {import("../index.js").SyncItem} */ ((await reader.next()).value));
+        while (all.at(-1)?.change !== last);
+        return all;
+      }),
+    );
     assert.deepEqual(others, items);
     return items;
   };
-  assert.deepEqual((await upTo("listed")).map(({ change, runId, next }) => [change, runId, next]), [["reset", undefined, undefined], ["listed", old, undefined]]);
-  const meanwhile = await ended("user-7/new"), [{ next: from }] = await upTo("synced");
+  assert.deepEqual(
+    (await upTo("listed")).map(({ change, runId, next }) => [change, runId, next]),
+    [
+      ["reset", undefined, undefined],
+      ["listed", old, undefined],
+    ],
+  );
+  const meanwhile = await ended("user-7/new"),
+    [{ next: from }] = await upTo("synced");
   assert.equal((await upTo("ended")).at(-1)?.runId, meanwhile);
 
   assert.equal((await log.patchRun(old, { metadata: { score: 1 }, retainMs: -1 })).retainMs, -1);
@@ -145,7 +194,10 @@ it("sync lists a user's runs and follows them without a gap, with a filter and w
   await log.deleteThread("user-7/old");
   await ended("user-8/chat");
   const items = await upTo("progress");
-  assert.deepEqual(items.map(({ change }) => change), ["updated", "updated", "threadUpdated", "deleted", "progress"]);
+  assert.deepEqual(
+    items.map(({ change }) => change),
+    ["updated", "updated", "threadUpdated", "deleted", "progress"],
+  );
   assert.ok(Number(items[4].next) > Number(items[3].next));
 
   const last = await ended("user-7/last");
@@ -158,7 +210,12 @@ it("sync lists a user's runs and follows them without a gap, with a filter and w
     assert.deepEqual(ofOld, Array(edits ? 4 : 0).fill(undefined));
   }
   assert.equal((await log.stats({ threadPrefix: "user-7/" })).runs.completed, 2);
-  await assert.rejects(client({ access: await log.ticket([{ may: ["read"], thread: "user-7/new" }]) }).sync().next(), { code: "forbidden" });
+  await assert.rejects(
+    client({ access: await log.ticket([{ may: ["read"], thread: "user-7/new" }]) })
+      .sync()
+      .next(),
+    { code: "forbidden" },
+  );
   await assert.rejects(log.sync({ from: "tail" }).next(), /a saved `next`/);
 });
 
@@ -166,7 +223,10 @@ it("threads are listed without those of children", async () => {
   const { done } = await log.record((run) => run.defer("save", {}, { agent: "nobody" }), { threadId: "family" });
   await done;
   assert.equal((await all(log.threads({ prefix: "family" }))).length, 2);
-  assert.deepEqual((await all(log.threads({ prefix: "family", children: false }))).map(({ threadId }) => threadId), ["family"]);
+  assert.deepEqual(
+    (await all(log.threads({ prefix: "family", children: false }))).map(({ threadId }) => threadId),
+    ["family"],
+  );
 });
 
 it("a forced retry names the runs that it passes", async () => {
@@ -180,13 +240,16 @@ it("a forced retry names the runs that it passes", async () => {
 it("a retry names the failures that it keeps, and retryKept tries them again", async () => {
   /** @param {string} threadId */
   async function failedRun(threadId) {
-    const { runId, done } = await log.record(async (run) => {
-      const polled = run.sleep("pause", 1).then(() => run.step("poll", () => "pending"));
-      const pay = () => polled.then(() => Promise.reject(new Error("down")));
-      const payments = [run.step("rent", pay), run.step("fee", pay)];
-      await Promise.allSettled(payments);
-      await payments[0];
-    }, { threadId });
+    const { runId, done } = await log.record(
+      async (run) => {
+        const polled = run.sleep("pause", 1).then(() => run.step("poll", () => "pending"));
+        const pay = () => polled.then(() => Promise.reject(new Error("down")));
+        const payments = [run.step("rent", pay), run.step("fee", pay)];
+        await Promise.allSettled(payments);
+        await payments[0];
+      },
+      { threadId },
+    );
     await done;
     return runId;
   }

@@ -10,8 +10,10 @@ export const repository = resolve(import.meta.dirname, "../..");
  * @param {string[]} urls
  */
 export function blocksOf(page, urls) {
-  const text = readFileSync(join(repository, page), "utf8")
-    .replace(/http:\/\/127\.0\.0\.1:(443[789])/g, (_, port) => urls[(port - 4437) % urls.length]);
+  const text = readFileSync(join(repository, page), "utf8").replace(
+    /http:\/\/127\.0\.0\.1:(443[789])/g,
+    (_, port) => urls[(port - 4437) % urls.length],
+  );
   return [...text.matchAll(/^```(\w*)\n(.*?)^```$/gms)].map(([, language, code]) => ({ language, code }));
 }
 

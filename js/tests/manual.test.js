@@ -26,7 +26,11 @@ before(async () => {
   project = join(cluster.dir, "project");
   mkdirSync(project);
   writeFileSync(join(project, "package.json"), "{}");
-  await run("npm", ["install", "--no-audit", "--no-fund", `--cache=${join(cluster.dir, "npm")}`, `git+file://${clone}`], { cwd: project });
+  await run(
+    "npm",
+    ["install", "--no-audit", "--no-fund", `--cache=${join(cluster.dir, "npm")}`, `git+file://${clone}`],
+    { cwd: project },
+  );
   mkdirSync(join(cluster.dir, "bin"));
   symlinkSync(cluster.binary, join(cluster.dir, "bin", "runlog"));
 });
@@ -45,8 +49,11 @@ function save(page, name) {
 
 describe("the package from a git URL", () => {
   it("has all modules and types, and no tests", async () => {
-    const [root, own] = ["package.json", "js/package.json"].map((name) => JSON.parse(readFileSync(join(repository, name), "utf8")));
-    for (const member of ["name", "version", "sideEffects", "engines", "dependencies"]) assert.deepEqual(root[member], own[member], member);
+    const [root, own] = ["package.json", "js/package.json"].map((name) =>
+      JSON.parse(readFileSync(join(repository, name), "utf8")),
+    );
+    for (const member of ["name", "version", "sideEffects", "engines", "dependencies"])
+      assert.deepEqual(root[member], own[member], member);
     assert.deepEqual(root.exports, JSON.parse(JSON.stringify(own.exports).replace(/(?<=:")\.\//g, "./js/")));
     const installed = (/** @type {string} */ name) => existsSync(join(project, "node_modules/@runlog/client/js", name));
     assert.deepEqual(["index.d.ts", "tests"].map(installed), [true, false]);
@@ -66,15 +73,22 @@ describe("the package from a git URL", () => {
     const short = blocksOf("README.md", cluster.urls).find(({ code }) => code.includes("crashTest("))?.code;
     assert.ok(short);
     writeFileSync(join(project, "short.mjs"), short);
-    const env = { ...process.env, NODE_TEST_CONTEXT: undefined, RUNLOG_BINARY: cluster.binary, RUNLOG_SERVER: cluster.urls[0] };
-    const node = async (/** @type {string} */ name) => (await run(process.execPath, [name], { cwd: project, env })).stdout;
+    const env = {
+      ...process.env,
+      NODE_TEST_CONTEXT: undefined,
+      RUNLOG_BINARY: cluster.binary,
+      RUNLOG_SERVER: cluster.urls[0],
+    };
+    const node = async (/** @type {string} */ name) =>
+      (await run(process.execPath, [name], { cwd: project, env })).stdout;
     const [tests, check] = await Promise.all(["bakery.test.mjs", "check.mjs", "short.mjs"].map(node));
     assert.match(tests, /pass 2/);
     assert.match(check, /^0 of \d+ runs diverge/);
   });
 
   it("runs the agent of the project's README, which charges once although it is killed", async (t) => {
-    const file = save("README.md", "pizza"), log = runlog(cluster.urls);
+    const file = save("README.md", "pizza"),
+      log = runlog(cluster.urls);
     let printed = "";
     const start = () => {
       const host = spawn(process.execPath, [file], { stdio: ["ignore", "pipe", "inherit"] });
@@ -85,7 +99,9 @@ describe("the package from a git URL", () => {
     const first = start();
     await until("the sleep", async () => {
       const { runs } = await (await fetch(`${cluster.urls[0]}/v1/runs?threadId=acme:pizza`)).json();
-      return runs[0] && (await (await fetch(`${cluster.urls[0]}/v1/runs/${runs[0].runId}/records`)).text()).includes("bake");
+      return (
+        runs[0] && (await (await fetch(`${cluster.urls[0]}/v1/runs/${runs[0].runId}/records`)).text()).includes("bake")
+      );
     });
     await kill(first);
     start();
@@ -94,7 +110,11 @@ describe("the package from a git URL", () => {
       return !thread.activeRun && printed ? thread : undefined;
     });
     const euros = /^charged (\d+) euros\n$/.exec(printed)?.[1];
-    assert.deepEqual(messages.map(({ content }) => content), ["A pizza!", `Your pizza is ready. You paid ${euros} euros.`], printed);
+    assert.deepEqual(
+      messages.map(({ content }) => content),
+      ["A pizza!", `Your pizza is ready. You paid ${euros} euros.`],
+      printed,
+    );
   });
 });
 
@@ -105,14 +125,21 @@ const withoutTimes = (json) => JSON.parse(json, (name, value) => (name === "expi
 describe("the commands", () => {
   for (const page of ["http", "approvals", "chat", "queues", "inspect"]) {
     it(`of ${page}.md`, async () => {
-      const env = { ...process.env, PATH: `${join(cluster.dir, "bin")}:${process.env.PATH}`, RUNLOG_SERVER: cluster.urls[0] };
+      const env = {
+        ...process.env,
+        PATH: `${join(cluster.dir, "bin")}:${process.env.PATH}`,
+        RUNLOG_SERVER: cluster.urls[0],
+      };
       const blocks = blocksOf(`docs/howto/${page}.md`, cluster.urls);
       assert.ok(blocks.some(({ language }) => language === "sh"));
       for (const [i, { language, code }] of blocks.entries()) {
         if (language !== "sh") continue;
         const script = `curl() { command curl --fail-with-body --noproxy '*' "$@"; }\n${code}`;
-        const { stdout } = await run("bash", ["-ec", script], { cwd: repository, env }).catch((error) => assert.fail(`${error.message}${error.stdout}`));
-        if (blocks[i + 1]?.language === "json") assert.deepEqual(withoutTimes(stdout), withoutTimes(blocks[i + 1].code), code);
+        const { stdout } = await run("bash", ["-ec", script], { cwd: repository, env }).catch((error) =>
+          assert.fail(`${error.message}${error.stdout}`),
+        );
+        if (blocks[i + 1]?.language === "json")
+          assert.deepEqual(withoutTimes(stdout), withoutTimes(blocks[i + 1].code), code);
       }
     });
   }

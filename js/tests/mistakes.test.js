@@ -25,46 +25,72 @@ after(async () => {
  */
 async function warningsOf(t, agent) {
   const warn = t.mock.method(console, "warn", () => {});
-  for (let i = 0; i < 2; i++) assert.equal((await (await log.record(agent, { threadId: t.name.replaceAll(" ", "-") })).done).error, undefined);
+  for (let i = 0; i < 2; i++)
+    assert.equal((await (await log.record(agent, { threadId: t.name.replaceAll(" ", "-") })).done).error, undefined);
   warn.mock.restore();
   return warn.mock.calls.map((call) => String(call.arguments[0]));
 }
 
 it("warns of a name that branches without a fixed order share", async (t) => {
-  assert.deepEqual(await warningsOf(t, async (run) => {
-    await setImmediate();
-    await Promise.all([1, 2, 3].map(async (n) => {
-      for (let i = 0; i < 3; i++) await run.step("search", () => n);
-    }));
-    for (let i = 0; i < 2; i++) await setImmediate().then(() => run.step("search", () => i));
-  }), []);
+  assert.deepEqual(
+    await warningsOf(t, async (run) => {
+      await setImmediate();
+      await Promise.all(
+        [1, 2, 3].map(async (n) => {
+          for (let i = 0; i < 3; i++) await run.step("search", () => n);
+        }),
+      );
+      for (let i = 0; i < 2; i++) await setImmediate().then(() => run.step("search", () => i));
+    }),
+    [],
+  );
   const warnings = await warningsOf(t, async (run) => {
-    const second = setImmediate().then(() => setImmediate()).then(() => run.step("search", () => 2));
+    const second = setImmediate()
+      .then(() => setImmediate())
+      .then(() => run.step("search", () => 2));
     await run.step("search", () => second.then(() => 1));
   });
-  assert.deepEqual(warnings.map((text) => text.includes("share the step name search,")), [true]);
+  assert.deepEqual(
+    warnings.map((text) => text.includes("share the step name search,")),
+    [true],
+  );
 });
 
 it("warns of a question about a call that was not made", async (t) => {
   let made = false;
-  assert.deepEqual(await warningsOf(t, async (run) => {
-    if (!made) await run.step("model", (step) => step.toolCall("made", "refund", {}));
-    made = true;
-    run.interrupt("q", { toolCallId: "made" });
-  }), []);
+  assert.deepEqual(
+    await warningsOf(t, async (run) => {
+      if (!made) await run.step("model", (step) => step.toolCall("made", "refund", {}));
+      made = true;
+      run.interrupt("q", { toolCallId: "made" });
+    }),
+    [],
+  );
   const warnings = await warningsOf(t, async (run) => run.interrupt("q", { toolCallId: "other" }));
-  assert.deepEqual(warnings.map((text) => text.includes("the tool call other,")), [true]);
+  assert.deepEqual(
+    warnings.map((text) => text.includes("the tool call other,")),
+    [true],
+  );
 });
 
 it("warns of tools in an agent that returns events", async (t) => {
-  const warn = t.mock.method(console, "warn", () => {}), host = runlog(cluster.urls);
+  const warn = t.mock.method(console, "warn", () => {}),
+    host = runlog(cluster.urls);
   t.after(() => host.close());
-  void host.serve(() => [
-    { type: "TOOL_CALL_START", toolCallId: "c", toolCallName: "charge" }, { type: "TOOL_CALL_END", toolCallId: "c" },
-    { type: "TOOL_CALL_RESULT", toolCallId: "c", messageId: "m", content: "paid" },
-  ].values(), { agent: "events" });
+  void host.serve(
+    () =>
+      [
+        { type: "TOOL_CALL_START", toolCallId: "c", toolCallName: "charge" },
+        { type: "TOOL_CALL_END", toolCallId: "c" },
+        { type: "TOOL_CALL_RESULT", toolCallId: "c", messageId: "m", content: "paid" },
+      ].values(),
+    { agent: "events" },
+  );
   for (let i = 0; i < 2; i++) await log.result((await log.ask({}, { agent: "events" })).runId);
-  assert.deepEqual(warn.mock.calls.map((call) => String(call.arguments[0]).includes("runs all its tools again")), [true]);
+  assert.deepEqual(
+    warn.mock.calls.map((call) => String(call.arguments[0]).includes("runs all its tools again")),
+    [true],
+  );
 });
 
 it("warns of a key in a page", async (t) => {
@@ -76,7 +102,10 @@ it("warns of a key in a page", async (t) => {
   await ask("a-ticket");
   assert.equal(warn.mock.callCount(), 0);
   await ask("rlk_of-a-page");
-  assert.deepEqual(warn.mock.calls.map((call) => String(call.arguments[0]).includes("give the page a ticket")), [true]);
+  assert.deepEqual(
+    warn.mock.calls.map((call) => String(call.arguments[0]).includes("give the page a ticket")),
+    [true],
+  );
 });
 
 it("warns of getters that a result loses, and calls none", async (t) => {
@@ -88,17 +117,31 @@ it("warns of getters that a result loses, and calls none", async (t) => {
   class Careful extends Reply {
     toJSON = () => ({ text: "Hi" });
   }
-  const kept = [new Careful(), new Date(), new Uint8Array(1), { get text() { return "Hi"; } }];
+  const kept = [
+    new Careful(),
+    new Date(),
+    new Uint8Array(1),
+    {
+      get text() {
+        return "Hi";
+      },
+    },
+  ];
   assert.deepEqual(await warningsOf(t, (run) => run.step("ask", () => kept)), []);
-  const hidden = Object.defineProperty(new (class extends Reply {})(), "usage", { get: () => assert.fail("the getter was called") });
+  const hidden = Object.defineProperty(new (class extends Reply {})(), "usage", {
+    get: () => assert.fail("the getter was called"),
+  });
   assert.deepEqual(await warningsOf(t, (run) => run.step("ask", () => ({ reply: hidden }))), [
     'runlog: the member "reply" of the result of the step ask#1 loses these fields, because JSON drops getters: usage, text. Copy the fields that you need into a plain object',
   ]);
 });
 
 it("warns of a step that blocks the event loop, also on a single host", async (t) => {
-  const warn = t.mock.method(console, "warn", () => {}), host = runlog(cluster.urls, { leaseMs: 1000, takeoverMs: 600_000 });
-  const { done } = await host.record((run) => run.step("build", () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1000)));
+  const warn = t.mock.method(console, "warn", () => {}),
+    host = runlog(cluster.urls, { leaseMs: 1000, takeoverMs: 600_000 });
+  const { done } = await host.record((run) =>
+    run.step("build", () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1000)),
+  );
   assert.equal((await done).status, "completed");
   await host.close();
   assert.match(warn.mock.calls.map((call) => call.arguments).join(), /blocked event loop.*worker thread.*leaseMs/);
@@ -106,7 +149,9 @@ it("warns of a step that blocks the event loop, also on a single host", async (t
 
 for (const place of ["the agent", "a step"]) {
   it(`warns of a shared name that comes earlier than its record in ${place}, and goes on`, async (t) => {
-    const warn = t.mock.method(console, "warn", () => {}), stop = new AbortController(), name = `search in ${place}`;
+    const warn = t.mock.method(console, "warn", () => {}),
+      stop = new AbortController(),
+      name = `search in ${place}`;
     /** @type {(work: (search: (query: string) => Promise<unknown>) => Promise<unknown>) => (run: import("../index.js").RecordContext) => Promise<unknown>} */
     const agentOf = (work) => (run) => {
       const job = () => work((query) => run.step(name, () => query));
@@ -117,8 +162,14 @@ for (const place of ["the agent", "a step"]) {
     await done;
     const parallel = agentOf((search) => Promise.all([search("a"), search("b")]));
     const { reordered } = await log.check(parallel, { prefix: runId });
-    assert.deepEqual([reordered?.map(({ runId, step }) => [runId, step]), warn.mock.callCount()], [place === "a step" ? undefined : [[runId, `${name}#2`]], 0]);
+    assert.deepEqual(
+      [reordered?.map(({ runId, step }) => [runId, step]), warn.mock.callCount()],
+      [place === "a step" ? undefined : [[runId, `${name}#2`]], 0],
+    );
     assert.equal((await (await log.record(parallel, { runId, waitMs: 30_000 })).done).status, "completed");
-    assert.match(warn.mock.calls.map((call) => call.arguments).join(), new RegExp(`run ${runId}: The step .*${name}#2 is called earlier`));
+    assert.match(
+      warn.mock.calls.map((call) => call.arguments).join(),
+      new RegExp(`run ${runId}: The step .*${name}#2 is called earlier`),
+    );
   });
 }

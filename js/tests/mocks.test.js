@@ -29,9 +29,17 @@ it("leaves a mocked fetch to the agent", async (t) => {
 
 it("ends waits in their real order under a frozen Date", async (t) => {
   t.mock.timers.enable({ apis: ["Date"], now: 1e12 });
-  await crashTest(() => (run) => Promise.race([run.call("slow", {}, { agent: "child", timeoutMs: hour }).catch(() => {}), run.sleep("late", 2 * hour).then(() => assert.fail("late"))]), {
-    status: "completed", agents: { child: (run) => run.inbox("never", { waitMs: Infinity }) },
-  });
+  await crashTest(
+    () => (run) =>
+      Promise.race([
+        run.call("slow", {}, { agent: "child", timeoutMs: hour }).catch(() => {}),
+        run.sleep("late", 2 * hour).then(() => assert.fail("late")),
+      ]),
+    {
+      status: "completed",
+      agents: { child: (run) => run.inbox("never", { waitMs: Infinity }) },
+    },
+  );
 });
 
 it("ends a short sleep with a skip under a frozen Date", async (t) => {
@@ -49,6 +57,7 @@ it("names fake timers, also if they begin after the cluster", async (t) => {
   t.after(stop);
   const warning = new Promise((resolve) => t.mock.method(console, "warn", resolve));
   t.mock.timers.enable({ apis: ["setTimeout"] });
-  for (const call of [() => skip(1), testCluster, () => crashTest(() => agent)]) await assert.rejects(call, /fake timers/);
+  for (const call of [() => skip(1), testCluster, () => crashTest(() => agent)])
+    await assert.rejects(call, /fake timers/);
   assert.match(await warning, /fake timers/);
 });

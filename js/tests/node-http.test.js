@@ -12,7 +12,11 @@ import { until } from "./stage.js";
  * @param {import("node:test").TestContext} t
  * @param {import("node:http").RequestListener} [answer]
  */
-async function mock(t, answer = ({ headers }, response) => response.setHeader("Content-Type", headers.accept ?? "application/json").end('{"runId":"r"}')) {
+async function mock(
+  t,
+  answer = ({ headers }, response) =>
+    response.setHeader("Content-Type", headers.accept ?? "application/json").end('{"runId":"r"}'),
+) {
   /** @type {import("node:http").IncomingMessage[]} */
   const requests = [];
   const server = createServer((request, response) => (requests.push(request), answer(request, response)));
@@ -26,7 +30,10 @@ it("Node.js uses node:http, with the path, the headers and the credential", asyn
   const { url, requests, byFetch } = await mock(t);
   await runlog(`${url}/below/`, { headers: async () => ({ "X-Team": "a" }), access: "secret\n" }).run("ü/1");
   const [{ url: path, headers }] = requests;
-  assert.deepEqual([byFetch(), path, headers["x-team"], headers.authorization], [[false], "/below/v1/runs/%C3%BC%2F1?consistency=linearizable", "a", "Bearer secret"]);
+  assert.deepEqual(
+    [byFetch(), path, headers["x-team"], headers.authorization],
+    [[false], "/below/v1/runs/%C3%BC%2F1?consistency=linearizable", "a", "Bearer secret"],
+  );
 });
 
 it("the option fetch, a replaced fetch and `connect` use fetch", async (t) => {
@@ -34,7 +41,10 @@ it("the option fetch, a replaced fetch and `connect` use fetch", async (t) => {
   await runlog(url, { fetch }).run("r");
   assert.ok((await runlog(url).connect({ threadId: "t" })) instanceof Response);
   const original = fetch;
-  for (const replaced of [(/** @type {Parameters<typeof fetch>} */ ...request) => original(...request), new Proxy(original, {})]) {
+  for (const replaced of [
+    (/** @type {Parameters<typeof fetch>} */ ...request) => original(...request),
+    new Proxy(original, {}),
+  ]) {
     Object.assign(globalThis, { fetch: replaced });
     const log = runlog(url);
     Object.assign(globalThis, { fetch: original });
@@ -51,9 +61,15 @@ it("a global dispatcher gets the requests, also if it is set later", async (t) =
   const global = /** @type {any} */ (globalThis);
   const keys = [1, 2].map((version) => Symbol.for(`undici.globalDispatcher.${version}`));
   const key = keys.findLast((it) => global[it]) ?? assert.fail("fetch has no dispatcher");
-  const plain = global[key], Agent = plain.constructor;
+  const plain = global[key],
+    Agent = plain.constructor;
   t.after(() => (global[key] = plain));
-  for (const dispatcher of [new Agent({ connect: { timeout: 60_000 } }), new (class ProxyAgent extends Agent {})(), plain.compose((/** @type {unknown} */ next) => next), plain]) {
+  for (const dispatcher of [
+    new Agent({ connect: { timeout: 60_000 } }),
+    new (class ProxyAgent extends Agent {})(),
+    plain.compose((/** @type {unknown} */ next) => next),
+    plain,
+  ]) {
     global[key] = dispatcher;
     await log.run("r");
   }
@@ -76,7 +92,10 @@ it("a large answer is read whole, also if it is compressed, and one that breaks 
 it("a caller cannot ask for an encoding that the package does not read", async (t) => {
   const { url, requests } = await mock(t);
   await runlog(url, { headers: { "accept-encoding": "br" } }).run("r");
-  assert.deepEqual(requests.map(({ headers }) => headers["accept-encoding"]), ["gzip"]);
+  assert.deepEqual(
+    requests.map(({ headers }) => headers["accept-encoding"]),
+    ["gzip"],
+  );
 });
 
 it("changes continue behind those that the node has left out", async (t) => {
@@ -85,7 +104,10 @@ it("changes continue behind those that the node has left out", async (t) => {
     response.end(JSON.stringify({ changes, first: 0, tail: 90 + changes.length }));
   });
   for await (const { offset } of runlog(url).changes({ from: 7 })) if (offset === 90) break;
-  assert.deepEqual(requests.map((request) => new URL(String(request.url), url).searchParams.get("from")), ["7", "90"]);
+  assert.deepEqual(
+    requests.map((request) => new URL(String(request.url), url).searchParams.get("from")),
+    ["7", "90"],
+  );
 });
 
 it("a tail that has ended leaves its connection for the next request, and one that is given up closes it", async (t) => {
@@ -111,11 +133,23 @@ it("what an older node would ignore is not sent to it", async (t) => {
   const { url, requests } = await mock(t, (_, response) => response.end('{"level":8,"open":true}'));
   const log = runlog(url);
   const refused = [
-    log.retry("r"), log.threads({ since: 1 }).next(), log.runs({ metadata: { a: 1 } }).next(), log.interrupts().next(),
-    log.search("word", { agent: "a" }), log.stats({ metadata: { a: true } }), log.patchThread("t", { metadata: {} }),
+    log.retry("r"),
+    log.threads({ since: 1 }).next(),
+    log.runs({ metadata: { a: 1 } }).next(),
+    log.interrupts().next(),
+    log.search("word", { agent: "a" }),
+    log.stats({ metadata: { a: true } }),
+    log.patchThread("t", { metadata: {} }),
   ];
   const slow = assert.rejects(log.runs({ minDurationMs: 1 }).next(), { code: "upgrade_pending", message: /level 13/ });
-  const chats = assert.rejects(log.threads({ children: false }).next(), { code: "upgrade_pending", message: /level 15/ });
-  await Promise.all([slow, chats, ...refused.map((request) => assert.rejects(request, { code: "upgrade_pending", message: /level 9/ }))]);
+  const chats = assert.rejects(log.threads({ children: false }).next(), {
+    code: "upgrade_pending",
+    message: /level 15/,
+  });
+  await Promise.all([
+    slow,
+    chats,
+    ...refused.map((request) => assert.rejects(request, { code: "upgrade_pending", message: /level 9/ })),
+  ]);
   assert.deepEqual(new Set(requests.map(({ url: path }) => path)), new Set(["/v1/access"]));
 });

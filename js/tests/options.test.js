@@ -23,8 +23,16 @@ const outcomeOf = async (agent) => (await log.record(agent)).done;
 it("each option is refused in another style, with the right name", () => {
   for (const [taker, names] of Object.entries(optionNames)) {
     for (const name of names) {
-      for (const typed of [name.toUpperCase(), `${name.replace(/[A-Z]/g, "_$&").toLowerCase()}_`, ...(name.length > 5 ? [name[0] + name.slice(2)] : [])]) {
-        assert.throws(() => checkOptions(/** @type {any} */ (taker), { [typed]: 1 }), { message: new RegExp(`Use ${name}\\b`) }, `${typed} of ${taker}`);
+      for (const typed of [
+        name.toUpperCase(),
+        `${name.replace(/[A-Z]/g, "_$&").toLowerCase()}_`,
+        ...(name.length > 5 ? [name[0] + name.slice(2)] : []),
+      ]) {
+        assert.throws(
+          () => checkOptions(/** @type {any} */ (taker), { [typed]: 1 }),
+          { message: new RegExp(`Use ${name}\\b`) },
+          `${typed} of ${taker}`,
+        );
       }
     }
   }
@@ -35,10 +43,31 @@ it("each method of the client refuses a wrong option before its first request", 
   const silent = runlog(cluster.urls, { fetch: () => assert.fail("a request") });
   const agent = () => {};
   /** @type {Record<string, unknown[]>} */
-  const leading = { record: [agent], serve: [agent], check: [agent], ask: [{}], submit: [{}], connect: [{}], ticket: [[]], schedule: ["id", {}], stats: [], threads: [], runs: [], interrupts: [], changes: [], sync: [], schedules: [] };
-  for (const method of Object.keys(optionNames).filter((name) => name in silent && name !== "drain" && name !== "handler")) {
+  const leading = {
+    record: [agent],
+    serve: [agent],
+    check: [agent],
+    ask: [{}],
+    submit: [{}],
+    connect: [{}],
+    ticket: [[]],
+    schedule: ["id", {}],
+    stats: [],
+    threads: [],
+    runs: [],
+    interrupts: [],
+    changes: [],
+    sync: [],
+    schedules: [],
+  };
+  for (const method of Object.keys(optionNames).filter(
+    (name) => name in silent && name !== "drain" && name !== "handler",
+  )) {
     const called = silent[method](...(leading[method] ?? ["id"]), { abortSignal: 1 });
-    await assert.rejects(called.next?.() ?? called, { name: "TypeError", message: `runlog: ${method} has no option "abortSignal". Use signal` });
+    await assert.rejects(called.next?.() ?? called, {
+      name: "TypeError",
+      message: `runlog: ${method} has no option "abortSignal". Use signal`,
+    });
   }
   await assert.rejects(silent.drain({ timeout: 1 }), /Use withinMs/);
   await assert.rejects(silent.ask({}, { idempotencyKey: "k" }), /Use key/);
@@ -62,7 +91,8 @@ it("a step with a wrong option does not run", async () => {
     [(run) => run.interrupt("a", { expiresIn: 5 }), /Use expiresAt/],
     [(run) => run.interrupt("a", { expiresAt: "01.02.2030" }), /ISO 8601/],
   ];
-  for (const [agent, advice] of mistakes) assert.match(String((await outcomeOf(async (run) => agent(run))).error), advice);
+  for (const [agent, advice] of mistakes)
+    assert.match(String((await outcomeOf(async (run) => agent(run))).error), advice);
 });
 
 it("other unknown options, and results that JSON empties, get one warning", async (t) => {
@@ -72,11 +102,14 @@ it("other unknown options, and results that JSON empties, get one warning", asyn
     await log.ask({}, /** @type {any} */ ({ agent: "nobody", name: "Ana", unset: undefined }));
     await outcomeOf((run) => run.step("read", () => ({ seen: new Map([[1, 2]]), at: new Date() }), { colour: "red" }));
   }
-  assert.deepEqual(warn.mock.calls.map(({ arguments: [text] }) => text), [
-    'runlog: ask has no option "name". Use agent',
-    'runlog: step has no option "colour". It takes only repeat, retry and timeoutMs',
-    'runlog: the member "seen" of the result of the step read#1 has the type Map, whose content JSON drops. Use plain objects, arrays and texts',
-  ]);
+  assert.deepEqual(
+    warn.mock.calls.map(({ arguments: [text] }) => text),
+    [
+      'runlog: ask has no option "name". Use agent',
+      'runlog: step has no option "colour". It takes only repeat, retry and timeoutMs',
+      'runlog: the member "seen" of the result of the step read#1 has the type Map, whose content JSON drops. Use plain objects, arrays and texts',
+    ],
+  );
 });
 
 it("a value is not taken for another one", async (t) => {
@@ -86,21 +119,27 @@ it("a value is not taken for another one", async (t) => {
   const ask = async (/** @type {object} */ options) => (await loose.ask({}, { agent: "nobody", ...options })).runId;
   assert.notEqual(await ask({ key: null }), await ask({ key: null }));
   await assert.rejects(ask({ key: { order: 1 } }), /key must be a string/);
-  const longAgo = new Date(86_400_000), threadId = "long-ago", early = await ask({ threadId, startAt: longAgo });
+  const longAgo = new Date(86_400_000),
+    threadId = "long-ago",
+    early = await ask({ threadId, startAt: longAgo });
   assert.equal((await log.runs({ threadId, since: longAgo }).next()).value?.runId, early);
   const run = await log.record((run) => /** @type {any} */ (run).sleep("a", 1, { unit: "s" }));
   await run.done;
-  const firstAfter = async (/** @type {unknown} */ after) => (await loose.tail(run.runId, { after }).next()).value.offset;
+  const firstAfter = async (/** @type {unknown} */ after) =>
+    (await loose.tail(run.runId, { after }).next()).value.offset;
   assert.deepEqual([await firstAfter("1"), await firstAfter(null)], [2, 0]);
   await ask({ key: "", takeoverMs: Infinity, metadata: new Map() });
   await /** @type {any} */ (runlog(cluster.urls)).close({ withinMs: 5 });
-  assert.deepEqual(warn.mock.calls.map(({ arguments: [text] }) => text), [
-    "runlog: sleep has no options. Its time is in milliseconds, and a race ends it early",
-    "runlog: the option metadata of ask must be a plain object",
-    "runlog: the option takeoverMs of ask must be a finite number",
-    "runlog: the key of ask is empty, so a repeated call creates another run",
-    "runlog: close has no options. To let steps finish, use drain({ withinMs })",
-  ]);
+  assert.deepEqual(
+    warn.mock.calls.map(({ arguments: [text] }) => text),
+    [
+      "runlog: sleep has no options. Its time is in milliseconds, and a race ends it early",
+      "runlog: the option metadata of ask must be a plain object",
+      "runlog: the option takeoverMs of ask must be a finite number",
+      "runlog: the key of ask is empty, so a repeated call creates another run",
+      "runlog: close has no options. To let steps finish, use drain({ withinMs })",
+    ],
+  );
 });
 
 it("a step whose result cannot be stored does not run again in the next attempt of the step around it", async () => {
@@ -110,7 +149,11 @@ it("a step whose result cannot be stored does not run again in the next attempt 
     return Object.assign(receipt, { self: receipt });
   };
   const retry = { attempts: 3, delayMs: 1 };
-  const { error } = await outcomeOf((run) => run.step("outer", () => run.step("send", send, { retry }).catch(() => Promise.reject(new Error("wrapped"))), { retry }));
+  const { error } = await outcomeOf((run) =>
+    run.step("outer", () => run.step("send", send, { retry }).catch(() => Promise.reject(new Error("wrapped"))), {
+      retry,
+    }),
+  );
   assert.match(String(error), /wrapped/);
   assert.equal(effects, 1);
   const plain = await outcomeOf((run) => run.step("send", send));
@@ -125,5 +168,9 @@ it("a declared agent stands for its name, and its result reaches the client", as
   assert.deepEqual(await log.result(runId), [4, "double", { user: "ana" }]);
   assert.equal((await log.runs({ agent: double }).next()).value?.runId, runId);
   await assert.rejects(log.result(runId, { agent: defineAgent("other") }), /belongs to the agent double, not to other/);
-  assert.deepEqual((await outcomeOf((run) => run.call("child", { n: 3 }, { agent: double }))).result, [6, "double", {}]);
+  assert.deepEqual((await outcomeOf((run) => run.call("child", { n: 3 }, { agent: double }))).result, [
+    6,
+    "double",
+    {},
+  ]);
 });

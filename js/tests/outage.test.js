@@ -7,12 +7,15 @@ import { cluster, log } from "./shared-cluster.js";
 
 /** payInOutage serves a run whose payment returns while no node answers. It resolves hours later. @param {import("node:test").TestContext} t */
 async function payInOutage(t) {
-  const agent = crypto.randomUUID(), outage = { lasts: false, hours: 0, effects: /** @type {string[]} */ ([]) };
+  const agent = crypto.randomUUID(),
+    outage = { lasts: false, hours: 0, effects: /** @type {string[]} */ ([]) };
   for (const clock of /** @type {Array<{ now(): number }>} */ ([Date, performance])) {
     const now = clock.now.bind(clock);
     t.mock.method(clock, "now", () => now() + outage.hours * 3600_000);
   }
-  const time = new EventTarget(), later = once(time, "1"), muchLater = once(time, "8");
+  const time = new EventTarget(),
+    later = once(time, "1"),
+    muchLater = once(time, "8");
   const host = runlog(cluster.urls, {
     leaseMs: 600_000,
     async fetch(url, init) {
@@ -23,13 +26,24 @@ async function payInOutage(t) {
   });
   t.after(() => host.drain({ withinMs: 0 }));
   const { runId } = await log.ask({}, { agent });
-  const ended = new Promise((onEnd) => void host.serve((run) => Promise.all([
-    run.step("pay", () => {
-      outage.lasts = true;
-      return outage.effects.push("pay");
-    }, { repeat: false }),
-    later.then(() => run.step("mail", () => outage.effects.push("mail"))),
-  ]), { agent, onEnd }));
+  const ended = new Promise(
+    (onEnd) =>
+      void host.serve(
+        (run) =>
+          Promise.all([
+            run.step(
+              "pay",
+              () => {
+                outage.lasts = true;
+                return outage.effects.push("pay");
+              },
+              { repeat: false },
+            ),
+            later.then(() => run.step("mail", () => outage.effects.push("mail"))),
+          ]),
+        { agent, onEnd },
+      ),
+  );
   await Promise.race([muchLater, ended]);
   assert.deepEqual(outage.effects, ["pay"]);
   return { outage, host, runId, ended };

@@ -33,10 +33,25 @@ after(async () => {
 const command = (...words) => run(cluster.binary, [...words, "--server", cluster.urls.join(",")], { cwd: cluster.dir });
 
 /** write records runs in the threads of a user. Every third one asks a question. @param {string} user @param {number} count */
-const write = (user, count) => Promise.all(Array.from({ length: count }, async (_, n) => (await log.record(async (run) => {
-  await run.step("model", (step) => (step.usage({ inputTokens: n + 1 }), step.text(`answer ${n} for ${user}`)));
-  if (n % 3 === 0) run.interrupt("go on?");
-}, { runId: `${user}-${n}`, threadId: `acme:${user}/${n}` })).done));
+const write = (user, count) =>
+  Promise.all(
+    Array.from(
+      { length: count },
+      async (_, n) =>
+        (
+          await log.record(
+            async (run) => {
+              await run.step(
+                "model",
+                (step) => (step.usage({ inputTokens: n + 1 }), step.text(`answer ${n} for ${user}`)),
+              );
+              if (n % 3 === 0) run.interrupt("go on?");
+            },
+            { runId: `${user}-${n}`, threadId: `acme:${user}/${n}` },
+          )
+        ).done,
+    ),
+  );
 
 /** table returns the rows of the copy. It has none before the program has made its table. */
 async function table() {
@@ -47,14 +62,18 @@ async function table() {
 
 /** @param {number} count of the cluster's runs */
 async function untilEqual(count) {
-  const rows = new Set(), json = (/** @type {unknown} */ value) => JSON.stringify(value ?? null);
+  const rows = new Set(),
+    json = (/** @type {unknown} */ value) => JSON.stringify(value ?? null);
   for await (const { runId: id, threadId: thread, status, metadata } of log.runs()) {
-    const usage = json((await log.run(id))?.usage), messages = json((await log.transcript(id)).messages);
+    const usage = json((await log.run(id))?.usage),
+      messages = json((await log.transcript(id)).messages);
     assert.match(usage + messages, /inputTokens.*answer \d+ for/);
     rows.add({ id, thread, status, metadata: json(metadata), usage, messages, marked: 0 });
   }
   assert.equal(rows.size, count);
-  await until("an exact copy", async () => isDeepStrictEqual(await table(), rows)).catch(async () => assert.deepEqual(await table(), rows));
+  await until("an exact copy", async () => isDeepStrictEqual(await table(), rows)).catch(async () =>
+    assert.deepEqual(await table(), rows),
+  );
 }
 
 it("the copy is exact after kills, an erasure, a purge, patches and two restores of one backup", async (t) => {
@@ -65,7 +84,8 @@ it("the copy is exact after kills, an erasure, a purge, patches and two restores
   let copy = start();
   t.after(() => kill(copy));
   for (const user of ["ana", "ben", "cem"]) {
-    const had = (await table()).size, writing = write(user, 20);
+    const had = (await table()).size,
+      writing = write(user, 20);
     await until("a further row", async () => (await table()).size > had);
     await kill(copy);
     if (user === "ben") await cluster.kill(await cluster.leader());
@@ -77,7 +97,12 @@ it("the copy is exact after kills, an erasure, a purge, patches and two restores
   await command("erase", "--prefix", "acme:ana/");
   await log.patchRun("old-1", { retainMs: 0 });
   await log.patchRun("old-2", { metadata: { score: 0.9 } });
-  await until("the purge", () => log.run("old-1").then(() => false, ({ code }) => code === "run_deleted"));
+  await until("the purge", () =>
+    log.run("old-1").then(
+      () => false,
+      ({ code }) => code === "run_deleted",
+    ),
+  );
   await untilEqual(99);
 
   await command("backup", "-o", "backup");
@@ -97,7 +122,8 @@ it("the copy is exact after kills, an erasure, a purge, patches and two restores
 });
 
 it("an imported chat reaches no host, and keeps its messages", async () => {
-  const { code = "" } = blocksOf("docs/reference/protocols.md", cluster.urls).find(({ code }) => code.includes("fromUIMessages")) ?? {};
+  const { code = "" } =
+    blocksOf("docs/reference/protocols.md", cluster.urls).find(({ code }) => code.includes("fromUIMessages")) ?? {};
   writeFileSync(join(cluster.dir, "import.mjs"), code);
   /** @type {string[]} */
   const served = [];
@@ -108,6 +134,12 @@ it("an imported chat reaches no host, and keeps its messages", async () => {
   await ask("after");
   assert.deepEqual(served, ["before", "after"]);
   const messages = toUIMessages(await log.history("acme:old-chat"));
-  assert.deepEqual(messages.map(({ id, parts }) => [id, parts.at(-1).text]), [["q1", "Refund my order."], ["a1", "Done."]]);
+  assert.deepEqual(
+    messages.map(({ id, parts }) => [id, parts.at(-1).text]),
+    [
+      ["q1", "Refund my order."],
+      ["a1", "Done."],
+    ],
+  );
   assert.throws(() => fromUIMessages([{ id: "q", role: "user", content: "Hi" }]), /message 0 .* parts/);
 });

@@ -19,13 +19,17 @@ function generate(seed) {
   let count = 0;
   /** @param {number} depth @returns {Part} */
   const partOf = (depth) => {
-    const name = `part${++count}`, ms = Math.ceil(next() * 9) * hour;
+    const name = `part${++count}`,
+      ms = Math.ceil(next() * 9) * hour;
     /** @type {Part[]} */
     const simple = [
       (run, effect) => run.step(name, ({ key }) => (effect(name, key), name)),
       (run, effect) => run.step(name, () => effect(name), { repeat: false }),
       (run) => run.step(name, (step) => (step.text(name), step.text("."), name)),
-      (run) => run.step(name, () => Promise.reject(new Error(name)), { retry: { attempts: 2, delayMs: 60_000 } }).catch((error) => (error instanceof StepFailed ? error.message : Promise.reject(error))),
+      (run) =>
+        run
+          .step(name, () => Promise.reject(new Error(name)), { retry: { attempts: 2, delayMs: 60_000 } })
+          .catch((error) => (error instanceof StepFailed ? error.message : Promise.reject(error))),
       (run) => run.sleep(name, ms),
       (run) => run.inbox(name, { waitMs: ms }),
     ];
@@ -49,7 +53,8 @@ for (let seed = 0; seed < Number(process.env.RANDOM_AGENTS ?? 2); seed++) {
   it(`seed ${seed}`, async () => {
     const { main, children } = generate(seed);
     const { points } = await crashTest((effect) => (run) => main(run, effect), {
-      agents: (effect) => Object.fromEntries(Object.entries(children).map(([name, child]) => [name, (run) => child(run, effect)])),
+      agents: (effect) =>
+        Object.fromEntries(Object.entries(children).map(([name, child]) => [name, (run) => child(run, effect)])),
     });
     assert.ok(points >= 3);
   });

@@ -53,16 +53,38 @@ describe("record", () => {
     assert.deepEqual(events[tail - 1], { type: "RUN_FINISHED", result: { ok: true }, ...ids });
     assert.equal(events.filter(({ type }) => /^RUN_/.test(type)).length, 2);
     const { messages } = await log.thread("chat-1");
-    assert.deepEqual(messages.map(({ role }) => role), ["user", "reasoning", "assistant", "tool", "assistant"]);
+    assert.deepEqual(
+      messages.map(({ role }) => role),
+      ["user", "reasoning", "assistant", "tool", "assistant"],
+    );
   });
 
   it("takes every kind of source", async () => {
     const event = { type: "CUSTOM", name: "n", value: 1 };
     /** @type {any[]} */
     const sources = [
-      [event], new Set([event]), Promise.resolve([event]), async () => [event], (async function* () { yield event; })(),
-      new ReadableStream({ start(c) { c.enqueue(event); c.close(); } }),
-      { getReader: () => new ReadableStream({ start(c) { c.enqueue(event); c.close(); } }).getReader() },
+      [event],
+      new Set([event]),
+      Promise.resolve([event]),
+      async () => [event],
+      (async function* () {
+        yield event;
+      })(),
+      new ReadableStream({
+        start(c) {
+          c.enqueue(event);
+          c.close();
+        },
+      }),
+      {
+        getReader: () =>
+          new ReadableStream({
+            start(c) {
+              c.enqueue(event);
+              c.close();
+            },
+          }).getReader(),
+      },
     ];
     for (const source of sources) {
       const run = await log.record(source);
@@ -73,15 +95,23 @@ describe("record", () => {
 
   it("keeps events as they were when the source sent them", async () => {
     const event = { type: "CUSTOM", name: "counter", value: 0 };
-    const run = await log.record((function* () { for (; event.value < 2500; event.value++) yield event; })());
+    const run = await log.record(
+      (function* () {
+        for (; event.value < 2500; event.value++) yield event;
+      })(),
+    );
     await run.done;
-    assert.deepEqual((await eventsOf(run.runId)).slice(1, -1).map(({ value }) => value), Array.from({ length: 2500 }, (_, i) => i));
+    assert.deepEqual(
+      (await eventsOf(run.runId)).slice(1, -1).map(({ value }) => value),
+      Array.from({ length: 2500 }, (_, i) => i),
+    );
   });
 
   it("writes large events, and halves of surrogate pairs", async () => {
     const large = "ü".repeat(3_000_000);
     const run = await log.record([
-      { type: "TEXT_MESSAGE_START", messageId: "m" }, ...["\ud83d", "\ude80", large].map((delta) => ({ type: "TEXT_MESSAGE_CONTENT", messageId: "m", delta })),
+      { type: "TEXT_MESSAGE_START", messageId: "m" },
+      ...["\ud83d", "\ude80", large].map((delta) => ({ type: "TEXT_MESSAGE_CONTENT", messageId: "m", delta })),
       { type: "TEXT_MESSAGE_END", messageId: "m" },
     ]);
     assert.equal((await run.done).status, "completed");
@@ -94,10 +124,12 @@ describe("record", () => {
     /** @type {(value: unknown) => void} */
     let open = () => {};
     const closed = new Promise((done) => (open = done));
-    const slow = runlog(cluster.urls, { fetch: async (url, init) => {
-      if (String(url).endsWith("/events")) await closed;
-      return fetch(url, init);
-    } });
+    const slow = runlog(cluster.urls, {
+      fetch: async (url, init) => {
+        if (String(url).endsWith("/events")) await closed;
+        return fetch(url, init);
+      },
+    });
     const run = await slow.record(async function* () {
       for (; sent < 10_000; sent++) yield { type: "CUSTOM", name: "n", value: sent };
     });
@@ -113,11 +145,23 @@ describe("record", () => {
 
   it("writes an error of the source into the log", async () => {
     const failure = Object.assign(new Error("the model is overloaded"), { code: "overloaded" });
-    for (const source of [async () => { throw failure; }, async function* () { yield { type: "TEXT_MESSAGE_START", messageId: "m" }; throw failure; }]) {
+    for (const source of [
+      async () => {
+        throw failure;
+      },
+      async function* () {
+        yield { type: "TEXT_MESSAGE_START", messageId: "m" };
+        throw failure;
+      },
+    ]) {
       const run = await log.record(/** @type {any} */ (source));
       const { status, error } = await run.done;
       assert.deepEqual([status, error], ["failed", failure]);
-      assert.deepEqual((await eventsOf(run.runId)).at(-1), { type: "RUN_ERROR", message: "the model is overloaded", code: "overloaded" });
+      assert.deepEqual((await eventsOf(run.runId)).at(-1), {
+        type: "RUN_ERROR",
+        message: "the model is overloaded",
+        code: "overloaded",
+      });
     }
   });
 
@@ -126,13 +170,18 @@ describe("record", () => {
     for (const [wrong, code] of /** @type {[any, string | undefined][]} */ ([
       [{ type: "TEXT_MESSAGE_CONTENT", messageId: "another", delta: "?" }, "invalid_event"],
       [{ type: "CUSTOM", name: "n", value: "x".repeat(17_000_000) }, "invalid_event"],
-      ["text", undefined], [null, undefined], [{ type: "CUSTOM", name: "n", value: 1n }, undefined],
+      ["text", undefined],
+      [null, undefined],
+      [{ type: "CUSTOM", name: "n", value: 1n }, undefined],
     ])) {
       const run = await log.record([start, wrong, start]);
       const { status, error } = await run.done;
       assert.equal(status, "failed");
       assert.equal(/** @type {any} */ (error).code, code);
-      assert.deepEqual((await eventsOf(run.runId)).map(({ type }) => type), ["RUN_STARTED", "TEXT_MESSAGE_START", "RUN_ERROR"]);
+      assert.deepEqual(
+        (await eventsOf(run.runId)).map(({ type }) => type),
+        ["RUN_STARTED", "TEXT_MESSAGE_START", "RUN_ERROR"],
+      );
     }
   });
 
@@ -151,14 +200,18 @@ describe("record", () => {
 
   it("is completed also if a renewal learns of the end before the last append has its answer", async () => {
     let renewals = 0;
-    const slow = runlog(cluster.urls, { leaseMs: 1000, fetch: async (url, init) => {
-      const response = await fetch(url, init);
-      if (init?.method === "PUT") renewals++;
-      const before = renewals;
-      if (String(init?.body).includes("RUN_FINISHED")) await until("three renewals", () => renewals >= before + 3 || init?.signal?.aborted);
-      init?.signal?.throwIfAborted();
-      return response;
-    } });
+    const slow = runlog(cluster.urls, {
+      leaseMs: 1000,
+      fetch: async (url, init) => {
+        const response = await fetch(url, init);
+        if (init?.method === "PUT") renewals++;
+        const before = renewals;
+        if (String(init?.body).includes("RUN_FINISHED"))
+          await until("three renewals", () => renewals >= before + 3 || init?.signal?.aborted);
+        init?.signal?.throwIfAborted();
+        return response;
+      },
+    });
     assert.equal((await (await slow.record([])).done).status, "completed");
   });
 
@@ -172,7 +225,10 @@ describe("record", () => {
       assert.equal(/** @type {RunlogError} */ (run.signal.reason).code, "cancelled");
       const events = await eventsOf(run.runId);
       assert.equal(events.length, tail);
-      assert.deepEqual(events.slice(-2).map(({ type }) => type), ["TEXT_MESSAGE_END", "RUN_FINISHED"]);
+      assert.deepEqual(
+        events.slice(-2).map(({ type }) => type),
+        ["TEXT_MESSAGE_END", "RUN_FINISHED"],
+      );
       await log.cancel(run.runId); // changes nothing
     }
   });
@@ -184,10 +240,13 @@ describe("record", () => {
     stop.abort();
     assert.deepEqual(await run.done, { status: "released", tail: 2 });
 
-    const next = await runlog(cluster.urls).record(({ tail, takenOver, epoch }) => {
-      assert.deepEqual([tail, takenOver, epoch], [2, true, 2]);
-      return [{ type: "TEXT_MESSAGE_END", messageId: "m" }];
-    }, { runId: run.runId, onTakeover: "continue" });
+    const next = await runlog(cluster.urls).record(
+      ({ tail, takenOver, epoch }) => {
+        assert.deepEqual([tail, takenOver, epoch], [2, true, 2]);
+        return [{ type: "TEXT_MESSAGE_END", messageId: "m" }];
+      },
+      { runId: run.runId, onTakeover: "continue" },
+    );
     assert.deepEqual(await next.done, { status: "completed", tail: 4 });
   });
 
@@ -204,7 +263,10 @@ describe("record", () => {
     const run = await log.record(() => silent(undefined), { leaseMs: 1000 });
     const { epoch } = run;
     await until("the message begins", async () => ((await log.run(run.runId))?.tail ?? 0) > 1);
-    const taken = await fetch(`${cluster.urls[1]}/v1/runs/${run.runId}/lease`, { method: "POST", body: JSON.stringify({ holder: "thief", steal: true, ifEpoch: epoch }) });
+    const taken = await fetch(`${cluster.urls[1]}/v1/runs/${run.runId}/lease`, {
+      method: "POST",
+      body: JSON.stringify({ holder: "thief", steal: true, ifEpoch: epoch }),
+    });
     assert.equal(taken.status, 200);
     const { status, error } = await run.done;
     assert.deepEqual([status, /** @type {any} */ (error).code], ["fenced", "fenced"]);
@@ -212,7 +274,8 @@ describe("record", () => {
   });
 
   it("rejects if it cannot have the run", async () => {
-    const code = (/** @type {string} */ code) => (/** @type {unknown} */ e) => e instanceof RunlogError && e.code === code && e.status === 409;
+    const code = (/** @type {string} */ code) => (/** @type {unknown} */ e) =>
+      e instanceof RunlogError && e.code === code && e.status === 409;
     const stop = new AbortController();
     const run = await log.record(({ signal }) => silent(signal), { threadId: "busy", signal: stop.signal });
     const { runId } = run;
@@ -227,9 +290,19 @@ describe("record", () => {
     await sleep(50); // so that it probably waits
     stop.abort();
     assert.equal((await (await next).done).status, "completed");
-    assert.deepEqual((await eventsOf(runId)).slice(-2).map(({ type }) => type), ["TEXT_MESSAGE_END", "RUN_FINISHED"]);
+    assert.deepEqual(
+      (await eventsOf(runId)).slice(-2).map(({ type }) => type),
+      ["TEXT_MESSAGE_END", "RUN_FINISHED"],
+    );
     await assert.rejects(log.record([], { runId }), code("run_ended"));
-    await assert.rejects(runlog("http://127.0.0.1:1", { fetch: async () => { throw new TypeError("refused"); } }).record([], { signal: AbortSignal.timeout(300) }), { name: "TimeoutError" });
+    await assert.rejects(
+      runlog("http://127.0.0.1:1", {
+        fetch: async () => {
+          throw new TypeError("refused");
+        },
+      }).record([], { signal: AbortSignal.timeout(300) }),
+      { name: "TimeoutError" },
+    );
   });
 });
 
@@ -239,7 +312,8 @@ describe("tail", () => {
     const { tail } = await run.done;
     const all = await eventsOf(run.runId);
     for (const after of [-1, 0, 5, tail - 2, tail - 1]) {
-      for (const live of [true, false]) assert.deepEqual(await eventsOf(run.runId, { after, live }), all.slice(after + 1));
+      for (const live of [true, false])
+        assert.deepEqual(await eventsOf(run.runId, { after, live }), all.slice(after + 1));
     }
     await assert.rejects(eventsOf("no-such-run"), { code: "run_not_found", status: 404 });
     assert.equal(await log.run("no-such-run"), null);
@@ -248,7 +322,10 @@ describe("tail", () => {
   it("throws the reason of its signal", async () => {
     const stop = new AbortController();
     const run = await log.record(({ signal }) => silent(signal), { leaseMs: 1000 }); // a renewal notices the cancel
-    const reading = (async () => { for await (const { offset } of log.tail(run.runId, { signal: stop.signal })) if (offset === 1) stop.abort(new Error("enough")); })();
+    const reading = (async () => {
+      for await (const { offset } of log.tail(run.runId, { signal: stop.signal }))
+        if (offset === 1) stop.abort(new Error("enough"));
+    })();
     await assert.rejects(reading, /enough/);
     await log.cancel(run.runId, { withinMs: 0 });
     assert.equal((await run.done).status, "cancelled");
@@ -260,16 +337,21 @@ describe("tail", () => {
     let streams = 0;
     /** @type {string[]} */
     const retried = [];
-    const broken = runlog(cluster.urls, { onRetry: ({ code }) => retried.push(code), fetch: async (...request) => {
-      if (++streams % 3 === 0) throw new TypeError("refused");
-      const response = await fetch(...request);
-      let bytes = 3000; // of each answer
-      const cut = new TransformStream({ transform(chunk, controller) {
-        controller.enqueue(chunk.subarray(0, bytes));
-        if ((bytes -= chunk.length) < 0) controller.error(new Error("broken"));
-      } });
-      return new Response(response.body?.pipeThrough(cut), response);
-    } });
+    const broken = runlog(cluster.urls, {
+      onRetry: ({ code }) => retried.push(code),
+      fetch: async (...request) => {
+        if (++streams % 3 === 0) throw new TypeError("refused");
+        const response = await fetch(...request);
+        let bytes = 3000; // of each answer
+        const cut = new TransformStream({
+          transform(chunk, controller) {
+            controller.enqueue(chunk.subarray(0, bytes));
+            if ((bytes -= chunk.length) < 0) controller.error(new Error("broken"));
+          },
+        });
+        return new Response(response.body?.pipeThrough(cut), response);
+      },
+    });
     const read = [];
     for await (const { event } of broken.tail(run.runId)) read.push(event);
     assert.deepEqual(read, await eventsOf(run.runId));
@@ -286,12 +368,19 @@ describe("runlog", () => {
   });
 
   it("explains an answer that is not from runlog", async () => {
-    const proxy = runlog("http://proxy.test/base/", { headers: async () => ({ Authorization: "Bearer t" }), fetch: async (url, init) => {
-      assert.equal(String(url), "http://proxy.test/base/v1/runs/r?consistency=linearizable");
-      assert.equal(/** @type {any} */ (init).headers.Authorization, "Bearer t");
-      return new Response("<h1>Not here</h1>", { status: 404 });
-    } });
-    await assert.rejects(proxy.run("r"), { code: "unreachable", status: 404, message: /not from a runlog node.*Not here/ });
+    const proxy = runlog("http://proxy.test/base/", {
+      headers: async () => ({ Authorization: "Bearer t" }),
+      fetch: async (url, init) => {
+        assert.equal(String(url), "http://proxy.test/base/v1/runs/r?consistency=linearizable");
+        assert.equal(/** @type {any} */ (init).headers.Authorization, "Bearer t");
+        return new Response("<h1>Not here</h1>", { status: 404 });
+      },
+    });
+    await assert.rejects(proxy.run("r"), {
+      code: "unreachable",
+      status: 404,
+      message: /not from a runlog node.*Not here/,
+    });
   });
 });
 
@@ -311,6 +400,8 @@ describe("access", () => {
     assert.deepEqual(await Promise.all([renewing.run("r"), renewing.run("r")]), [{ runId: "r" }, { runId: "r" }]);
     assert.deepEqual([sent, asked], [["Bearer 1", "Bearer 1", "Bearer 2", "Bearer 2"], 2]);
     await assert.rejects(runlog("http://node", { fetch: node, access: "key" }).run("r"), { code: "unauthenticated" });
-    await assert.rejects(runlog("http://node", { fetch: node, access: () => "old" }).run("r"), { code: "unauthenticated" });
+    await assert.rejects(runlog("http://node", { fetch: node, access: () => "old" }).run("r"), {
+      code: "unauthenticated",
+    });
   });
 });

@@ -22,8 +22,10 @@ const marked = (status, first) => `<${status} ${first} ${crypto.randomUUID()}>`.
  * @param {import("node:test").TestContext} t
  */
 function behindProxy(t) {
-  const seen = new Set(), late = new Map();
-  let skew = 0, rejects = false;
+  const seen = new Set(),
+    late = new Map();
+  let skew = 0,
+    rejects = false;
   for (const clock of [Date, performance]) {
     const real = clock.now.bind(clock);
     t.mock.method(clock, "now", () => real() + skew);
@@ -41,7 +43,7 @@ function behindProxy(t) {
       return answer;
     }
     const status = Number(marks.find((mark) => mark.includes("stops") || seen.has(mark))?.slice(1, 4));
-    if (status) return (rejects ||= status !== 413), new Response("Blocked", { status });
+    if (status) return ((rejects ||= status !== 413), new Response("Blocked", { status }));
     for (const mark of marks) seen.add(mark);
     const isShared = String(url).endsWith("/v1/append"); // it has a line for each run
     for (const body of isShared ? String(init?.body).split(/(?<=\n)/) : [String(init?.body)]) {
@@ -57,10 +59,15 @@ function behindProxy(t) {
 }
 
 /** @param {Promise<unknown>} step */
-const outcomeOf = (step) => step.then(() => "stored", (error) => /too_large/.exec(error.message)?.[0] ?? error);
+const outcomeOf = (step) =>
+  step.then(
+    () => "stored",
+    (error) => /too_large/.exec(error.message)?.[0] ?? error,
+  );
 
 it("a step has the outcome that is stored, and runs once", async (t) => {
-  const log = behindProxy(t), agent = "checked";
+  const log = behindProxy(t),
+    agent = "checked";
   /** @type {Record<string, (run: any, text: string) => Promise<unknown>>} */
   const writes = {
     step: (run, text) => run.step("work", () => text),
@@ -68,17 +75,32 @@ it("a step has the outcome that is stored, and runs once", async (t) => {
     call: (run, text) => run.call("child", { state: text }, { agent }),
     defer: (run, text) => run.defer("child", { state: text }, { agent }),
   };
-  const children = runlog(cluster.urls), serving = children.serve(() => 1, { agent });
+  const children = runlog(cluster.urls),
+    serving = children.serve(() => 1, { agent });
   t.after(() => Promise.all([children.close(), serving]));
-  await Promise.all(Object.entries(writes).flatMap(([kind, write]) => [413, 403, 200].flatMap((status) => /** @type {const} */ (["passes", "stops", "late"]).map(async (first) => {
-    const run = await log.record(async (run) => [await outcomeOf(write(run, marked(status, first))), await run.step("next", () => 2)]);
-    const { status: end, result, tail, error } = await run.done;
-    const mayArrive = first === "late" || (first === "stops" && status === 200);
-    if (mayArrive && (kind === "call" || kind === "defer")) assert.match(`${end} ${error}`, /^failed .* may still create the child/);
-    else assert.deepEqual([kind, status, end, result], [kind, status, "completed", [first === "passes" ? "stored" : "too_large", 2]]);
-    const stored = await children.run(run.runId);
-    assert.deepEqual([end, tail], [stored?.status, stored?.tail]);
-  }))));
+  await Promise.all(
+    Object.entries(writes).flatMap(([kind, write]) =>
+      [413, 403, 200].flatMap((status) =>
+        /** @type {const} */ (["passes", "stops", "late"]).map(async (first) => {
+          const run = await log.record(async (run) => [
+            await outcomeOf(write(run, marked(status, first))),
+            await run.step("next", () => 2),
+          ]);
+          const { status: end, result, tail, error } = await run.done;
+          const mayArrive = first === "late" || (first === "stops" && status === 200);
+          if (mayArrive && (kind === "call" || kind === "defer"))
+            assert.match(`${end} ${error}`, /^failed .* may still create the child/);
+          else
+            assert.deepEqual(
+              [kind, status, end, result],
+              [kind, status, "completed", [first === "passes" ? "stored" : "too_large", 2]],
+            );
+          const stored = await children.run(run.runId);
+          assert.deepEqual([end, tail], [stored?.status, stored?.tail]);
+        }),
+      ),
+    ),
+  );
 });
 
 it("the end of a run counts if it is stored", async (t) => {
@@ -90,5 +112,8 @@ it("the end of a run counts if it is stored", async (t) => {
 it("a question is too large only if no attempt can have created its run", async (t) => {
   const log = behindProxy(t);
   await assert.rejects(log.ask({ state: marked(413, "stops") }), { code: "too_large" });
-  await assert.rejects(log.ask({ state: marked(413, "passes") }), { code: "unreachable", message: /may have been carried out/ });
+  await assert.rejects(log.ask({ state: marked(413, "passes") }), {
+    code: "unreachable",
+    message: /may have been carried out/,
+  });
 });

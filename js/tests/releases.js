@@ -3,7 +3,8 @@ import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 
 /** @param {string} name @param {(string | number)[]} args */
-const script = (name, ...args) => execFileSync(join(import.meta.dirname, "../../scripts", name), args.map(String), { encoding: "utf8" }).trim();
+const script = (name, ...args) =>
+  execFileSync(join(import.meta.dirname, "../../scripts", name), args.map(String), { encoding: "utf8" }).trim();
 
 /** lastRelease returns the level of the newest release. */
 export const lastRelease = () => Number(script("releases.sh").split("\n").at(-1));

@@ -17,8 +17,10 @@ after(() => cluster?.stop());
  * @param {string[]} silent
  */
 async function drainBeside(...silent) {
-  const agent = silent.join("-"), [url] = cluster.urls;
-  let began = false, isSilent = false;
+  const agent = silent.join("-"),
+    [url] = cluster.urls;
+  let began = false,
+    isSilent = false;
   /** @type {string[]} */
   const timedOut = [];
   const log = runlog(["http://first.test", "http://second.test"], {
@@ -33,10 +35,13 @@ async function drainBeside(...silent) {
     },
   });
   const { runId } = await log.ask({}, { agent });
-  const served = log.serve(async (run) => {
-    await run.step("first", () => ((began = true), until("the silence", () => isSilent)), { repeat: false });
-    await run.step("second", () => {});
-  }, { agent, onEnd() {} });
+  const served = log.serve(
+    async (run) => {
+      await run.step("first", () => ((began = true), until("the silence", () => isSilent)), { repeat: false });
+      await run.step("second", () => {});
+    },
+    { agent, onEnd() {} },
+  );
   await until("the step", () => began);
   isSilent = true;
   await Promise.all([log.drain({ withinMs: silent.length === 1 ? 600_000 : 0 }), served]);
@@ -47,7 +52,10 @@ describe("a drain", { concurrency: true }, () => {
   it("leaves a silent node, stores the running step and releases the run", async () => {
     const { runId, ...rest } = await drainBeside("first.test");
     assert.deepEqual(rest, { timedOut: [], lease: "released" });
-    assert.deepEqual((await wholeRecordsOf(cluster.urls[0], runId)).flatMap(({ step }) => step ?? []), ["first#1"]);
+    assert.deepEqual(
+      (await wholeRecordsOf(cluster.urls[0], runId)).flatMap(({ step }) => step ?? []),
+      ["first#1"],
+    );
   });
 
   it("ends although all nodes are silent", async () => {

@@ -23,7 +23,16 @@ async function clusterOf(t, agent) {
 }
 
 /** @param {string} code uses testCluster in another process @param {Record<string, string>} [env] */
-const inProcess = (code, env) => promisify(execFile)(process.execPath, ["--input-type=module", "-e", `import { testCluster } from "${new URL("../testing.js", import.meta.url)}"; ${code}`], { env: { ...process.env, ...env } });
+const inProcess = (code, env) =>
+  promisify(execFile)(
+    process.execPath,
+    [
+      "--input-type=module",
+      "-e",
+      `import { testCluster } from "${new URL("../testing.js", import.meta.url)}"; ${code}`,
+    ],
+    { env: { ...process.env, ...env } },
+  );
 
 describe("a skip", { concurrency: 3 }, () => {
   it("jumps with a warning if a step does not end", async (t) => {
@@ -41,7 +50,9 @@ describe("a skip", { concurrency: 3 }, () => {
     const done = [];
     const { log, skip } = await clusterOf(t, async (run) => {
       await run.sleep("bake", 8 * hour);
-      await run.step("deliver", ({ attempt }) => (done.push(`attempt ${attempt}`), assert.equal(attempt, 2)), { retry: { attempts: 2, delayMs: 60_000 } });
+      await run.step("deliver", ({ attempt }) => (done.push(`attempt ${attempt}`), assert.equal(attempt, 2)), {
+        retry: { attempts: 2, delayMs: 60_000 },
+      });
       await run.sleep("short", 4000); // the host keeps this wait
       return "delivered";
     });
@@ -71,12 +82,19 @@ describe("a skip", { concurrency: 3 }, () => {
   it("starts delayed runs, and ends runs at their timeout", async (t) => {
     const { log, skip } = await clusterOf(t, (run) => (run.input.sleeps ? run.sleep("long", 9 * hour) : "started"));
     await skip(24 * hour); // later times keep their distance
-    const delayed = await log.ask({}, { startAt: new Date(Date.now() + hour) }), slow = await log.ask({ sleeps: true }, { timeoutMs: hour });
+    const delayed = await log.ask({}, { startAt: new Date(Date.now() + hour) }),
+      slow = await log.ask({ sleeps: true }, { timeoutMs: hour });
     await skip(hour / 2);
-    assert.deepEqual([(await log.run(delayed.runId))?.status, (await log.run(slow.runId))?.status], ["running", "running"]);
+    assert.deepEqual(
+      [(await log.run(delayed.runId))?.status, (await log.run(slow.runId))?.status],
+      ["running", "running"],
+    );
     await skip(hour);
     assert.equal(await log.result(delayed.runId), "started");
-    await assert.rejects(log.result(slow.runId), (/** @type {any} */ error) => error.problem.run.error.code === "run_timeout");
+    await assert.rejects(
+      log.result(slow.runId),
+      (/** @type {any} */ error) => error.problem.run.error.code === "run_timeout",
+    );
   });
 
   it("lets a question expire, also one from after a skip", async (t) => {
@@ -95,7 +113,8 @@ describe("a skip", { concurrency: 3 }, () => {
 
   it("refuses what is no duration", async (t) => {
     const { skip } = await clusterOf(t);
-    for (const ms of [-1, NaN, "8h", undefined]) await assert.rejects(skip(/** @type {any} */ (ms)), /argument of skip/);
+    for (const ms of [-1, NaN, "8h", undefined])
+      await assert.rejects(skip(/** @type {any} */ (ms)), /argument of skip/);
   });
 });
 
@@ -103,8 +122,17 @@ describe("testCluster", { concurrency: 2 }, () => {
   it("ends with its process", async () => {
     const { stdout } = await inProcess("console.log((await testCluster()).url);");
     assert.match(stdout, /^http:\/\/127\.0\.0\.1:\d+\n$/);
-    await until("the end of the node", () => fetch(`${stdout.trim()}/readyz`).then(() => false, () => true));
+    await until("the end of the node", () =>
+      fetch(`${stdout.trim()}/readyz`).then(
+        () => false,
+        () => true,
+      ),
+    );
   });
 
-  it("says how to get the program", () => assert.rejects(inProcess("await testCluster();", { RUNLOG_BINARY: "", PATH: "" }), /cannot start runlog[^@]*RUNLOG_BINARY[^@]*make build/));
+  it("says how to get the program", () =>
+    assert.rejects(
+      inProcess("await testCluster();", { RUNLOG_BINARY: "", PATH: "" }),
+      /cannot start runlog[^@]*RUNLOG_BINARY[^@]*make build/,
+    ));
 });

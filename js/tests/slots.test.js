@@ -15,7 +15,12 @@ it("thousands of calls at once need fewer than 1,024 files", async (t) => {
     const asked = await Promise.all(Array.from({ length: 1500 }, () => log.ask({}, { agent: "many" })));
     await Promise.all(asked.map(({ runId }) => log.cancel(runId)));
     console.log(new Set(asked.map(({ runId }) => runId)).size);`;
-  const { stdout } = await promisify(execFile)("sh", ["-c", 'ulimit -n 1024 && exec "$0" --input-type=module -e "$1"', process.execPath, program]);
+  const { stdout } = await promisify(execFile)("sh", [
+    "-c",
+    'ulimit -n 1024 && exec "$0" --input-type=module -e "$1"',
+    process.execPath,
+    program,
+  ]);
   assert.match(stdout, /1500/);
 });
 
@@ -23,10 +28,13 @@ it("thousands of calls at once need fewer than 1,024 files", async (t) => {
 function heldNodes() {
   /** @type {{ headers: Headers, answer: (response: Response) => void }[]} */
   const sent = [];
-  const nodes = new Nodes(["http://127.0.0.1:1"], { fetch: (_, init) => new Promise((answer) => sent.push({ headers: new Headers(init?.headers), answer })) });
+  const nodes = new Nodes(["http://127.0.0.1:1"], {
+    fetch: (_, init) => new Promise((answer) => sent.push({ headers: new Headers(init?.headers), answer })),
+  });
   /** @param {string} path @param {import("../src/cluster/nodes.js").Init} [init] */
   const send = (path, init) => nodes.send(path, { method: "POST", attemptMs: 600_000, ...init }, () => "ok");
-  const fill = (/** @type {Parameters<typeof send>} */ ...request) => Array.from({ length: 64 }, () => send(...request));
+  const fill = (/** @type {Parameters<typeof send>} */ ...request) =>
+    Array.from({ length: 64 }, () => send(...request));
   const answer = async (/** @type {number} */ count, status = 200) => {
     await until(`${count} requests`, () => sent.length >= count);
     assert.equal(sent.length, count);
@@ -36,10 +44,17 @@ function heldNodes() {
 }
 
 it("renewals, cancels, appends and reads pass waiting writes, and polls take no slot", async () => {
-  const { send, fill, answer } = heldNodes(), stop = new AbortController();
+  const { send, fill, answer } = heldNodes(),
+    stop = new AbortController();
   const calls = [...fill("/v1/runs"), ...fill("/v1/runs/r", { method: "GET", polls: true })];
   const aborted = fill("/v1/runs", { signal: stop.signal }).map((call) => assert.rejects(call, { name: "AbortError" }));
-  calls.push(send("/v1/runs"), send("/v1/leases"), send("/v1/runs/r/cancel"), send("/v1/runs/r/events"), send("/v1/runs/r", { method: "GET" }));
+  calls.push(
+    send("/v1/runs"),
+    send("/v1/leases"),
+    send("/v1/runs/r/cancel"),
+    send("/v1/runs/r/events"),
+    send("/v1/runs/r", { method: "GET" }),
+  );
   stop.abort();
   await Promise.all(aborted);
   await answer(128 + 4);
@@ -48,7 +63,8 @@ it("renewals, cancels, appends and reads pass waiting writes, and polls take no 
 });
 
 it("the wait for a slot uses no patience, and shifts no start time", async (t) => {
-  const { send, fill, answer } = heldNodes(), later = Date.now() + 100_000;
+  const { send, fill, answer } = heldNodes(),
+    later = Date.now() + 100_000;
   const calls = [...fill("/v1/runs"), send("/v1/runs", { sendsClock: true })];
   t.mock.method(Date, "now", () => later);
   await answer(64);
@@ -59,8 +75,11 @@ it("the wait for a slot uses no patience, and shifts no start time", async (t) =
 });
 
 it("an outage also fails the requests that wait", async (t) => {
-  const { fill, answer } = heldNodes(), later = Date.now() + 100_000;
-  const calls = [...fill("/v1/runs"), ...fill("/v1/runs"), ...fill("/v1/runs")].map((call) => assert.rejects(call, { code: "unreachable" }));
+  const { fill, answer } = heldNodes(),
+    later = Date.now() + 100_000;
+  const calls = [...fill("/v1/runs"), ...fill("/v1/runs"), ...fill("/v1/runs")].map((call) =>
+    assert.rejects(call, { code: "unreachable" }),
+  );
   t.mock.method(Date, "now", () => later);
   await answer(64, 502);
   await Promise.all(calls);

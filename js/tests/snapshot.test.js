@@ -24,21 +24,37 @@ function generator(seed) {
   /** @returns {unknown} */
   const value = (depth = 0) => {
     const some = () => Array.from({ length: pick([0, 1, 3]) }, () => value(depth + 1));
-    return pick(/** @type {Array<() => unknown>} */ ([
-      next, key, () => pick([null, undefined, true, NaN, -Infinity, 12345678901234567890n]), () => new Date(Math.floor(next() * 1e12)),
-      () => new Set([key(), key()]), () => Uint8Array.of(1, next() * 256),
-      ...(depth < 3 ? [some, some, () => Object.fromEntries(some().map((one) => [key(), one])), () => new Map(some().map((one, i) => [pick([i, key()]), one]))] : []),
-    ]))();
+    return pick(
+      /** @type {Array<() => unknown>} */ ([
+        next,
+        key,
+        () => pick([null, undefined, true, NaN, -Infinity, 12345678901234567890n]),
+        () => new Date(Math.floor(next() * 1e12)),
+        () => new Set([key(), key()]),
+        () => Uint8Array.of(1, next() * 256),
+        ...(depth < 3
+          ? [
+              some,
+              some,
+              () => Object.fromEntries(some().map((one) => [key(), one])),
+              () => new Map(some().map((one, i) => [pick([i, key()]), one])),
+            ]
+          : []),
+      ]),
+    )();
   };
   /** @param {any} place */
   const change = (place) => {
     if (place instanceof Date) return void place.setTime(7);
     if (place instanceof Set) return void (place.delete(key()) || place.add(next()));
     if (place instanceof Uint8Array) return void place[0]++;
-    const inner = (place instanceof Map ? [...place.values()] : Object.values(place)).filter((one) => typeof one === "object" && one !== null);
+    const inner = (place instanceof Map ? [...place.values()] : Object.values(place)).filter(
+      (one) => typeof one === "object" && one !== null,
+    );
     if (inner.length > 0 && next() < 0.6) change(pick(inner));
     else if (place instanceof Map) void (place.delete(key()) || place.set(key(), value(2)));
-    else if (Array.isArray(place)) pick([() => place.push(value(2)), () => place.shift(), () => place.reverse(), () => place.splice(0)])();
+    else if (Array.isArray(place))
+      pick([() => place.push(value(2)), () => place.shift(), () => place.reverse(), () => place.splice(0)])();
     else pick([() => delete place[key()], () => (place[key()] = value(1))])();
   };
   return { root: () => ({ a: value(), b: value(), c: [value(), value()] }), change };

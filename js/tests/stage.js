@@ -31,9 +31,12 @@ export async function until(what, is) {
  * @param {number} port
  * @returns {Promise<import("node:net").Server | undefined>}
  */
-const listen = (port) => new Promise((done) => {
-  const server = createServer().on("error", () => done(undefined)).listen(port, "127.0.0.1", () => done(server.unref()));
-});
+const listen = (port) =>
+  new Promise((done) => {
+    const server = createServer()
+      .on("error", () => done(undefined))
+      .listen(port, "127.0.0.1", () => done(server.unref()));
+  });
 
 /** @param {number} port */
 async function isFree(port) {
@@ -45,7 +48,7 @@ async function isFree(port) {
 const portRanges = (async function* () {
   for (let i = 0; i < 84; i++) {
     const block = 10_240 + 256 * ((process.pid + i) % 84);
-    if (!await listen(block)) continue;
+    if (!(await listen(block))) continue;
     for (let first = block + 1; first + 6 <= block + 256; first += 6) {
       if ((await Promise.all([0, 1, 2, 3, 4, 5].map((n) => isFree(first + n)))).every(Boolean)) yield first;
     }
@@ -56,7 +59,8 @@ const portRanges = (async function* () {
  * freePorts returns the first of six free ports. No other test gets them while this process runs. They are below the ports
  * that the kernel gives to outgoing connections.
  */
-export const freePorts = async () => (await portRanges.next()).value ?? Promise.reject(new Error("other processes have all ports"));
+export const freePorts = async () =>
+  (await portRanges.next()).value ?? Promise.reject(new Error("other processes have all ports"));
 
 /** @param {Process} child */
 const runs = (child) => child.exitCode === null && child.signalCode === null;
@@ -83,7 +87,9 @@ let leftoversTimer;
  * that a test has left behind would keep the process alive for ever.
  */
 function endLeftovers() {
-  console.error(`The last cluster has stopped, but this process still has: ${process.getActiveResourcesInfo().join(", ")}`);
+  console.error(
+    `The last cluster has stopped, but this process still has: ${process.getActiveResourcesInfo().join(", ")}`,
+  );
   process.emit("beforeExit", 0); // node:test now fails the tests that have not ended. `exit` alone would hide them
   setTimeout(() => process.exit(), 1000).unref();
 }
@@ -91,9 +97,13 @@ function endLeftovers() {
 /** provideBinary returns RUNLOG_BINARY, where the test kit also looks. If that is not set, it builds the program and sets it. */
 export function provideBinary() {
   if (process.env.RUNLOG_BINARY) return process.env.RUNLOG_BINARY;
-  const dir = mkdtempSync(join(tmpdir(), "runlog-js-")), binary = join(dir, "runlog");
+  const dir = mkdtempSync(join(tmpdir(), "runlog-js-")),
+    binary = join(dir, "runlog");
   process.once("exit", () => rmSync(dir, { recursive: true, force: true }));
-  execFileSync("go", ["build", "-o", binary, "./cmd/runlog"], { cwd: resolve(import.meta.dirname, "../.."), stdio: "inherit" });
+  execFileSync("go", ["build", "-o", binary, "./cmd/runlog"], {
+    cwd: resolve(import.meta.dirname, "../.."),
+    stdio: "inherit",
+  });
   return (process.env.RUNLOG_BINARY = binary);
 }
 
@@ -108,21 +118,48 @@ export function provideBinary() {
  * @param {string[]} [options.flags] of each node
  * @param {string} [options.binary] the runlog program.
  */
-export async function startCluster({ secure = false, archive = false, single = false, flags = [], binary = provideBinary() } = {}) {
+export async function startCluster({
+  secure = false,
+  archive = false,
+  single = false,
+  flags = [],
+  binary = provideBinary(),
+} = {}) {
   const dir = mkdtempSync(join(tmpdir(), "runlog-js-"));
   clusters.add(dir);
   clearTimeout(leftoversTimer);
   const port = await freePorts();
-  const members = (single ? [0] : [0, 1, 2]).map((i) => ({ id: `n${i + 1}`, http: `127.0.0.1:${port + i}`, raft: `127.0.0.1:${port + 3 + i}` }));
+  const members = (single ? [0] : [0, 1, 2]).map((i) => ({
+    id: `n${i + 1}`,
+    http: `127.0.0.1:${port + i}`,
+    raft: `127.0.0.1:${port + 3 + i}`,
+  }));
   const urls = members.map(({ http }) => `${secure ? "https" : "http"}://${http}`);
-  const pki = join(dir, "pki"), ca = join(pki, "n1", "ca.crt"), operator = join(pki, "operator.json");
-  const run = (/** @type {string[]} */ command, env = process.env) => execFileSync(binary, command, { env, encoding: "utf8", stdio: "pipe" }).trim();
+  const pki = join(dir, "pki"),
+    ca = join(pki, "n1", "ca.crt"),
+    operator = join(pki, "operator.json");
+  const run = (/** @type {string[]} */ command, env = process.env) =>
+    execFileSync(binary, command, { env, encoding: "utf8", stdio: "pipe" }).trim();
   const asOperator = (/** @type {string[]} */ ...command) => run(command, { ...process.env, RUNLOG_ACCESS: operator });
   if (secure) run(["secure", "pki", "--out", pki, ...members.flatMap(({ id, http }) => ["--node", `${id}=${http}`])]);
   const bootstrap = members.map(({ id, raft, http }) => `${id}=${raft}@${http}`).join(",");
-  const startNode = (/** @type {typeof members[0]} */ { id, http, raft }, program = binary, ownFlags = flags) => new Node(program, join(dir, `${id}.log`),
-    ["serve", "--id", id, "--data", join(dir, id), "--http", http, "--raft", raft, "--bootstrap", bootstrap, ...(secure ? ["--secure", join(pki, id)] : []),
-      ...(archive ? ["--archive", join(dir, "archive")] : []), ...ownFlags]);
+  const startNode = (/** @type {typeof members[0]} */ { id, http, raft }, program = binary, ownFlags = flags) =>
+    new Node(program, join(dir, `${id}.log`), [
+      "serve",
+      "--id",
+      id,
+      "--data",
+      join(dir, id),
+      "--http",
+      http,
+      "--raft",
+      raft,
+      "--bootstrap",
+      bootstrap,
+      ...(secure ? ["--secure", join(pki, id)] : []),
+      ...(archive ? ["--archive", join(dir, "archive")] : []),
+      ...ownFlags,
+    ]);
   const startNodes = () => members.map((member) => startNode(member));
   let nodes = startNodes();
   const expectedIgnored = [{ route: "GET /v1/access", names: "consistency" }]; // of earlier Python hosts
@@ -146,13 +183,17 @@ export async function startCluster({ secure = false, archive = false, single = f
     /** @param {number} node from 1 to 3 */
     kill: (node) => kill(nodes[node - 1].process),
     /** @returns {Promise<number>} the node that leads, from 1 to 3 */
-    leader: () => until("a leader", async () => {
-      for (const url of urls) {
-        const headers = secure ? { Authorization: `Bearer ${cluster.root}` } : undefined;
-        const { leader } = await cluster.fetch(`${url}/v1/cluster`, { headers }).then((answer) => answer.json(), () => ({}));
-        if (leader) return Number(leader.slice(1));
-      }
-    }),
+    leader: () =>
+      until("a leader", async () => {
+        for (const url of urls) {
+          const headers = secure ? { Authorization: `Bearer ${cluster.root}` } : undefined;
+          const { leader } = await cluster.fetch(`${url}/v1/cluster`, { headers }).then(
+            (answer) => answer.json(),
+            () => ({}),
+          );
+          if (leader) return Number(leader.slice(1));
+        }
+      }),
     /** Starts all nodes again. @param {string[]} otherFlags */
     async restart(otherFlags) {
       await Promise.all(nodes.map((node) => node.stop()));
@@ -181,15 +222,21 @@ export async function startCluster({ secure = false, archive = false, single = f
       const warnings = nodes.flatMap((node) => warningsOfIgnoredNames(node.log, expectedIgnored));
       rmSync(dir, { recursive: true, force: true });
       if (clusters.delete(dir) && clusters.size === 0) leftoversTimer = setTimeout(endLeftovers, 30_000).unref();
-      if (warnings.length > 0) throw new Error(`Requests had names that their routes do not know:\n${warnings.join("\n")}`);
+      if (warnings.length > 0)
+        throw new Error(`Requests had names that their routes do not know:\n${warnings.join("\n")}`);
     },
   };
   /** @type {(url: string) => Promise<boolean>} */
-  const isReady = (url) => cluster.fetch(`${url}/readyz`).then(({ ok }) => ok, () => false);
+  const isReady = (url) =>
+    cluster.fetch(`${url}/readyz`).then(
+      ({ ok }) => ok,
+      () => false,
+    );
   try {
     await until("three ready nodes", async () => {
       const ended = nodes.find((node) => node.pid === undefined);
-      if (ended) throw new Error(`a node has ended. The end of its log:\n${readFileSync(ended.log, "utf8").slice(-4000)}`);
+      if (ended)
+        throw new Error(`a node has ended. The end of its log:\n${readFileSync(ended.log, "utf8").slice(-4000)}`);
       return (await Promise.all(urls.map(isReady))).every(Boolean);
     });
   } catch (error) {
@@ -253,21 +300,31 @@ class Node {
  * @returns {typeof fetch}
  */
 function fetchTrusting(ca) {
-  return (url, { method, headers, body, signal } = {}) => new Promise((done, failed) => {
-    const sent = request(String(url), { method, headers: /** @type {any} */ (headers), signal: signal ?? undefined, ca: readFileSync(ca) }, (answer) => {
-      const { statusCode: status = 0 } = answer;
-      const stream = new ReadableStream({
-        start(controller) {
-          answer.on("data", (data) => controller.enqueue(new Uint8Array(data)));
-          answer.on("end", () => controller.close());
-          answer.on("error", (error) => controller.error(error));
+  return (url, { method, headers, body, signal } = {}) =>
+    new Promise((done, failed) => {
+      const sent = request(
+        String(url),
+        { method, headers: /** @type {any} */ (headers), signal: signal ?? undefined, ca: readFileSync(ca) },
+        (answer) => {
+          const { statusCode: status = 0 } = answer;
+          const stream = new ReadableStream({
+            start(controller) {
+              answer.on("data", (data) => controller.enqueue(new Uint8Array(data)));
+              answer.on("end", () => controller.close());
+              answer.on("error", (error) => controller.error(error));
+            },
+            cancel: () => void answer.destroy(),
+          });
+          done(
+            new Response(status === 204 || status === 304 ? null : stream, {
+              status,
+              headers: /** @type {any} */ (answer.headers),
+            }),
+          );
         },
-        cancel: () => void answer.destroy(),
-      });
-      done(new Response(status === 204 || status === 304 ? null : stream, { status, headers: /** @type {any} */ (answer.headers) }));
+      );
+      sent.on("error", failed).end(body);
     });
-    sent.on("error", failed).end(body);
-  });
 }
 
 /**
@@ -292,7 +349,8 @@ export function failingFetch(fault) {
  * @param {string} code
  * @param {string} [detail]
  */
-export const refusal = (status, code, detail = code) => Response.json({ type: `urn:runlog:problem:${code}`, status, code, detail }, { status });
+export const refusal = (status, code, detail = code) =>
+  Response.json({ type: `urn:runlog:problem:${code}`, status, code, detail }, { status });
 
 /** `make fresh` sets this number to get other cases. A test that does not draw with `random` adds it to its seeds. */
 export const seedOffset = Number(process.env.RUNLOG_SEED_OFFSET ?? 0);

@@ -40,10 +40,15 @@ it("steps and serve wait for the end of a rolling upgrade, and agents with event
   async function answerWithEvents(threadId) {
     const { runId } = await log.ask({ messages: [{ id: "q", role: "user", content: "Hi" }] }, { threadId });
     for (const host of [runlog(cluster.urls), runlog(cluster.urls)]) {
-      await (await host.record(async function* ({ epoch }) {
-        yield { type: "CUSTOM", name: "heard", value: 1 };
-        if (epoch === 1) await host.close();
-      }, { runId })).done;
+      await (
+        await host.record(
+          async function* ({ epoch }) {
+            yield { type: "CUSTOM", name: "heard", value: 1 };
+            if (epoch === 1) await host.close();
+          },
+          { runId },
+        )
+      ).done;
     }
     await until("the answer", async () => (await log.run(runId))?.status === "completed");
   }
@@ -55,7 +60,10 @@ it("steps and serve wait for the end of a rolling upgrade, and agents with event
   const warn = t.mock.method(console, "warn", () => {});
   const asked = await log.ask({}, { threadId: "served", takeoverMs: 600_000 });
   const serving = log.serve(() => [], { prefix: "served" });
-  await assert.rejects(log.ask({}, { threadId: "named", agent: "billing" }), { code: "upgrade_pending", message: /the option agent needs/ });
+  await assert.rejects(log.ask({}, { threadId: "named", agent: "billing" }), {
+    code: "upgrade_pending",
+    message: /the option agent needs/,
+  });
   await assert.rejects(log.deleteThread("named", { children: true }), { code: "upgrade_pending" });
   assert.deepEqual((await log.thread("named")).runs, []);
   await until("the warning", () => warn.mock.callCount() > 0);
@@ -64,13 +72,21 @@ it("steps and serve wait for the end of a rolling upgrade, and agents with event
   for (const node of [1, 2, 3]) {
     assert.deepEqual([calls, (await log.run("waits"))?.tail], [0, 1]);
     await cluster.kill(node);
-    await until("the node is back", () => fetch(`${cluster.urls[node - 1]}/readyz`).then(({ ok }) => ok, () => false));
+    await until("the node is back", () =>
+      fetch(`${cluster.urls[node - 1]}/readyz`).then(
+        ({ ok }) => ok,
+        () => false,
+      ),
+    );
     if (node > 1) continue;
     await until("the answer of a new node", () => refusals.has("upgrade_pending"));
     await answerWithEvents("mixed");
   }
   const { status, result } = await run.done;
-  assert.deepEqual([status, result, await recordsOf(cluster.urls[0], "waits")], ["completed", 1, [{ begin: "count#1" }, { step: "count#1", value: 1 }]]);
+  assert.deepEqual(
+    [status, result, await recordsOf(cluster.urls[0], "waits")],
+    ["completed", 1, [{ begin: "count#1" }, { step: "count#1", value: 1 }]],
+  );
   await until("the answer of serve", async () => (await log.run(asked.runId))?.status === "completed");
   await log.close();
   await serving;

@@ -15,7 +15,11 @@ export const allowLoopback = "--webhook-allow=127.0.0.1/32";
  */
 export async function subscribe({ urls, fetch, root }, agent, url) {
   const body = JSON.stringify({ type: "webhook", webhook: { url }, ready: { agent }, lease_ttl_ms: 600_000 });
-  const answer = await fetch(`${urls[0]}/v1/stream/__ds/subscriptions/${agent}`, { method: "PUT", body, headers: root ? { Authorization: `Bearer ${root}` } : {} });
+  const answer = await fetch(`${urls[0]}/v1/stream/__ds/subscriptions/${agent}`, {
+    method: "PUT",
+    body,
+    headers: root ? { Authorization: `Bearer ${root}` } : {},
+  });
   assert.equal(answer.status, 201, await answer.text());
 }
 
@@ -29,10 +33,16 @@ export async function subscribe({ urls, fetch, root }, agent, url) {
 export async function receive(t, cluster, agent, handler) {
   const server = createServer(async (request, response) => {
     const headers = { "Webhook-Signature": String(request.headers["webhook-signature"]) };
-    const answer = await handler(new Request("http://function.test/wake", { method: "POST", headers, body: await text(request) }));
+    const answer = await handler(
+      new Request("http://function.test/wake", { method: "POST", headers, body: await text(request) }),
+    );
     response.writeHead(answer.status).end(await answer.text());
   }).listen(0, "127.0.0.1");
   t.after(() => server.close().closeAllConnections());
   await once(server, "listening");
-  await subscribe(cluster, agent, `http://127.0.0.1:${/** @type {import("node:net").AddressInfo} */ (server.address()).port}`);
+  await subscribe(
+    cluster,
+    agent,
+    `http://127.0.0.1:${/** @type {import("node:net").AddressInfo} */ (server.address()).port}`,
+  );
 }

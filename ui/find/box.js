@@ -15,8 +15,17 @@ export function searchBox(query) {
 }
 
 /** Lets the key "/" lead to the box. On the page of a run, it leads to the run's own box. */
-export const listenForSlash = () => addEventListener("keydown", (e) => {
-  if (e.key !== "/" || e.ctrlKey || e.metaKey || /** @type {Element} */ (e.target).matches("input:not([type=range]), textarea, dialog *")) return;
-  e.preventDefault();
-  /** @type {HTMLElement | null} */ (document.querySelector(".heads input") ?? document.querySelector("[role=search] input"))?.focus();
-});
+export const listenForSlash = () =>
+  addEventListener("keydown", (e) => {
+    if (
+      e.key !== "/" ||
+      e.ctrlKey ||
+      e.metaKey ||
+      /** @type {Element} */ (e.target).matches("input:not([type=range]), textarea, dialog *")
+    )
+      return;
+    e.preventDefault();
+    /** @type {HTMLElement | null} */ (
+      document.querySelector(".heads input") ?? document.querySelector("[role=search] input")
+    )?.focus();
+  });

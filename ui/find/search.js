@@ -36,12 +36,17 @@ class Search {
 
   /** Follows the cursors until there are further hits, no run remains, or somebody stops the search. */
   async continue() {
-    const wanted = this.hits.length + step, { signal } = this.running = new AbortController();
+    const wanted = this.hits.length + step,
+      { signal } = (this.running = new AbortController());
     this.problem = undefined;
     try {
       while (this.more && this.hits.length < wanted) {
         this.frame.draw();
-        const query = new URLSearchParams([...this.query, ["limit", String(wanted - this.hits.length)], ...(this.#cursor ? [["cursor", this.#cursor]] : [])]);
+        const query = new URLSearchParams([
+          ...this.query,
+          ["limit", String(wanted - this.hits.length)],
+          ...(this.#cursor ? [["cursor", this.#cursor]] : []),
+        ]);
         const page = await get(`/v1/search?${query}`, signal);
         this.hits.push(...page.hits);
         this.scannedRuns += page.scannedRuns;
@@ -62,9 +67,14 @@ class Search {
 
 /** @param {Frame} frame */
 export function open(frame) {
-  const q = frame.query.get("q") ?? "", words = wordsOf(q);
+  const q = frame.query.get("q") ?? "",
+    words = wordsOf(q);
   if (words.length === 0) {
-    frame.show("Search", () => html`<div class="bar"><h1>Search</h1></div><p class="empty">Enter words, or the id of a run or a thread, in the box above. ${rules}</p>`);
+    frame.show(
+      "Search",
+      () =>
+        html`<div class="bar"><h1>Search</h1></div><p class="empty">Enter words, or the id of a run or a thread, in the box above. ${rules}</p>`,
+    );
     return;
   }
   /** @type {Search} */
@@ -77,26 +87,36 @@ export function open(frame) {
   const filters = new Filters(frame.query, { labels: ofEvents, usual: "all" }, begin);
   const byId = new Latest(linksTo, frame.draw, frame.fail);
   begin();
-  frame.show(`${q} · Search`, () => html`<section class="found" data-searching=${String(Boolean(search.running))}>
+  frame.show(
+    `${q} · Search`,
+    () => html`<section class="found" data-searching=${String(Boolean(search.running))}>
     <div class="bar"><h1>Search</h1>${filters.periods()}${filters.toggle(frame.draw)}<span class="space"></span>${copyCurl(() => curl(`/v1/search?${search.query}`))}</div>
     ${filters.others()}${byId.want(q)}
     <p class="dim" role="status">${progress(search)}</p>
-    ${search.archivedRuns > 0 ? html`<p class="note">${count(search.archivedRuns, "run was", "runs were")} not searched, because the archive does not give the events.
-      <a href="/ui/cluster">The state of the archive</a>.</p>` : nothing}
+    ${
+      search.archivedRuns > 0
+        ? html`<p class="note">${count(search.archivedRuns, "run was", "runs were")} not searched, because the archive does not give the events.
+      <a href="/ui/cluster">The state of the archive</a>.</p>`
+        : nothing
+    }
     ${byRun(search.hits).map((hits) => run(hits, q, words))}
     ${search.hits.length > 0 || search.more ? nothing : html`<p class="empty">No message was found. ${rules}</p>`}
     ${search.problem ? html`<p class="bad" role="alert">The search has stopped: ${search.problem}</p>` : nothing}
-    ${search.more ? html`<button @click=${() => search.running ? search.running.abort() : search.continue()}>${search.running ? "Stop" : "Search older runs"}</button>` : nothing}</section>`);
+    ${search.more ? html`<button @click=${() => (search.running ? search.running.abort() : search.continue())}>${search.running ? "Stop" : "Search older runs"}</button>` : nothing}</section>`,
+  );
 }
 
-const rules = "A message must contain all words. Words in double quotes must stand together. Letter case does not matter.";
+const rules =
+  "A message must contain all words. Words in double quotes must stand together. Letter case does not matter.";
 
 /** @param {Search} search */
 function progress({ hits, scannedRuns, more, running }) {
   if (running && scannedRuns === 0) return "Searching…";
   const found = count(hits.length, "message");
   if (running) return `Searching… ${found} in ${count(scannedRuns, "run")} so far.`;
-  return more ? `${found} in the newest ${scannedRuns === 1 ? "run" : `${number(scannedRuns)} runs`}.` : `${found} in ${count(scannedRuns, "run")}.`;
+  return more
+    ? `${found} in the newest ${scannedRuns === 1 ? "run" : `${number(scannedRuns)} runs`}.`
+    : `${found} in ${count(scannedRuns, "run")}.`;
 }
 
 /** Joins the hits of each run. They follow each other. @param {Hit[]} hits */
@@ -105,17 +125,26 @@ function byRun(hits) {
   const runs = [];
   for (const hit of hits) {
     const last = runs.at(-1);
-    if (last?.[0].runId === hit.runId) last.push(hit); else runs.push([hit]);
+    if (last?.[0].runId === hit.runId) last.push(hit);
+    else runs.push([hit]);
   }
   return runs;
 }
 
 /** @param {Hit[]} hits of one run @param {string} q @param {string[]} words */
 function run(hits, q, words) {
-  const { runId, threadId } = hits[0], path = `/ui/runs/${encodeURIComponent(runId)}`;
+  const { runId, threadId } = hits[0],
+    path = `/ui/runs/${encodeURIComponent(runId)}`;
   return html`<article class="hits" data-run-id=${runId}>
-    <header><a class="id" href=${path}>${runId}</a>${threadId === runId ? nothing
-      : html`<a class="thread" href="/ui/threads/${encodeURIComponent(threadId)}" aria-label="Thread ${threadId}">${threadId}</a>`}</header>
-    ${hits.map((hit) => html`<a class="hit" data-message-id=${hit.messageId} data-role=${hit.role} href="${path}?${new URLSearchParams({ message: hit.messageId, q })}">
-      <span class="who">${hit.role}</span> <span class="snippet" dir="auto">${marked(bare(hit.snippet), words)}</span></a>`)}</article>`;
+    <header><a class="id" href=${path}>${runId}</a>${
+      threadId === runId
+        ? nothing
+        : html`<a class="thread" href="/ui/threads/${encodeURIComponent(threadId)}" aria-label="Thread ${threadId}">${threadId}</a>`
+    }</header>
+    ${hits.map(
+      (
+        hit,
+      ) => html`<a class="hit" data-message-id=${hit.messageId} data-role=${hit.role} href="${path}?${new URLSearchParams({ message: hit.messageId, q })}">
+      <span class="who">${hit.role}</span> <span class="snippet" dir="auto">${marked(bare(hit.snippet), words)}</span></a>`,
+    )}</article>`;
 }

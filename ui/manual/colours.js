@@ -13,16 +13,21 @@ function* tokensOf(text, language) {
   const walker = document.createTreeWalker(template.content, NodeFilter.SHOW_TEXT);
   for (let node; (node = walker.nextNode());) {
     // A comment or a string can have several lines.
-    for (const piece of String(node.textContent).split(/(?<=\n)/)) yield { piece, className: node.parentElement?.className };
+    for (const piece of String(node.textContent).split(/(?<=\n)/))
+      yield { piece, className: node.parentElement?.className };
   }
 }
 
 for (const code of document.querySelectorAll("code[data-language]")) {
-  const text = code.textContent, language = String(code.getAttribute("data-language")), lines = [...code.children];
+  const text = code.textContent,
+    language = String(code.getAttribute("data-language")),
+    lines = [...code.children];
   if (!hljs.getLanguage(language)) continue;
   for (const line of lines) line.replaceChildren();
   for (const { piece, className } of tokensOf(text, language)) {
-    lines[0].append(className ? Object.assign(document.createElement("span"), { className, textContent: piece }) : piece);
+    lines[0].append(
+      className ? Object.assign(document.createElement("span"), { className, textContent: piece }) : piece,
+    );
     if (piece.endsWith("\n")) lines.shift();
   }
 }

@@ -19,7 +19,7 @@ const reasons = /** @type {{[reason: string]: string}} */ ({
 
 /** Asks for a key or a ticket. @param {Problem} problem */
 export function signIn(problem) {
-  const why = sessionStorage.getItem(name) ? reasons[problem.body?.reason] ?? problem.message : undefined;
+  const why = sessionStorage.getItem(name) ? (reasons[problem.body?.reason] ?? problem.message) : undefined;
   return html`<form class="sign-in" @submit=${keep}>
     <h1>Sign in</h1>
     <p>This cluster has access control. Enter a key, or a ticket that somebody made for you.</p>
@@ -31,10 +31,11 @@ export function signIn(problem) {
 }
 
 /** Forgets the key or ticket, so that the page asks for another one. */
-export const signOut = () => html`<button class="quiet" @click=${() => {
-  sessionStorage.removeItem(name);
-  location.reload();
-}}>Sign out</button>`;
+export const signOut = () =>
+  html`<button class="quiet" @click=${() => {
+    sessionStorage.removeItem(name);
+    location.reload();
+  }}>Sign out</button>`;
 
 /** @param {SubmitEvent} e */
 function keep(e) {

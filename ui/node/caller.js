@@ -42,14 +42,22 @@ export const cancelsQuestions = () => (caller.level ?? 0) >= changesLevel;
 export const hasLevel = (level) => (caller.level ?? 0) >= level;
 
 /** Says that a part of the page needs newer nodes. @param {string} what */
-export const needsUpgrade = (what, level = upgradedLevel) => `${what} needs a cluster of level ${level}. Upgrade all nodes, and run them without --hold-level.`;
+export const needsUpgrade = (what, level = upgradedLevel) =>
+  `${what} needs a cluster of level ${level}. Upgrade all nodes, and run them without --hold-level.`;
 
 /**
  * Reports whether a grant of the credential covers a thread, or a run in it.
  * @param {"write" | "create"} verb @param {{threadId: string, runId?: string}} object
  */
-export const may = (verb, { threadId, runId }) => caller.open || (caller.grants ?? []).some(({ may, prefix, thread, run }) => may.includes(verb)
-  && (prefix === undefined ? thread === threadId || run !== undefined && run === runId : threadId.startsWith(prefix) || runId?.startsWith(prefix)));
+export const may = (verb, { threadId, runId }) =>
+  caller.open ||
+  (caller.grants ?? []).some(
+    ({ may, prefix, thread, run }) =>
+      may.includes(verb) &&
+      (prefix === undefined
+        ? thread === threadId || (run !== undefined && run === runId)
+        : threadId.startsWith(prefix) || runId?.startsWith(prefix)),
+  );
 
 /** Reports whether any grant of the credential has a verb. @param {"create" | "operate"} verb */
 export const mayAnywhere = (verb) => caller.open || (caller.grants ?? []).some(({ may }) => may.includes(verb));

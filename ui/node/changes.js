@@ -11,12 +11,16 @@ import { follow } from "./stream.js";
  */
 export async function followChanges(frame, onChange) {
   let next = (await get("/v1/changes?from=tail&limit=1")).tail;
-  follow(() => `/v1/changes?from=${next}`, (events) => {
-    for (const { id, data } of events) {
-      next = Number(id) + 1;
-      onChange(data);
-    }
-  }, frame.live).catch(frame.fail);
+  follow(
+    () => `/v1/changes?from=${next}`,
+    (events) => {
+      for (const { id, data } of events) {
+        next = Number(id) + 1;
+        onChange(data);
+      }
+    },
+    frame.live,
+  ).catch(frame.fail);
 }
 
 /**
@@ -25,7 +29,8 @@ export async function followChanges(frame, onChange) {
  * @param {() => Promise<void>} load @param {(error: unknown) => void} fail
  */
 export function soon(load, fail) {
-  let pause = 200, waiting = false;
+  let pause = 200,
+    waiting = false;
   return () => {
     if (waiting) return;
     waiting = true;

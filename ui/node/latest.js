@@ -64,7 +64,9 @@ export function paced(load) {
   let earliest = 0;
   return async () => {
     await new Promise((next) => setTimeout(next, earliest - performance.now()));
-    const start = performance.now(), value = await load(), end = performance.now();
+    const start = performance.now(),
+      value = await load(),
+      end = performance.now();
     earliest = end + Math.min(5000, Math.max(200, 5 * (end - start)));
     return value;
   };

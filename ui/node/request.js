@@ -3,8 +3,14 @@ import { authorization } from "./access.js";
 
 /** What the problems of the archive mean for a reader. */
 const ofArchive = new Map([
-  ["archive_unavailable", "The events are in the archive, and the node cannot reach it at the moment. Try it again later."],
-  ["archive_damaged", "The events are in the archive, and their file there is missing or changed. Tell the operator of the cluster."],
+  [
+    "archive_unavailable",
+    "The events are in the archive, and the node cannot reach it at the moment. Try it again later.",
+  ],
+  [
+    "archive_damaged",
+    "The events are in the archive, and their file there is missing or changed. Tell the operator of the cluster.",
+  ],
 ]);
 
 /** An error of the API (RFC 9457), or an answer that is not from the API. */
@@ -19,7 +25,8 @@ export class Problem extends Error {
 }
 
 /** Reports whether the same request can succeed later: the node is restarting, busy, or without a leader. @param {unknown} error */
-export const isTemporary = (error) => !(error instanceof Problem) || error.status >= 500 && error.code !== "archive_damaged" || error.status === 429;
+export const isTemporary = (error) =>
+  !(error instanceof Problem) || (error.status >= 500 && error.code !== "archive_damaged") || error.status === 429;
 
 /** Reports whether a request failed because of the archive. @param {unknown} error @returns {error is Problem} */
 export const isOfArchive = (error) => error instanceof Problem && ofArchive.has(error.code ?? "");
@@ -29,10 +36,17 @@ export const isOfArchive = (error) => error instanceof Problem && ofArchive.has(
  * @param {string} path @param {RequestInit} [init]
  */
 export async function send(path, init = {}) {
-  const answer = await fetch(path, { ...init, headers: { accept: "application/json", ...authorization(), .../** @type {{}} */ (init.headers) } });
+  const answer = await fetch(path, {
+    ...init,
+    headers: { accept: "application/json", ...authorization(), .../** @type {{}} */ (init.headers) },
+  });
   if (answer.ok) return answer;
   let body = null;
-  try { body = await answer.json(); } catch { /* a proxy has its own pages */ }
+  try {
+    body = await answer.json();
+  } catch {
+    /* a proxy has its own pages */
+  }
   throw new Problem(answer.status, body);
 }
 
@@ -44,14 +58,19 @@ export const getText = async (path, accept = "application/json") => (await send(
 
 /** Returns JSON in which a number that JavaScript would change keeps its digits for `JSON.stringify`. @param {string} path @returns {Promise<any>} */
 export async function getExact(path) {
-  const text = await getText(path), { rawJSON } = /** @type {any} */ (JSON);
+  const text = await getText(path),
+    { rawJSON } = /** @type {any} */ (JSON);
   /** @type {(name: string, value: unknown, context?: {source: string}) => unknown} */
-  const keep = (_, value, context) => typeof value === "number" && context && String(value) !== context.source && context.source.length > 15 ? rawJSON(context.source) : value;
+  const keep = (_, value, context) =>
+    typeof value === "number" && context && String(value) !== context.source && context.source.length > 15
+      ? rawJSON(context.source)
+      : value;
   return JSON.parse(text, rawJSON && /[\d.]{16}/.test(text) ? keep : undefined);
 }
 
 /** @param {string} path @param {string} body JSON @param {string} [method] @returns {Promise<any>} */
-export const post = async (path, body, method = "POST") => (await send(path, { method, headers: { "content-type": "application/json" }, body })).json();
+export const post = async (path, body, method = "POST") =>
+  (await send(path, { method, headers: { "content-type": "application/json" }, body })).json();
 
 /** The request for the next page of a list, if there is one. @param {string} path of any page @param {string | undefined} cursor */
 export function withCursor(path, cursor) {

@@ -15,13 +15,24 @@ const most = 1000;
 export const isAnswered = ({ status }) => status === "resolved" || status === "cancelled";
 
 /** @param {Question[]} questions */
-export const answered = (questions) => questions.length === 0 ? nothing : html`<ul class="answered" aria-label="Decided interrupts">${questions.map(line)}</ul>`;
+export const answered = (questions) =>
+  questions.length === 0
+    ? nothing
+    : html`<ul class="answered" aria-label="Decided interrupts">${questions.map(line)}</ul>`;
 
 /** @param {Question} asked */
 function line(asked) {
   const { response, answeredBy, byRunId } = asked;
-  const verdict = asked.status === "cancelled" ? "Cancelled" : approvedIn(asked) === true ? "Approved" : isDenial(asked) ? "Denied" : "Resolved";
-  const text = JSON.stringify(response) ?? "", saysMore = !/^(|true|false|\{"approved":(true|false)\})$/.test(text);
+  const verdict =
+    asked.status === "cancelled"
+      ? "Cancelled"
+      : approvedIn(asked) === true
+        ? "Approved"
+        : isDenial(asked)
+          ? "Denied"
+          : "Resolved";
+  const text = JSON.stringify(response) ?? "",
+    saysMore = !/^(|true|false|\{"approved":(true|false)\})$/.test(text);
   return html`<li data-interrupt-id=${asked.interruptId} data-status=${asked.status} data-verdict=${verdict}>${origin(asked)}
     <p class="asked" dir="auto">${wording(asked)}</p>
     ${shownCalls(asked).map((call) => html`<p class="below"><span class="name">${call.name}</span> ${cut(call.arguments ?? "")}</p>`)}

@@ -12,15 +12,23 @@ export class AskedCalls {
   #calls = new Map();
 
   /** @param {string} threadId */
-  constructor(threadId) { this.threadId = threadId; }
+  constructor(threadId) {
+    this.threadId = threadId;
+  }
 
   /** Returns the interrupts of the thread. Those for which the transcript can be wrong get their call. @param {Thread} thread */
   async addTo({ interrupts }) {
     if (!isUpgraded()) return interrupts;
-    const sharesCall = (/** @type {Interrupt} */ asked) => interrupts.some((other) => other !== asked && other.interrupt.toolCallId === asked.interrupt.toolCallId);
-    const lacking = interrupts.filter((asked) => asked.interrupt.toolCallId && !this.#calls.has(keyOf(asked)) && (!isAnswered(asked) || sharesCall(asked)));
+    const sharesCall = (/** @type {Interrupt} */ asked) =>
+      interrupts.some((other) => other !== asked && other.interrupt.toolCallId === asked.interrupt.toolCallId);
+    const lacking = interrupts.filter(
+      (asked) =>
+        asked.interrupt.toolCallId && !this.#calls.has(keyOf(asked)) && (!isAnswered(asked) || sharesCall(asked)),
+    );
     for (const status of new Set(lacking.map((asked) => asked.status))) await this.#read(status);
-    return interrupts.map((asked) => this.#calls.has(keyOf(asked)) ? { ...asked, toolCall: this.#calls.get(keyOf(asked)) } : asked);
+    return interrupts.map((asked) =>
+      this.#calls.has(keyOf(asked)) ? { ...asked, toolCall: this.#calls.get(keyOf(asked)) } : asked,
+    );
   }
 
   /** @param {string} status */

@@ -16,15 +16,19 @@ import { isSameCall, reviewedCalls } from "./review.js";
  * @param {Thread} thread @param {Branch} branch @returns {Map<string, CallStatus>}
  */
 export function statusesInThread(thread, { messages, messageRunIds = [], runIds }) {
-  const interrupts = thread.interrupts.filter((asked) => runIds.includes(asked.runId)), working = workingRuns(thread);
+  const interrupts = thread.interrupts.filter((asked) => runIds.includes(asked.runId)),
+    working = workingRuns(thread);
   const calls = messages.flatMap((m, i) => (m.toolCalls ?? []).map((call) => ({ ...call, runId: messageRunIds[i] })));
-  const results = new Map(messages.flatMap((m, i) => m.role === "tool" ? [[m.toolCallId, { ...m, runId: messageRunIds[i] }]] : []));
+  const results = new Map(
+    messages.flatMap((m, i) => (m.role === "tool" ? [[m.toolCallId, { ...m, runId: messageRunIds[i] }]] : [])),
+  );
   const approvals = approvalsOf(calls, interrupts);
   const resumed = interrupts.filter(({ byRunId }) => byRunId && working.has(byRunId));
 
   /** @param {MadeCall} call @returns {CallStatus} */
   function statusOf({ id, runId = "" }) {
-    const approval = approvals.get(id), result = results.get(id);
+    const approval = approvals.get(id),
+      result = results.get(id);
     if (result) return statusWithResult(result, approval, working);
     const isRunning = working.has(runId) || resumed.some((asked) => asked.runId === (approval?.runId ?? runId));
     return withoutApproval(approval) ?? (isRunning && approval?.status !== "expired" ? "running" : "unfinished");
@@ -39,7 +43,8 @@ export function statusesInThread(thread, { messages, messageRunIds = [], runIds 
 function statusWithResult(result, approval, working) {
   const status = statusOfResult(result);
   if (!approval?.byRunId || status === "interrupted") return status;
-  if (result.runId !== approval.byRunId) return status === "denied" && !approval.isDenied && working.has(approval.byRunId) ? "running" : status;
+  if (result.runId !== approval.byRunId)
+    return status === "denied" && !approval.isDenied && working.has(approval.byRunId) ? "running" : status;
   return approval.isDenied && approval.guardsCall ? "denied" : status;
 }
 
@@ -48,8 +53,13 @@ function statusWithResult(result, approval, working) {
  * @param {Interrupt[]} interrupts @param {Message[]} messages @returns {Map<string, CallStatus | undefined>}
  */
 export function statusesInRun(interrupts, messages) {
-  const calls = messages.flatMap((m) => m.toolCalls ?? []).filter(({ id }) => !messages.some((m) => m.toolCallId === id));
-  const approvals = approvalsOf(calls.map((call) => ({ ...call, runId: interrupts[0]?.runId })), interrupts);
+  const calls = messages
+    .flatMap((m) => m.toolCalls ?? [])
+    .filter(({ id }) => !messages.some((m) => m.toolCallId === id));
+  const approvals = approvalsOf(
+    calls.map((call) => ({ ...call, runId: interrupts[0]?.runId })),
+    interrupts,
+  );
   return new Map(calls.map(({ id }) => [id, withoutApproval(approvals.get(id))]));
 }
 
@@ -61,7 +71,8 @@ export function statusOfResult({ metadata, error }) {
 }
 
 /** The status of a call that nobody has approved. @param {Approval | undefined} approval @returns {CallStatus | undefined} */
-const withoutApproval = (approval) => approval?.status === "pending" ? "approval" : approval?.isDenied ? "denied" : undefined;
+const withoutApproval = (approval) =>
+  approval?.status === "pending" ? "approval" : approval?.isDenied ? "denied" : undefined;
 
 /**
  * Finds the interrupt of each call. LangChain's interrupts name no ids, so they belong to the last equal calls of their run.
@@ -71,8 +82,11 @@ function approvalsOf(calls, interrupts) {
   /** @type {Map<unknown, Approval>} */
   const approvals = new Map();
   for (const asked of interrupts) {
-    const reviewed = reviewedCalls(asked), response = Object(asked.response), left = calls.filter(({ runId }) => runId === asked.runId);
-    const isDenied = asked.status === "cancelled" || isDenial(asked), guardsCall = asked.interrupt.metadata?.["runlog.expects"] === "approval";
+    const reviewed = reviewedCalls(asked),
+      response = Object(asked.response),
+      left = calls.filter(({ runId }) => runId === asked.runId);
+    const isDenied = asked.status === "cancelled" || isDenial(asked),
+      guardsCall = asked.interrupt.metadata?.["runlog.expects"] === "approval";
     // The interrupt of a subagent names the outer call, which goes on after a denial.
     approvals.set(asked.interrupt.toolCallId, { ...asked, isDenied: isDenied && reviewed.length === 0, guardsCall });
     for (const [i, wanted] of [...reviewed.entries()].reverse()) {
@@ -80,7 +94,11 @@ function approvalsOf(calls, interrupts) {
       const call = named ?? left.findLast((one) => isSameCall(one.function, wanted));
       if (!call) continue;
       if (!named) left.splice(left.indexOf(call), 1);
-      approvals.set(call.id, { ...asked, isDenied: isDenied || (response.decisions?.[i] ?? response)?.type === "reject", guardsCall: true });
+      approvals.set(call.id, {
+        ...asked,
+        isDenied: isDenied || (response.decisions?.[i] ?? response)?.type === "reject",
+        guardsCall: true,
+      });
     }
   }
   return approvals;
@@ -90,7 +108,16 @@ function approvalsOf(calls, interrupts) {
 function workingRuns({ activeRun, runs }) {
   /** @type {Set<string>} */
   const ids = new Set();
-  if (!activeRun || activeRun.wait && !(activeRun.epoch > 0 && ["time", "message", "calls"].includes(activeRun.wait.for))) return ids;
-  for (let id = /** @type {string | undefined} */ (activeRun.runId); id && !ids.has(id); id = [activeRun, ...runs].find((run) => run.runId === id)?.retryOf) ids.add(id);
+  if (
+    !activeRun ||
+    (activeRun.wait && !(activeRun.epoch > 0 && ["time", "message", "calls"].includes(activeRun.wait.for)))
+  )
+    return ids;
+  for (
+    let id = /** @type {string | undefined} */ (activeRun.runId);
+    id && !ids.has(id);
+    id = [activeRun, ...runs].find((run) => run.runId === id)?.retryOf
+  )
+    ids.add(id);
   return ids;
 }

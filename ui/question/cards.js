@@ -34,22 +34,30 @@ const answers = {
  * Adds to the interrupts of a thread what the list of all questions has: the thread and the tool call.
  * @param {Interrupt[]} interrupts @param {string} threadId @param {Message[]} messages @returns {Question[]}
  */
-export const questionsOf = (interrupts, threadId, messages) => interrupts.map((asked) => ({
-  toolCall: messages.flatMap((m) => m.toolCalls ?? []).findLast((c) => c.id === asked.interrupt.toolCallId)?.function, ...asked, threadId,
-}));
+export const questionsOf = (interrupts, threadId, messages) =>
+  interrupts.map((asked) => ({
+    toolCall: messages.flatMap((m) => m.toolCalls ?? []).findLast((c) => c.id === asked.interrupt.toolCallId)?.function,
+    ...asked,
+    threadId,
+  }));
 
 /** The text of a question. @param {Interrupt} asked */
 export function wording(asked) {
-  const { interrupt, interruptId } = asked, names = reviewedCalls(asked).map(({ name }) => name);
-  if (names.length > 0) return names.length > 1 ? `Run all ${names.length} calls: ${names.join(", ")}?` : `Run ${names[0]}?`;
+  const { interrupt, interruptId } = asked,
+    names = reviewedCalls(asked).map(({ name }) => name);
+  if (names.length > 0)
+    return names.length > 1 ? `Run all ${names.length} calls: ${names.join(", ")}?` : `Run ${names[0]}?`;
   return String(interrupt.message ?? interrupt.reason ?? interruptId);
 }
 
 /** Says why one approval cannot cover the calls of an interrupt, if that is so. @param {Interrupt} asked */
 function approvalObstacle(asked) {
-  const calls = reviewedCalls(asked), barred = calls.find((call) => !call.allowsApproval);
+  const calls = reviewedCalls(asked),
+    barred = calls.find((call) => !call.allowsApproval);
   if (barred) return `${barred.name} allows no approval.`;
-  return calls.some((call) => isCut(call.arguments)) ? "A call is too long to show, so it cannot be approved here." : undefined;
+  return calls.some((call) => isCut(call.arguments))
+    ? "A call is too long to show, so it cannot be approved here."
+    : undefined;
 }
 
 /** Says why one denial cannot cover the calls of an interrupt, if that is so. @param {Interrupt} asked */
@@ -59,11 +67,15 @@ function denialObstacle(asked) {
 }
 
 /** @param {import("./review.js").ShownCall} call */
-const wanted = ({ name, arguments: args = "", description }) => html`<div class="wanted"><span class="name">${name}</span>${output(args)}
+const wanted = ({
+  name,
+  arguments: args = "",
+  description,
+}) => html`<div class="wanted"><span class="name">${name}</span>${output(args)}
   ${description ? html`<p class="below" dir="auto">${description}</p>` : nothing}</div>`;
 
 /** When a question expires, in ms since 1970. NaN: never. @param {Interrupt} asked */
-const expiry = ({ interrupt }) => typeof interrupt.expiresAt === "string" ? Date.parse(interrupt.expiresAt) : NaN;
+const expiry = ({ interrupt }) => (typeof interrupt.expiresAt === "string" ? Date.parse(interrupt.expiresAt) : NaN);
 
 /** @param {Interrupt} asked */
 const needsWrite = (asked) => asked.interrupt.metadata?.["runlog.needs"] === "write";
@@ -74,7 +86,10 @@ export const keyOf = ({ runId, interruptId }) => JSON.stringify([runId, interrup
 /** The request that answers questions of one run. @param {Question} asked one of them @param {[string, Answer][]} given by the id of the interrupt */
 function requestOf({ threadId, runId }, given) {
   const metadata = JSON.stringify({ "runlog.askedBy": runId });
-  const resume = given.map(([id, { status, payload }]) => `{"interruptId":${JSON.stringify(id)},"status":"${status}"${payload === undefined ? "" : `,"payload":${payload}`},"metadata":${metadata}}`);
+  const resume = given.map(
+    ([id, { status, payload }]) =>
+      `{"interruptId":${JSON.stringify(id)},"status":"${status}"${payload === undefined ? "" : `,"payload":${payload}`},"metadata":${metadata}}`,
+  );
   return `{"threadId":${JSON.stringify(threadId)},"takeoverMs":${takeoverMs},"input":{"resume":[${resume}]}}`;
 }
 
@@ -82,9 +97,14 @@ function requestOf({ threadId, runId }, given) {
 function refusal(error) {
   if (!(error instanceof Problem)) return "The node does not answer at the moment. Your decision may have arrived.";
   if (error.body?.interruptStatus === "replaced") {
-    return error.body.toolCallId ? "A later turn has replaced this call, so it cannot be approved." : "A later turn has replaced this interrupt. Read it again.";
+    return error.body.toolCallId
+      ? "A later turn has replaced this call, so it cannot be approved."
+      : "A later turn has replaced this interrupt. Read it again.";
   }
-  if (error.code === "interrupt_not_pending") return error.body?.interruptStatus === "expired" ? "This interrupt has expired." : "This interrupt was already decided.";
+  if (error.code === "interrupt_not_pending")
+    return error.body?.interruptStatus === "expired"
+      ? "This interrupt has expired."
+      : "This interrupt was already decided.";
   return error.status === 403 ? "Your key or ticket may not decide on this interrupt." : error.message;
 }
 
@@ -109,24 +129,34 @@ export class Cards {
 
   /** @param {Question[]} questions that are pending or expired */
   draw(questions) {
-    const keys = questions.map(keyOf), moved = keys.some((key, i) => i < this.#shown.keys.length && key !== this.#shown.keys[i]);
+    const keys = questions.map(keyOf),
+      moved = keys.some((key, i) => i < this.#shown.keys.length && key !== this.#shown.keys[i]);
     this.#shown = { keys, stillUntil: moved ? performance.now() + settleMs : this.#shown.stillUntil };
     if (moved) setTimeout(this.frame.draw, settleMs + 20);
     const runs = [...new Set(questions.map((q) => q.runId))].map((runId) => questions.filter((q) => q.runId === runId));
-    return repeat(runs, (ofRun) => ofRun[0].runId, (ofRun) => html`<section class="questions" data-open=${String(ofRun.some((q) => q.status === "pending"))}>
+    return repeat(
+      runs,
+      (ofRun) => ofRun[0].runId,
+      (ofRun) => html`<section class="questions" data-open=${String(ofRun.some((q) => q.status === "pending"))}>
       ${origin(ofRun[0])}${repeat(ofRun, keyOf, (asked) => this.#card(asked, ofRun))}
-      ${this.#together(ofRun).length > 1 ? html`<p class="dim together">These ${count(this.#together(ofRun).length, "decision")} are sent together when you have chosen the last one.</p>` : nothing}</section>`);
+      ${this.#together(ofRun).length > 1 ? html`<p class="dim together">These ${count(this.#together(ofRun).length, "decision")} are sent together when you have chosen the last one.</p>` : nothing}</section>`,
+    );
   }
 
   /** Whether the buttons rest. They are never `disabled`, because that takes the focus from them. */
-  get #settling() { return performance.now() < this.#shown.stillUntil; }
+  get #settling() {
+    return performance.now() < this.#shown.stillUntil;
+  }
 
   /** The questions that need a choice. @param {Question[]} ofRun */
-  #together(ofRun) { return ofRun.filter((q) => q.status === "pending"); }
+  #together(ofRun) {
+    return ofRun.filter((q) => q.status === "pending");
+  }
 
   /** @param {Question} asked @param {Question[]} ofRun */
   #card(asked, ofRun) {
-    const left = expiry(asked) - Date.now(), expired = asked.status === "expired";
+    const left = expiry(asked) - Date.now(),
+      expired = asked.status === "expired";
     return html`<div class="question" role="group" data-interrupt-id=${asked.interruptId} data-status=${asked.status} aria-label="Interrupt">
       <p class="asked" dir="auto">${wording(asked)}</p>
       <p class="terms">${needsWrite(asked) ? html`<span class="pill">needs write</span>` : nothing}
@@ -137,26 +167,44 @@ export class Cards {
 
   /** @param {Question} asked @param {Question[]} ofRun */
   #buttons(asked, ofRun) {
-    const chosen = this.#chosen.get(keyOf(asked)), several = this.#together(ofRun).length > 1;
-    const button = (/** @type {Answer} */ answer, name = answer.name) => html`<button type="button" class=${answer === answers.approve && !several ? "primary" : ""}
+    const chosen = this.#chosen.get(keyOf(asked)),
+      several = this.#together(ofRun).length > 1;
+    const button = (
+      /** @type {Answer} */ answer,
+      name = answer.name,
+    ) => html`<button type="button" class=${answer === answers.approve && !several ? "primary" : ""}
       aria-disabled=${String(this.#sending || this.#settling)} aria-pressed=${several ? String(chosen === answer) : nothing}
       @click=${(/** @type {MouseEvent} */ e) => (!this.#settling || isByKey(e)) && this.#choose(asked, answer, ofRun)}>${name}</button>`;
     const withdraw = button(answers.withdraw, "Cancel the interrupt");
-    if (asked.status === "expired") return html`<div class="bar"><span class="dim">Nobody can decide on it any more.</span>${this.#together(ofRun).length > 0 ? nothing : withdraw}</div>`;
-    if (needsWrite(asked) && !may("write", { threadId: asked.threadId })) return html`<div class="bar"><span class="dim">Only a key or ticket with <code>write</code> can decide on it.</span>${withdraw}</div>`;
+    if (asked.status === "expired")
+      return html`<div class="bar"><span class="dim">Nobody can decide on it any more.</span>${this.#together(ofRun).length > 0 ? nothing : withdraw}</div>`;
+    if (needsWrite(asked) && !may("write", { threadId: asked.threadId }))
+      return html`<div class="bar"><span class="dim">Only a key or ticket with <code>write</code> can decide on it.</span>${withdraw}</div>`;
     /** @param {SubmitEvent} e */
     const other = (e) => {
       e.preventDefault();
       const payload = String(new FormData(/** @type {HTMLFormElement} */ (e.target)).get("answer"));
-      try { JSON.parse(payload); } catch (error) { return this.frame.notice(`This is not JSON: ${/** @type {Error} */ (error).message}`); }
+      try {
+        JSON.parse(payload);
+      } catch (error) {
+        return this.frame.notice(`This is not JSON: ${/** @type {Error} */ (error).message}`);
+      }
       this.#choose(asked, { name: "Send", status: "resolved", payload }, ofRun);
     };
     /** @param {Answer} answer @param {string | undefined} obstacle */
-    const offer = (answer, obstacle) => obstacle ? html`<span class="dim">${obstacle}</span>` : button(answer);
+    const offer = (answer, obstacle) => (obstacle ? html`<span class="dim">${obstacle}</span>` : button(answer));
     /** What the command and the form propose. They must not approve what the card cannot. @param {Question} q */
-    const proposal = (q) => approvalObstacle(q) ? answers.deny : answers.approve;
+    const proposal = (q) => (approvalObstacle(q) ? answers.deny : answers.approve);
     return html`<div class="bar">${offer(answers.approve, approvalObstacle(asked))}${offer(answers.deny, denialObstacle(asked))}
-      ${copyCurl(() => curl("/v1/runs", requestOf(asked, this.#together(ofRun).map((q) => [q.interruptId, this.#chosen.get(keyOf(q)) ?? proposal(q)]))))}
+      ${copyCurl(() =>
+        curl(
+          "/v1/runs",
+          requestOf(
+            asked,
+            this.#together(ofRun).map((q) => [q.interruptId, this.#chosen.get(keyOf(q)) ?? proposal(q)]),
+          ),
+        ),
+      )}
       <details><summary>Another decision</summary><form @submit=${other}>
         <textarea name="answer" aria-label="Decision as JSON" rows="3" spellcheck="false" .defaultValue=${`{"approved": ${proposal(asked) === answers.approve}}`}></textarea>
         <button aria-disabled=${String(this.#sending)} aria-pressed=${several ? String(chosen?.name === "Send") : nothing}>Send</button> ${withdraw}</form></details></div>`;
@@ -170,7 +218,12 @@ export class Cards {
     if (!this.#together(ofRun).every((q) => this.#chosen.has(keyOf(q)))) return;
     this.#sending = true;
     try {
-      const given = new Map([...this.#together(ofRun), asked].map((q) => [q.interruptId, /** @type {Answer} */ (this.#chosen.get(keyOf(q)))]));
+      const given = new Map(
+        [...this.#together(ofRun), asked].map((q) => [
+          q.interruptId,
+          /** @type {Answer} */ (this.#chosen.get(keyOf(q))),
+        ]),
+      );
       for (const id of await this.#expired(asked, ofRun)) if (!given.has(id)) given.set(id, answers.withdraw);
       this.answered((await post("/v1/runs", requestOf(asked, [...given]))).runId);
     } catch (e) {
@@ -185,12 +238,16 @@ export class Cards {
   /** The expired questions of a run. The list of all questions has only one status, so it asks the thread. @param {Question} asked @param {Question[]} ofRun */
   async #expired({ threadId, runId, askedAt }, ofRun) {
     /** @type {Interrupt[]} */
-    const all = askedAt === undefined ? ofRun : (await get(`${threadPath(threadId)}?messages=false&limit=1`)).interrupts;
+    const all =
+      askedAt === undefined ? ofRun : (await get(`${threadPath(threadId)}?messages=false&limit=1`)).interrupts;
     return all.filter((q) => q.runId === runId && q.status === "expired").map((q) => q.interruptId);
   }
 }
 
 /** Where a question comes from. Only the list of all questions has these facts. @param {Question} asked */
-export const origin = ({ threadId, runId, agent, askedAt }) => askedAt === undefined ? nothing : html`<header>
+export const origin = ({ threadId, runId, agent, askedAt }) =>
+  askedAt === undefined
+    ? nothing
+    : html`<header>
   <a class="id" href="/ui/threads/${encodeURIComponent(threadId)}" aria-label="Thread ${threadId}">${threadId}</a>
   <a class="thread" href="/ui/runs/${encodeURIComponent(runId)}">run ${runId}</a>${agentLink({ agent })}<span class="space"></span>${ago(askedAt)}</header>`;

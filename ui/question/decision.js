@@ -6,7 +6,8 @@
 const refusals = [false, null, 0, "", "false"];
 
 /** What a decision says about an approval. @param {Interrupt} asked */
-export const approvedIn = ({ response }) => typeof response === "boolean" ? response : /** @type {any} */ (response)?.approved;
+export const approvedIn = ({ response }) =>
+  typeof response === "boolean" ? response : /** @type {any} */ (response)?.approved;
 
 /** @param {Interrupt} asked */
 export const isDenial = (asked) => asked.status === "resolved" && refusals.includes(approvedIn(asked));

@@ -18,13 +18,16 @@ import { indent, valuesIn } from "../text/json.js";
 export function reviewedCalls({ interrupt: { message } }) {
   if (typeof message !== "string" || !message.startsWith("{")) return [];
   try {
-    const request = JSON.parse(message), fields = Object.keys(request).sort().join();
-    if (fields === "args,description,name,tool_call_id,type" && request.type === "tool_approval") return [callIn(message, () => true)];
+    const request = JSON.parse(message),
+      fields = Object.keys(request).sort().join();
+    if (fields === "args,description,name,tool_call_id,type" && request.type === "tool_approval")
+      return [callIn(message, () => true)];
     if (fields !== "action_requests,review_configs") return [];
     /** @type {{action_name: string, allowed_decisions: string[]}[]} */
     const configs = request.review_configs;
     /** @param {string} name @param {string} decision */
-    const allows = (name, decision) => configs.some((config) => config.action_name === name && config.allowed_decisions.includes(decision));
+    const allows = (name, decision) =>
+      configs.some((config) => config.action_name === name && config.allowed_decisions.includes(decision));
     return valuesIn(fieldIn(message, "action_requests")).map((call) => callIn(call, allows));
   } catch {
     return []; // it only looks like such a request
@@ -35,14 +38,18 @@ export function reviewedCalls({ interrupt: { message } }) {
 function callIn(json, allows) {
   const { name, description } = JSON.parse(json);
   return {
-    name: String(name), arguments: fieldIn(json, "args"), description: String(description ?? ""),
-    allowsApproval: allows(name, "approve"), allowsDenial: allows(name, "reject"),
+    name: String(name),
+    arguments: fieldIn(json, "args"),
+    description: String(description ?? ""),
+    allowsApproval: allows(name, "approve"),
+    allowsDenial: allows(name, "reject"),
   };
 }
 
 /** Returns the text of a field of an object, or throws. @param {string} json @param {string} name */
 function fieldIn(json, name) {
-  const values = valuesIn(json), at = values.findLastIndex((text, i) => i % 2 === 0 && JSON.parse(text) === name);
+  const values = valuesIn(json),
+    at = values.findLastIndex((text, i) => i % 2 === 0 && JSON.parse(text) === name);
   if (at < 0) throw new TypeError(`the field ${name} is missing`);
   return values[at + 1];
 }
@@ -52,6 +59,7 @@ export const isSameCall = (a, b) => a.name === b.name && indent(a.arguments || "
 
 /** The calls that a person must see: the one that the interrupt names, and those in its message. @param {Question} asked @returns {ShownCall[]} */
 export function shownCalls(asked) {
-  const { toolCall } = asked, reviewed = reviewedCalls(asked);
+  const { toolCall } = asked,
+    reviewed = reviewedCalls(asked);
   return toolCall && !reviewed.some((call) => isSameCall(call, toolCall)) ? [toolCall, ...reviewed] : reviewed;
 }

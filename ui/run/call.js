@@ -11,7 +11,7 @@ import { importOf } from "./imported.js";
 export const isRunning = (call, run) => !run.ended && (call?.status === "called" || call?.status === "streaming");
 
 /** What became of a call. The API keeps the status "completed" for a call that failed. @param {Call} call */
-export const outcome = (call) => call.failed && call.status === "completed" ? "failed" : call.status;
+export const outcome = (call) => (call.failed && call.status === "completed" ? "failed" : call.status);
 
 /**
  * How long a call took until its result, or has been running at the shown moment. undefined: nobody knows it.
@@ -27,11 +27,16 @@ export function contentText(content) {
   if (content === undefined || content === null) return "";
   if (typeof content === "string") return content;
   if (!Array.isArray(content)) return JSON.stringify(content, withoutData);
-  return content.map((part) => part.text ?? `[${[part.type ?? "part", part.mimeType, part.filename].filter(Boolean).join(" ")}]`).join("\n");
+  return content
+    .map((part) => part.text ?? `[${[part.type ?? "part", part.mimeType, part.filename].filter(Boolean).join(" ")}]`)
+    .join("\n");
 }
 
 /** The activity of a generated file has all its bytes in a URL. @param {string} name @param {unknown} value */
-const withoutData = (name, value) => name === "url" && typeof value === "string" && value.startsWith("data:") ? `[${bytes(Math.round(value.length * 3 / 4))} of data]` : value;
+const withoutData = (name, value) =>
+  name === "url" && typeof value === "string" && value.startsWith("data:")
+    ? `[${bytes(Math.round((value.length * 3) / 4))} of data]`
+    : value;
 
 /** The beginning of a text, in one line. @param {string} text */
 function brief(text) {
@@ -40,7 +45,12 @@ function brief(text) {
 }
 
 /** The statuses whose label is not their name. @type {Partial<Record<CallStatus, string>>} */
-const labels = { approval: "waits for approval", unfinished: "without a result", called: "without a result", streaming: "without a result" };
+const labels = {
+  approval: "waits for approval",
+  unfinished: "without a result",
+  called: "without a result",
+  streaming: "without a result",
+};
 
 /** The label of a call. "called" and "streaming" get here only if their run has ended. @param {CallStatus} status */
 function label(status) {
@@ -56,14 +66,20 @@ function label(status) {
  * @param {CallStatus} [decided] what the interrupts and the other runs say about the call
  */
 export function toolCall(call, known, result, run, now, decided) {
-  const args = call.function.arguments ?? "", runs = isRunning(known, run), ms = known && took(known, run, now);
+  const args = call.function.arguments ?? "",
+    runs = isRunning(known, run),
+    ms = known && took(known, run, now);
   const text = result ? contentText(result.content) : "";
-  const ofResult = result && statusOfResult(result), stored = known ? outcome(known) : decided ?? ofResult ?? "unfinished";
+  const ofResult = result && statusOfResult(result),
+    stored = known ? outcome(known) : (decided ?? ofResult ?? "unfinished");
   const status = decided ?? (ofResult === "denied" ? ofResult : stored);
   return html`<details class="tool" data-tool-call-id=${call.id} data-status=${status === "denied" ? status : stored} ?open=${runs}>
     <summary><span class="name">${call.function.name}</span> <span class="arguments">${brief(args)}</span>
-      <span class="took">${runs ? html`<b class="warn">running${ms === undefined ? "" : ` for ${counting(ms)}`}</b>`
-        : html`${ms === undefined ? "" : duration(ms)}${label(status)}`}</span>
+      <span class="took">${
+        runs
+          ? html`<b class="warn">running${ms === undefined ? "" : ` for ${counting(ms)}`}</b>`
+          : html`${ms === undefined ? "" : duration(ms)}${label(status)}`
+      }</span>
       ${result ? html`<span class="result">${brief(text) || "(empty)"}</span>` : nothing}</summary>
     ${args ? output(args) : nothing}
     ${result ? html`<div class="output" data-result-id=${result.id}>${output(text)}</div>` : nothing}</details>`;

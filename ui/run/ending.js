@@ -16,17 +16,31 @@ const closedBy = new Map([
 export function whyItStopped({ status, ended, stoppedBy, skipped, deferOn, callerStatus }) {
   if (status === "waiting") return closedBy.get(stoppedBy ?? "");
   if (!ended) return stoppedBy === "timeout" ? "Has timed out. Its host is asked to stop." : undefined;
-  if (!skipped || !deferOn || !callerStatus) return status === "cancelled" && stoppedBy === "caller" ? "Was cancelled with a run above it." : undefined;
-  return deferOn.includes(callerStatus) ? "Was withdrawn before a host got it." : `Was not needed, because its caller has ended as ${callerStatus}.`;
+  if (!skipped || !deferOn || !callerStatus)
+    return status === "cancelled" && stoppedBy === "caller" ? "Was cancelled with a run above it." : undefined;
+  return deferOn.includes(callerStatus)
+    ? "Was withdrawn before a host got it."
+    : `Was not needed, because its caller has ended as ${callerStatus}.`;
 }
 
 /** The timeout of a run, and what it was deferred for. @param {Run} run as it is now */
-export const endingFacts = (run) => html`${timeout(run)}${run.deferOn
-  ? html`<p data-deferred>Deferred until its caller ends as ${either(run.deferOn)}${run.callerStatus ? html`. The caller has ended as <b>${run.callerStatus}</b>` : nothing}</p>` : nothing}`;
+export const endingFacts = (run) =>
+  html`${timeout(run)}${
+    run.deferOn
+      ? html`<p data-deferred>Deferred until its caller ends as ${either(run.deferOn)}${run.callerStatus ? html`. The caller has ended as <b>${run.callerStatus}</b>` : nothing}</p>`
+      : nothing
+  }`;
 
 /** @param {Run} run */
 function timeout({ timeoutMs, timeoutAt, ended, cancelRequested, deferOn }) {
   if (!timeoutMs) return nothing;
-  const left = ended || cancelRequested ? "" : timeoutAt ? `, ${counting(Math.max(0, timeoutAt - Date.now()))} left` : deferOn ? ", from the end of its caller" : ", from its first host";
+  const left =
+    ended || cancelRequested
+      ? ""
+      : timeoutAt
+        ? `, ${counting(Math.max(0, timeoutAt - Date.now()))} left`
+        : deferOn
+          ? ", from the end of its caller"
+          : ", from its first host";
   return html`<p data-timeout title=${timeoutAt ? `Until ${dateAndTime(timeoutAt)}` : nothing}>Timeout <b>${roundDuration(timeoutMs)}</b>${left}</p>`;
 }

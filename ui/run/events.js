@@ -11,9 +11,11 @@ import { isStepRecord, waitIn, withdraws } from "./outline.js";
 /** @import { Event, Frame, Record } from "../types.d.ts" */
 
 /** Heights in pixels. Browsers do not make an element much higher than the second one. */
-const row = 26, tallest = 15_000_000;
+const row = 26,
+  tallest = 15_000_000;
 /** How many events one request gets, and how many rows exist. */
-const page = 200, rows = 60;
+const page = 200,
+  rows = 60;
 
 /** Deltas and step records are not worth a stop. @param {Event | undefined} e */
 const isMinor = (e) => e !== undefined && (/_(CONTENT|CHUNK|ARGS)$/.test(e.type) || isStepRecord(e));
@@ -43,19 +45,31 @@ export class Events {
 
   /** Loads the page that has an offset. @param {number} offset @param {number} tail */
   #load(offset, tail) {
-    const n = Math.floor(offset / page), end = Math.min(tail, (n + 1) * page);
-    const loading = this.#pages.get(n) ?? (async () => {
-      for (let next = n * page; next < end;) { // an answer with large events has only some of them
-        if (this.#known.has(next)) { next++; continue; }
-        const { events } = await get(`${runPath(this.id)}/events?from=${next}&limit=${end - next}`);
-        this.#learn(events);
-      }
-    })();
+    const n = Math.floor(offset / page),
+      end = Math.min(tail, (n + 1) * page);
+    const loading =
+      this.#pages.get(n) ??
+      (async () => {
+        for (let next = n * page; next < end;) {
+          // an answer with large events has only some of them
+          if (this.#known.has(next)) {
+            next++;
+            continue;
+          }
+          const { events } = await get(`${runPath(this.id)}/events?from=${next}&limit=${end - next}`);
+          this.#learn(events);
+        }
+      })();
     this.#pages.set(n, loading);
-    loading.then(() => this.#pages.delete(n), () => setTimeout(() => { // a node that does not answer is asked again later
-      this.#pages.delete(n);
-      this.frame.draw();
-    }, 1000));
+    loading.then(
+      () => this.#pages.delete(n),
+      () =>
+        setTimeout(() => {
+          // a node that does not answer is asked again later
+          this.#pages.delete(n);
+          this.frame.draw();
+        }, 1000),
+    );
     return loading;
   }
 
@@ -64,17 +78,22 @@ export class Events {
     const found = records.filter((r) => isStepRecord(r.event) && !this.#known.has(r.offset)).map((r) => r.offset);
     for (const record of records) this.#known.set(record.offset, record);
     if (found.length === 0) return;
-    const topmost = this.#offsetIn(Math.floor(this.#top * this.#scale / row)), above = found.filter((offset) => offset < topmost).length;
+    const topmost = this.#offsetIn(Math.floor((this.#top * this.#scale) / row)),
+      above = found.filter((offset) => offset < topmost).length;
     this.#hidden = [...this.#hidden, ...found].sort((a, b) => a - b);
     if (this.#placing) this.#shown = undefined;
-    else if (above > 0) this.#scrollTo(this.#top - above * row / this.#scale);
+    else if (above > 0) this.#scrollTo(this.#top - (above * row) / this.#scale);
   }
 
   /** The number of the row that has an offset, or the next event after it. @param {number} offset */
-  #rowOf(offset) { return offset - (this.#hidden.findLastIndex((hidden) => hidden < offset) + 1); }
+  #rowOf(offset) {
+    return offset - (this.#hidden.findLastIndex((hidden) => hidden < offset) + 1);
+  }
 
   /** The offset of the event in a row. @param {number} n */
-  #offsetIn(n) { return n + this.#hidden.findLastIndex((hidden, i) => hidden - i <= n) + 1; }
+  #offsetIn(n) {
+    return n + this.#hidden.findLastIndex((hidden, i) => hidden - i <= n) + 1;
+  }
 
   /**
    * Returns the next moment after an event that is neither a delta nor a step record, or the one before.
@@ -93,7 +112,10 @@ export class Events {
     this.#picked = { offset };
     this.frame.draw();
     try {
-      const text = await getText(`${runPath(this.id)}/events?from=${offset}&limit=1&live=false`, "application/x-ndjson");
+      const text = await getText(
+        `${runPath(this.id)}/events?from=${offset}&limit=1&live=false`,
+        "application/x-ndjson",
+      );
       if (this.#picked.offset === offset) this.#picked = { offset, text };
       this.frame.draw();
     } catch (e) {
@@ -103,27 +125,41 @@ export class Events {
 
   /** @param {number} offset the shown moment @param {number} tail */
   panel(offset, tail) {
-    const total = this.#rowOf(tail), height = Math.min(tallest, total * row), scale = this.#scale = Math.max(1, total * row / tallest);
+    const total = this.#rowOf(tail),
+      height = Math.min(tallest, total * row),
+      scale = (this.#scale = Math.max(1, (total * row) / tallest));
     // While the run grows, only a reader at the end stays at the end.
     if (this.#shown !== offset && (offset < tail || this.#atEnd)) {
       this.#shown = offset;
       this.#placing = true;
-      this.#scrollTo((this.#rowOf(offset) - 8) * row / scale);
+      this.#scrollTo(((this.#rowOf(offset) - 8) * row) / scale);
     }
-    const first = Math.max(0, Math.min(total - rows, Math.floor(this.#top * scale / row) - 10));
-    const offsets = Array.from({ length: Math.max(0, Math.min(rows, total - first)) }, (_, i) => this.#offsetIn(first + i));
+    const first = Math.max(0, Math.min(total - rows, Math.floor((this.#top * scale) / row) - 10));
+    const offsets = Array.from({ length: Math.max(0, Math.min(rows, total - first)) }, (_, i) =>
+      this.#offsetIn(first + i),
+    );
     for (const missing of offsets.filter((o) => !this.#known.has(o))) {
-      if (!this.#pages.has(Math.floor(missing / page))) this.#load(missing, tail).then(this.frame.draw, (e) => isOfArchive(e) && this.frame.fail(e)); // it is asked again
+      if (!this.#pages.has(Math.floor(missing / page)))
+        this.#load(missing, tail).then(this.frame.draw, (e) => isOfArchive(e) && this.frame.fail(e)); // it is asked again
     }
     // A very long list has no place of its own for each row. There, the rows move with the reader.
-    const start = scale === 1 ? first * row : this.#top + (first - Math.floor(this.#top * scale / row)) * row;
-    const picked = this.#picked, record = picked && this.#known.get(picked.offset), here = this.#rowOf(offset) - 1;
+    const start = scale === 1 ? first * row : this.#top + (first - Math.floor((this.#top * scale) / row)) * row;
+    const picked = this.#picked,
+      record = picked && this.#known.get(picked.offset),
+      here = this.#rowOf(offset) - 1;
     return html`<div class="events">
-      <div class="rows" role="table" aria-label="Events" aria-rowcount=${total} tabindex="0" @scroll=${this.#scrolled}><div role="rowgroup" .style=${`height:${height}px`}>${repeat(offsets, (o) => o, (o, i) =>
-        this.#row(o, first + i, start + i * row, first + i === here))}</div></div>
-      ${picked ? html`<section class="picked" aria-label="Event ${picked.offset}"><p><b>Event ${number(picked.offset)}</b>
+      <div class="rows" role="table" aria-label="Events" aria-rowcount=${total} tabindex="0" @scroll=${this.#scrolled}><div role="rowgroup" .style=${`height:${height}px`}>${repeat(
+        offsets,
+        (o) => o,
+        (o, i) => this.#row(o, first + i, start + i * row, first + i === here),
+      )}</div></div>
+      ${
+        picked
+          ? html`<section class="picked" aria-label="Event ${picked.offset}"><p><b>Event ${number(picked.offset)}</b>
         ${record ? html` · ${exactClock(record.time)} · epoch ${record.epoch}` : nothing} · <a href="?at=${picked.offset + 1}">the run at this moment</a></p>
-        ${picked.text === undefined ? html`<p class="empty">Loading…</p>` : json(picked.text.trim())}</section>` : html`<p class="dim">${count(tail, "event")}. Click one to see it as it was sent.${this.#hidden.length > 0 ? " Step records are left out." : ""}</p>`}</div>`;
+        ${picked.text === undefined ? html`<p class="empty">Loading…</p>` : json(picked.text.trim())}</section>`
+          : html`<p class="dim">${count(tail, "event")}. Click one to see it as it was sent.${this.#hidden.length > 0 ? " Step records are left out." : ""}</p>`
+      }</div>`;
   }
 
   /** @param {number} offset @param {number} n the number of the row @param {number} top @param {boolean} here */
@@ -155,6 +191,14 @@ function about(e) {
   if (withdraws(e)) return `withdraws ${e.toolCallId ?? e.messageId}`.slice(0, 160);
   if (waitIn(e)) return `waits for ${awaited(waitIn(e) ?? "")}`.slice(0, 160);
   const patch = Array.isArray(e.delta) ? e.delta.map((op) => `${op?.op} ${op?.path}`).join(", ") : undefined;
-  const text = e.toolCallName ?? e.stepName ?? e.name ?? patch ?? [e.delta, e.content, e.message].find((v) => typeof v === "string") ?? e.toolCallId ?? e.messageId ?? "";
+  const text =
+    e.toolCallName ??
+    e.stepName ??
+    e.name ??
+    patch ??
+    [e.delta, e.content, e.message].find((v) => typeof v === "string") ??
+    e.toolCallId ??
+    e.messageId ??
+    "";
   return String(text).slice(0, 160);
 }

@@ -21,13 +21,17 @@ export function reach({ messages, omitted }, id) {
  * @param {string} id @param {string} q
  */
 export function reveal(id, q) {
-  const quoted = CSS.escape(id), words = wordsOf(q);
+  const quoted = CSS.escape(id),
+    words = wordsOf(q);
   // Some frameworks give their messages no id. Then the words tell them apart.
-  const candidates = [...document.querySelectorAll(`.transcript :is([data-message-id="${quoted}"], [data-result-id="${quoted}"])`)];
+  const candidates = [
+    ...document.querySelectorAll(`.transcript :is([data-message-id="${quoted}"], [data-result-id="${quoted}"])`),
+  ];
   const message = candidates.find((m) => words.every((word) => rangesIn(m, [word]).length > 0)) ?? candidates[0];
   if (!(message instanceof HTMLElement)) return false;
   const ranges = rangesIn(message, words);
-  for (const inner of [message, ...ranges.map((r) => r.startContainer.parentElement)]) inner?.closest("details")?.setAttribute("open", "");
+  for (const inner of [message, ...ranges.map((r) => r.startContainer.parentElement)])
+    inner?.closest("details")?.setAttribute("open", "");
   CSS.highlights?.set("hit", new Highlight(...ranges.slice(0, 1000))); // older browsers only frame the message
   message.setAttribute("aria-current", "true");
   message.tabIndex = -1;
@@ -39,7 +43,8 @@ export function reveal(id, q) {
 
 /** Returns where a message has the words. @param {Element} message @param {string[]} words */
 function rangesIn(message, words) {
-  const texts = document.createTreeWalker(message, NodeFilter.SHOW_TEXT), ranges = [];
+  const texts = document.createTreeWalker(message, NodeFilter.SHOW_TEXT),
+    ranges = [];
   for (let text; (text = texts.nextNode());) {
     const parent = /** @type {Element} */ (text.parentElement);
     if (parent.closest("header, .arguments, .result, .took")) continue;
@@ -57,7 +62,8 @@ function rangesIn(message, words) {
 /** Scrolls each box around a range, so that the range is in its middle. A message can be longer than the window. @param {Range} range */
 function centre(range) {
   for (let box = range.startContainer.parentElement; box; box = box.parentElement) {
-    const { top, height } = box === document.scrollingElement ? { top: 0, height: innerHeight } : box.getBoundingClientRect();
+    const { top, height } =
+      box === document.scrollingElement ? { top: 0, height: innerHeight } : box.getBoundingClientRect();
     box.scrollTop += range.getBoundingClientRect().top - top - height / 2;
   }
 }

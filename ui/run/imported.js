@@ -9,10 +9,10 @@ import { get, runPath } from "../node/request.js";
 const most = 50_000;
 
 /** Returns what `runlog import` has noted about a run, or undefined for another run. @param {Run} run */
-export const importOf = (run) => run.metadata?.import?.digest ? run.metadata.import : undefined;
+export const importOf = (run) => (run.metadata?.import?.digest ? run.metadata.import : undefined);
 
 /** How long a run has lasted in ms, or undefined if nobody knows it. @param {Run} run @param {number} now */
-export const lasted = (run, now) => importOf(run) ? importOf(run)?.durationMs : (run.endedAt ?? now) - run.startedAt;
+export const lasted = (run, now) => (importOf(run) ? importOf(run)?.durationMs : (run.endedAt ?? now) - run.startedAt);
 
 /**
  * Returns the time of each event, or undefined if the run has no such times. An event without a timestamp has the time
@@ -41,14 +41,25 @@ function milliseconds(n) {
 /** @param {OutlineAnswer} outline @param {number[]} times @returns {OutlineAnswer} */
 export const recordedOutline = ({ epochs, messages }, times) => ({
   epochs: epochs.map((e) => ({ ...e, startedAt: times[e.startedOffset] })),
-  activity: times.flatMap((time, offset) => time === times[offset - 1] ? [] : [{ startedOffset: offset, startedAt: time, lastAt: time }]),
+  activity: times.flatMap((time, offset) =>
+    time === times[offset - 1] ? [] : [{ startedOffset: offset, startedAt: time, lastAt: time }],
+  ),
   messages: messages.map((m) => ({ ...m, startedAt: times[m.startedOffset], lastAt: times[m.lastOffset] })),
 });
 
 /** @param {Moment} moment @param {number[]} times @returns {Moment} */
 export function recordedMoment(moment, times) {
-  const at = (/** @type {number | undefined} */ offset) => offset === undefined ? undefined : times[offset];
+  const at = (/** @type {number | undefined} */ offset) => (offset === undefined ? undefined : times[offset]);
   /** @type {(c: Call) => Call} */
-  const call = (c) => ({ ...c, startedAt: times[c.startedOffset], endedAt: at(c.endedOffset), resultAt: at(c.resultOffset) });
-  return { ...moment, run: { ...moment.run, updatedAt: times[Math.max(0, moment.offset - 1)] }, tools: moment.tools.map(call) };
+  const call = (c) => ({
+    ...c,
+    startedAt: times[c.startedOffset],
+    endedAt: at(c.endedOffset),
+    resultAt: at(c.resultOffset),
+  });
+  return {
+    ...moment,
+    run: { ...moment.run, updatedAt: times[Math.max(0, moment.offset - 1)] },
+    tools: moment.tools.map(call),
+  };
 }

@@ -13,16 +13,26 @@ const ofChats = ["tools", "context", "state", "forwardedProps"];
 /** Reads the input of a run as JSON, without the members of a chat. It is "" if nothing remains. @param {Run} run */
 export async function inputOf({ runId, firstRunId }) {
   const { events } = await getExact(`${runPath(firstRunId ?? runId)}/events?from=0&limit=1`);
-  const input = events[0]?.event.input ?? {}, isChat = input.messages?.length > 0 || input.resume?.length > 0;
-  const isLeftOut = (/** @type {string} */ name) => shownElsewhere.includes(name) || ofChats.includes(name) && (isChat || /^(\[\]|\{\}|null)$/.test(JSON.stringify(input[name])));
+  const input = events[0]?.event.input ?? {},
+    isChat = input.messages?.length > 0 || input.resume?.length > 0;
+  const isLeftOut = (/** @type {string} */ name) =>
+    shownElsewhere.includes(name) ||
+    (ofChats.includes(name) && (isChat || /^(\[\]|\{\}|null)$/.test(JSON.stringify(input[name]))));
   const own = Object.entries(input).filter(([name]) => !isLeftOut(name));
   return own.length > 0 ? JSON.stringify(Object.fromEntries(own)) : "";
 }
 
 /** @param {string | undefined} input @param {Run} run as it is now @param {string | undefined} returned what only writers may read @param {boolean} ended at the shown moment */
 export function job(input, { result }, returned, ended) {
-  const shown = !ended ? undefined : result === undefined || result === null ? returned : typeof result === "string" ? result : JSON.stringify(result);
+  const shown = !ended
+    ? undefined
+    : result === undefined || result === null
+      ? returned
+      : typeof result === "string"
+        ? result
+        : JSON.stringify(result);
   /** @param {string} name @param {string | undefined} text */
-  const part = (name, text) => text && text !== "null" ? html`<section aria-label=${name}><h2>${name}</h2>${output(text)}</section>` : nothing;
+  const part = (name, text) =>
+    text && text !== "null" ? html`<section aria-label=${name}><h2>${name}</h2>${output(text)}</section>` : nothing;
   return html`<div class="job">${part("Input", input)}${part("Result", shown)}</div>`;
 }

@@ -2,7 +2,14 @@
 import { html } from "../libraries/lit-html/lit-html.js";
 
 /** The tabs, with the key of each. */
-export const tabs = /** @type {const} */ ({ transcript: ["Transcript", "t"], steps: ["Steps", "p"], tools: ["Tools", "o"], state: ["State", "s"], events: ["Events", "e"], run: ["Run", "r"] });
+export const tabs = /** @type {const} */ ({
+  transcript: ["Transcript", "t"],
+  steps: ["Steps", "p"],
+  tools: ["Tools", "o"],
+  state: ["State", "s"],
+  events: ["Events", "e"],
+  run: ["Run", "r"],
+});
 
 /**
  * @typedef {object} Moves

@@ -31,17 +31,21 @@ export class Live {
 
   /** Follows the run to its end. @param {() => void} moved is called when the run has begun to wait, or has got another host */
   async follow(moved) {
-    await follow(() => `${runPath(this.id)}/events?envelope=true&from=${this.outline.tail}`, (events) => {
-      const epochs = this.outline.epochs.length;
-      for (const { data } of events) {
-        this.outline.add(data);
-        this.#waiting.push(data);
-        if (isStepRecord(data.event)) this.stepRecords++;
-      }
-      this.#take();
-      if (this.outline.epochs.length > epochs || this.outline.waitAt(this.outline.tail)) moved();
-      return /^RUN_(FINISHED|ERROR)$/.test(events[events.length - 1].data.event.type);
-    }, this.frame.live);
+    await follow(
+      () => `${runPath(this.id)}/events?envelope=true&from=${this.outline.tail}`,
+      (events) => {
+        const epochs = this.outline.epochs.length;
+        for (const { data } of events) {
+          this.outline.add(data);
+          this.#waiting.push(data);
+          if (isStepRecord(data.event)) this.stepRecords++;
+        }
+        this.#take();
+        if (this.outline.epochs.length > epochs || this.outline.waitAt(this.outline.tail)) moved();
+        return /^RUN_(FINISHED|ERROR)$/.test(events[events.length - 1].data.event.type);
+      },
+      this.frame.live,
+    );
     this.frame.live(undefined);
   }
 

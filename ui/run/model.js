@@ -5,7 +5,8 @@ import { bare, output } from "../text/markup.js";
 /** @import { ModelAnswer, Step, Told } from "../types.d.ts" */
 
 /** @param {Step} step @param {Record<string, Told> | undefined} all of its run */
-export const toldOf = ({ told }, all) => told !== undefined && all && Object.hasOwn(all, told) ? all[told] : undefined;
+export const toldOf = ({ told }, all) =>
+  told !== undefined && all && Object.hasOwn(all, told) ? all[told] : undefined;
 
 /** @param {Step} step @param {Told | undefined} told */
 export function toldParts(step, told) {
@@ -18,8 +19,12 @@ export function toldParts(step, told) {
 }
 
 /** @param {ModelAnswer} answer */
-export const answerPart = ({ text, calls = [] }) => html`<dt>Reply</dt><dd data-answer>${text ? html`<pre class="prose" tabindex="0">${bare(text)}</pre>` : nothing}
+export const answerPart = ({
+  text,
+  calls = [],
+}) => html`<dt>Reply</dt><dd data-answer>${text ? html`<pre class="prose" tabindex="0">${bare(text)}</pre>` : nothing}
   ${calls.map((c) => html`<p>calls <span class="name">${c.name}</span></p>${c.arguments ? output(c.arguments) : nothing}`)}</dd>`;
 
 /** An answer in one line. @param {ModelAnswer} answer */
-export const answerLine = ({ text, calls = [] }) => [text, ...calls.map((c) => `→ ${c.name} ${c.arguments}`)].filter(Boolean).join(" ");
+export const answerLine = ({ text, calls = [] }) =>
+  [text, ...calls.map((c) => `→ ${c.name} ${c.arguments}`)].filter(Boolean).join(" ");

@@ -14,9 +14,12 @@ import { get, runPath } from "../node/request.js";
 
 /** @param {string} id @param {number} offset @param {number} most the number of messages @returns {Promise<Moment>} */
 export async function momentAt(id, offset, most) {
-  const path = runPath(id), at = `at=${offset}`;
+  const path = runPath(id),
+    at = `at=${offset}`;
   const [run, transcript, history] = await Promise.all([
-    get(`${path}?${at}`), get(`${path}/transcript?${at}&messages=${most}`), get(`${path}/tools?${at}&brief=true`),
+    get(`${path}?${at}`),
+    get(`${path}/transcript?${at}&messages=${most}`),
+    get(`${path}/tools?${at}&brief=true`),
   ]);
   return { offset, run, messages: transcript.messages, omitted: transcript.messagesOmitted, tools: history.toolCalls };
 }
@@ -31,7 +34,11 @@ const silent = new Set(["STATE_SNAPSHOT", "STATE_DELTA", "STEP_STARTED", "STEP_F
  */
 export function addText(moment, { offset, time, event }) {
   if (!silent.has(event.type) || event.name === "runlog.taken") {
-    if (event.type !== "TEXT_MESSAGE_CONTENT" && event.type !== "REASONING_MESSAGE_CONTENT" || typeof event.delta !== "string") return false;
+    if (
+      (event.type !== "TEXT_MESSAGE_CONTENT" && event.type !== "REASONING_MESSAGE_CONTENT") ||
+      typeof event.delta !== "string"
+    )
+      return false;
     const message = only(moment, String(event.messageId));
     if (!message) return false;
     message.content = (message.content ?? "") + event.delta;
@@ -50,5 +57,10 @@ export function addText(moment, { offset, time, event }) {
 function only(moment, id) {
   if (!moment.run.open?.messages.includes(id)) return undefined;
   const found = moment.messages.filter((m) => m.id === id || m.id?.startsWith(id + "--"));
-  return found.length === 1 && found[0].id === id && typeof (found[0].content ?? "") === "string" && !/tool|activity/.test(found[0].role) ? found[0] : undefined;
+  return found.length === 1 &&
+    found[0].id === id &&
+    typeof (found[0].content ?? "") === "string" &&
+    !/tool|activity/.test(found[0].role)
+    ? found[0]
+    : undefined;
 }

@@ -7,16 +7,21 @@
 const grain = 20;
 
 /** Whether an event withdraws its message or tool call. @param {Event} e */
-export const withdraws = (e) => /^(TEXT_MESSAGE|REASONING_MESSAGE|TOOL_CALL)_END$/.test(e.type) && e.metadata?.["runlog.withdrawn"] === true;
+export const withdraws = (e) =>
+  /^(TEXT_MESSAGE|REASONING_MESSAGE|TOOL_CALL)_END$/.test(e.type) && e.metadata?.["runlog.withdrawn"] === true;
 
 /** Whether an event is a step record. The node does not show its content. @param {Event} e */
 export const isStepRecord = (e) => e.type === "RAW" && e.source === "runlog.record";
 
 /** What a host has let its run wait for, if an event says so. @param {Event} e */
-export const waitIn = (e) => e.type === "CUSTOM" && e.name === "runlog.waiting" && typeof e.value?.for === "string" ? e.value.for : undefined;
+export const waitIn = (e) =>
+  e.type === "CUSTOM" && e.name === "runlog.waiting" && typeof e.value?.for === "string" ? e.value.for : undefined;
 
 /** The user's messages that an event brings from an inbox. @param {Event} e @returns {Message[]} */
-const takenIn = (e) => e.type === "CUSTOM" && e.name === "runlog.taken" && Array.isArray(e.value?.messages) ? e.value.messages.filter((m) => m?.role === "user") : [];
+const takenIn = (e) =>
+  e.type === "CUSTOM" && e.name === "runlog.taken" && Array.isArray(e.value?.messages)
+    ? e.value.messages.filter((m) => m?.role === "user")
+    : [];
 
 export class Outline {
   /** @type {Map<string, Writing[]>} by id. An id can begin another message after its message was withdrawn. */
@@ -41,16 +46,19 @@ export class Outline {
     if (last && time - last.startedAt <= grain) last.lastAt = time;
     else this.activity.push({ startedOffset: offset, startedAt: time, lastAt: time });
     if (this.epochs.at(-1)?.epoch !== epoch) this.epochs.push({ epoch, startedOffset: offset, startedAt: time });
-    if (waitIn(event)) Object.assign(this.epochs[this.epochs.length - 1], { waitsFor: waitIn(event), waitOffset: offset, waitAt: time });
+    if (waitIn(event))
+      Object.assign(this.epochs[this.epochs.length - 1], { waitsFor: waitIn(event), waitOffset: offset, waitAt: time });
     for (const { id, role } of takenIn(event)) {
-      if (!this.#byId.has(id)) this.#begin({ messageId: id, role, startedOffset: offset, startedAt: time, lastOffset: offset, lastAt: time });
+      if (!this.#byId.has(id))
+        this.#begin({ messageId: id, role, startedOffset: offset, startedAt: time, lastOffset: offset, lastAt: time });
     }
     const id = event.messageId;
     if (!id) return;
     const known = this.#byId.get(id)?.at(-1);
-    if (known && !known.withdrawn) Object.assign(known, { lastOffset: offset, lastAt: time, withdrawn: withdraws(event) });
+    if (known && !known.withdrawn)
+      Object.assign(known, { lastOffset: offset, lastAt: time, withdrawn: withdraws(event) });
     else if (/^(TEXT|REASONING)_MESSAGE_(START|CHUNK)$/.test(event.type)) {
-      const role = event.type.startsWith("R") ? "reasoning" : event.role ?? "assistant";
+      const role = event.type.startsWith("R") ? "reasoning" : (event.role ?? "assistant");
       this.#begin({ messageId: id, role, startedOffset: offset, startedAt: time, lastOffset: offset, lastAt: time });
     }
   }
@@ -58,11 +66,13 @@ export class Outline {
   /** @param {Writing} m */
   #begin(m) {
     this.messages.push(m);
-    this.#byId.set(m.messageId, [...this.#byId.get(m.messageId) ?? [], m]);
+    this.#byId.set(m.messageId, [...(this.#byId.get(m.messageId) ?? []), m]);
   }
 
   /** The message that has an id at a moment. @param {string} id @param {number} offset */
-  message(id, offset) { return this.#byId.get(id)?.findLast((m) => m.startedOffset < offset); }
+  message(id, offset) {
+    return this.#byId.get(id)?.findLast((m) => m.startedOffset < offset);
+  }
 
   /** Names the holders of the epochs. @param {Run} run */
   name({ epoch, lease, earlierHolders = [] }) {
@@ -73,18 +83,27 @@ export class Outline {
   }
 
   /** The time of the first and of the last event. */
-  get from() { return this.activity[0]?.startedAt ?? 0; }
-  get to() { return this.activity.at(-1)?.lastAt ?? 0; }
+  get from() {
+    return this.activity[0]?.startedAt ?? 0;
+  }
+  get to() {
+    return this.activity.at(-1)?.lastAt ?? 0;
+  }
 
   /** The epoch that wrote the event at an offset. @param {number} offset */
-  epochAt(offset) { return this.epochs.findLast((e) => e.startedOffset <= offset); }
+  epochAt(offset) {
+    return this.epochs.findLast((e) => e.startedOffset <= offset);
+  }
 
   /** What the run waited for after a number of events, if the last one began a wait. @param {number} offset */
-  waitAt(offset) { return this.epochs.findLast((e) => e.waitOffset === offset - 1)?.waitsFor; }
+  waitAt(offset) {
+    return this.epochs.findLast((e) => e.waitOffset === offset - 1)?.waitsFor;
+  }
 
   /** What the run waited for in a time without events, if its host had released it for that. @param {{from: number, to: number}} silence */
   waitDuring({ from, to }) {
-    const middle = (from + to) / 2, epoch = this.epochs.findLast((e) => e.startedAt <= middle);
+    const middle = (from + to) / 2,
+      epoch = this.epochs.findLast((e) => e.startedAt <= middle);
     return epoch?.waitAt !== undefined && epoch.waitAt <= middle ? epoch.waitsFor : undefined;
   }
 
@@ -96,9 +115,11 @@ export class Outline {
 
   /** About when the event before an offset was written. Within a burst, events are taken as evenly spread. @param {number} offset */
   timeAt(offset) {
-    const last = Math.max(0, offset - 1), i = this.activity.findLastIndex((a) => a.startedOffset <= last);
+    const last = Math.max(0, offset - 1),
+      i = this.activity.findLastIndex((a) => a.startedOffset <= last);
     if (i < 0) return this.from;
-    const a = this.activity[i], events = (this.activity[i + 1]?.startedOffset ?? this.tail) - a.startedOffset;
+    const a = this.activity[i],
+      events = (this.activity[i + 1]?.startedOffset ?? this.tail) - a.startedOffset;
     return a.startedAt + (events > 1 ? (last - a.startedOffset) / (events - 1) : 0) * (a.lastAt - a.startedAt);
   }
 
@@ -106,7 +127,8 @@ export class Outline {
   offsetAt(time) {
     const i = this.activity.findLastIndex((a) => a.startedAt <= time);
     if (i < 0) return 0;
-    const a = this.activity[i], end = this.activity[i + 1]?.startedOffset ?? this.tail;
+    const a = this.activity[i],
+      end = this.activity[i + 1]?.startedOffset ?? this.tail;
     const part = a.lastAt > a.startedAt ? Math.min(1, (time - a.startedAt) / (a.lastAt - a.startedAt)) : 1;
     return a.startedOffset + 1 + Math.floor(part * (end - a.startedOffset - 1));
   }

@@ -12,22 +12,32 @@ const most = 100;
 
 /** @param {Moment} moment @param {string} find @param {number} now the time of the shown moment */
 export function toolsPanel({ tools, run }, find, now) {
-  const wanted = find.toLowerCase(), found = tools.filter((t) => `${t.name}\n${t.arguments}\n${outcome(t)}`.toLowerCase().includes(wanted));
-  if (found.length === 0) return html`<p class="empty">${wanted && tools.length > 0 ? "No tool call contains this." : "No tool was called."}</p>`;
-  const shown = found.slice(-most).reverse(), longest = Math.max(1, ...shown.map((t) => took(t, run, now) ?? 0));
+  const wanted = find.toLowerCase(),
+    found = tools.filter((t) => `${t.name}\n${t.arguments}\n${outcome(t)}`.toLowerCase().includes(wanted));
+  if (found.length === 0)
+    return html`<p class="empty">${wanted && tools.length > 0 ? "No tool call contains this." : "No tool was called."}</p>`;
+  const shown = found.slice(-most).reverse(),
+    longest = Math.max(1, ...shown.map((t) => took(t, run, now) ?? 0));
   return html`<table class="tools" aria-label="Tool calls">
     <thead><tr><th scope="col">Tool</th><th scope="col">Status</th><th scope="col" class="number">Took</th><th scope="col" class="number">Began</th></tr></thead>
-    <tbody>${repeat(shown, (t) => t.toolCallId, (t) => html`<tr data-tool-call-id=${t.toolCallId} data-status=${outcome(t)}>
+    <tbody>${repeat(
+      shown,
+      (t) => t.toolCallId,
+      (t) => html`<tr data-tool-call-id=${t.toolCallId} data-status=${outcome(t)}>
       <td><a class="name" href="?at=${(t.resultOffset ?? t.endedOffset ?? t.startedOffset) + 1}" title="Show the run at this moment">${t.name}</a><span class="below">${t.arguments}</span></td>
       <td class="status">${outcome(t)}</td>
       <td class="number">${time(took(t, run, now), isRunning(t, run), longest)}</td>
-      <td class="number dim">${clock(t.startedAt)}</td></tr>`)}</tbody></table>
+      <td class="number dim">${clock(t.startedAt)}</td></tr>`,
+    )}</tbody></table>
     ${found.length > most ? html`<p class="dim">These are the newest ${most} of ${count(found.length, "call")}. Use Find to see others.</p>` : nothing}`;
 }
 
 /** @param {number | undefined} ms @param {boolean} running @param {number} longest */
-const time = (ms, running, longest) => ms === undefined ? "–" : html`${running ? counting(ms) : duration(ms)}
+const time = (ms, running, longest) =>
+  ms === undefined
+    ? "–"
+    : html`${running ? counting(ms) : duration(ms)}
   <meter max=${longest} value=${ms} aria-hidden="true"></meter>`;
 
 /** JSON that is loaded when somebody looks at it. @param {string | undefined} text */
-export const jsonPanel = (text) => text === undefined ? html`<p class="empty">Loading…</p>` : json(text);
+export const jsonPanel = (text) => (text === undefined ? html`<p class="empty">Loading…</p>` : json(text));

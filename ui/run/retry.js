@@ -9,14 +9,21 @@ import { withoutHashes } from "./steps.js";
 
 /** Why the cluster does not retry a run, and what to do, by the `reason` of its answer. */
 const reasons = new Map([
-  ["thread_moved_on", "The thread has gone on after this run. Retry its newest run, or start a new one. If the later runs did no work, use runlog retry --force."],
+  [
+    "thread_moved_on",
+    "The thread has gone on after this run. Retry its newest run, or start a new one. If the later runs did no work, use runlog retry --force.",
+  ],
   ["no_steps", "This run has called tools without steps. A retry would call them again. Start a new run."],
   ["incomplete", "An earlier attempt of this run was deleted, so its finished steps are not known. Start a new run."],
 ]);
 
 /** What a person must know before a retry with force, by the `reason` of the refusal. @type {Map<string, (step?: string) => string>} */
 const risks = new Map([
-  ["later_step", (/** @type {string | undefined} */ step) => `After the failure, the agent began the step ${step ?? "that only writers may see"}. It may have undone earlier work, for example with a refund.`],
+  [
+    "later_step",
+    (/** @type {string | undefined} */ step) =>
+      `After the failure, the agent began the step ${step ?? "that only writers may see"}. It may have undone earlier work, for example with a refund.`,
+  ],
   ["cleaned_up", () => "A deferred child has started. The stored results may describe things that are gone."],
   ["child", () => "The child that has failed this run cannot be retried, so the call may fail again."],
 ]);
@@ -36,9 +43,10 @@ export class Retry {
 
   /** @param {Run} run as it is now */
   draw(run) {
-    if (run.status !== "failed" && run.status !== "lost" || !isUpgraded()) return nothing;
+    if ((run.status !== "failed" && run.status !== "lost") || !isUpgraded()) return nothing;
     const next = this.next.want("");
-    if (next) return html`<a class="retried" href="/ui/runs/${encodeURIComponent(next.runId)}">Retried as ${next.runId}</a>`;
+    if (next)
+      return html`<a class="retried" href="/ui/runs/${encodeURIComponent(next.runId)}">Retried as ${next.runId}</a>`;
     if (next === undefined || !may("create", { threadId: run.threadId })) return nothing;
     return this.#risk && may("write", { threadId: run.threadId })
       ? html`<button class="danger" ?disabled=${this.#sending} title=${this.#risk} @click=${() => this.#force()}>Retry with force…</button>`
@@ -48,7 +56,13 @@ export class Retry {
   /** The button at a step. @param {Run} run as it is now @param {Step} step @param {(name: string) => string} label names a step for people */
   from(run, { name, parent }, label) {
     const isPossible = !parent && !/^%(?!2[35F])/.test(name) && (run.status === "failed" || run.status === "lost");
-    if (!isPossible || !hasLevel(lifetimesLevel) || !may("create", { threadId: run.threadId }) || !may("write", { threadId: run.threadId })) return nothing;
+    if (
+      !isPossible ||
+      !hasLevel(lifetimesLevel) ||
+      !may("create", { threadId: run.threadId }) ||
+      !may("write", { threadId: run.threadId })
+    )
+      return nothing;
     return html`<button class="from" ?disabled=${this.#sending} title="Runs this step again in a new run, and all that came after it"
       @click=${() => this.#send({ from: name }, label)}>Retry from here</button>`;
   }
@@ -61,7 +75,8 @@ export class Retry {
   }
 
   async #force() {
-    if (confirm(`${this.#risk}\n\nRetry the run ${this.runId} anyway? Finished steps do not run again.`)) await this.#send({ force: true });
+    if (confirm(`${this.#risk}\n\nRetry the run ${this.runId} anyway? Finished steps do not run again.`))
+      await this.#send({ force: true });
   }
 
   /** @param {{force?: true, from?: string}} options @param {(name: string) => string} [label] */
@@ -69,7 +84,10 @@ export class Retry {
     this.#sending = true;
     this.frame.draw();
     try {
-      const { runId } = await post(`${runPath(options.from ? await this.#lastOfChain() : this.runId)}/retry`, JSON.stringify(options));
+      const { runId } = await post(
+        `${runPath(options.from ? await this.#lastOfChain() : this.runId)}/retry`,
+        JSON.stringify(options),
+      );
       location.assign(`/ui/runs/${encodeURIComponent(runId)}`);
     } catch (e) {
       if (!(e instanceof Problem)) {
@@ -97,9 +115,10 @@ function repetition(refusal, label) {
   /** @type {{names: string[], omitted: number}} */
   const { names, omitted } = refusal.body?.again ?? {};
   return [
-    ...refusal.body?.reason === "cleaned_up" ? [riskOf(refusal)] : [],
+    ...(refusal.body?.reason === "cleaned_up" ? [riskOf(refusal)] : []),
     "These steps may run again, whether they have finished or not:",
-    ...names.map((name) => `• ${label(name)}`), ...omitted > 0 ? [`and ${omitted} more`] : [],
+    ...names.map((name) => `• ${label(name)}`),
+    ...(omitted > 0 ? [`and ${omitted} more`] : []),
     "Nothing is undone. The new calls of a model get new keys, so a payment can happen twice. Retry anyway?",
   ].join("\n");
 }

@@ -4,7 +4,8 @@
 /** @typedef {{from: number, to: number, x: number, width: number, silent: boolean}} Period a part of the scale */
 
 /** A silence is at least this long, in ms, and at least this part of the whole time. */
-const shortest = 1500, smallest = 0.04;
+const shortest = 1500,
+  smallest = 0.04;
 
 export class Scale {
   /**
@@ -23,27 +24,31 @@ export class Scale {
       const next = activity[i + 1]?.startedAt ?? this.to;
       if (next - a.lastAt >= Math.max(shortest, smallest * total)) silences.push({ from: a.lastAt, to: next });
     });
-    const silent = silences.reduce((sum, s) => sum + s.to - s.from, 0), busy = total - silent || 1;
+    const silent = silences.reduce((sum, s) => sum + s.to - s.from, 0),
+      busy = total - silent || 1;
     // Longer silences are wider, but not in proportion. Together they get at most this part of the width.
     const part = Math.min(silent / total, busy > 2000 ? 0.35 : 0.6);
     const roots = silences.reduce((sum, s) => sum + Math.sqrt(s.to - s.from), 0);
     /** @type {Period[]} */
     this.periods = [];
-    let time = this.from, x = 0;
+    let time = this.from,
+      x = 0;
     const add = (/** @type {number} */ to, /** @type {number} */ w, /** @type {boolean} */ isSilent) => {
       this.periods.push({ from: time, to, x, width: w, silent: isSilent });
       time = to;
       x += w;
     };
     for (const s of silences) {
-      add(s.from, (1 - part) * width * (s.from - time) / busy, false);
-      add(s.to, part * width * Math.sqrt(s.to - s.from) / roots, true);
+      add(s.from, ((1 - part) * width * (s.from - time)) / busy, false);
+      add(s.to, (part * width * Math.sqrt(s.to - s.from)) / roots, true);
     }
     add(this.to, Math.max(0, width - x), false);
   }
 
   /** The silent periods. */
-  get silences() { return this.periods.filter((s) => s.silent); }
+  get silences() {
+    return this.periods.filter((s) => s.silent);
+  }
 
   /** @param {number} time @returns {number} pixels from the left */
   x(time) {

@@ -20,7 +20,7 @@ export async function stepsOf(run) {
     return { ...answer, steps: joinFailedCalls(answer.steps) };
   } catch (e) {
     // A ticket can name a grant that its key does not have, and an older node does not know the route.
-    if (!isTemporary(e) || e instanceof Problem && e.code === "upgrade_pending") return noSteps;
+    if (!isTemporary(e) || (e instanceof Problem && e.code === "upgrade_pending")) return noSteps;
     throw e;
   }
 }
@@ -38,7 +38,8 @@ function joinFailedCalls(steps) {
   /** The last model steps that have failed in a row, by their parent. @type {Map<string | undefined, Step[]>} */
   const failed = new Map();
   for (const step of steps.filter(({ label }) => label === "model")) {
-    const requests = failed.get(step.parent) ?? [], isMark = gaveUp.test(step.error ?? "");
+    const requests = failed.get(step.parent) ?? [],
+      isMark = gaveUp.test(step.error ?? "");
     failed.set(step.parent, step.status === "failed" && !isMark ? [...requests, step] : []);
     if (!isMark || requests.length === 0) continue;
     for (const { name } of [...requests.slice(1), step]) shown.delete(name);
@@ -50,7 +51,14 @@ function joinFailedCalls(steps) {
 /** Returns the first of some failed steps, with the attempts and the tokens of all. @param {Step[]} steps @returns {Step} */
 function asAttempts(steps) {
   const { endedAt, error, stack } = steps[steps.length - 1];
-  return { ...steps[0], endedAt, error, stack, attempts: steps.flatMap((s) => s.attempts), usage: steps.flatMap((s) => s.usage ?? []) };
+  return {
+    ...steps[0],
+    endedAt,
+    error,
+    stack,
+    attempts: steps.flatMap((s) => s.attempts),
+    usage: steps.flatMap((s) => s.usage ?? []),
+  };
 }
 
 /**
@@ -58,12 +66,28 @@ function asAttempts(steps) {
  * @param {Step[]} steps @param {number} offset the number of events in the moment @param {number} time of its last event
  * @returns {Step[]}
  */
-export const stepsAt = (steps, offset, time) => steps.filter((s) => s.offset < offset).map((step) => {
-  if (step.endedAt !== undefined && step.endedAt <= time) return step;
-  const { name, label, parent, toolCallId, startedAt, told } = step;
-  const attempts = step.attempts.filter((a, i) => i === 0 || a.startedAt <= time).map((a) => (a.endedAt ?? 0) > time ? { epoch: a.epoch, host: a.host, startedAt: a.startedAt } : a);
-  return { name, label, parent, toolCallId, startedAt, told, offset: step.offset, attempts, attemptsOmitted: step.attemptsOmitted, status: isWait(step) || attempts.at(-1)?.endedAt ? "waiting" : "running" };
-});
+export const stepsAt = (steps, offset, time) =>
+  steps
+    .filter((s) => s.offset < offset)
+    .map((step) => {
+      if (step.endedAt !== undefined && step.endedAt <= time) return step;
+      const { name, label, parent, toolCallId, startedAt, told } = step;
+      const attempts = step.attempts
+        .filter((a, i) => i === 0 || a.startedAt <= time)
+        .map((a) => ((a.endedAt ?? 0) > time ? { epoch: a.epoch, host: a.host, startedAt: a.startedAt } : a));
+      return {
+        name,
+        label,
+        parent,
+        toolCallId,
+        startedAt,
+        told,
+        offset: step.offset,
+        attempts,
+        attemptsOmitted: step.attemptsOmitted,
+        status: isWait(step) || attempts.at(-1)?.endedAt ? "waiting" : "running",
+      };
+    });
 
 /** Returns the outermost steps. @param {Step[]} steps parents before their children */
 export function treeOf(steps) {
@@ -72,7 +96,8 @@ export function treeOf(steps) {
   /** @type {Branch[]} */
   const roots = [];
   for (const step of steps) {
-    const parent = byName.get(step.parent), branch = { step, depth: parent ? parent.depth + 1 : 0, children: [] };
+    const parent = byName.get(step.parent),
+      branch = { step, depth: parent ? parent.depth + 1 : 0, children: [] };
     byName.set(step.name, branch);
     (parent?.children ?? roots).push(branch);
   }
@@ -83,13 +108,13 @@ export function treeOf(steps) {
 export const isOpen = ({ status }) => status === "running" || status === "waiting";
 
 /** The word for a step's status. @param {Step} step */
-export const statusOf = ({ status }) => status === "cutOff" ? "cut off" : status;
+export const statusOf = ({ status }) => (status === "cutOff" ? "cut off" : status);
 
 /** A sleep or an inbox begins again on each host. That is no new attempt. @param {Step} step */
 const isWait = ({ until, attempts }) => until !== undefined && attempts.every((a) => a.error === undefined);
 
 /** How often a step was tried. @param {Step} step */
-export const tries = (step) => isWait(step) ? 1 : step.attempts.length + (step.attemptsOmitted ?? 0);
+export const tries = (step) => (isWait(step) ? 1 : step.attempts.length + (step.attemptsOmitted ?? 0));
 
 /** What the packages add to the name of a step, so that the next host finds it again. */
 const hashes = [
@@ -121,7 +146,8 @@ export function namer(calls) {
   return (/** @type {Step} */ { name, label }) => {
     const node = nodeOf(name);
     if (node) return node;
-    const [, kind, id] = label.match(/^(tool|execute|result|repair|denial):(.*)$/s) ?? [], tool = names.get(id);
+    const [, kind, id] = label.match(/^(tool|execute|result|repair|denial):(.*)$/s) ?? [],
+      tool = names.get(id);
     return !tool ? withoutHashes(label).replace(/^%(graph:)?/, "") : kind === "tool" ? tool : `${kind}: ${tool}`;
   };
 }
@@ -147,8 +173,18 @@ export async function earlierCalls(runId) {
 /** @param {Step} step @param {number} now the time of the shown moment @returns {Span[]} */
 export function spansOf(step, now) {
   return step.attempts.map((attempt, i) => {
-    const next = step.attempts[i + 1], from = attempt.startedAt;
-    const status = attempt.error !== undefined ? "failed" : !next ? step.status : isWait(step) ? "waiting" : attempt.endedAt === undefined ? "cutOff" : "finished";
+    const next = step.attempts[i + 1],
+      from = attempt.startedAt;
+    const status =
+      attempt.error !== undefined
+        ? "failed"
+        : !next
+          ? step.status
+          : isWait(step)
+            ? "waiting"
+            : attempt.endedAt === undefined
+              ? "cutOff"
+              : "finished";
     return { attempt, from, to: Math.max(from, attempt.endedAt ?? next?.startedAt ?? step.endedAt ?? now), status };
   });
 }
@@ -160,12 +196,24 @@ export function spansOf(step, now) {
  * @param {StepsAnswer} answer @returns {Cause | undefined}
  */
 export function causeOf({ steps, failure }) {
-  const step = steps.findLast((s) => s.error && (s.status === "failed" || s.status === "interrupted")
-    && (failure ? `${failure.message}\n${failure.stack}`.includes(s.error) : !steps.some((later) => later.startedAt > (s.endedAt ?? Infinity))));
+  const step = steps.findLast(
+    (s) =>
+      s.error &&
+      (s.status === "failed" || s.status === "interrupted") &&
+      (failure
+        ? `${failure.message}\n${failure.stack}`.includes(s.error)
+        : !steps.some((later) => later.startedAt > (s.endedAt ?? Infinity))),
+  );
   if (!step?.error) return failure;
   if (failure && failure.message !== step.error) return { ...failure, step };
-  return { message: step.error, step, stack: step.stack ?? failure?.stack, outer: step.stack && failure?.stack !== step.stack ? failure?.stack : undefined };
+  return {
+    message: step.error,
+    step,
+    stack: step.stack ?? failure?.stack,
+    outer: step.stack && failure?.stack !== step.stack ? failure?.stack : undefined,
+  };
 }
 
 /** An exception in one text. @param {Failure} failure */
-export const headline = ({ name, message }) => name && name !== "Error" && message ? `${name}: ${message}` : message || name || "";
+export const headline = ({ name, message }) =>
+  name && name !== "Error" && message ? `${name}: ${message}` : message || name || "";

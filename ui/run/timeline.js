@@ -10,8 +10,12 @@ import { Scale } from "./scale.js";
 /** @import { Outline } from "./outline.js" */
 
 /** Rows, in pixels from the top: the epochs' names, the number of events, the messages, the steps and tool calls. */
-const names = 14, events = { y: 20, height: 28 }, talk = { y: 52, height: 7 }, calls = { y: 66, height: 16, row: 20 };
-const mostRows = 5, axis = 18;
+const names = 14,
+  events = { y: 20, height: 28 },
+  talk = { y: 52, height: 7 },
+  calls = { y: 66, height: 16, row: 20 };
+const mostRows = 5,
+  axis = 18;
 
 /**
  * @typedef {object} Shown
@@ -38,7 +42,8 @@ export function timeline({ outline, tools, steps, earlierCalls, width, offset, l
   if (outline.activity.length === 0) return html`<div class="timeline empty">No event yet.</div>`;
   const until = open ? Math.floor(Date.now() / 1000) * 1000 : outline.to;
   const key = [outline.tail, until, width, earlierCalls?.length, ...outline.epochs.map((e) => e.holder)].join();
-  if (last.key !== key || last.outline !== outline || last.tools !== tools || last.steps !== steps) last = { key, outline, tools, steps, picture: draw(outline, tools, steps, earlierCalls ?? [], until, width) };
+  if (last.key !== key || last.outline !== outline || last.tools !== tools || last.steps !== steps)
+    last = { key, outline, tools, steps, picture: draw(outline, tools, steps, earlierCalls ?? [], until, width) };
   const { scale, height, drawing, words } = /** @type {ReturnType<typeof draw>} */ (last.picture);
   const head = live ? width - 1 : offset === 0 ? 1 : Math.min(width - 1, Math.max(1, scale.x(outline.timeAt(offset))));
   const pick = (/** @type {MouseEvent} */ e) => {
@@ -54,25 +59,44 @@ export function timeline({ outline, tools, steps, earlierCalls, width, offset, l
 
 /** @param {Outline} outline @param {Call[]} tools @param {Step[]} steps @param {NamedCall[]} earlierCalls @param {number} until @param {number} width */
 function draw(outline, tools, steps, earlierCalls, until, width) {
-  const scale = new Scale(outline.activity, until, width), stepRows = arrangeSteps(steps, scale, scale.to), inSteps = new Set(steps.map((s) => s.toolCallId));
-  const rows = arrange(tools.filter((t) => !inSteps.has(t.toolCallId)), scale, until), top = calls.y + stepRows.length * calls.row;
-  const height = calls.y + Math.max(1, stepRows.length + rows.length) * calls.row + axis, floor = height - axis;
+  const scale = new Scale(outline.activity, until, width),
+    stepRows = arrangeSteps(steps, scale, scale.to),
+    inSteps = new Set(steps.map((s) => s.toolCallId));
+  const rows = arrange(
+      tools.filter((t) => !inSteps.has(t.toolCallId)),
+      scale,
+      until,
+    ),
+    top = calls.y + stepRows.length * calls.row;
+  const height = calls.y + Math.max(1, stepRows.length + rows.length) * calls.row + axis,
+    floor = height - axis;
   const drawing = svg`
     <defs><pattern id="silence" width="6" height="6" patternUnits="userSpaceOnUse" patternTransform="rotate(45)"><path d="M0 0v6"/></pattern></defs>
-    ${epochs(outline, steps, scale).map((e) => svg`<g class="band" data-colour=${epochColour(e.epoch)}>
+    ${epochs(outline, steps, scale).map(
+      (e) => svg`<g class="band" data-colour=${epochColour(e.epoch)}>
       <rect x=${e.x} width=${e.width} height=${floor}/><rect class="edge" x=${e.x} width=${e.width} height="2"/>
-      <text x=${e.x + 5} y=${names}>${shortened(`epoch ${e.epoch}${e.holder ? ` · ${e.holder}` : ""}`, e.width)}</text></g>`)}
+      <text x=${e.x + 5} y=${names}>${shortened(`epoch ${e.epoch}${e.holder ? ` · ${e.holder}` : ""}`, e.width)}</text></g>`,
+    )}
     ${scale.silences.map((s) => silence(s, outline.waitDuring(s), floor))}
     <path class="events" d=${columns(outline, scale)}/>
     ${messages(outline, scale).map((m) => svg`<rect class="message" data-role=${m.role} data-withdrawn=${m.withdrawn ? "" : nothing} x=${m.x} y=${talk.y} width=${m.width} height=${talk.height} rx="2">${m.withdrawn ? svg`<title>withdrawn</title>` : nothing}</rect>`)}
     ${drawSteps(stepRows, [...earlierCalls, ...tools], scale, calls)}
-    ${rows.map((row, i) => row.map((b) => svg`<g class="call" data-status=${b.status}>
+    ${rows.map((row, i) =>
+      row.map(
+        (b) => svg`<g class="call" data-status=${b.status}>
       <rect x=${b.x} y=${top + i * calls.row} width=${b.width} height=${calls.height} rx="3"/>
       <text x=${b.x + 5} y=${top + i * calls.row + 12}>${shortened(b.calls > 1 ? count(b.calls, "call") : b.name, b.width)}</text>
-      <title>${b.calls > 1 ? count(b.calls, "call") : `${b.name}: ${b.status}, ${duration(b.took)}`}</title></g>`))}
+      <title>${b.calls > 1 ? count(b.calls, "call") : `${b.name}: ${b.status}, ${duration(b.took)}`}</title></g>`,
+      ),
+    )}
     ${ticks(scale).map((t) => svg`<text class="tick" x=${t.x} y=${height - 4} text-anchor=${t.anchor}>${t.label}</text>`)}`;
-  const words = [`${count(outline.tail, "event")} in ${duration(scale.to - scale.from)}`, count(outline.epochs.length, "epoch"),
-    ...steps.length > 0 ? [count(steps.length, "step")] : [], count(tools.length, "tool call"), count(scale.silences.length, "silent period")].join(", ");
+  const words = [
+    `${count(outline.tail, "event")} in ${duration(scale.to - scale.from)}`,
+    count(outline.epochs.length, "epoch"),
+    ...(steps.length > 0 ? [count(steps.length, "step")] : []),
+    count(tools.length, "tool call"),
+    count(scale.silences.length, "silent period"),
+  ].join(", ");
   return { scale, height, drawing, words };
 }
 
@@ -89,22 +113,34 @@ function silence(s, waitsFor, floor) {
  */
 function epochs(outline, steps, scale) {
   const begins = new Map(outline.epochs.map((e) => [e.epoch, e.startedAt]));
-  for (const { epoch, startedAt } of steps.flatMap((s) => s.attempts)) begins.set(epoch, Math.min(startedAt, begins.get(epoch) ?? startedAt));
-  const edges = outline.epochs.map((e, i) => i === 0 ? 0 : scale.x(begins.get(e.epoch) ?? e.startedAt));
-  return outline.epochs.map((e, i) => ({ ...e, x: edges[i], width: Math.max(0, (edges[i + 1] ?? scale.width) - edges[i]) })).filter((e) => e.epoch > 0);
+  for (const { epoch, startedAt } of steps.flatMap((s) => s.attempts))
+    begins.set(epoch, Math.min(startedAt, begins.get(epoch) ?? startedAt));
+  const edges = outline.epochs.map((e, i) => (i === 0 ? 0 : scale.x(begins.get(e.epoch) ?? e.startedAt)));
+  return outline.epochs
+    .map((e, i) => ({ ...e, x: edges[i], width: Math.max(0, (edges[i + 1] ?? scale.width) - edges[i]) }))
+    .filter((e) => e.epoch > 0);
 }
 
 /** One column for every four pixels, as high as the root of its number of events. @param {Outline} outline @param {Scale} scale */
 function columns(outline, scale) {
-  const wide = 4, counts = new Float64Array(Math.ceil(scale.width / wide));
+  const wide = 4,
+    counts = new Float64Array(Math.ceil(scale.width / wide));
   outline.activity.forEach((a, i) => {
     const n = (outline.activity[i + 1]?.startedOffset ?? outline.tail) - a.startedOffset;
-    const from = column(scale.x(a.startedAt)), to = column(scale.x(a.lastAt));
+    const from = column(scale.x(a.startedAt)),
+      to = column(scale.x(a.lastAt));
     for (let c = from; c <= to; c++) counts[c] += n / (to - from + 1);
   });
-  function column(/** @type {number} */ x) { return Math.min(counts.length - 1, Math.floor(x / wide)); }
-  const most = Math.max(...counts), bottom = events.y + events.height;
-  return [...counts].map((n, c) => n > 0 ? `M${c * wide + 1.5} ${bottom}v${-Math.max(2, events.height * Math.sqrt(n / most)).toFixed(1)}` : "").join("");
+  function column(/** @type {number} */ x) {
+    return Math.min(counts.length - 1, Math.floor(x / wide));
+  }
+  const most = Math.max(...counts),
+    bottom = events.y + events.height;
+  return [...counts]
+    .map((n, c) =>
+      n > 0 ? `M${c * wide + 1.5} ${bottom}v${-Math.max(2, events.height * Math.sqrt(n / most)).toFixed(1)}` : "",
+    )
+    .join("");
 }
 
 /** The messages. Neighbours that touch are one bar. @param {Outline} outline @param {Scale} scale */
@@ -112,8 +148,11 @@ function messages(outline, scale) {
   /** @type {{x: number, width: number, role: string, withdrawn: boolean}[]} */
   const bars = [];
   for (const m of outline.messages) {
-    const x = Math.min(scale.width - 2, scale.x(m.startedAt)), end = Math.max(x + 2, scale.x(m.lastAt)), last = bars.at(-1);
-    if (last && last.role === m.role && last.withdrawn === Boolean(m.withdrawn) && x - last.x - last.width < 1) last.width = Math.max(last.width, end - last.x);
+    const x = Math.min(scale.width - 2, scale.x(m.startedAt)),
+      end = Math.max(x + 2, scale.x(m.lastAt)),
+      last = bars.at(-1);
+    if (last && last.role === m.role && last.withdrawn === Boolean(m.withdrawn) && x - last.x - last.width < 1)
+      last.width = Math.max(last.width, end - last.x);
     else bars.push({ x, width: end - x, role: m.role, withdrawn: Boolean(m.withdrawn) });
   }
   return bars;
@@ -128,10 +167,21 @@ function arrange(tools, scale, until) {
   /** @type {{x: number, width: number, name: string, status: string, took: number, calls: number}[][]} */
   const rows = [];
   for (const t of tools) {
-    const runs = t.status === "called" || t.status === "streaming", to = t.resultAt ?? (runs ? until : t.endedAt ?? t.startedAt);
-    const x = Math.min(scale.width - 3, scale.x(t.startedAt)), width = Math.max(3, scale.x(to) - x);
-    const end = (/** @type {{x: number, width: number}[]} */ row) => { const last = row[row.length - 1]; return last.x + last.width; };
-    const near = width < 6 ? rows.find((row) => { const last = row[row.length - 1]; return last.width < 6 || last.calls > 1 ? x - end(row) < 2 : false; }) : undefined;
+    const runs = t.status === "called" || t.status === "streaming",
+      to = t.resultAt ?? (runs ? until : (t.endedAt ?? t.startedAt));
+    const x = Math.min(scale.width - 3, scale.x(t.startedAt)),
+      width = Math.max(3, scale.x(to) - x);
+    const end = (/** @type {{x: number, width: number}[]} */ row) => {
+      const last = row[row.length - 1];
+      return last.x + last.width;
+    };
+    const near =
+      width < 6
+        ? rows.find((row) => {
+            const last = row[row.length - 1];
+            return last.width < 6 || last.calls > 1 ? x - end(row) < 2 : false;
+          })
+        : undefined;
     if (near) {
       const last = near[near.length - 1];
       last.width = Math.max(last.width, x + width - last.x);
@@ -140,8 +190,15 @@ function arrange(tools, scale, until) {
       continue;
     }
     let row = rows.find((row) => end(row) <= x + 0.5);
-    if (!row && rows.length < mostRows) rows.push(row = []);
-    (row ?? rows[rows.length - 1]).push({ x, width, name: t.name, status: outcome(t), took: to - t.startedAt, calls: 1 });
+    if (!row && rows.length < mostRows) rows.push((row = []));
+    (row ?? rows[rows.length - 1]).push({
+      x,
+      width,
+      name: t.name,
+      status: outcome(t),
+      took: to - t.startedAt,
+      calls: 1,
+    });
   }
   return rows;
 }
@@ -157,7 +214,13 @@ function ticks(scale) {
   for (const s of scale.periods) {
     if (s.silent) continue;
     for (let n = Math.max(1, Math.ceil((s.from - scale.from) / step)); scale.from + n * step <= s.to; n++) {
-      const x = scale.x(scale.from + n * step), label = "+" + duration(n * step).replace(".0", "").replace(" 0 s", ""), half = label.length * 3.4;
+      const x = scale.x(scale.from + n * step),
+        label =
+          "+" +
+          duration(n * step)
+            .replace(".0", "")
+            .replace(" 0 s", ""),
+        half = label.length * 3.4;
       if (x - half < end + 12 || x + half > scale.width) continue;
       labels.push({ x, label, anchor: "middle" });
       end = x + half;

@@ -31,24 +31,35 @@ export function transcript({ messages, omitted, tools, statuses, run, now, outli
   const called = new Set(messages.flatMap((m) => m.toolCalls?.map((c) => c.id) ?? []));
   const known = new Map(tools.map((t) => [t.toolCallId, t]));
   // A result is shown inside its call. If the call is among the older messages, so is its result.
-  const own = messages.filter((m) => m.role !== "tool" || !called.has(m.toolCallId ?? "") && omitted === 0);
-  const wanted = find.toLowerCase(), shown = wanted ? own.filter((m) => words(m, results).includes(wanted)) : own;
+  const own = messages.filter((m) => m.role !== "tool" || (!called.has(m.toolCallId ?? "") && omitted === 0));
+  const wanted = find.toLowerCase(),
+    shown = wanted ? own.filter((m) => words(m, results).includes(wanted)) : own;
   const notes = outline && !wanted ? new Notes(outline, run.tail, omitted > 0) : undefined;
 
   /** @param {Message} m */
   const message = (m) => {
-    const written = outline?.message(m.id, run.tail), first = known.get(m.toolCalls?.[0]?.id ?? "");
-    const from = written?.startedOffset ?? first?.startedOffset, to = written?.lastOffset ?? first?.startedOffset, time = written ? Math.min(written.lastAt, now) : first?.startedAt;
+    const written = outline?.message(m.id, run.tail),
+      first = known.get(m.toolCalls?.[0]?.id ?? "");
+    const from = written?.startedOffset ?? first?.startedOffset,
+      to = written?.lastOffset ?? first?.startedOffset,
+      time = written ? Math.min(written.lastAt, now) : first?.startedAt;
     return html`${notes?.before(from)}${above?.(m)}<article class="message" data-message-id=${m.id} data-role=${m.role}>
-      <header><span class="who">${who(m)}</span>${written?.withdrawn && written.lastOffset >= run.tail ? html`<span class="later">withdrawn later</span>` : nothing}${to === undefined || time === undefined ? nothing
-        : html`<a class="time" href="?at=${Math.min(run.tail, to + 1)}" title="Show the run at this moment: ${exactClock(time)}">${clock(time)}</a>`}${linkToRun(m, runIds?.get(m.id))}</header>
+      <header><span class="who">${who(m)}</span>${written?.withdrawn && written.lastOffset >= run.tail ? html`<span class="later">withdrawn later</span>` : nothing}${
+        to === undefined || time === undefined
+          ? nothing
+          : html`<a class="time" href="?at=${Math.min(run.tail, to + 1)}" title="Show the run at this moment: ${exactClock(time)}">${clock(time)}</a>`
+      }${linkToRun(m, runIds?.get(m.id))}</header>
       ${picture(m) ?? body(m)}
       ${m.toolCalls?.map((c) => toolCall(c, known.get(c.id), results.get(c.id), run, now, statuses.get(c.id)))}</article>`;
   };
   const drawn = shown.map((m) => ({ id: m.id, drawn: message(m) })); // in this order, for the notes between them
   return html`
     ${omitted > 0 ? html`<button class="earlier" @click=${more}>${count(omitted, "earlier message")}</button>` : nothing}
-    ${repeat(drawn, ({ id }) => id, ({ drawn }) => drawn)}
+    ${repeat(
+      drawn,
+      ({ id }) => id,
+      ({ drawn }) => drawn,
+    )}
     ${notes?.before(Infinity)}
     ${shown.length > 0 ? nothing : html`<p class="empty">${wanted ? "No message or tool call contains this." : "Nothing was said yet."}</p>`}`;
 }
@@ -61,18 +72,32 @@ function who(m) {
 }
 
 /** @param {Message} m @param {string | undefined} runId */
-const linkToRun = (m, runId) => !runId ? nothing
-  : html`<a class="time" href="/ui/runs/${encodeURIComponent(runId)}" title=${runId} aria-label="The run of this message from ${m.role}">run</a>`;
+const linkToRun = (m, runId) =>
+  !runId
+    ? nothing
+    : html`<a class="time" href="/ui/runs/${encodeURIComponent(runId)}" title=${runId} aria-label="The run of this message from ${m.role}">run</a>`;
 
 /** A picture that a model has made. Only its own bytes are shown, so an agent cannot make the browser send a request. @param {Message} m */
 function picture({ activityType, content }) {
   const url = activityType === "file" && Object(content).url;
-  return typeof url === "string" && /^data:image\/(png|jpeg|gif|webp|avif);base64,/.test(url) ? html`<img class="picture" src=${url} alt="A picture that the model has made">` : undefined;
+  return typeof url === "string" && /^data:image\/(png|jpeg|gif|webp|avif);base64,/.test(url)
+    ? html`<img class="picture" src=${url} alt="A picture that the model has made">`
+    : undefined;
 }
 
 /** Everything in a message that a reader can search. @param {Message} m @param {Map<string | undefined, Message>} results */
-const words = (m, results) => [m.role, contentText(m.content), ...(m.toolCalls ?? []).flatMap((c) =>
-  [c.function.name, c.function.arguments, contentText(results.get(c.id)?.content)])].join("\n").toLowerCase();
+const words = (m, results) =>
+  [
+    m.role,
+    contentText(m.content),
+    ...(m.toolCalls ?? []).flatMap((c) => [
+      c.function.name,
+      c.function.arguments,
+      contentText(results.get(c.id)?.content),
+    ]),
+  ]
+    .join("\n")
+    .toLowerCase();
 
 /** @typedef {{before: Epoch, after: Epoch}} Wake an epoch that ended with a wait, and the next one */
 /** @typedef {{at: number, wake?: Wake, draw?: () => Drawn}} Note it has either wake or draw */
@@ -82,11 +107,18 @@ class Notes {
   /** @param {Outline} outline @param {number} offset the shown moment @param {boolean} begun there are older messages */
   constructor(outline, offset, begun) {
     /** @type {Note[]} */
-    const starts = outline.epochs.slice(1).map((e, i) => {
-      const before = outline.epochs[i];
-      return before.waitsFor ? { at: e.startedOffset, wake: { before, after: e } } : { at: e.startedOffset, draw: () => takeover(e, outline) };
-    }).filter(({ at }, i) => at < offset && outline.epochs[i].epoch > 0); // the first host takes nothing over
-    const withdrawals = outline.messages.filter((m) => m.withdrawn && m.lastOffset < offset).map((m) => ({ at: m.startedOffset, draw: () => withdrawal(m) }));
+    const starts = outline.epochs
+      .slice(1)
+      .map((e, i) => {
+        const before = outline.epochs[i];
+        return before.waitsFor
+          ? { at: e.startedOffset, wake: { before, after: e } }
+          : { at: e.startedOffset, draw: () => takeover(e, outline) };
+      })
+      .filter(({ at }, i) => at < offset && outline.epochs[i].epoch > 0); // the first host takes nothing over
+    const withdrawals = outline.messages
+      .filter((m) => m.withdrawn && m.lastOffset < offset)
+      .map((m) => ({ at: m.startedOffset, draw: () => withdrawal(m) }));
     /** @type {Note[]} */
     this.left = [...starts, ...withdrawals].sort((a, b) => a.at - b.at);
     this.begun = begun;
@@ -115,7 +147,8 @@ class Notes {
 
 /** @param {Wake[]} wakes after waits for the same thing */
 function waited(wakes) {
-  const { before, after } = wakes[wakes.length - 1], ms = wakes.reduce((sum, w) => sum + w.after.startedAt - (w.before.waitAt ?? 0), 0);
+  const { before, after } = wakes[wakes.length - 1],
+    ms = wakes.reduce((sum, w) => sum + w.after.startedAt - (w.before.waitAt ?? 0), 0);
   const reason = before.waitsFor ?? "";
   return html`<p class="waited" role="note" data-wait=${reason}>
     ${reason === "time" ? `Slept for ${duration(ms)}` : `Waited ${duration(ms)} for ${awaited(reason)}`}

@@ -23,16 +23,24 @@ import { Tree } from "./tree.js";
 /** @import { Moment } from "./moment.js" */
 
 /** How many messages the page has at first, and how many each click adds. */
-const first = 40, further = 200, all = 1_000_000;
+const first = 40,
+  further = 200,
+  all = 1_000_000;
 
 /** From this width on, the transcript stands beside the other views and scrolls by itself. */
 const wide = matchMedia("(min-width: 901px)");
 
 /** @param {Frame} frame */
 export async function open(frame) {
-  const { id } = frame, run = /** @type {Run} */ (await getExact(runPath(id))), at = offsetOf(frame.query);
-  if (at !== null && at > run.tail) throw new Problem(416, { detail: `This run has ${count(run.tail, "event")}, so it has no offset ${at} yet.` });
-  const [moment, steps] = await Promise.all([momentWith(id, at ?? run.tail, frame.query.get("message")), stepsOf(run).catch(() => undefined)]);
+  const { id } = frame,
+    run = /** @type {Run} */ (await getExact(runPath(id))),
+    at = offsetOf(frame.query);
+  if (at !== null && at > run.tail)
+    throw new Problem(416, { detail: `This run has ${count(run.tail, "event")}, so it has no offset ${at} yet.` });
+  const [moment, steps] = await Promise.all([
+    momentWith(id, at ?? run.tail, frame.query.get("message")),
+    stepsOf(run).catch(() => undefined),
+  ]);
   const view = new RunView(frame, run, moment, at, steps);
   await view.follow(at === null ? moment : undefined);
 }
@@ -40,7 +48,8 @@ export async function open(frame) {
 /** Returns a moment with the newest messages, and older ones back to a wanted one. @param {string} id @param {number} offset @param {string | null} wanted */
 async function momentWith(id, offset, wanted) {
   for (let most = first; ; most = Math.min(all, 8 * most)) {
-    const moment = await momentAt(id, offset, most), needed = wanted === null ? 0 : reach(moment, wanted);
+    const moment = await momentAt(id, offset, most),
+      needed = wanted === null ? 0 : reach(moment, wanted);
     if (needed === undefined && most < all) continue;
     const surplus = moment.messages.length - (needed ?? 0) - first; // some earlier messages stay, for the context
     moment.omitted += moment.messages.splice(0, surplus).length;
@@ -86,9 +95,17 @@ export class RunView {
     /** The name of the step that is open. */
     this.step = frame.query.get("step");
     this.#toStep = this.step !== null;
-    this.#steps = new Latest(paced(() => stepsOf(run)), frame.draw, (e) => console.info(e)); // it asks again
+    this.#steps = new Latest(
+      paced(() => stepsOf(run)),
+      frame.draw,
+      (e) => console.info(e),
+    ); // it asks again
     if (steps) Object.assign(this.#steps, { value: steps, key: this.#stepsVersion });
-    this.#earlierCalls = new Latest((/** @type {string} */ _) => earlierCalls(this.id), frame.draw, (e) => console.info(e)); // the steps have ids without it
+    this.#earlierCalls = new Latest(
+      (/** @type {string} */ _) => earlierCalls(this.id),
+      frame.draw,
+      (e) => console.info(e),
+    ); // the steps have ids without it
     this.tree = new Tree(frame.draw);
     this.retry = new Retry(frame, run);
     this.cards = new Cards(frame, () => this.interrupts.again());
@@ -98,30 +115,65 @@ export class RunView {
     this.past.value = moment;
     if (at !== null) this.past.key = `${moment.offset} ${this.#most}`; // the present moment grows, so it answers no question about the past
     const path = runPath(this.id);
-    this.state = new Latest(async (/** @type {number} */ offset) => lastMember(await getText(`${path}/state?at=${offset}`), "state"), frame.draw, frame.fail);
+    this.state = new Latest(
+      async (/** @type {number} */ offset) => lastMember(await getText(`${path}/state?at=${offset}`), "state"),
+      frame.draw,
+      frame.fail,
+    );
     this.record = new Latest((/** @type {number} */ offset) => getText(`${path}?at=${offset}`), frame.draw, frame.fail);
-    this.interrupts = new Latest(async (/** @type {string} */ _) => {
-      try {
-        const thread = await getExact(`${threadPath(run.threadId)}?messages=false&limit=1`);
-        return thread.interrupts.filter((/** @type {Interrupt} */ i) => i.runId === this.id);
-      } catch (e) {
-        if (e instanceof Problem && e.status === 403) return []; // this reader can see the run, but not its thread
-        throw e;
-      }
-    }, frame.draw, frame.fail);
-    setInterval(() => !document.hidden && this.interrupts.value?.some((/** @type {Interrupt} */ i) => i.status === "pending") && this.interrupts.again(), 5000);
+    this.interrupts = new Latest(
+      async (/** @type {string} */ _) => {
+        try {
+          const thread = await getExact(`${threadPath(run.threadId)}?messages=false&limit=1`);
+          return thread.interrupts.filter((/** @type {Interrupt} */ i) => i.runId === this.id);
+        } catch (e) {
+          if (e instanceof Problem && e.status === 403) return []; // this reader can see the run, but not its thread
+          throw e;
+        }
+      },
+      frame.draw,
+      frame.fail,
+    );
+    setInterval(
+      () =>
+        !document.hidden &&
+        this.interrupts.value?.some((/** @type {Interrupt} */ i) => i.status === "pending") &&
+        this.interrupts.again(),
+      5000,
+    );
     this.children = new Latest((/** @type {string} */ _) => childrenOf(this.id), frame.draw, frame.fail);
-    this.input = new Latest((/** @type {boolean} */ _) => inputOf(run), frame.draw, (e) => console.info(e)); // the first run of a retry can be gone
-    this.familyTokens = new Latest(paced(() => tokensWithChildren(this.id)), frame.draw, (e) => console.info(e)); // an older node does not know them
+    this.input = new Latest(
+      (/** @type {boolean} */ _) => inputOf(run),
+      frame.draw,
+      (e) => console.info(e),
+    ); // the first run of a retry can be gone
+    this.familyTokens = new Latest(
+      paced(() => tokensWithChildren(this.id)),
+      frame.draw,
+      (e) => console.info(e),
+    ); // an older node does not know them
     this.events = new Events(frame, this.id);
-    this.scroll = new EndKeeper(() => wide.matches ? document.querySelector(".transcript") : document.scrollingElement, frame.draw);
+    this.scroll = new EndKeeper(
+      () => (wide.matches ? document.querySelector(".transcript") : document.scrollingElement),
+      frame.draw,
+    );
     this.scroll.atEnd = wide.matches;
     wide.addEventListener("change", frame.draw);
     addEventListener("resize", frame.draw);
     addEventListener("popstate", () => this.#readAddress());
     document.addEventListener("click", (e) => this.#clicked(e));
-    listen({ offset: () => this.offset, tail: () => this.tail, go: (to) => this.go(to), open: (tab) => this.open(tab), beyondDeltas: (step) => this.#beyondDeltas(step) });
-    frame.show(this.id, () => runPage(this), () => this.#drawn());
+    listen({
+      offset: () => this.offset,
+      tail: () => this.tail,
+      go: (to) => this.go(to),
+      open: (tab) => this.open(tab),
+      beyondDeltas: (step) => this.#beyondDeltas(step),
+    });
+    frame.show(
+      this.id,
+      () => runPage(this),
+      () => this.#drawn(),
+    );
   }
 
   #drawn() {
@@ -136,10 +188,14 @@ export class RunView {
     this.#hit = null;
   }
 
-  get tail() { return this.live?.moment.offset ?? this.run.tail; }
+  get tail() {
+    return this.live?.moment.offset ?? this.run.tail;
+  }
 
   /** The chosen offset. While it loads, moment is still another one. */
-  get offset() { return this.at ?? this.tail; }
+  get offset() {
+    return this.at ?? this.tail;
+  }
 
   /** @returns {Moment} the shown moment */
   get moment() {
@@ -148,7 +204,9 @@ export class RunView {
   }
 
   /** The steps of the whole run. */
-  get steps() { return this.#steps.want(this.#stepsVersion) ?? noSteps; }
+  get steps() {
+    return this.#steps.want(this.#stepsVersion) ?? noSteps;
+  }
 
   /** A text that changes whenever the steps can have changed. */
   get #stepsVersion() {
@@ -159,11 +217,15 @@ export class RunView {
   /** The calls of the earlier runs, if a step belongs to one of them. */
   get earlierCalls() {
     const own = new Set(this.tools.map((t) => t.toolCallId));
-    return this.live && this.steps.steps.some((s) => s.toolCallId !== undefined && !own.has(s.toolCallId)) ? this.#earlierCalls.want("") : undefined;
+    return this.live && this.steps.steps.some((s) => s.toolCallId !== undefined && !own.has(s.toolCallId))
+      ? this.#earlierCalls.want("")
+      : undefined;
   }
 
   /** The tool calls of the whole run. */
-  get tools() { return this.live ? this.#timed(this.live.moment).tools : this.at === null ? this.moment.tools : []; }
+  get tools() {
+    return this.live ? this.#timed(this.live.moment).tools : this.at === null ? this.moment.tools : [];
+  }
 
   /** @param {Moment} moment */
   #timed(moment) {
@@ -172,19 +234,33 @@ export class RunView {
   }
 
   /** Whether there is one column. */
-  get narrow() { return !wide.matches; }
+  get narrow() {
+    return !wide.matches;
+  }
 
   /** Loads what the timeline needs, then follows the run. @param {Moment} [now] the present moment, if it is known */
   async follow(now) {
-    const tail = this.run.tail, path = runPath(this.id);
+    const tail = this.run.tail,
+      path = runPath(this.id);
     const [{ outline }, times] = await Promise.all([get(`${path}/outline?at=${tail}`), recordedTimes(this.run)]);
     this.times = times;
     this.outline = new Outline(times ? recordedOutline(outline, times) : outline, tail);
     this.outline.name(this.run);
-    this.live = new Live(this.frame, this.id, now ?? await momentAt(this.id, tail, this.#most), this.outline, this.#most);
+    this.live = new Live(
+      this.frame,
+      this.id,
+      now ?? (await momentAt(this.id, tail, this.#most)),
+      this.outline,
+      this.#most,
+    );
     this.frame.draw();
     if (this.run.ended) return;
-    const poll = () => { this.#poll().catch(() => { /* the stream says that it reconnects */ }); }, timer = setInterval(poll, 3000);
+    const poll = () => {
+        this.#poll().catch(() => {
+          /* the stream says that it reconnects */
+        });
+      },
+      timer = setInterval(poll, 3000);
     const clock = setInterval(() => document.hidden || this.frame.draw(), 1000); // durations count up
     await this.live.follow(poll);
     clearInterval(timer);
@@ -195,7 +271,8 @@ export class RunView {
   /** Reads what no event tells: the lease, what the run waits for, its children, and whether the run was stopped. */
   async #poll() {
     if (document.hidden) return;
-    const run = await getExact(runPath(this.id)), live = /** @type {Live} */ (this.live);
+    const run = await getExact(runPath(this.id)),
+      live = /** @type {Live} */ (this.live);
     this.run = run;
     const { lease, wait, skipped, takenBy, cancelRequested, stoppedBy, callerStatus } = run;
     Object.assign(live.moment.run, { lease, wait, skipped, takenBy, cancelRequested, stoppedBy, callerStatus });
@@ -215,7 +292,11 @@ export class RunView {
 
   /** @param {1 | -1} step */
   async #beyondDeltas(step) {
-    try { this.go(await this.events.beyondDeltas(this.offset, step, this.tail)); } catch (e) { this.frame.fail(e); }
+    try {
+      this.go(await this.events.beyondDeltas(this.offset, step, this.tail));
+    } catch (e) {
+      this.frame.fail(e);
+    }
   }
 
   /** @param {string} tab */
@@ -257,9 +338,12 @@ export class RunView {
 
   #writeAddress(link = false) {
     const query = new URLSearchParams(location.search);
-    if (this.at === null) query.delete("at"); else query.set("at", String(this.at));
-    if (this.tab) query.set("tab", this.tab); else query.delete("tab");
-    if (this.step === null) query.delete("step"); else query.set("step", this.step);
+    if (this.at === null) query.delete("at");
+    else query.set("at", String(this.at));
+    if (this.tab) query.set("tab", this.tab);
+    else query.delete("tab");
+    if (this.step === null) query.delete("step");
+    else query.set("step", this.step);
     history[link ? "pushState" : "replaceState"](null, "", location.pathname + (query.size > 0 ? `?${query}` : ""));
   }
 

@@ -8,7 +8,9 @@ const token = /"[^"\\]*(?:\\[^][^"\\]*)*(?:"|$)|[[\]{},:]|[^\s[\]{},:"]+/g;
  * @param {string} json
  */
 export function indent(json) {
-  let out = "", depth = 0, last = "";
+  let out = "",
+    depth = 0,
+    last = "";
   const line = () => "\n" + "  ".repeat(depth);
   for (const [t] of json.matchAll(token)) {
     const opens = last === "{" || last === "[";
@@ -28,7 +30,11 @@ export function indent(json) {
 /** Returns indented JSON, or undefined if text is not an object or an array. @param {string} text */
 export function pretty(text) {
   if (!/^\s*[[{]/.test(text)) return undefined;
-  try { JSON.parse(text); } catch { return undefined; }
+  try {
+    JSON.parse(text);
+  } catch {
+    return undefined;
+  }
   return indent(text);
 }
 
@@ -38,7 +44,8 @@ export function pretty(text) {
  */
 export function valuesIn(json) {
   const values = [];
-  let depth = 0, start = 0;
+  let depth = 0,
+    start = 0;
   for (const { 0: t, index } of json.matchAll(token)) {
     if (t === "}" || t === "]") depth--;
     else if (depth === 1) start = index;

@@ -5,11 +5,23 @@ import { html } from "../libraries/lit-html/lit-html.js";
 const unit = /\s+|[^\p{M}][\p{M}\u1160-\u11ff]*|\p{M}+/gu;
 
 /** Makes letter case, normal form and the kind of white space equal, as the node does. @param {string} letter */
-const fold = (letter) => /^\s/.test(letter) ? " " : letter.normalize("NFKD").toLowerCase().toUpperCase().toLowerCase() // "ẞ", "ß" and "ss" are equal
-  .replaceAll("ς", "σ").replaceAll("i\u0307", "i").normalize("NFKC");
+const fold = (letter) =>
+  /^\s/.test(letter)
+    ? " "
+    : letter
+        .normalize("NFKD")
+        .toLowerCase()
+        .toUpperCase()
+        .toLowerCase() // "ẞ", "ß" and "ss" are equal
+        .replaceAll("ς", "σ")
+        .replaceAll("i\u0307", "i")
+        .normalize("NFKC");
 
 /** Returns the words of a search, and what it has in double quotes. @param {string} q */
-export const wordsOf = (q) => [...q.matchAll(/"([^"]*)"?|[^\s"]+/g)].map(([word, quoted]) => (quoted ?? word).trim().replace(unit, fold)).filter(Boolean);
+export const wordsOf = (q) =>
+  [...q.matchAll(/"([^"]*)"?|[^\s"]+/g)]
+    .map(([word, quoted]) => (quoted ?? word).trim().replace(unit, fold))
+    .filter(Boolean);
 
 /**
  * Returns where a text has the words: in order, and without overlaps.
@@ -18,7 +30,8 @@ export const wordsOf = (q) => [...q.matchAll(/"([^"]*)"?|[^\s"]+/g)].map(([word,
 export function places(text, words) {
   let folded = "";
   /** @type {number[]} for each character of folded, where its letter begins and ends in text */
-  const starts = [], ends = /** @type {number[]} */ ([]);
+  const starts = [],
+    ends = /** @type {number[]} */ ([]);
   for (const { 0: letter, index } of text.matchAll(unit)) {
     folded += fold(letter);
     while (starts.length < folded.length) {
@@ -28,7 +41,8 @@ export function places(text, words) {
   }
   const found = [];
   for (const word of words) {
-    for (let i = folded.indexOf(word); i >= 0; i = folded.indexOf(word, i + word.length)) found.push({ from: starts[i], to: ends[i + word.length - 1] });
+    for (let i = folded.indexOf(word); i >= 0; i = folded.indexOf(word, i + word.length))
+      found.push({ from: starts[i], to: ends[i + word.length - 1] });
   }
   /** @type {{from: number, to: number}[]} */
   const joined = [];

@@ -10,7 +10,32 @@ import { number } from "./words.js";
 
 /** Plain formatting. Nothing here loads anything, or does anything without a click. */
 const allowed = {
-  ALLOWED_TAGS: ["p", "br", "strong", "em", "del", "code", "pre", "blockquote", "ul", "ol", "li", "h3", "h4", "h5", "h6", "hr", "table", "thead", "tbody", "tr", "th", "td", "a", "span"],
+  ALLOWED_TAGS: [
+    "p",
+    "br",
+    "strong",
+    "em",
+    "del",
+    "code",
+    "pre",
+    "blockquote",
+    "ul",
+    "ol",
+    "li",
+    "h3",
+    "h4",
+    "h5",
+    "h6",
+    "hr",
+    "table",
+    "thead",
+    "tbody",
+    "tr",
+    "th",
+    "td",
+    "a",
+    "span",
+  ],
   ALLOWED_ATTR: ["href", "class", "align", "start"],
   ALLOWED_URI_REGEXP: /^(?:https?:|mailto:)/i,
   ALLOW_DATA_ATTR: false,
@@ -42,19 +67,24 @@ const markdownOf = new Marked({
       const level = Math.min(6, depth + 2);
       return `<h${level}>${this.parser.parseInline(tokens)}</h${level}>`;
     },
-    checkbox: ({ checked }) => checked ? "☑ " : "☐ ",
+    checkbox: ({ checked }) => (checked ? "☑ " : "☐ "),
   },
 });
 
 /** Longer texts are shown without formatting, and beyond the second limit only their beginning. */
-const mostFormatted = 100_000, mostShown = 300_000;
+const mostFormatted = 100_000,
+  mostShown = 300_000;
 
 /** Reports whether only the beginning of a text is shown. @param {string} text */
 export const isCut = (text) => text.length > mostShown;
 
 /** A text as it was written. @param {string} text @param {string} [whole] says where the whole text is */
-export const plain = (text, whole = "The API returns the whole text.") => html`<div class="plain">${text.slice(0, mostShown)}</div>${text.length > mostShown
-  ? html`<p class="cut">These are the first ${number(mostShown)} of ${number(text.length)} characters. ${whole}</p>` : ""}`;
+export const plain = (text, whole = "The API returns the whole text.") =>
+  html`<div class="plain">${text.slice(0, mostShown)}</div>${
+    text.length > mostShown
+      ? html`<p class="cut">These are the first ${number(mostShown)} of ${number(text.length)} characters. ${whole}</p>`
+      : ""
+  }`;
 
 /** A text with Markdown. HTML in it stays text. @param {string} text */
 export function markdown(text) {
@@ -63,29 +93,48 @@ export function markdown(text) {
 }
 
 const terminal = Object.assign(new AnsiUp(), {
-  use_classes: true, url_allowlist: {}, boldStyle: "ansi-bold", faintStyle: "ansi-faint", italicStyle: "ansi-italic", underlineStyle: "ansi-underline",
+  use_classes: true,
+  url_allowlist: {},
+  boldStyle: "ansi-bold",
+  faintStyle: "ansi-faint",
+  italicStyle: "ansi-italic",
+  underlineStyle: "ansi-underline",
 });
-const controls = /\x1b(?:\[[0-9;:?<=>]*[ -/]*[@-~]|[\]PX^_][^\x07\x1b]*(?:\x07|\x1b\\|$)|[ -/]*[0-~])|[\x00-\x08\x0b-\x1a\x1c-\x1f\x7f]/g;
+const controls =
+  /\x1b(?:\[[0-9;:?<=>]*[ -/]*[@-~]|[\]PX^_][^\x07\x1b]*(?:\x07|\x1b\\|$)|[ -/]*[0-~])|[\x00-\x08\x0b-\x1a\x1c-\x1f\x7f]/g;
 
 /** Removes the control codes of terminals. @param {string} text */
 export const bare = (text) => text.replace(controls, "").replaceAll("\x1b", "");
 
 /** The output of a tool: JSON with indentation, other text with the colours of a terminal. @param {string} text */
 export function output(text) {
-  const short = text.slice(0, mostShown), json = text.length > mostShown ? undefined : pretty(text);
-  return html`<pre tabindex="0">${json ?? (short.includes("\x1b") ? colours(short) : bare(short))}</pre>${text.length > mostShown
-    ? html`<p class="cut">These are the first ${number(mostShown)} of ${number(text.length)} characters. “Copy curl” gives a command that prints all.</p>` : ""}`;
+  const short = text.slice(0, mostShown),
+    json = text.length > mostShown ? undefined : pretty(text);
+  return html`<pre tabindex="0">${json ?? (short.includes("\x1b") ? colours(short) : bare(short))}</pre>${
+    text.length > mostShown
+      ? html`<p class="cut">These are the first ${number(mostShown)} of ${number(text.length)} characters. “Copy curl” gives a command that prints all.</p>`
+      : ""
+  }`;
 }
 
 /** The colours are classes, so that they are readable in light and dark. @param {string} text */
 function colours(text) {
-  const kept = text.replace(controls, (code) => code.startsWith("\x1b[") && code.endsWith("m") ? code : "");
+  const kept = text.replace(controls, (code) => (code.startsWith("\x1b[") && code.endsWith("m") ? code : ""));
   const markup = terminal.ansi_to_html(kept + "\x1b[0m");
   // ansi_up writes bold and similar as a style, which the policy forbids. Here each one is a class.
-  return clean(markup.replace(/<span(?: style="([^"]*)")?(?: class="([^"]*)")?>/g, (_, style = "", names = "") =>
-    `<span class="${[names, ...style.split(";").filter((/** @type {string} */ s) => s.startsWith("ansi-"))].join(" ").trim()}">`));
+  return clean(
+    markup.replace(
+      /<span(?: style="([^"]*)")?(?: class="([^"]*)")?>/g,
+      (_, style = "", names = "") =>
+        `<span class="${[names, ...style.split(";").filter((/** @type {string} */ s) => s.startsWith("ansi-"))].join(" ").trim()}">`,
+    ),
+  );
 }
 
 /** JSON with the digits that were sent. @param {string} text */
-export const json = (text) => html`<pre class="json" tabindex="0">${indent(text.slice(0, mostShown))}</pre>${text.length > mostShown
-  ? html`<p class="cut">This is the beginning of ${number(text.length)} characters. “Copy curl” gives a command that prints all.</p>` : ""}`;
+export const json = (text) =>
+  html`<pre class="json" tabindex="0">${indent(text.slice(0, mostShown))}</pre>${
+    text.length > mostShown
+      ? html`<p class="cut">This is the beginning of ${number(text.length)} characters. “Copy curl” gives a command that prints all.</p>`
+      : ""
+  }`;

@@ -1,7 +1,10 @@
 // Numbers, times and durations in words.
 import { html } from "../libraries/lit-html/lit-html.js";
 
-const second = 1000, minute = 60 * second, hour = 60 * minute, day = 24 * hour;
+const second = 1000,
+  minute = 60 * second,
+  hour = 60 * minute,
+  day = 24 * hour;
 
 /** A duration with two units: "2 min 13 s". @param {number} ms */
 export function duration(ms) {
@@ -17,7 +20,7 @@ export function duration(ms) {
 export const roundDuration = (ms) => duration(ms).replace(/\.0| 0 \w+$/, "");
 
 /** A duration that counts up, in whole seconds. @param {number} ms */
-export const counting = (ms) => ms < minute ? `${Math.max(0, Math.floor(ms / second))} s` : duration(ms);
+export const counting = (ms) => (ms < minute ? `${Math.max(0, Math.floor(ms / second))} s` : duration(ms));
 
 /** A duration with one unit: "2 min". @param {number} ms */
 export function roughly(ms) {
@@ -29,7 +32,8 @@ export function roughly(ms) {
 
 /** How long ago something was, with the exact time as a tooltip. @param {number} time in ms since 1970 */
 export function ago(time) {
-  const past = Date.now() - time, date = new Date(time);
+  const past = Date.now() - time,
+    date = new Date(time);
   return html`<time datetime=${date.toISOString()} title=${date.toLocaleString()}>${past < 1500 ? "now" : `${roughly(past)} ago`}</time>`;
 }
 
@@ -40,16 +44,19 @@ export const clock = (time) => new Date(time).toLocaleTimeString("en-GB");
 export const exactClock = (time) => `${clock(time)}.${String(Math.floor(time) % 1000).padStart(3, "0")}`;
 
 /** A day and a time: "26 Dec 2026, 17:04". @param {number} time in ms since 1970 */
-export const dateAndTime = (time) => new Date(time).toLocaleString("en-GB", { dateStyle: "medium", timeStyle: "short" });
+export const dateAndTime = (time) =>
+  new Date(time).toLocaleString("en-GB", { dateStyle: "medium", timeStyle: "short" });
 
 /** @param {number} n */
 export const number = (n) => n.toLocaleString("en");
 
 /** A number that can be large, rounded from 100,000 on: "1.25M". @param {number} n */
-export const short = (n) => n < 100_000 ? number(n) : n.toLocaleString("en", { notation: "compact", maximumSignificantDigits: 3 });
+export const short = (n) =>
+  n < 100_000 ? number(n) : n.toLocaleString("en", { notation: "compact", maximumSignificantDigits: 3 });
 
 /** A part of a whole: "0.4 %", "12 %". @param {number} part @param {number} whole */
-export const percent = (part, whole) => `${(100 * part / whole).toLocaleString("en", { maximumSignificantDigits: 2 })} %`;
+export const percent = (part, whole) =>
+  `${((100 * part) / whole).toLocaleString("en", { maximumSignificantDigits: 2 })} %`;
 
 /** A size: "1.5 GiB". @param {number} n */
 export function bytes(n) {
@@ -64,7 +71,8 @@ export const count = (n, thing, things = thing + "s") => `${number(n)} ${n === 1
 export const pill = (status) => html`<span class="pill" data-status=${status}>${status}</span>`;
 
 /** The number of an epoch, in the colour that the timeline gives it. Only the last nine digits count leases. @param {number} epoch */
-export const epochMark = (epoch) => html`<span class="epoch" data-colour=${epochColour(epoch)} title="epoch ${epoch}">${epoch % 1e9}</span>`;
+export const epochMark = (epoch) =>
+  html`<span class="epoch" data-colour=${epochColour(epoch)} title="epoch ${epoch}">${epoch % 1e9}</span>`;
 
 /** There are five colours for epochs. @param {number} epoch */
 export const epochColour = (epoch) => (epoch + 4) % 5;

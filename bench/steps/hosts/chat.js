@@ -9,10 +9,12 @@ const { runlog } = await import(process.argv[2]);
 /** @type {typeof import("../../../js/models.js")} */
 const { fetchFor, historyFor } = await import(join(process.argv[2], "../models.js"));
 
-const tokens = readFileSync(join(import.meta.dirname, "../../../docs/reference/steps.md"), "utf8").match(/\s?\w{1,6}|\S/gu) ?? [];
+const tokens =
+  readFileSync(join(import.meta.dirname, "../../../docs/reference/steps.md"), "utf8").match(/\s?\w{1,6}|\S/gu) ?? [];
 
 /** @param {object} delta @param {string | null} reason */
-const frame = (delta, reason = null) => `data: ${JSON.stringify({ choices: [{ index: 0, delta, finish_reason: reason }] })}\n\n`;
+const frame = (delta, reason = null) =>
+  `data: ${JSON.stringify({ choices: [{ index: 0, delta, finish_reason: reason }] })}\n\n`;
 
 /** Yields an answer of Chat Completions with 300 tokens. @param {number} tokenMs */
 async function* answer(tokenMs) {
@@ -27,10 +29,19 @@ async function* answer(tokenMs) {
   yield Buffer.from(`${frame({}, "stop")}data: [DONE]\n\n`);
 }
 
-await runlog(process.argv[3]).serve(async (run) => {
-  const { messages } = await historyFor(run, "openai", { model: "m" });
-  const model = async () => new Response(/** @type {any} */ (answer(Number(run.input.tokenMs))), { headers: { "content-type": "text/event-stream" } });
-  const body = JSON.stringify({ model: "m", stream: true, messages });
-  const response = await fetchFor(run, { fetch: model })("http://model.invalid/v1/chat/completions", { method: "POST", body });
-  await response.text();
-}, { agent: "chat", concurrency: 200 });
+await runlog(process.argv[3]).serve(
+  async (run) => {
+    const { messages } = await historyFor(run, "openai", { model: "m" });
+    const model = async () =>
+      new Response(/** @type {any} */ (answer(Number(run.input.tokenMs))), {
+        headers: { "content-type": "text/event-stream" },
+      });
+    const body = JSON.stringify({ model: "m", stream: true, messages });
+    const response = await fetchFor(run, { fetch: model })("http://model.invalid/v1/chat/completions", {
+      method: "POST",
+      body,
+    });
+    await response.text();
+  },
+  { agent: "chat", concurrency: 200 },
+);

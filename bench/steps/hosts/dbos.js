@@ -7,7 +7,10 @@ import { agent } from "./agent.js";
 /** @import { Job } from "./agent.js" */
 
 const [port, systemDatabaseUrl] = process.argv.slice(2);
-const workflow = DBOS.registerWorkflow((/** @type {Job} */ job) => agent(job, (name, fn) => DBOS.runStep(fn, { name })), { name: "agent" });
+const workflow = DBOS.registerWorkflow(
+  (/** @type {Job} */ job) => agent(job, (name, fn) => DBOS.runStep(fn, { name })),
+  { name: "agent" },
+);
 DBOS.setConfig({ name: "bench", systemDatabaseUrl, logLevel: "warn" });
 await DBOS.launch();
 

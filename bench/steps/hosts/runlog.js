@@ -15,7 +15,12 @@ async function talk(step, { firstAt, everyMs, tokens }) {
   }
 }
 
-await runlog(process.argv.slice(2)).serve((run) => {
-  const { chat, steps } = run.input;
-  return chat ? run.step("model", (step) => talk(step, /** @type {Chat} */ (chat))) : agent({ steps: Number(steps) }, (name, fn) => run.step(name, fn));
-}, { result: true, concurrency: 10_000 });
+await runlog(process.argv.slice(2)).serve(
+  (run) => {
+    const { chat, steps } = run.input;
+    return chat
+      ? run.step("model", (step) => talk(step, /** @type {Chat} */ (chat)))
+      : agent({ steps: Number(steps) }, (name, fn) => run.step(name, fn));
+  },
+  { result: true, concurrency: 10_000 },
+);

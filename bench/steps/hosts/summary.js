@@ -5,7 +5,10 @@ import { historyFor } from "../../../js/models.js";
 
 const text = () => randomBytes(1750).toString("hex");
 
-await runlog(process.argv[2]).serve(async (run) => {
-  await historyFor(run, "openai");
-  await run.step("model", (step) => step.text(text()));
-}, { agent: "summary", summarize: { aboveChars: 300_000, write: text } });
+await runlog(process.argv[2]).serve(
+  async (run) => {
+    await historyFor(run, "openai");
+    await run.step("model", (step) => step.text(text()));
+  },
+  { agent: "summary", summarize: { aboveChars: 300_000, write: text } },
+);

@@ -11,7 +11,8 @@ export async function startDbos(lab) {
   const port = String(freePort());
   const host = lab.startHost("dbos.js", port, url);
   /** @param {Job} job */
-  const call = async (job) => /** @type {Answer} */ (await (await request(`http://127.0.0.1:${port}/${randomUUID()}`, job)).json());
+  const call = async (job) =>
+    /** @type {Answer} */ (await (await request(`http://127.0.0.1:${port}/${randomUUID()}`, job)).json());
   await whenReady(() => call({ steps: 1 }));
   return { servers: [server], host, call };
 }

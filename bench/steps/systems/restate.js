@@ -8,7 +8,10 @@ import { freePort, request, whenReady } from "../lab.js";
 /** @import { Job } from "../hosts/agent.js" */
 /** @import { Lab } from "../lab.js" */
 
-const program = join(import.meta.dirname, `../node_modules/@restatedev/restate-server-linux-${process.arch}/bin/restate-server`);
+const program = join(
+  import.meta.dirname,
+  `../node_modules/@restatedev/restate-server-linux-${process.arch}/bin/restate-server`,
+);
 
 /** On two cores, Restate's default of 24 is slower. */
 const partitions = 3;
@@ -38,7 +41,12 @@ export async function startRestate(lab, round) {
       "ingress.bind-address": node.ingress,
     };
     const file = join(lab.dir, `${node.name}.toml`);
-    writeFileSync(file, Object.entries(settings).map(([name, value]) => `${name} = ${JSON.stringify(value)}\n`).join(""));
+    writeFileSync(
+      file,
+      Object.entries(settings)
+        .map(([name, value]) => `${name} = ${JSON.stringify(value)}\n`)
+        .join(""),
+    );
     return lab.start(program, ["--config-file", file]);
   });
   const port = freePort();

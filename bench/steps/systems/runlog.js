@@ -10,13 +10,31 @@ import { freePort, request, whenReady } from "../lab.js";
  * @param {Lab} lab @param {number} round
  */
 export async function startNodes(lab, round) {
-  const nodes = ["n1", "n2", "n3"].map((id) => ({ id, raft: `127.0.0.1:${freePort()}`, http: `127.0.0.1:${freePort()}` }));
+  const nodes = ["n1", "n2", "n3"].map((id) => ({
+    id,
+    raft: `127.0.0.1:${freePort()}`,
+    http: `127.0.0.1:${freePort()}`,
+  }));
   const members = nodes.map(({ id, raft, http }) => `${id}=${raft}@${http}`).join(",");
   const servers = nodes.map(({ id, raft, http }) =>
-    lab.start(String(process.env.RUNLOG_BINARY), ["serve", "--id", id, "--data", id, "--raft", raft, "--http", http, "--bootstrap", members]),
+    lab.start(String(process.env.RUNLOG_BINARY), [
+      "serve",
+      "--id",
+      id,
+      "--data",
+      id,
+      "--raft",
+      raft,
+      "--http",
+      http,
+      "--bootstrap",
+      members,
+    ]),
   );
   for (const { http } of nodes) await whenReady(() => request(`http://${http}/readyz`));
-  const { leader } = /** @type {{ leader: string }} */ (await (await request(`http://${nodes[0].http}/v1/cluster`)).json());
+  const { leader } = /** @type {{ leader: string }} */ (
+    await (await request(`http://${nodes[0].http}/v1/cluster`)).json()
+  );
   const first = nodes.findIndex(({ id }) => id === leader) + round;
   const urls = nodes.map((_, i) => `http://${nodes[(first + i) % nodes.length].http}`);
   return { servers, urls };
@@ -28,11 +46,19 @@ export async function startRunlog(lab, round, language) {
   const log = runlog(urls);
   /** @param {Job} job */
   const call = async (job) => /** @type {Answer} */ (await log.result((await log.ask(job)).runId));
-  return { servers, host: language === "js" ? lab.startHost("runlog.js", ...urls) : startPython(lab, urls), call, log, urls };
+  return {
+    servers,
+    host: language === "js" ? lab.startHost("runlog.js", ...urls) : startPython(lab, urls),
+    call,
+    log,
+    urls,
+  };
 }
 
 /** @param {Lab} lab @param {string[]} urls */
 function startPython(lab, urls) {
   const env = { ...process.env, PYTHONPATH: join(import.meta.dirname, "../../../python/src") };
-  return lab.start(String(process.env.PYTHON), [join(import.meta.dirname, "../hosts/runlog_host.py"), ...urls], { env });
+  return lab.start(String(process.env.PYTHON), [join(import.meta.dirname, "../hosts/runlog_host.py"), ...urls], {
+    env,
+  });
 }

@@ -19,9 +19,16 @@ export function strict(runs) {
   const dir = mkdtempSync(join(tmpdir(), "runlog-strict-"));
   try {
     const binary = join(dir, "strict");
-    execFileSync("go", ["build", "-o", binary, "."], { cwd: fileURLToPath(new URL(".", import.meta.url)), stdio: "inherit" });
+    execFileSync("go", ["build", "-o", binary, "."], {
+      cwd: fileURLToPath(new URL(".", import.meta.url)),
+      stdio: "inherit",
+    });
     const input = runs.map((r) => JSON.stringify(r) + "\n").join("");
-    return execFileSync(binary, { input, maxBuffer: 1 << 30 }).toString().trim().split("\n").map((l) => JSON.parse(l));
+    return execFileSync(binary, { input, maxBuffer: 1 << 30 })
+      .toString()
+      .trim()
+      .split("\n")
+      .map((l) => JSON.parse(l));
   } finally {
     rmSync(dir, { recursive: true });
   }

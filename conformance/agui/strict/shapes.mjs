@@ -48,7 +48,9 @@ const others = [undefined, null, 7, -1, 1.5, 2 ** 53, "x", "", true, [], {}, ["x
 function variants(schema, value, path) {
   const s = inner(schema);
   if (s.def.type === "union") {
-    return s.def.options.filter((/** @type {Schema} */ o) => o.safeParse(value).success).flatMap((/** @type {Schema} */ o) => variants(o, value, path));
+    return s.def.options
+      .filter((/** @type {Schema} */ o) => o.safeParse(value).success)
+      .flatMap((/** @type {Schema} */ o) => variants(o, value, path));
   }
   if (s.def.type === "array" && Array.isArray(value)) {
     return value.flatMap((v, i) => [
@@ -58,14 +60,19 @@ function variants(schema, value, path) {
   }
   if (s.def.type !== "object") return [];
   const object = /** @type {AnyEvent} */ (value);
-  return Object.entries(s.def.shape).filter(([name]) => name !== "type" || path !== "").flatMap(([name, member]) => [
-    ...others.map((o) => {
-      const changed = { ...object, [name]: o };
-      if (o === undefined) delete changed[name];
-      return { name: `${path}.${name} ${o === undefined ? "absent" : JSON.stringify(o)}`, value: changed };
-    }),
-    ...variants(member, object[name], `${path}.${name}`).map((c) => ({ name: c.name, value: { ...object, [name]: c.value } })),
-  ]);
+  return Object.entries(s.def.shape)
+    .filter(([name]) => name !== "type" || path !== "")
+    .flatMap(([name, member]) => [
+      ...others.map((o) => {
+        const changed = { ...object, [name]: o };
+        if (o === undefined) delete changed[name];
+        return { name: `${path}.${name} ${o === undefined ? "absent" : JSON.stringify(o)}`, value: changed };
+      }),
+      ...variants(member, object[name], `${path}.${name}`).map((c) => ({
+        name: c.name,
+        value: { ...object, [name]: c.value },
+      })),
+    ]);
 }
 
 /** shapes returns all cases. @returns {Case[]} */
@@ -89,16 +96,32 @@ export function around(event) {
   const started = { type: "RUN_STARTED", threadId: "t", runId: "r" };
   const finished = { type: "RUN_FINISHED", threadId: "t", runId: "r" };
   /** own is the event's member, if it is a string. The grammar tracks steps and subagents but does not check them. So the events around this one use the ids that it names. */
-  const own = (/** @type {string} */ name) => typeof event[name] === "string" ? /** @type {string} */ (event[name]) : by;
+  const own = (/** @type {string} */ name) =>
+    typeof event[name] === "string" ? /** @type {string} */ (event[name]) : by;
   const sub = typeof event.subagentRunId === "string" ? { subagentRunId: event.subagentRunId } : {};
   /** @type {Record<string, [AnyEvent[], AnyEvent[]]>} */
   const frames = {
-    TEXT_MESSAGE: [[{ type: "TEXT_MESSAGE_START", messageId: by, ...sub }], [{ type: "TEXT_MESSAGE_END", messageId: by }]],
-    TOOL_CALL: [[{ type: "TOOL_CALL_START", toolCallId: by, toolCallName: "f", ...sub }], [{ type: "TOOL_CALL_END", toolCallId: by }]],
-    REASONING_MESSAGE: [[{ type: "REASONING_MESSAGE_START", messageId: by, role: "reasoning", ...sub }], [{ type: "REASONING_MESSAGE_END", messageId: by }]],
+    TEXT_MESSAGE: [
+      [{ type: "TEXT_MESSAGE_START", messageId: by, ...sub }],
+      [{ type: "TEXT_MESSAGE_END", messageId: by }],
+    ],
+    TOOL_CALL: [
+      [{ type: "TOOL_CALL_START", toolCallId: by, toolCallName: "f", ...sub }],
+      [{ type: "TOOL_CALL_END", toolCallId: by }],
+    ],
+    REASONING_MESSAGE: [
+      [{ type: "REASONING_MESSAGE_START", messageId: by, role: "reasoning", ...sub }],
+      [{ type: "REASONING_MESSAGE_END", messageId: by }],
+    ],
     REASONING: [[{ type: "REASONING_START", messageId: by, ...sub }], [{ type: "REASONING_END", messageId: by }]],
-    STEP: [[{ type: "STEP_STARTED", stepName: own("stepName"), ...sub }], [{ type: "STEP_FINISHED", stepName: own("stepName"), ...sub }]],
-    SUBAGENT: [[{ type: "SUBAGENT_STARTED", subagentRunId: own("subagentRunId"), name: "n" }], [{ type: "SUBAGENT_FINISHED", subagentRunId: own("subagentRunId") }]],
+    STEP: [
+      [{ type: "STEP_STARTED", stepName: own("stepName"), ...sub }],
+      [{ type: "STEP_FINISHED", stepName: own("stepName"), ...sub }],
+    ],
+    SUBAGENT: [
+      [{ type: "SUBAGENT_STARTED", subagentRunId: own("subagentRunId"), name: "n" }],
+      [{ type: "SUBAGENT_FINISHED", subagentRunId: own("subagentRunId") }],
+    ],
   };
   const type = String(event.type);
   if (type === "RUN_STARTED") {
@@ -110,10 +133,18 @@ export function around(event) {
   if (type === "RUN_FINISHED" || type === "RUN_ERROR") return [started, event];
   const [, kind, part] = /^(.*)_(START|STARTED|CONTENT|ARGS|END|FINISHED|ERROR)$/.exec(type) ?? [];
   const [before, after] = frames[kind] ?? [[], []];
-  const opens = /^START/.test(part), closes = /^(END|FINISHED|ERROR)$/.test(part);
-  if (type !== "SUBAGENT_STARTED") return [started, ...(opens ? [] : before), event, ...(closes ? [] : after), finished];
+  const opens = /^START/.test(part),
+    closes = /^(END|FINISHED|ERROR)$/.test(part);
+  if (type !== "SUBAGENT_STARTED")
+    return [started, ...(opens ? [] : before), event, ...(closes ? [] : after), finished];
   // The parent must be another subagent that has started.
   const itself = event.parentSubagentRunId === event.subagentRunId ? { ...event, parentSubagentRunId: "p" } : event;
-  const parent = typeof itself.parentSubagentRunId === "string" ? [{ type, subagentRunId: itself.parentSubagentRunId, name: "n" }, { type: "SUBAGENT_FINISHED", subagentRunId: itself.parentSubagentRunId }] : [];
+  const parent =
+    typeof itself.parentSubagentRunId === "string"
+      ? [
+          { type, subagentRunId: itself.parentSubagentRunId, name: "n" },
+          { type: "SUBAGENT_FINISHED", subagentRunId: itself.parentSubagentRunId },
+        ]
+      : [];
   return [started, ...parent, itself, ...after, finished];
 }

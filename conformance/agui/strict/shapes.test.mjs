@@ -7,25 +7,30 @@ import { read, strict } from "./client.mjs";
 import { around, shapes } from "./shapes.mjs";
 
 // Hosts may omit ids that their run knows already.
-const unidentified = /^RUN_(STARTED|FINISHED)\.(input\.)?(threadId|runId|messages) (absent|null)$|^RUN_STARTED\.input \{/;
+const unidentified =
+  /^RUN_(STARTED|FINISHED)\.(input\.)?(threadId|runId|messages) (absent|null)$|^RUN_STARTED\.input \{/;
 
 test("every member of every event in every form", async (t) => {
   const cases = shapes().map((c) => ({ name: c.name, events: around(c.event) }));
   const stored = strict(cases.map((c) => c.events));
   const wrong = [];
-  let refused = 0, mended = 0;
+  let refused = 0,
+    mended = 0;
   for (const [i, { name, events }] of cases.entries()) {
     const fault = await read(events);
     if (stored[i].refused !== undefined) {
       refused++;
       // Ids that are empty or name another run are rejected on purpose.
-      if (fault === null && !/ is empty$| must carry | has no id$| is not this run's/.test(stored[i].refused)) wrong.push(`${name}: refused, but the client reads it: ${stored[i].refused}`);
+      if (fault === null && !/ is empty$| must carry | has no id$| is not this run's/.test(stored[i].refused))
+        wrong.push(`${name}: refused, but the client reads it: ${stored[i].refused}`);
     } else if (JSON.stringify(stored[i].events) !== JSON.stringify(events)) {
       mended++;
       if (fault === null) wrong.push(`${name}: changed, but the client reads it as it is`);
       const still = await read(stored[i].events);
-      if (still !== null && !unidentified.test(name)) wrong.push(`${name}: changed, and still ends the client: ${still}`);
-    } else if (fault !== null && !unidentified.test(name)) wrong.push(`${name}: accepted, and ends the client: ${fault}`);
+      if (still !== null && !unidentified.test(name))
+        wrong.push(`${name}: changed, and still ends the client: ${still}`);
+    } else if (fault !== null && !unidentified.test(name))
+      wrong.push(`${name}: accepted, and ends the client: ${fault}`);
   }
   assert.equal(wrong.length, 0, `${wrong.length} of ${cases.length}:\n${wrong.slice(0, 60).join("\n")}`);
   t.diagnostic(`${cases.length} events: ${refused} refused, ${mended} put right`);

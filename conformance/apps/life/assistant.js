@@ -10,13 +10,18 @@ const inputSchema = jsonSchema({ type: "object" });
 const silence = { role: "assistant", content: "[The assistant said nothing here.]" };
 
 /** wordsOf reads messages of the page, the model or runlog. @param {any[]} messages @returns {string[]} */
-export const wordsOf = (messages) => JSON.stringify(messages.map(({ parts, content }) => parts ?? content)).match(/<\w+ \d+>/g) ?? [];
+export const wordsOf = (messages) =>
+  JSON.stringify(messages.map(({ parts, content }) => parts ?? content)).match(/<\w+ \d+>/g) ?? [];
 
 /** checkPrompt rejects what a strict provider rejects. @param {any[]} prompt */
 function checkPrompt(prompt) {
   assert.ok(wordsOf(prompt).length <= contextWords, "the context is full");
   assert.match(prompt.map(({ role }) => role[0]).join(""), /^s?u(a[ut])*$/, "roles must alternate");
-  const idsOf = (/** @type {number} */ at, /** @type {string} */ type) => [prompt[at]?.content].flat().filter((part) => part?.type === type).map((part) => part.toolCallId);
+  const idsOf = (/** @type {number} */ at, /** @type {string} */ type) =>
+    [prompt[at]?.content]
+      .flat()
+      .filter((part) => part?.type === type)
+      .map((part) => part.toolCallId);
   for (const [at, { content }] of prompt.entries()) {
     assert.ok(content.length > 0, "a message is empty");
     assert.deepEqual(idsOf(at + 1, "tool-result"), idsOf(at, "tool-call"), "each call needs its result");
@@ -64,12 +69,16 @@ export class Assistant {
 
   /** The hook for strict models from docs/reference/adapters.md. @param {{ messages: any[] }} step */
   prepareStep = ({ messages }) => ({
-    messages: messages.flatMap((one, at) => (one.role === "user" && ["user", "tool"].includes(messages[at - 1]?.role) ? [silence, one] : [one])),
+    messages: messages.flatMap((one, at) =>
+      one.role === "user" && ["user", "tool"].includes(messages[at - 1]?.role) ? [silence, one] : [one],
+    ),
   });
 
   /** The old route has no summaries, so its model takes any prompt. */
   lenientModel = new MockLanguageModelV4({
-    doStream: async ({ prompt, abortSignal }) => ({ stream: /** @type {any} */ (ReadableStream).from(this.#answer(prompt, abortSignal)) }),
+    doStream: async ({ prompt, abortSignal }) => ({
+      stream: /** @type {any} */ (ReadableStream).from(this.#answer(prompt, abortSignal)),
+    }),
   });
 
   strictModel = new MockLanguageModelV4({

@@ -16,7 +16,8 @@ export function openSQLite() {
   db.exec(schema);
   return {
     name: "SQLite",
-    query: async (sql, ...values) => db.prepare(sql).all(Object.fromEntries(values.map((value, at) => [`$${at + 1}`, value]))),
+    query: async (sql, ...values) =>
+      db.prepare(sql).all(Object.fromEntries(values.map((value, at) => [`$${at + 1}`, value]))),
     stop: () => db.close(),
   };
 }
@@ -25,10 +26,18 @@ export function openSQLite() {
 export async function startPostgres() {
   const bin = execFileSync(join(import.meta.dirname, "../../../scripts/postgres.sh"), { encoding: "utf8" }).trim();
   const dir = mkdtempSync("/tmp/runlog-postgres-"); // the path of its socket must be short
-  const nobody = 65534, uid = process.getuid?.() || nobody; // Postgres does not run as root
+  const nobody = 65534,
+    uid = process.getuid?.() || nobody; // Postgres does not run as root
   chownSync(dir, uid, -1);
-  execFileSync(join(bin, "initdb"), ["--no-sync", "--no-locale", "--auth=trust", "--username=postgres", dir], { uid, cwd: dir });
-  const server = spawn(join(bin, "postgres"), ["-F", "-D", dir, "-k", dir, "-h", ""], { uid, cwd: dir, stdio: "ignore" });
+  execFileSync(join(bin, "initdb"), ["--no-sync", "--no-locale", "--auth=trust", "--username=postgres", dir], {
+    uid,
+    cwd: dir,
+  });
+  const server = spawn(join(bin, "postgres"), ["-F", "-D", dir, "-k", dir, "-h", ""], {
+    uid,
+    cwd: dir,
+    stdio: "ignore",
+  });
   process.once("exit", () => server.kill());
   const pool = new pg.Pool({ host: dir, user: "postgres", max: 1 });
   await until("Postgres", () => (assert.equal(server.exitCode, null), pool.query("SELECT 1").catch(() => false)));

@@ -12,8 +12,19 @@ import { Server } from "./server.js";
 const turns = 5;
 const wishes = ["chat", "chat", "search", "pay", "locate", "fail"];
 /** @param {string} mediaType @param {number} bytes @returns {import("ai").FileUIPart} */
-const file = (mediaType, bytes) => ({ type: "file", mediaType, url: `data:${mediaType};base64,${Buffer.alloc(bytes, mediaType).toString("base64")}` });
-const attachments = [[], [file("application/pdf", 230_000)], [], [file("image/jpeg", 400_000)], [], [file("audio/wav", 256_000)]];
+const file = (mediaType, bytes) => ({
+  type: "file",
+  mediaType,
+  url: `data:${mediaType};base64,${Buffer.alloc(bytes, mediaType).toString("base64")}`,
+});
+const attachments = [
+  [],
+  [file("application/pdf", 230_000)],
+  [],
+  [file("image/jpeg", 400_000)],
+  [],
+  [file("audio/wav", 256_000)],
+];
 const questionsOf = (/** @type {UIMessage[]} */ messages) => messages.filter(({ role }) => role === "user");
 /** A failed answer is not saved, so its words are left out of all comparisons. @param {string[]} words */
 const withoutFailed = (words) => words.filter((word) => !word.startsWith("<failed"));
@@ -62,7 +73,8 @@ export class Life {
   }
 
   /** @template T @param {T[]} choices */
-  #pick = (choices) => choices[createHash("sha256").update(`${this.id} ${this.#draws++}`).digest().readUInt32BE() % choices.length];
+  #pick = (choices) =>
+    choices[createHash("sha256").update(`${this.id} ${this.#draws++}`).digest().readUInt32BE() % choices.length];
 
   /** @param {Record<string, () => unknown>} events */
   async #draw(events) {
@@ -72,31 +84,40 @@ export class Life {
   }
 
   #questions = {
-    "send": () => this.#send(),
+    send: () => this.#send(),
     "send more": () => this.#send(),
     "send again": () => this.#send(),
-    "edit": () => this.#send(undefined, this.#rewind(0)),
-    "regenerate": () => (this.#asked.length > 0 ? this.#track(this.#tab.regenerate({ messageId: this.#rewind(1) })) : this.#send()),
+    edit: () => this.#send(undefined, this.#rewind(0)),
+    regenerate: () =>
+      this.#asked.length > 0 ? this.#track(this.#tab.regenerate({ messageId: this.#rewind(1) })) : this.#send(),
   };
 
   #duringAnswer = {
-    "wait": () => {},
-    "stop": async () => assert.equal((await this.#server.fetch({ method: "DELETE" })).status, 204),
-    "reload": () => this.#tab.stop().then(() => this.#openTab()),
+    wait: () => {},
+    stop: async () => assert.equal((await this.#server.fetch({ method: "DELETE" })).status, 204),
+    reload: () => this.#tab.stop().then(() => this.#openTab()),
     "second tab": () => this.#openTab(),
     "question in a second tab": async () => {
       await this.#openTab({ resume: false });
       await this.#untilMidAnswer(() => this.#draw(this.#questions));
     },
-    "kill": () => this.#restart(() => this.#server.kill()),
-    "drain": () => this.#restart(() => Promise.all([this.#server.signal(this.#pick(["SIGINT", "SIGTERM"])), this.#assistant.gate.open(), this.#saves.open()])),
-    "stop while runlog is down": () => this.#outage(async () => assert.equal((await this.#server.fetch({ method: "DELETE" })).status, 500)),
+    kill: () => this.#restart(() => this.#server.kill()),
+    drain: () =>
+      this.#restart(() =>
+        Promise.all([
+          this.#server.signal(this.#pick(["SIGINT", "SIGTERM"])),
+          this.#assistant.gate.open(),
+          this.#saves.open(),
+        ]),
+      ),
+    "stop while runlog is down": () =>
+      this.#outage(async () => assert.equal((await this.#server.fetch({ method: "DELETE" })).status, 500)),
   };
 
   #betweenTurns = {
-    "settle": () => this.#settle(),
-    "compare": () => this.#checkAgreement(),
-    "reload": () => this.#openTab().then(() => this.#untilIdle()),
+    settle: () => this.#settle(),
+    compare: () => this.#checkAgreement(),
+    reload: () => this.#openTab().then(() => this.#untilIdle()),
     "late saves": () => this.#saves.close(),
     "other clock": () => (this.#server.clockAheadMs = this.#pick([-60_000, 60_000])),
     "old route": async () => {
@@ -104,11 +125,12 @@ export class Life {
       this.#send(this.#pick(["chat", "search"]), undefined, { old: "true" });
       await this.#untilIdle();
     },
-    "send while runlog is down": () => this.#outage(async () => {
-      this.#send("chat");
-      await this.#untilIdle();
-      assert.equal(this.#tab.status, "error");
-    }),
+    "send while runlog is down": () =>
+      this.#outage(async () => {
+        this.#send("chat");
+        await this.#untilIdle();
+        assert.equal(this.#tab.status, "error");
+      }),
     "edit while runlog is down": async () => {
       const messageId = this.#pick(questionsOf(this.#tab.messages))?.id;
       if (!messageId) return;
@@ -116,7 +138,7 @@ export class Life {
       assert.equal(this.#tab.status, "error");
       await this.#openTab({ resume: false });
     },
-    "purge": () => this.#purge(),
+    purge: () => this.#purge(),
   };
 
   async #turn() {
@@ -129,7 +151,8 @@ export class Life {
 
   /** answerCall reacts to a call that waits for the user or the page. */
   async #answerCall() {
-    const call = this.#tab.lastMessage?.parts.findLast(isToolUIPart), submit = () => this.#track(this.#tab.sendMessage());
+    const call = this.#tab.lastMessage?.parts.findLast(isToolUIPart),
+      submit = () => this.#track(this.#tab.sendMessage());
     if (call?.state === "approval-requested") {
       const decide = async (/** @type {boolean} */ approved) => {
         await this.#tab.addToolApprovalResponse({ id: call.approval.id, approved });
@@ -137,8 +160,12 @@ export class Life {
       };
       await this.#draw({ approve: () => decide(true), deny: () => decide(false), ignore() {} });
     } else if (call?.state === "input-available") {
-      await this.#tab.addToolOutput({ tool: "locate", toolCallId: call.toolCallId, output: this.#assistant.execute({}, call) });
-      await this.#draw({ "output": submit, "output with a question": () => this.#send("chat") });
+      await this.#tab.addToolOutput({
+        tool: "locate",
+        toolCallId: call.toolCallId,
+        output: this.#assistant.execute({}, call),
+      });
+      await this.#draw({ output: submit, "output with a question": () => this.#send("chat") });
     }
   }
 
@@ -147,7 +174,12 @@ export class Life {
     const text = this.#assistant.word(wish);
     this.story.push(text);
     this.#asked.push(text);
-    this.#track(this.#tab.sendMessage({ text, files: attachments[this.#asked.length % attachments.length], messageId }, { headers }));
+    this.#track(
+      this.#tab.sendMessage(
+        { text, files: attachments[this.#asked.length % attachments.length], messageId },
+        { headers },
+      ),
+    );
   }
 
   /** rewind picks a question, and forgets the later ones. @param {0 | 1} kept 1 if the question itself stays */
@@ -160,11 +192,14 @@ export class Life {
   }
 
   async #openTab({ resume = true } = {}) {
-    const { executed } = this.#assistant, connected = Promise.withResolvers();
+    const { executed } = this.#assistant,
+      connected = Promise.withResolvers();
     this.#tab = new Chat({
       id: this.id,
       messages: await this.#server.rows(),
-      transport: new DefaultChatTransport({ fetch: (_, init) => this.#server.fetch(init).finally(() => connected.resolve(null)) }),
+      transport: new DefaultChatTransport({
+        fetch: (_, init) => this.#server.fetch(init).finally(() => connected.resolve(null)),
+      }),
       onError: ({ message }) => this.story.push(`(${message.split("\n")[0]})`),
       onToolCall({ toolCall: { toolName, toolCallId } }) {
         if (toolName === "locate" && executed.includes(toolCallId)) executed.push(toolCallId); // a real page would run it again
@@ -209,10 +244,17 @@ export class Life {
   /** purge lets retention remove some of the oldest runs, or all. */
   async #purge() {
     await this.#settle();
-    const runs = await this.#runsOf("chat"), oldest = runs.slice(this.#pick([...runs.keys()]));
+    const runs = await this.#runsOf("chat"),
+      oldest = runs.slice(this.#pick([...runs.keys()]));
     this.story.push(`${oldest.length} of ${runs.length}`);
     for (const { runId } of oldest.toReversed()) await this.#log.patchRun(runId, { retainMs: 1 });
-    for (const { runId } of oldest) await until("the purge", () => this.#log.run(runId).then(() => false, ({ code }) => code === "run_deleted"));
+    for (const { runId } of oldest)
+      await until("the purge", () =>
+        this.#log.run(runId).then(
+          () => false,
+          ({ code }) => code === "run_deleted",
+        ),
+      );
   }
 
   /** @param {string} agent */
@@ -222,7 +264,8 @@ export class Life {
     this.#saves.open();
     await this.#untilIdle();
     for (const agent of ["chat", "save"]) {
-      for (const { runId, ended } of await this.#runsOf(agent)) if (!ended) await Array.fromAsync(this.#log.tail(runId));
+      for (const { runId, ended } of await this.#runsOf(agent))
+        if (!ended) await Array.fromAsync(this.#log.tail(runId));
     }
   }
 
@@ -232,21 +275,26 @@ export class Life {
     await this.#settle();
     await this.#openTab();
     await this.#untilIdle();
-    const rows = await this.#server.rows(), table = withoutFailed(wordsOf(rows));
+    const rows = await this.#server.rows(),
+      table = withoutFailed(wordsOf(rows));
     assert.deepEqual(wordsOf(questionsOf(rows)), this.#asked, "the table has the user's questions");
     assert.deepEqual(withoutFailed(wordsOf(this.#tab.messages)), table, "a reloaded page shows the table");
     this.#send("chat");
     await this.#settle();
     const { rejections, heard, executed } = this.#assistant;
     assert.deepEqual(rejections, [], "the model accepts each prompt");
-    assert.match(wordsOf(this.#tab.messages.slice(-1)).join(""), /^<answer \d+><end \d+>$/, "the next message gets an answer");
+    assert.match(
+      wordsOf(this.#tab.messages.slice(-1)).join(""),
+      /^<answer \d+><end \d+>$/,
+      "the next message gets an answer",
+    );
     assert.deepEqual(withoutFailed(heard), [...table, this.#asked.at(-1)], "the model gets the table");
     assert.deepEqual(executed, [...new Set(executed)], "no tool runs again");
   }
 
   async #checkDeletion() {
     await this.#draw({
-      "delete": () => {},
+      delete: () => {},
       "delete during an answer": () => this.#untilMidAnswer(() => this.#send("search")),
       "delete during a save": async () => {
         this.#saves.close();
@@ -259,7 +307,12 @@ export class Life {
     this.#assistant.gate.open();
     await this.#settle();
     await this.#server.signal("SIGTERM");
-    const rows = await this.#setting.db.query("SELECT json FROM messages WHERE chat = $1", this.id), { messages } = await this.#log.thread(this.id);
-    assert.deepEqual([...rows, ...messages, ...await this.#runsOf("chat"), ...await this.#runsOf("save")], [], "a deletion leaves nothing");
+    const rows = await this.#setting.db.query("SELECT json FROM messages WHERE chat = $1", this.id),
+      { messages } = await this.#log.thread(this.id);
+    assert.deepEqual(
+      [...rows, ...messages, ...(await this.#runsOf("chat")), ...(await this.#runsOf("save"))],
+      [],
+      "a deletion leaves nothing",
+    );
   }
 }

@@ -30,7 +30,12 @@ const stripped = new Map();
  */
 async function load(source, imports) {
   if (!stripped.has(source)) stripped.set(source, stripTypeScriptTypes(source));
-  const module = new SourceTextModule(`import { process, Date, chatId } from "globals";${stripped.get(source)}`.replaceAll('agent: "', 'agent: chatId + "-'));
+  const module = new SourceTextModule(
+    `import { process, Date, chatId } from "globals";${stripped.get(source)}`.replaceAll(
+      'agent: "',
+      'agent: chatId + "-',
+    ),
+  );
   await module.link((path) => {
     const exports = imports[path.slice(path.lastIndexOf("/") + 1)];
     return new SyntheticModule(Object.keys(exports), function () {
@@ -55,30 +60,41 @@ export class Server {
   /** @param {Setting} setting */
   constructor(setting) {
     this.#setting = setting;
-    this.#process = Object.assign(new EventEmitter(), { env: { RUNLOG_SERVER: setting.node }, exit: () => this.#process.emit("exit") });
+    this.#process = Object.assign(new EventEmitter(), {
+      env: { RUNLOG_SERVER: setting.node },
+      exit: () => this.#process.emit("exit"),
+    });
     setMaxListeners(0, this.#alive.signal);
   }
 
   async start() {
-    const { id, app, assistant } = this.#setting, modules = (this.#modules = this.#surroundings());
+    const { id, app, assistant } = this.#setting,
+      modules = (this.#modules = this.#surroundings());
     const read = (/** @type {string} */ file, folder = app) => readFileSync(join(folder, file), "utf8");
     modules.log = await load(read("lib/log.ts"), modules);
     modules.db = await load(read("lib/db.ts"), modules);
-    const { log } = modules.log, serve = log.serve.bind(log);
-    log.serve = (/** @type {any} */ work, /** @type {any} */ options) => serve(work, options.agent === `${id}-chat` ? { ...options, summarize: assistant.summarize } : options);
+    const { log } = modules.log,
+      serve = log.serve.bind(log);
+    log.serve = (/** @type {any} */ work, /** @type {any} */ options) =>
+      serve(work, options.agent === `${id}-chat` ? { ...options, summarize: assistant.summarize } : options);
     await load(read("lib/host.ts"), modules);
-    const routes = read("app/api/chat/route.ts"), streams = read("app/api/chat/[id]/stream/route.ts");
+    const routes = read("app/api/chat/route.ts"),
+      streams = read("app/api/chat/[id]/stream/route.ts");
     const impatient = { ...modules, log: { ...modules.log, waitMs: 100 } };
-    modules.routes = { ...await load(routes, modules), ...await load(streams, modules) };
-    modules.impatientRoutes = { ...await load(routes, impatient), ...await load(streams, impatient) };
-    modules.oldRoute = await load(read("../next/app/api/chat/route.ts", import.meta.dirname), { ...modules, model: { model: assistant.lenientModel } });
+    modules.routes = { ...(await load(routes, modules)), ...(await load(streams, modules)) };
+    modules.impatientRoutes = { ...(await load(routes, impatient)), ...(await load(streams, impatient)) };
+    modules.oldRoute = await load(read("../next/app/api/chat/route.ts", import.meta.dirname), {
+      ...modules,
+      model: { model: assistant.lenientModel },
+    });
   }
 
   /** surroundings returns what the guide's code imports. @returns {Record<string, any>} */
   #surroundings() {
     const { id, db, assistant, saves } = this.#setting;
     /** @type {typeof fetch} */
-    const send = (url, init) => directFetch(url, { ...init, signal: AbortSignal.any([this.#network.signal, init?.signal ?? []].flat()) });
+    const send = (url, init) =>
+      directFetch(url, { ...init, signal: AbortSignal.any([this.#network.signal, init?.signal ?? []].flat()) });
     /** @type {typeof db.query} */
     const query = async (...statement) => {
       this.#alive.signal.throwIfAborted();
@@ -93,7 +109,8 @@ export class Server {
       "ai-sdk": {
         ...adapter,
         answerOf,
-        invoke: (/** @type {any} */ run, /** @type {any} */ call, /** @type {any} */ options) => adapter.invoke(run, call, { ...options, prepareStep: assistant.prepareStep }),
+        invoke: (/** @type {any} */ run, /** @type {any} */ call, /** @type {any} */ options) =>
+          adapter.invoke(run, call, { ...options, prepareStep: assistant.prepareStep }),
       },
       auth: { ownsChat: () => true },
       sql: { db, query },
@@ -107,11 +124,14 @@ export class Server {
 
   /** fetch answers a request of the page. The header `old` selects the route from before the guide. @param {RequestInit} [init] */
   async fetch(init) {
-    const request = new Request("http://127.0.0.1/", init), { oldRoute, routes, impatientRoutes } = this.#modules;
+    const request = new Request("http://127.0.0.1/", init),
+      { oldRoute, routes, impatientRoutes } = this.#modules;
     const current = this.#network.signal.aborted ? impatientRoutes : routes;
     const route = (request.headers.has("old") ? oldRoute : current)[request.method];
     /** @type {Response} */
-    const response = await route(request, { params: this.#setting }).catch((/** @type {Error} */ error) => new Response(error.stack, { status: 500 }));
+    const response = await route(request, { params: this.#setting }).catch(
+      (/** @type {Error} */ error) => new Response(error.stack, { status: 500 }),
+    );
     const signal = AbortSignal.any([this.#alive.signal, init?.signal ?? []].flat());
     return new Response(response.body?.pipeThrough(new TransformStream(), { signal }), response);
   }

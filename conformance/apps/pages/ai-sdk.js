@@ -18,7 +18,11 @@ import { frontendTool, seat, settings } from "./model.js";
  * @property {() => unknown} [close]
  */
 
-const settingsOf = (/** @type {Stage} */ { model }) => ({ ...model.forAiSdk(), stopWhen: stepCountIs(5), onError() {} });
+const settingsOf = (/** @type {Stage} */ { model }) => ({
+  ...model.forAiSdk(),
+  stopWhen: stepCountIs(5),
+  onError() {},
+});
 
 /** plainRoutes gives the model the posted list, as the starters of the libraries do. @type {(stage: Stage) => Routes} */
 const plainRoutes = (stage) => ({
@@ -28,8 +32,10 @@ const plainRoutes = (stage) => ({
     const posted = JSON.parse(String(body));
     stage.posted.push(posted);
     const messages = await convertToModelMessages(posted.messages);
-    return streamText({ ...settingsOf(stage), messages, abortSignal: signal ?? undefined })
-      .toUIMessageStreamResponse({ originalMessages: posted.messages, generateMessageId: () => crypto.randomUUID() });
+    return streamText({ ...settingsOf(stage), messages, abortSignal: signal ?? undefined }).toUIMessageStreamResponse({
+      originalMessages: posted.messages,
+      generateMessageId: () => crypto.randomUUID(),
+    });
   },
 });
 
@@ -38,7 +44,14 @@ export async function startRoutes(stage, option) {
   const { id, log, node, db, dir } = stage;
   if (!log) return plainRoutes(stage);
   const { model: strictModel, tools } = stage.model.forAiSdk();
-  const server = new Server({ id, node, db, app: join(dir, option), assistant: { strictModel, tools }, saves: new Gate() });
+  const server = new Server({
+    id,
+    node,
+    db,
+    app: join(dir, option),
+    assistant: { strictModel, tools },
+    saves: new Gate(),
+  });
   await server.start();
   return {
     fetch: (_, init) => server.fetch(init),
@@ -49,7 +62,8 @@ export async function startRoutes(stage, option) {
 }
 
 /** @type {(messages: OldMessage[]) => any[]} */
-export const withParts = (messages) => messages.map(({ id, role, content }) => ({ id, role, parts: [{ type: "text", text: content }] }));
+export const withParts = (messages) =>
+  messages.map(({ id, role, content }) => ({ id, role, parts: [{ type: "text", text: content }] }));
 
 /** @param {Chat<any>} chat @param {string} toolCallId */
 export async function answerCall(chat, toolCallId) {
@@ -90,7 +104,14 @@ export const withRoutes = (option) => async (stage) => {
     open: async (saved) => open(await load(saved)),
     async openOld(messages) {
       const rows = withParts(messages);
-      for (const [i, row] of rows.entries()) await stage.db.query("INSERT INTO messages (chat, id, json, created_at) VALUES ($1, $2, $3, $4)", stage.id, row.id, JSON.stringify(row), 2 * i);
+      for (const [i, row] of rows.entries())
+        await stage.db.query(
+          "INSERT INTO messages (chat, id, json, created_at) VALUES ($1, $2, $3, $4)",
+          stage.id,
+          row.id,
+          JSON.stringify(row),
+          2 * i,
+        );
       return open(rows);
     },
   };
@@ -103,7 +124,9 @@ export async function withTransport(stage) {
   void log.serve((run) => invoke(run, streamText, settingsOf(stage)), { prefix: id });
   /** @param {OldMessage[]} messages */
   async function openOld(messages) {
-    const transport = chatTransport(runlog(node)), chat = new Chat({ id, transport, messages: withParts(messages) }), loaded = Promise.withResolvers();
+    const transport = chatTransport(runlog(node)),
+      chat = new Chat({ id, transport, messages: withParts(messages) }),
+      loaded = Promise.withResolvers();
     const unwatch = transport.watch(chat, { onQueue: loaded.resolve });
     await loaded.promise;
     return { ...tabOf(chat), close: () => (unwatch(), chat.stop()) };

@@ -27,14 +27,16 @@ async function open(id, messages, { fetch, stop }) {
   /** As of the last render. @type {import("@ai-sdk/react").UseChatHelpers<import("ai").UIMessage>} */
   let rendered;
   function Page() {
-    const current = useChat({ chat }), runtime = useAISDKRuntime(current);
+    const current = useChat({ chat }),
+      runtime = useAISDKRuntime(current);
     useEffect(() => {
       rendered = current;
       mounted.resolve(runtime);
     });
     return null;
   }
-  const root = create(createElement(Page)), { thread } = await mounted.promise;
+  const root = create(createElement(Page)),
+    { thread } = await mounted.promise;
   let isResuming = true; // `resume: true` makes the same call, but does not tell its end
   void chat.resumeStream().finally(() => (isResuming = false));
   const shown = () => thread.getState().messages;
@@ -56,7 +58,9 @@ async function open(id, messages, { fetch, stop }) {
     },
     answerCall: (toolCallId) => answerCall(chat, toolCallId),
     chooseVersion(pick) {
-      const versions = shown().map(({ id }) => thread.getMessageById(id)).filter((message) => message.getState().branchNumber > 1);
+      const versions = shown()
+        .map(({ id }) => thread.getMessageById(id))
+        .filter((message) => message.getState().branchNumber > 1);
       pick(versions)?.switchToBranch({ position: "previous" });
     },
     async stop() {

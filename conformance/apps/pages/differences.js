@@ -55,7 +55,8 @@ export const differences = [
   },
   {
     when: "the message before the new one is not in the log, for example after a rejected edit", // no request is rejected
-    result: "The new message follows the newest branch, so the model still gets the replaced messages. Remove a rejected message from the list",
+    result:
+      "The new message follows the newest branch, so the model still gets the replaced messages. Remove a rejected message from the list",
     only: ["useChat with fromPage", "assistant-ui"],
   },
   {
@@ -70,7 +71,8 @@ export const differences = [
   },
   {
     when: "the frontend adds an assistant message after the first run",
-    result: "The model does not get it. Only an empty thread takes a greeting or an old chat, without its calls that lack a result",
+    result:
+      "The model does not get it. Only an empty thread takes a greeting or an old chat, without its calls that lack a result",
     only: ["TanStack AI", "AG-UI"],
   },
   {
@@ -80,18 +82,21 @@ export const differences = [
   },
   {
     when: "the user changes `state`",
-    result: "The host gets it in `run.input.state`. The thread keeps it only if the host [accepts it](../howto/chat.md#shared-state)",
+    result:
+      "The host gets it in `run.input.state`. The thread keeps it only if the host [accepts it](../howto/chat.md#shared-state)",
     only: ["AG-UI"],
   },
   {
     when: "the request has a `runId`, a `parentRunId` or a `resume`",
-    result: "The cluster chooses the ids of runs. The frontend's `runId` is the idempotency key, so each request needs a new one. An edit adds cancelled interrupts to `resume`",
+    result:
+      "The cluster chooses the ids of runs. The frontend's `runId` is the idempotency key, so each request needs a new one. An edit adds cancelled interrupts to `resume`",
     only: ["TanStack AI", "AG-UI"],
     fields: ["runId", "parentRunId", "resume"],
   },
   {
     when: "the request has headers or cookies, such as the keys of TanStack's `byok`",
-    result: "The host does not get them, because the log would keep them. Look up the user by `run.threadId` or `run.createdBy`",
+    result:
+      "The host does not get them, because the log would keep them. Look up the user by `run.threadId` or `run.createdBy`",
   },
   {
     when: "the list has an activity, such as a decided `sandbox.approval`",

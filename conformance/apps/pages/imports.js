@@ -7,6 +7,10 @@ const { dir, load } = install(join(import.meta.dirname, ".."));
 cpSync(join(import.meta.dirname, "earlier"), dir, { recursive: true });
 writeFileSync(join(dir, "package.json"), '{ "type": "module" }');
 
-export const shipped = { ...await load("page"), ...await load("ag-ui"), ...await load("tanstack-page") };
+export const shipped = { ...(await load("page")), ...(await load("ag-ui")), ...(await load("tanstack-page")) };
 /** Earlier guides told users to copy these files. Such copies must keep working, so never change them. */
-export const copied = { ...shipped, ...await import(join(dir, "thread-agent.mjs")), ...await import(join(dir, "connection.ts")) };
+export const copied = {
+  ...shipped,
+  ...(await import(join(dir, "thread-agent.mjs"))),
+  ...(await import(join(dir, "connection.ts"))),
+};

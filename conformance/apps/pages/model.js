@@ -6,7 +6,8 @@ import { Gate } from "../life/gate.js";
 /** @typedef {"replies" | "calls a tool" | "calls the frontend" | "pauses" | "is silent" | "fails" | "breaks off"} Behaviour */
 
 /** The tool that only the frontend can run, and its result. */
-export const frontendTool = { name: "chooseSeat", description: "Asks for a seat" }, seat = "4A";
+export const frontendTool = { name: "chooseSeat", description: "Asks for a seat" },
+  seat = "4A";
 
 /** What a model picker would send. */
 export const settings = { modelId: "small" };
@@ -26,7 +27,8 @@ export class Model {
    * @returns {AsyncGenerator<{ text: string, callId?: undefined, name?: undefined } | { callId: string, name: string, text?: undefined }>}
    */
   async *reply(request, signal) {
-    const number = this.requests.push(request), { behaviour } = this;
+    const number = this.requests.push(request),
+      { behaviour } = this;
     this.behaviour = "replies";
     if (behaviour === "fails") throw new Error("the model is down");
     if (behaviour === "calls a tool") return yield { callId: `call-${number}`, name: "look" };
@@ -39,26 +41,40 @@ export class Model {
 
   /** forAiSdk returns the model and the tools for `streamText`. */
   forAiSdk() {
-    const model = new MockLanguageModelV4({ doStream: async ({ prompt, abortSignal }) => ({ stream: streamOf(this.#parts(prompt, abortSignal)) }) });
+    const model = new MockLanguageModelV4({
+      doStream: async ({ prompt, abortSignal }) => ({ stream: streamOf(this.#parts(prompt, abortSignal)) }),
+    });
     const inputSchema = jsonSchema({ type: "object" });
-    return { model, tools: { look: tool({ inputSchema, execute: () => "found" }), [frontendTool.name]: { inputSchema } } };
+    return {
+      model,
+      tools: { look: tool({ inputSchema, execute: () => "found" }), [frontendTool.name]: { inputSchema } },
+    };
   }
 
   /** @param {any[]} prompt @param {AbortSignal} [signal] @returns {AsyncGenerator<object, void, void>} */
   async *#parts(prompt, signal) {
     let hasText = false;
     try {
-      for await (const { text, callId, name } of this.reply(prompt.map(({ role, content }) => `${role}: ${JSON.stringify(content)}`), signal)) {
+      for await (const { text, callId, name } of this.reply(
+        prompt.map(({ role, content }) => `${role}: ${JSON.stringify(content)}`),
+        signal,
+      )) {
         if (text && !hasText) yield { type: "text-start", id: "0" };
         hasText = text !== undefined;
-        yield text ? { type: "text-delta", id: "0", delta: text } : { type: "tool-call", toolCallId: callId, toolName: name, input: "{}" };
+        yield text
+          ? { type: "text-delta", id: "0", delta: text }
+          : { type: "tool-call", toolCallId: callId, toolName: name, input: "{}" };
       }
     } catch (error) {
       signal?.throwIfAborted();
       return yield { type: "error", error };
     }
     if (hasText) yield { type: "text-end", id: "0" };
-    yield { type: "finish", finishReason: { unified: hasText ? "stop" : "tool-calls" }, usage: { inputTokens: {}, outputTokens: {} } };
+    yield {
+      type: "finish",
+      finishReason: { unified: hasText ? "stop" : "tool-calls" },
+      usage: { inputTokens: {}, outputTokens: {} },
+    };
   }
 
   /**
@@ -68,8 +84,12 @@ export class Model {
    * @returns {AsyncGenerator<any>}
    */
   async *events(messages, signal) {
-    const callsOf = (/** @type {any[]} */ calls = []) => calls.map(({ id, function: { name, arguments: args } }) => `${id} ${name}${args}`);
-    const request = messages.map(({ role, content, toolCalls, toolCallId }) => `${role}: ${[content || [], callsOf(toolCalls), toolCallId ?? []].flat().join(" ")}`);
+    const callsOf = (/** @type {any[]} */ calls = []) =>
+      calls.map(({ id, function: { name, arguments: args } }) => `${id} ${name}${args}`);
+    const request = messages.map(
+      ({ role, content, toolCalls, toolCallId }) =>
+        `${role}: ${[content || [], callsOf(toolCalls), toolCallId ?? []].flat().join(" ")}`,
+    );
     const messageId = crypto.randomUUID();
     let hasText = false;
     for await (const { text, callId: toolCallId, name } of this.reply(request, signal)) {

@@ -6,7 +6,13 @@ import { before, userMessages } from "./lists.js";
 
 /** How a reply can end, and what the model does for it. */
 const behaviours = /** @type {const} */ ({
-  reply: "replies", tool: "calls a tool", stop: "pauses", "early stop": "is silent", reload: "pauses", failure: "fails", "late failure": "breaks off",
+  reply: "replies",
+  tool: "calls a tool",
+  stop: "pauses",
+  "early stop": "is silent",
+  reload: "pauses",
+  failure: "fails",
+  "late failure": "breaks off",
   "frontend tool": "calls the frontend",
 });
 
@@ -16,23 +22,55 @@ const behaviours = /** @type {const} */ ({
  */
 
 /** @type {Action[]} */
-const actions = ["send", "send", "send", "regenerate", "regenerate", "edit", "edit with a new id", "older version", "older version", "reload"];
+const actions = [
+  "send",
+  "send",
+  "send",
+  "regenerate",
+  "regenerate",
+  "edit",
+  "edit with a new id",
+  "older version",
+  "older version",
+  "reload",
+];
 /** @type {Move["end"][]} */
-const ends = ["reply", "reply", "reply", "frontend tool", "tool", "tool", "stop", "early stop", "reload", "failure", "late failure"];
+const ends = [
+  "reply",
+  "reply",
+  "reply",
+  "frontend tool",
+  "tool",
+  "tool",
+  "stop",
+  "early stop",
+  "reload",
+  "failure",
+  "late failure",
+];
 
 /** @type {(seed: number) => Move[]} */
-export const drawMoves = (seed) => Array.from({ length: 14 }, (_, i) => {
-  const [action, end, choice] = createHash("sha256").update(`${seed} ${i}`).digest();
-  return { action: actions[action % actions.length], end: ends[end % ends.length], choice };
-});
+export const drawMoves = (seed) =>
+  Array.from({ length: 14 }, (_, i) => {
+    const [action, end, choice] = createHash("sha256").update(`${seed} ${i}`).digest();
+    return { action: actions[action % actions.length], end: ends[end % ends.length], choice };
+  });
 
 /** A way through the versions of a chat that few seeds draw. @type {Move[]} */
 export const tour = [
-  { action: "send", end: "tool" }, { action: "regenerate" }, { action: "older version" }, { action: "send", end: "failure" }, { action: "edit with a new id", choice: 1 },
+  { action: "send", end: "tool" },
+  { action: "regenerate" },
+  { action: "older version" },
+  { action: "send", end: "failure" },
+  { action: "edit with a new id", choice: 1 },
 ];
 
 /** Each kind of request, without a reload. @type {Move[]} */
-export const withFrontendTools = [{ action: "send", end: "frontend tool" }, { action: "send" }, { action: "regenerate", end: "frontend tool" }];
+export const withFrontendTools = [
+  { action: "send", end: "frontend tool" },
+  { action: "send" },
+  { action: "regenerate", end: "frontend tool" },
+];
 
 /** User makes moves in one tab. */
 export class User {
@@ -64,13 +102,18 @@ export class User {
 
   /** @param {Move} move */
   async #make({ action, end = "reply", choice = 0 }) {
-    const tab = this.#tab, { model, log } = this.#stage, count = userMessages(tab.messages()).length;
+    const tab = this.#tab,
+      { model, log } = this.#stage,
+      count = userMessages(tab.messages()).length;
     const pick = (/** @type {any[]} */ choices) => choices[choice % choices.length];
     if (action === "reload") return this.#reload();
     if (action === "remove the first turn") return tab.setMessages(tab.messages().slice(2));
-    if (action === "remove the last reply") return tab.setMessages([...before(tab.messages(), -1), userMessages(tab.messages()).at(-1)]);
-    if (action === "older version") return tab.chooseVersion ? tab.chooseVersion(pick) : tab.setMessages(pick(this.#versions) ?? tab.messages());
-    const number = model.requests.length + 1, text = `message ${number}`;
+    if (action === "remove the last reply")
+      return tab.setMessages([...before(tab.messages(), -1), userMessages(tab.messages()).at(-1)]);
+    if (action === "older version")
+      return tab.chooseVersion ? tab.chooseVersion(pick) : tab.setMessages(pick(this.#versions) ?? tab.messages());
+    const number = model.requests.length + 1,
+      text = `message ${number}`;
     model.behaviour = behaviours[end];
     model.gate.close();
     if (action === "send" || count === 0) tab.send(text);
@@ -87,7 +130,8 @@ export class User {
   /** @param {keyof typeof behaviours} end @param {number} number of the model's request */
   async #end(end, number) {
     const { model, log } = this.#stage;
-    const shows = (/** @type {string} */ text) => until(text, () => JSON.stringify(this.#tab.messages()).includes(text));
+    const shows = (/** @type {string} */ text) =>
+      until(text, () => JSON.stringify(this.#tab.messages()).includes(text));
     if (["stop", "reload", "late failure"].includes(end)) await shows(`<${behaviours[end]} ${number}>`);
     if (end === "frontend tool") {
       await shows(`call-${number}`);
@@ -111,7 +155,9 @@ export class User {
   async #settled() {
     const { id, log } = this.#stage;
     for (const filter of log ? [{ threadId: id }, { agent: `${id}-save` }] : []) {
-      await until("the end of the runs", async () => (await Array.fromAsync(log?.runs(filter) ?? [])).every(({ ended }) => ended));
+      await until("the end of the runs", async () =>
+        (await Array.fromAsync(log?.runs(filter) ?? [])).every(({ ended }) => ended),
+      );
     }
     await new Promise((resolve) => setTimeout(resolve)); // assistant-ui finishes an action in a later task
     await until("an idle tab", () => !this.#tab.isBusy());

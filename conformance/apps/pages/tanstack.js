@@ -9,9 +9,15 @@ import { frontendTool, seat, settings } from "./model.js";
 /** @type {(model: Model, declared?: any[]) => any} */
 const optionsOf = (model, declared = []) => ({
   debug: false,
-  tools: mergeAgentTools([toolDefinition({ name: "look", description: "Looks", inputSchema: { type: "object" } }).server(() => "found")], declared),
+  tools: mergeAgentTools(
+    [toolDefinition({ name: "look", description: "Looks", inputSchema: { type: "object" } }).server(() => "found")],
+    declared,
+  ),
   adapter: {
-    kind: "text", name: "scripted", model: "script", "~types": {},
+    kind: "text",
+    name: "scripted",
+    model: "script",
+    "~types": {},
     async *chatStream(/** @type {any} */ { messages, runId, threadId, request }) {
       const finishReason = model.behaviour.startsWith("calls") ? "tool_calls" : "stop";
       yield { type: "RUN_STARTED", runId, threadId };
@@ -22,14 +28,23 @@ const optionsOf = (model, declared = []) => ({
 });
 
 /** @param {import("./types.js").Stage} stage */
-const plainConnection = ({ model, posted }) => fetchServerSentEvents("http://127.0.0.1/", {
-  async fetchClient(url, init) {
-    posted.push(JSON.parse(String(init?.body)));
-    const { messages, threadId, runId, parentRunId, resume, tools } = await chatParamsFromRequest(new Request(url, init)), abortController = new AbortController();
-    init?.signal?.addEventListener("abort", () => abortController.abort());
-    return toServerSentEventsResponse(/** @type {any} */ (chat({ ...optionsOf(model, tools), messages, threadId, runId, parentRunId, resume, abortController })), { abortController });
-  },
-});
+const plainConnection = ({ model, posted }) =>
+  fetchServerSentEvents("http://127.0.0.1/", {
+    async fetchClient(url, init) {
+      posted.push(JSON.parse(String(init?.body)));
+      const { messages, threadId, runId, parentRunId, resume, tools } = await chatParamsFromRequest(
+          new Request(url, init),
+        ),
+        abortController = new AbortController();
+      init?.signal?.addEventListener("abort", () => abortController.abort());
+      return toServerSentEventsResponse(
+        /** @type {any} */ (
+          chat({ ...optionsOf(model, tools), messages, threadId, runId, parentRunId, resume, abortController })
+        ),
+        { abortController },
+      );
+    },
+  });
 
 /** @type {(page: ChatClient<any>) => import("./types.js").Tab} */
 const tabOf = (page) => ({
@@ -48,18 +63,30 @@ const tabOf = (page) => ({
 });
 
 /** @type {(imports: any) => import("./types.js").Start} */
-export const withTanStack = ({ runlog, runlogConnection }) => async (stage) => {
-  const { id: threadId, log, model, node } = stage;
-  void log?.serve((run) => invoke(run, chat, optionsOf(model, run.input.tools)), { prefix: threadId });
-  /** @param {any[]} initialMessages */
-  async function open(initialMessages) {
-    const options = { threadId, initialMessages, forwardedProps: settings, tools: [toolDefinition(frontendTool).client(() => seat)] };
-    const page = new ChatClient(log ? { ...options, connection: runlogConnection(runlog(node)), persistence: true } : { ...options, connection: plainConnection(stage) });
-    page.attach();
-    return tabOf(page);
-  }
-  return {
-    open: (saved) => open(log ? [] : saved),
-    openOld: (messages) => open(messages.map(({ id, role, content }) => ({ id, role, parts: [{ type: "text", content }] }))),
+export const withTanStack =
+  ({ runlog, runlogConnection }) =>
+  async (stage) => {
+    const { id: threadId, log, model, node } = stage;
+    void log?.serve((run) => invoke(run, chat, optionsOf(model, run.input.tools)), { prefix: threadId });
+    /** @param {any[]} initialMessages */
+    async function open(initialMessages) {
+      const options = {
+        threadId,
+        initialMessages,
+        forwardedProps: settings,
+        tools: [toolDefinition(frontendTool).client(() => seat)],
+      };
+      const page = new ChatClient(
+        log
+          ? { ...options, connection: runlogConnection(runlog(node)), persistence: true }
+          : { ...options, connection: plainConnection(stage) },
+      );
+      page.attach();
+      return tabOf(page);
+    }
+    return {
+      open: (saved) => open(log ? [] : saved),
+      openOld: (messages) =>
+        open(messages.map(({ id, role, content }) => ({ id, role, parts: [{ type: "text", content }] }))),
+    };
   };
-};

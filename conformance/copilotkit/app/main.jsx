@@ -14,4 +14,8 @@ function Probe() {
 }
 
 const threadId = new URLSearchParams(location.search).get("thread");
-createRoot(document.getElementById("root")).render(<App threadId={threadId}><Probe /></App>);
+createRoot(document.getElementById("root")).render(
+  <App threadId={threadId}>
+    <Probe />
+  </App>,
+);

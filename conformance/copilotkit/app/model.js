@@ -3,7 +3,8 @@ import { on } from "node:events";
 import { MockLanguageModelV4 } from "ai/test";
 
 async function* reply({ prompt, tools, abortSignal }) {
-  const id = crypto.randomUUID(), messages = on(process, "message", { signal: abortSignal });
+  const id = crypto.randomUUID(),
+    messages = on(process, "message", { signal: abortSignal });
   process.send({ request: { id, prompt, tools: tools.map(({ name }) => name) } });
   for await (const [{ to, part }] of messages) {
     if (to !== id) continue;
@@ -12,4 +13,6 @@ async function* reply({ prompt, tools, abortSignal }) {
   }
 }
 
-export const model = new MockLanguageModelV4({ doStream: async (request) => ({ stream: ReadableStream.from(reply(request)) }) });
+export const model = new MockLanguageModelV4({
+  doStream: async (request) => ({ stream: ReadableStream.from(reply(request)) }),
+});

@@ -10,6 +10,9 @@ const runtime = createCopilotNodeHandler(handler);
 process.on("disconnect", () => process.exit());
 createServer((request, response) => {
   if (request.url.startsWith("/api/")) return runtime(request, response);
-  if (request.url.startsWith("/public/")) return createReadStream(`.${request.url}`).pipe(response.setHeader("Content-Type", "text/javascript"));
-  response.setHeader("Content-Type", "text/html").end('<!doctype html><div id="root"></div><script type="module" src="/public/main.js"></script>');
+  if (request.url.startsWith("/public/"))
+    return createReadStream(`.${request.url}`).pipe(response.setHeader("Content-Type", "text/javascript"));
+  response
+    .setHeader("Content-Type", "text/html")
+    .end('<!doctype html><div id="root"></div><script type="module" src="/public/main.js"></script>');
 }).listen(process.env.PORT, "127.0.0.1");

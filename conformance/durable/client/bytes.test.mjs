@@ -4,7 +4,13 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { fresh, json, nodes, streamURL } from "./cluster.mjs";
 
-const messages = ["12345678901234567890", `{"b":1,"a":1.0,"b":1e400,"s":"\\ud83d"}`, `{ "spaced" : [ 1 , 2 ] }`, `"\\u0041\\/"`, "-0"];
+const messages = [
+  "12345678901234567890",
+  `{"b":1,"a":1.0,"b":1e400,"s":"\\ud83d"}`,
+  `{ "spaced" : [ 1 , 2 ] }`,
+  `"\\u0041\\/"`,
+  "-0",
+];
 
 test("JSON bytes are preserved", async () => {
   const name = fresh("bytes");
@@ -18,7 +24,10 @@ test("JSON bytes are preserved", async () => {
   for (const node of nodes) {
     assert.equal(await (await fetch(streamURL(node, name))).text(), `[${want.join(",")}]`);
     const sse = await (await fetch(`${streamURL(node, name)}?offset=-1&live=sse`)).text();
-    const data = sse.split("\n").filter((l, i, all) => all[i - 1] === "event: data").map((l) => l.slice("data:[".length, -1));
+    const data = sse
+      .split("\n")
+      .filter((l, i, all) => all[i - 1] === "event: data")
+      .map((l) => l.slice("data:[".length, -1));
     assert.equal(data.join(","), want.join(","));
   }
 });
@@ -47,7 +56,10 @@ test("a producer at a closed stream gives up after one request", async () => {
   let requests = 0;
   const errors = [];
   const p = new IdempotentProducer(s, "p", {
-    fetch: (...a) => { requests++; return fetch(...a); },
+    fetch: (...a) => {
+      requests++;
+      return fetch(...a);
+    },
     onError: (e) => errors.push(e),
   });
   p.append("1");
@@ -62,11 +74,15 @@ test("a long stream is read whole, in one answer or in several", async () => {
   const s = await json(url).create();
   const want = Array.from({ length: 70_000 }, (_, i) => i);
   for (let i = 0; i < want.length; i += 10_000) {
-    if (i === 60_000) { // the number that the published client reads with one request
+    if (i === 60_000) {
+      // the number that the published client reads with one request
       assert.deepEqual(await (await stream({ url, live: false })).json(), want.slice(0, i));
     }
     const part = JSON.stringify(want.slice(i, i + 10_000));
-    assert.equal((await fetch(url, { method: "POST", headers: { "content-type": "application/json" }, body: part })).status, 204);
+    assert.equal(
+      (await fetch(url, { method: "POST", headers: { "content-type": "application/json" }, body: part })).status,
+      204,
+    );
   }
   await s.close();
   for (const node of nodes) assert.deepEqual(await (await stream({ url: streamURL(node, name) })).json(), want);

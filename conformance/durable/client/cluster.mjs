@@ -65,7 +65,9 @@ async function follow(url, live, { fetch: send = fetch } = {}) {
           if (b.streamClosed) resolve();
         });
         // The client reads the end slightly before its subscriber gets it.
-        r.closed.then(() => sleep(5000)).then(() => reject(new Error(`the tail of ${url} ended at ${offset}, before the stream did`)), reject);
+        r.closed
+          .then(() => sleep(5000))
+          .then(() => reject(new Error(`the tail of ${url} ended at ${offset}, before the stream did`)), reject);
       });
       return seen;
     } catch (e) {

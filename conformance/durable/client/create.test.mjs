@@ -9,31 +9,44 @@ async function send(url, init) {
   try {
     return await fetch(url, init);
   } catch (error) {
-    if (performance.now() - began < 5000 || !["UND_ERR_SOCKET", "ECONNRESET", "EPIPE"].includes(error.cause?.code)) throw error;
+    if (performance.now() - began < 5000 || !["UND_ERR_SOCKET", "ECONNRESET", "EPIPE"].includes(error.cause?.code))
+      throw error;
     return fetch(url, init); // the assertions notice if the first request had an effect
   }
 }
 
 test("256 streams at once, created, appended to and read through different nodes", async () => {
   const on = (i, name) => streamURL(nodes[i % nodes.length], name);
-  await Promise.all(Array.from({ length: 256 }, async (_, i) => {
-    const name = fresh("create");
-    // The client's own methods retry after some failures. With fetch, the test sees each answer.
-    const put = await send(on(i, name), { method: "PUT", headers: { "content-type": "application/json" } });
-    assert.equal(put.status, 201);
-    const post = await send(on(i + 1, name), { method: "POST", headers: { "content-type": "application/json" }, body: `{"n":${i}}` });
-    assert.equal(post.status, 204, await post.text());
-    assert.deepEqual(await readAll(on(i + 2, name)), [{ n: i }]);
-    await json(on(i, name)).append(`"second"`);
-    assert.deepEqual(await readAll(on(i + 1, name)), [{ n: i }, "second"]);
-  }));
+  await Promise.all(
+    Array.from({ length: 256 }, async (_, i) => {
+      const name = fresh("create");
+      // The client's own methods retry after some failures. With fetch, the test sees each answer.
+      const put = await send(on(i, name), { method: "PUT", headers: { "content-type": "application/json" } });
+      assert.equal(put.status, 201);
+      const post = await send(on(i + 1, name), {
+        method: "POST",
+        headers: { "content-type": "application/json" },
+        body: `{"n":${i}}`,
+      });
+      assert.equal(post.status, 204, await post.text());
+      assert.deepEqual(await readAll(on(i + 2, name)), [{ n: i }]);
+      await json(on(i, name)).append(`"second"`);
+      assert.deepEqual(await readAll(on(i + 1, name)), [{ n: i }, "second"]);
+    }),
+  );
 });
 
 test("of many creations of one stream one is the first", async () => {
   for (let i = 0; i < 10; i++) {
     const name = fresh("race");
-    const answers = await Promise.all(Array.from({ length: 24 }, (_, k) =>
-      fetch(streamURL(nodes[k % nodes.length], name), { method: "PUT", headers: { "content-type": "application/json" } })));
+    const answers = await Promise.all(
+      Array.from({ length: 24 }, (_, k) =>
+        fetch(streamURL(nodes[k % nodes.length], name), {
+          method: "PUT",
+          headers: { "content-type": "application/json" },
+        }),
+      ),
+    );
     const statuses = answers.map((r) => r.status).sort();
     assert.deepEqual(statuses, [...Array(23).fill(200), 201]);
   }

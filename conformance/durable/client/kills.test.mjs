@@ -44,7 +44,8 @@ test(`${kills} kills of the leader under a producer`, async (t) => {
     await start(doomed);
     one.abort();
     const n = await producing;
-    for (const node of nodes) assert.deepEqual(await readAll(streamURL(node, beside)), numbers(n), `kill ${i}, read from ${node}`);
+    for (const node of nodes)
+      assert.deepEqual(await readAll(streamURL(node, beside)), numbers(n), `kill ${i}, read from ${node}`);
     acknowledged += n;
   }
   all.abort();

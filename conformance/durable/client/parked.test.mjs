@@ -10,7 +10,9 @@ const rounds = 100;
 // request is sent, and for server-sent events when the answer has begun.
 function parked(url, live) {
   let waits;
-  const waiting = new Promise((resolve) => { waits = resolve; });
+  const waiting = new Promise((resolve) => {
+    waits = resolve;
+  });
   const seen = tail(url, live, {
     fetch: async (input, init) => {
       const isLive = String(input).includes("live=");

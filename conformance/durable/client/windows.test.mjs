@@ -15,7 +15,9 @@ test("readers see every message once over many windows", async (t) => {
     if (r.status === 204) windows.empty++;
     return r;
   };
-  const readers = ["sse", "long-poll"].flatMap((live) => nodes.map((n) => tail(streamURL(n, name), live, { fetch: counting })));
+  const readers = ["sse", "long-poll"].flatMap((live) =>
+    nodes.map((n) => tail(streamURL(n, name), live, { fetch: counting })),
+  );
   const want = [];
   const write = async (n) => {
     await s.append(JSON.stringify(n));
@@ -33,5 +35,7 @@ test("readers see every message once over many windows", async (t) => {
   for (const r of readers) assert.deepEqual(await r, want);
   // There are six readers. Each reconnected several times, and sometimes there was nothing new.
   assert.ok(windows.sse >= 3 * 3 && windows.empty >= 3, JSON.stringify(windows));
-  t.diagnostic(`${want.length} messages; ${windows.sse} windows of server-sent events, ${windows["long-poll"]} long polls, ${windows.empty} of them empty`);
+  t.diagnostic(
+    `${want.length} messages; ${windows.sse} windows of server-sent events, ${windows["long-poll"]} long polls, ${windows.empty} of them empty`,
+  );
 });

@@ -22,8 +22,13 @@ export const agents = {
   claude: {
     command: [process.execPath, installed(".bin/claude-agent-acp")],
     env: (model) => ({
-      ANTHROPIC_BASE_URL: model, ANTHROPIC_API_KEY: "made-up", CLAUDE_CODE_DISABLE_NONESSENTIAL_TRAFFIC: "1",
-      CLAUDE_CODE_DISABLE_OFFICIAL_MARKETPLACE_AUTOINSTALL: "1", DISABLE_TELEMETRY: "1", DISABLE_ERROR_REPORTING: "1", DISABLE_AUTOUPDATER: "1",
+      ANTHROPIC_BASE_URL: model,
+      ANTHROPIC_API_KEY: "made-up",
+      CLAUDE_CODE_DISABLE_NONESSENTIAL_TRAFFIC: "1",
+      CLAUDE_CODE_DISABLE_OFFICIAL_MARKETPLACE_AUTOINSTALL: "1",
+      DISABLE_TELEMETRY: "1",
+      DISABLE_ERROR_REPORTING: "1",
+      DISABLE_AUTOUPDATER: "1",
     }),
     files: () => ({ ".claude/settings.json": { permissions: { defaultMode: "default" } } }),
     shell: (command) => ({ name: "Bash", input: { command, description: "Runs a script" } }),
@@ -54,8 +59,14 @@ remote_plugin = false
 apps = false
 `,
     }),
-    shell: (cmd) => ({ name: "exec_command", input: { cmd, sandbox_permissions: "require_escalated", justification: "Runs a script", yield_time_ms: 30_000 } }),
-    write: (path, text) => ({ name: "apply_patch", input: `*** Begin Patch\n*** Add File: ${path}\n+${text}\n*** End Patch\n` }),
+    shell: (cmd) => ({
+      name: "exec_command",
+      input: { cmd, sandbox_permissions: "require_escalated", justification: "Runs a script", yield_time_ms: 30_000 },
+    }),
+    write: (path, text) => ({
+      name: "apply_patch",
+      input: `*** Begin Patch\n*** Add File: ${path}\n+${text}\n*** End Patch\n`,
+    }),
   },
   gemini: {
     command: [process.execPath, installed(".bin/gemini"), "--acp"],
@@ -64,9 +75,11 @@ apps = false
     files: () => ({
       ".gemini/settings.json": {
         security: { auth: { selectedType: "gemini-api-key" }, folderTrust: { enabled: false } },
-        privacy: { usageStatisticsEnabled: false }, telemetry: { enabled: false },
+        privacy: { usageStatisticsEnabled: false },
+        telemetry: { enabled: false },
         general: { enableAutoUpdate: false, enableAutoUpdateNotification: false },
-        tools: { useRipgrep: false }, model: { name: "gemini-2.5-pro" },
+        tools: { useRipgrep: false },
+        model: { name: "gemini-2.5-pro" },
       },
     }),
     shell: (command) => ({ name: "run_shell_command", input: { command, description: "Runs a script" } }),
@@ -75,16 +88,25 @@ apps = false
   opencode: {
     command: [installed("opencode-linux-x64/bin/opencode"), "acp"],
     env: (_, home) => ({
-      OPENCODE_MODELS_PATH: join(home, "models.json"), OPENCODE_DISABLE_MODELS_FETCH: "1", OPENCODE_DISABLE_AUTOUPDATE: "1",
-      OPENCODE_DISABLE_LSP_DOWNLOAD: "1", OPENCODE_DISABLE_DEFAULT_PLUGINS: "1",
+      OPENCODE_MODELS_PATH: join(home, "models.json"),
+      OPENCODE_DISABLE_MODELS_FETCH: "1",
+      OPENCODE_DISABLE_AUTOUPDATE: "1",
+      OPENCODE_DISABLE_LSP_DOWNLOAD: "1",
+      OPENCODE_DISABLE_DEFAULT_PLUGINS: "1",
     }),
     files: (model) => ({
       "models.json": {},
       ".config/opencode/opencode.json": {
-        model: "scripted/scripted", small_model: "scripted/scripted", share: "disabled", autoupdate: false, permission: { bash: "ask", edit: "ask" },
+        model: "scripted/scripted",
+        small_model: "scripted/scripted",
+        share: "disabled",
+        autoupdate: false,
+        permission: { bash: "ask", edit: "ask" },
         provider: {
           scripted: {
-            npm: "@ai-sdk/openai-compatible", name: "Scripted", options: { baseURL: model + "/v1", apiKey: "made-up" },
+            npm: "@ai-sdk/openai-compatible",
+            name: "Scripted",
+            options: { baseURL: model + "/v1", apiKey: "made-up" },
             models: { scripted: { name: "Scripted", tool_call: true, limit: { context: 100_000, output: 10_000 } } },
           },
         },
@@ -98,11 +120,17 @@ apps = false
     env: (model) => ({ OPENAI_API_KEY: "made-up", OPENAI_BASE_URL: model + "/v1", OPENAI_MODEL: "scripted" }),
     files: () => ({
       ".qwen/settings.json": {
-        security: { auth: { selectedType: "openai" } }, privacy: { usageStatisticsEnabled: false }, telemetry: { enabled: false },
-        general: { disableAutoUpdate: true, disableUpdateNag: true }, memory: { enableManagedAutoMemory: false },
+        security: { auth: { selectedType: "openai" } },
+        privacy: { usageStatisticsEnabled: false },
+        telemetry: { enabled: false },
+        general: { disableAutoUpdate: true, disableUpdateNag: true },
+        memory: { enableManagedAutoMemory: false },
       },
     }),
-    shell: (command) => ({ name: "run_shell_command", input: { command, description: "Runs a script", is_background: false } }),
+    shell: (command) => ({
+      name: "run_shell_command",
+      input: { command, description: "Runs a script", is_background: false },
+    }),
     write: (path, text) => ({ name: "write_file", input: { file_path: path, content: text + "\n" } }),
   },
 };
@@ -116,14 +144,20 @@ apps = false
  */
 export function settle(agent, home, model) {
   if (Object.keys(networkInterfaces()).some((name) => name !== "lo")) {
-    throw new Error("these agents try to reach the network: start them with conformance/host/agents/run, which leaves them only loopback");
+    throw new Error(
+      "these agents try to reach the network: start them with conformance/host/agents/run, which leaves them only loopback",
+    );
   }
   for (const [path, content] of Object.entries(agent.files(model))) {
     mkdirSync(dirname(join(home, path)), { recursive: true });
     writeFileSync(join(home, path), typeof content === "string" ? content : JSON.stringify(content));
   }
   return {
-    HOME: home, PATH: `${dirname(process.execPath)}:/usr/bin:/bin`, SHELL: "/bin/bash",
-    HTTPS_PROXY: model, NO_PROXY: "127.0.0.1", ...agent.env(model, home),
+    HOME: home,
+    PATH: `${dirname(process.execPath)}:/usr/bin:/bin`,
+    SHELL: "/bin/bash",
+    HTTPS_PROXY: model,
+    NO_PROXY: "127.0.0.1",
+    ...agent.env(model, home),
   };
 }

@@ -64,7 +64,9 @@ export class Chat {
     this.request = `This is request ${++this.#prompts} of the user.`;
     this.model.cue = this.request;
     this.#ended = "";
-    return ask(this.session, this.request).catch((error) => error.data?.code ?? String(error)).then((how) => (this.#ended = how));
+    return ask(this.session, this.request)
+      .catch((error) => error.data?.code ?? String(error))
+      .then((how) => (this.#ended = how));
   }
 
   async question() {
@@ -123,10 +125,15 @@ export class Chat {
   async tokens() {
     /** @type {{ usage: { inputTokens: number, outputTokens: number }[] }} */
     const { usage } = await until("complete statistics", async () => {
-      const stats = await this.host.stage.get(`/v1/stats?threadId=${this.session.agentSessionId}&consistency=linearizable`);
+      const stats = await this.host.stage.get(
+        `/v1/stats?threadId=${this.session.agentSessionId}&consistency=linearizable`,
+      );
       return stats.complete && stats;
     });
-    return { input: usage.reduce((sum, u) => sum + u.inputTokens, 0), output: usage.reduce((sum, u) => sum + u.outputTokens, 0) };
+    return {
+      input: usage.reduce((sum, u) => sum + u.inputTokens, 0),
+      output: usage.reduce((sum, u) => sum + u.outputTokens, 0),
+    };
   }
 
   /**
@@ -135,7 +142,11 @@ export class Chat {
    */
   async onlyCall(part) {
     const { calls, results, pending } = await this.turn();
-    assert.deepEqual({ calls: calls.length, results: results.length, pending }, { calls: 1, results: 1, pending: 0 }, JSON.stringify({ calls, results }));
+    assert.deepEqual(
+      { calls: calls.length, results: results.length, pending },
+      { calls: 1, results: 1, pending: 0 },
+      JSON.stringify({ calls, results }),
+    );
     assert.ok(calls[0].includes(part), calls[0]);
     return results[0];
   }
@@ -163,5 +174,12 @@ export class Chat {
  */
 function startHost(stage, model, agent, which, flags, port) {
   const env = settle(agents[agent], join(stage.dir, agent, which), model.url);
-  return stage.host({ agent, name: `${agent}-${which}`, command: agents[agent].command, env, flags: ["--lease-ms", "2000", ...flags], ...(port && { port }) });
+  return stage.host({
+    agent,
+    name: `${agent}-${which}`,
+    command: agents[agent].command,
+    env,
+    flags: ["--lease-ms", "2000", ...flags],
+    ...(port && { port }),
+  });
 }

@@ -62,7 +62,9 @@ export class Model {
     }
     if (answer.error) {
       const error = { type: "invalid_request_error", code: 400, status: "INVALID_ARGUMENT", message: answer.error };
-      return void response.writeHead(400, { "Content-Type": "application/json" }).end(JSON.stringify({ type: "error", error }));
+      return void response
+        .writeHead(400, { "Content-Type": "application/json" })
+        .end(JSON.stringify({ type: "error", error }));
     }
     response.writeHead(200, { "Content-Type": "text/event-stream" });
     for (const event of format(answer, n)) {

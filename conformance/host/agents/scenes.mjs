@@ -15,7 +15,11 @@ before(() => stage.start());
 after(() => stage.stop());
 
 /** @param {Chat} chat @param {RegExp} pattern */
-const modelGot = ({ model }, pattern) => assert.ok(pattern.test(model.lastRequest), `the model did not get ${pattern}, but …${model.lastRequest.match(/request \d+ of the user(?!.*request \d+ of the user).{0,1500}/s)}`);
+const modelGot = ({ model }, pattern) =>
+  assert.ok(
+    pattern.test(model.lastRequest),
+    `the model did not get ${pattern}, but …${model.lastRequest.match(/request \d+ of the user(?!.*request \d+ of the user).{0,1500}/s)}`,
+  );
 
 /** @param {Chat} chat */
 async function answersAgain(chat) {
@@ -171,7 +175,10 @@ const scenes = [
       await chat.answer("once");
       assert.equal(await done, "end_turn");
       await chat.onlyCall("late.txt");
-      modelGot(chat, /asked for permission about [^\n]{0,200}late\.txt.{0,500}That call has not run\. The answer is: [^.]*allow_once/);
+      modelGot(
+        chat,
+        /asked for permission about [^\n]{0,200}late\.txt.{0,500}That call has not run\. The answer is: [^.]*allow_once/,
+      );
       assert.ok(!chat.has("late.txt"));
     },
   },
@@ -209,12 +216,21 @@ const scenes = [
     only: ["claude", "gemini"],
     async play(chat) {
       await chat.session.setMode(chat.name === "claude" ? "acceptEdits" : "autoEdit");
-      const done = chat.prompt({ tool: chat.name === "claude" ? { name: "EnterPlanMode", input: {} } : { name: "enter_plan_mode", input: { reason: "To think" } } });
+      const done = chat.prompt({
+        tool:
+          chat.name === "claude"
+            ? { name: "EnterPlanMode", input: {} }
+            : { name: "enter_plan_mode", input: { reason: "To think" } },
+      });
       if (chat.name === "gemini") await chat.answer("once");
       assert.equal(await done, "end_turn");
       await chat.host.killWorker();
       assert.equal(await chat.prompt(), "end_turn");
-      const resumed = await chat.host.post({ id: 1, method: "session/resume", params: { sessionId: chat.session.agentSessionId } });
+      const resumed = await chat.host.post({
+        id: 1,
+        method: "session/resume",
+        params: { sessionId: chat.session.agentSessionId },
+      });
       assert.equal(JSON.parse(resumed).result.modes.currentModeId, "plan");
       const edit = chat.prompt({ tool: chat.agent.write(join(chat.cwd, "planned.txt"), "no") });
       if (chat.name === "claude") await chat.answer("reject");
@@ -258,7 +274,8 @@ const scenes = [
 
 const long = process.env.FORM === "long";
 describe("agents", { concurrency: 2 }, () => {
-  for (const name of process.env.AGENTS?.match(/\w+/g) ?? Object.keys(agents).filter((agent) => long || agent !== "qwen")) {
+  for (const name of process.env.AGENTS?.match(/\w+/g) ??
+    Object.keys(agents).filter((agent) => long || agent !== "qwen")) {
     test(name, async (t) => {
       const model = await new Model().start();
       const chat = await Chat.start(stage, model, name);

@@ -7,7 +7,13 @@ const tokensOfFiles = new Map();
 const headChars = 32;
 
 /** tokensOfFile takes a string of a request. It returns nothing unless that is a file. */
-export const tokensOfFile = (value) => tokensOfFiles.get(value.slice(0, 200).replace(/^data:[^,]*,/, "").slice(0, headChars));
+export const tokensOfFile = (value) =>
+  tokensOfFiles.get(
+    value
+      .slice(0, 200)
+      .replace(/^data:[^,]*,/, "")
+      .slice(0, headChars),
+  );
 
 function file(type, mimeType, { magic, bytes, tokens, content = "" }) {
   const data = Buffer.alloc(bytes, "pixels");
@@ -18,7 +24,13 @@ function file(type, mimeType, { magic, bytes, tokens, content = "" }) {
 }
 
 const photo = (bytes) => file("image", "image/jpeg", { magic: "\xff\xd8\xff", bytes, tokens: 1400 });
-const pdf = (pages, bytes) => file("document", "application/pdf", { magic: "%PDF-1.4", bytes, tokens: 1800 * pages, content: "<< /Type /Page >>\n".repeat(pages) });
+const pdf = (pages, bytes) =>
+  file("document", "application/pdf", {
+    magic: "%PDF-1.4",
+    bytes,
+    tokens: 1800 * pages,
+    content: "<< /Type /Page >>\n".repeat(pages),
+  });
 const voice = (seconds) => file("audio", "audio/wav", { magic: "RIFF", bytes: 32_000 * seconds, tokens: 32 * seconds });
 
 /**
@@ -40,16 +52,31 @@ const kinds = {
 
 /** A chat draws one kind from each list. */
 export const themes = {
-  work: [["scan", "voice"], ["scan", "smallPhoto"], ...Array(3).fill([["thought"], ["report", "loop", "thought"], ["search"]]).flat(), ["search"]],
+  work: [
+    ["scan", "voice"],
+    ["scan", "smallPhoto"],
+    ...Array(3)
+      .fill([["thought"], ["report", "loop", "thought"], ["search"]])
+      .flat(),
+    ["search"],
+  ],
   tools: [["search"], ["longLoop", "screenshot"], ["search"], ["smallPhoto"]],
   photos: Array(5).fill(["photo"]),
 };
 
 export function drawChat(seed, theme) {
   let draws = 0;
-  const between = (least, most) => least + (createHash("sha256").update(`${seed} ${draws++}`).digest().readUInt32BE() % (most - least + 1));
+  const between = (least, most) =>
+    least + (createHash("sha256").update(`${seed} ${draws++}`).digest().readUInt32BE() % (most - least + 1));
   return themes[theme].map((choices) => {
     const kind = choices[between(0, choices.length - 1)];
-    return { kind, files: [], results: [], thinks: between(200, 2000), says: between(100, 1500), ...kinds[kind](between) };
+    return {
+      kind,
+      files: [],
+      results: [],
+      thinks: between(200, 2000),
+      says: between(100, 1500),
+      ...kinds[kind](between),
+    };
   });
 }

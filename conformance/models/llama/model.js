@@ -1,7 +1,8 @@
 // Makes a model of about 100 kB in the format GGUF. It knows no language: a grammar tells it what to say.
 import { Buffer } from "node:buffer";
 
-const width = 32, alignment = 32;
+const width = 32,
+  alignment = 32;
 
 /** The model has one token for this whole call. */
 const call = '<use>{"name": "tide", "arguments": {"port": "Kiel"}}</use>';
@@ -27,40 +28,69 @@ const kinds = { normal: 1, unknown: 2, control: 3, byte: 6 };
 
 /** Among the tokens that a grammar allows, the model takes the one with the highest `liking`. */
 const tokens = [
-  { text: "<unk>", kind: kinds.unknown }, { text: "<s>", kind: kinds.control }, { text: "</s>", kind: kinds.control, liking: 2 },
-  ...Array.from({ length: 256 }, (_, byte) => ({ text: `<0x${byte.toString(16).toUpperCase().padStart(2, "0")}>`, kind: kinds.byte })),
-  { text: "▁", kind: kinds.normal }, { text: call.replaceAll(" ", "▁"), kind: kinds.normal, liking: 1 },
+  { text: "<unk>", kind: kinds.unknown },
+  { text: "<s>", kind: kinds.control },
+  { text: "</s>", kind: kinds.control, liking: 2 },
+  ...Array.from({ length: 256 }, (_, byte) => ({
+    text: `<0x${byte.toString(16).toUpperCase().padStart(2, "0")}>`,
+    kind: kinds.byte,
+  })),
+  { text: "▁", kind: kinds.normal },
+  { text: call.replaceAll(" ", "▁"), kind: kinds.normal, liking: 1 },
 ];
 
 /** An encoder has the number of its type in GGUF. */
 const encoder = (type, encode) => Object.assign(encode, { type });
-const u32 = encoder(4, (n) => Buffer.from(Uint32Array.of(n).buffer)), i32 = encoder(5, (n) => u32(n)), f32 = encoder(6, (n) => Buffer.from(Float32Array.of(n).buffer));
-const u64 = (n) => [u32(n), u32(0)], string = encoder(8, (text) => [u64(Buffer.byteLength(text)), Buffer.from(text)]);
+const u32 = encoder(4, (n) => Buffer.from(Uint32Array.of(n).buffer)),
+  i32 = encoder(5, (n) => u32(n)),
+  f32 = encoder(6, (n) => Buffer.from(Float32Array.of(n).buffer));
+const u64 = (n) => [u32(n), u32(0)],
+  string = encoder(8, (text) => [u64(Buffer.byteLength(text)), Buffer.from(text)]);
 const listOf = (encode) => encoder(9, (items) => [u32(encode.type), u64(items.length), items.map(encode)]);
 const joined = (...parts) => Buffer.concat(parts.flat(Infinity));
 
 const settings = [
-  ["general.architecture", string, "llama"], ["llama.context_length", u32, 4096], ["llama.block_count", u32, 1],
-  ["llama.embedding_length", u32, width], ["llama.feed_forward_length", u32, width],
-  ["llama.attention.head_count", u32, 1], ["llama.attention.layer_norm_rms_epsilon", f32, 1e-5],
-  ["tokenizer.chat_template", string, template], ["tokenizer.ggml.model", string, "llama"],
-  ["tokenizer.ggml.tokens", listOf(string), tokens.map(({ text }) => text)], ["tokenizer.ggml.token_type", listOf(i32), tokens.map(({ kind }) => kind)],
+  ["general.architecture", string, "llama"],
+  ["llama.context_length", u32, 4096],
+  ["llama.block_count", u32, 1],
+  ["llama.embedding_length", u32, width],
+  ["llama.feed_forward_length", u32, width],
+  ["llama.attention.head_count", u32, 1],
+  ["llama.attention.layer_norm_rms_epsilon", f32, 1e-5],
+  ["tokenizer.chat_template", string, template],
+  ["tokenizer.ggml.model", string, "llama"],
+  ["tokenizer.ggml.tokens", listOf(string), tokens.map(({ text }) => text)],
+  ["tokenizer.ggml.token_type", listOf(i32), tokens.map(({ kind }) => kind)],
 ];
 
 /** Each row of a tensor repeats one number. The layer adds nothing, so only the output decides. */
 const tensors = [
-  ["token_embd", tokens.map(() => 1)], ["output", tokens.map(({ liking = 0 }) => liking)],
+  ["token_embd", tokens.map(() => 1)],
+  ["output", tokens.map(({ liking = 0 }) => liking)],
   ...["output_norm", "blk.0.attn_norm", "blk.0.ffn_norm"].map((name) => [name, [1]]),
-  ...["attn_q", "attn_k", "attn_v", "attn_output", "ffn_gate", "ffn_up", "ffn_down"].map((name) => [`blk.0.${name}`, Array(width).fill(0)]),
+  ...["attn_q", "attn_k", "attn_v", "attn_output", "ffn_gate", "ffn_up", "ffn_down"].map((name) => [
+    `blk.0.${name}`,
+    Array(width).fill(0),
+  ]),
 ];
 
 /** tinyModel returns the bytes of the file. */
 export function tinyModel() {
   const data = tensors.map(([, rows]) => joined(rows.map((value) => Array(width).fill(f32(value)))));
   const head = joined(
-    Buffer.from("GGUF"), u32(3), u64(tensors.length), u64(settings.length),
+    Buffer.from("GGUF"),
+    u32(3),
+    u64(tensors.length),
+    u64(settings.length),
     settings.map(([name, encode, value]) => [string(name), u32(encode.type), encode(value)]),
-    tensors.map(([name, rows], at) => [string(`${name}.weight`), u32(2), u64(width), u64(rows.length), u32(0), u64(joined(data.slice(0, at)).length)]),
+    tensors.map(([name, rows], at) => [
+      string(`${name}.weight`),
+      u32(2),
+      u64(width),
+      u64(rows.length),
+      u32(0),
+      u64(joined(data.slice(0, at)).length),
+    ]),
   );
   return joined(head, Buffer.alloc(-head.length & (alignment - 1)), data);
 }

@@ -1,10 +1,17 @@
 // Reads what a body says, without knowing any format.
 
 /** framesIn returns the JSON of a body, or that of its events. */
-export const framesIn = (body) => (/^\s*[[{]/.test(body) ? [JSON.parse(body)].flat() : body.split(/\r?\n/).filter((line) => /^data: ?\{/.test(line)).map((line) => JSON.parse(line.slice("data:".length))));
+export const framesIn = (body) =>
+  /^\s*[[{]/.test(body)
+    ? [JSON.parse(body)].flat()
+    : body
+        .split(/\r?\n/)
+        .filter((line) => /^data: ?\{/.test(line))
+        .map((line) => JSON.parse(line.slice("data:".length)));
 
 /** What a stream need not repeat: padding, counters, and what Responses echoes of its request. */
-const bookkeeping = /^[^/]*(\/response)?\/(obfuscation|p|created|createTime|sequence_number|instructions|tools|tool_choice|text|input|prompt|metadata)(\/|$)/;
+const bookkeeping =
+  /^[^/]*(\/response)?\/(obfuscation|p|created|createTime|sequence_number|instructions|tools|tool_choice|text|input|prompt|metadata)(\/|$)/;
 
 /** The lists that the next delta continues. Their items keep their order, but not their indexes. */
 const continued = /\/(parts|logprobs(\/content)?)$/;
@@ -13,7 +20,8 @@ const continued = /\/(parts|logprobs(\/content)?)$/;
 function valuesIn(body) {
   const places = new Map();
   const visit = (value, path) => {
-    if (Array.isArray(value)) value.forEach((item, at) => visit(item, `${path}/${item?.index ?? (continued.test(path) ? 0 : at)}`));
+    if (Array.isArray(value))
+      value.forEach((item, at) => visit(item, `${path}/${item?.index ?? (continued.test(path) ? 0 : at)}`));
     else if (value && typeof value === "object") for (const name in value) visit(value[name], `${path}/${name}`);
     else if (!bookkeeping.test(path)) (places.get(path) ?? places.set(path, []).get(path)).push(value);
   };
@@ -22,11 +30,17 @@ function valuesIn(body) {
 }
 
 const withoutRepeats = (values) => JSON.stringify(values.filter((value, at) => value !== values[at - 1]));
-const typesIn = (body) => withoutRepeats(framesIn(body).map(({ type }) => type).filter((type) => type !== "ping"));
+const typesIn = (body) =>
+  withoutRepeats(
+    framesIn(body)
+      .map(({ type }) => type)
+      .filter((type) => type !== "ping"),
+  );
 
 /** differences returns the places in which two bodies differ by more than the size of their deltas. */
 export function differences(sent, got) {
-  const before = valuesIn(sent), after = valuesIn(got);
+  const before = valuesIn(sent),
+    after = valuesIn(got);
   const places = [...new Set([...before.keys(), ...after.keys()])].filter((path) => {
     const [a = [], b = []] = [before.get(path), after.get(path)];
     if (/^\/usage/.test(path)) return a.at(-1) !== b.at(-1);

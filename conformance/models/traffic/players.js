@@ -10,8 +10,11 @@ import { unpackRelease } from "../../../js/tests/releases.js";
 import { cluster } from "../stage.js";
 import { lineOf } from "./lines.js";
 
-const here = import.meta.dirname, repository = join(here, "../../..");
-const python = execFileSync(join(repository, "python/check"), ["newest", "sh", "-c", "command -v python"], { encoding: "utf8" }).trim();
+const here = import.meta.dirname,
+  repository = join(here, "../../..");
+const python = execFileSync(join(repository, "python/check"), ["newest", "sh", "-c", "command -v python"], {
+  encoding: "utf8",
+}).trim();
 
 /** startPlayers returns a function for each language, which gives a job to its player. With a release, they have its packages. */
 export function startPlayers(release) {
@@ -24,20 +27,25 @@ export function startPlayers(release) {
 }
 
 function start(program, file, root) {
-  const child = spawn(program, [join(here, file), cluster.url, join(root, "js")], { env: { ...process.env, PYTHONPATH: join(root, "python/src") }, stdio: ["pipe", "pipe", "inherit"] });
+  const child = spawn(program, [join(here, file), cluster.url, join(root, "js")], {
+    env: { ...process.env, PYTHONPATH: join(root, "python/src") },
+    stdio: ["pipe", "pipe", "inherit"],
+  });
   const waiting = new Map();
   let jobs = 0;
   after(() => child.stdin.end());
   child.on("exit", (code) => waiting.forEach(({ reject }) => reject(new Error(`${file} has ended with ${code}`))));
   createInterface({ input: child.stdout }).on("line", (line) => {
-    const { number, error, ...result } = JSON.parse(line), { resolve, reject } = waiting.get(number);
+    const { number, error, ...result } = JSON.parse(line),
+      { resolve, reject } = waiting.get(number);
     waiting.delete(number);
     return error ? reject(new Error(error)) : resolve(result);
   });
-  return (job) => new Promise((resolve, reject) => {
-    waiting.set(++jobs, { resolve, reject });
-    child.stdin.write(lineOf({ ...job, number: jobs }));
-  });
+  return (job) =>
+    new Promise((resolve, reject) => {
+      waiting.set(++jobs, { resolve, reject });
+      child.stdin.write(lineOf({ ...job, number: jobs }));
+    });
 }
 
 const read = async (path) => (await fetch(`${cluster.url}/v1/runs/${path}`)).json();
@@ -45,18 +53,30 @@ const question = () => ({ messages: [{ id: crypto.randomUUID(), role: "user", co
 
 /** play lets one player send the requests and release its run. The second one takes that over, and sends them again. */
 export async function play(exchanges, player, successor = player, thread) {
-  const runId = crypto.randomUUID(), threadId = thread ?? runId;
-  const first = await player({ task: "begin", exchanges, runId, threadId, input: question() }), second = await successor({ task: "finish", exchanges, runId });
+  const runId = crypto.randomUUID(),
+    threadId = thread ?? runId;
+  const first = await player({ task: "begin", exchanges, runId, threadId, input: question() }),
+    second = await successor({ task: "finish", exchanges, runId });
   const [{ messages }, { usage = [] }] = await Promise.all([read(`${runId}/transcript`), read(runId)]);
-  const history = async (api, model) => (await player({ task: "history", api, model, threadId, input: question() })).history;
-  return { runId, first, second, usage, history, lines: messages.filter(({ role }) => role !== "user").flatMap(linesOf) };
+  const history = async (api, model) =>
+    (await player({ task: "history", api, model, threadId, input: question() })).history;
+  return {
+    runId,
+    first,
+    second,
+    usage,
+    history,
+    lines: messages.filter(({ role }) => role !== "user").flatMap(linesOf),
+  };
 }
 
 /** linesOf returns a message without its ids. */
 function linesOf({ role, content, toolCalls = [], metadata }) {
   if (role === "activity") return [content];
   const mark = (of) => `${of?.providerTool ? "built-in " : ""}${of?.failed ? "failed " : ""}`;
-  const calls = toolCalls.map((call) => `${mark(call.metadata)}call: ${call.function.name} ${spelled(call.function.arguments)}`);
+  const calls = toolCalls.map(
+    (call) => `${mark(call.metadata)}call: ${call.function.name} ${spelled(call.function.arguments)}`,
+  );
   return [...(content ? [`${mark(metadata)}${role}: ${role === "tool" ? spelled(content) : content}`] : []), ...calls];
 }
 

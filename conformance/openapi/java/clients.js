@@ -23,7 +23,11 @@ after(() => cluster.stop());
 /** @param {string} program @param {string[]} args @param {Record<string, string>} [env] */
 async function run(program, args, env) {
   try {
-    await promisify(execFile)(program, args, { cwd: cluster.dir, env: { ...process.env, ...env }, maxBuffer: Infinity });
+    await promisify(execFile)(program, args, {
+      cwd: cluster.dir,
+      env: { ...process.env, ...env },
+      maxBuffer: Infinity,
+    });
   } catch (error) {
     assert.fail(`${error.message}${error.stdout}`);
   }
@@ -34,19 +38,34 @@ const maven = (...args) => run("mvn", ["--batch-mode", "--quiet", ...args]);
 const dependencyPlugin = "org.apache.maven.plugins:maven-dependency-plugin:3.6.1";
 
 writeFileSync(join(cluster.dir, "openapi.json"), await (await fetch(`${cluster.urls[0]}/openapi.json`)).text());
-await maven(`${dependencyPlugin}:copy`, `-Dartifact=org.openapitools:openapi-generator-cli:${version}`, "-DoutputDirectory=.");
+await maven(
+  `${dependencyPlugin}:copy`,
+  `-Dartifact=org.openapitools:openapi-generator-cli:${version}`,
+  "-DoutputDirectory=.",
+);
 
 /**
  * build generates a client, compiles it with Main.java, and returns the class path.
  * @param {string} name of its folder @param {"okhttp-gson" | "native"} library @param {string[]} options of the generator
  */
 async function build(name, library, options) {
-  const dir = join(cluster.dir, name), classes = join(dir, "target/classes");
+  const dir = join(cluster.dir, name),
+    classes = join(dir, "target/classes");
   await run("java", ["-jar", generator, "generate", "-g", "java", "-i", "openapi.json", "-o", dir, ...options]);
   await maven("--file", dir, "compile", `${dependencyPlugin}:build-classpath`, "-Dmdep.outputFile=libraries");
   const classPath = classes + delimiter + readFileSync(join(dir, "libraries"), "utf8");
   const sources = ["Main.java", `${library}/Clients.java`].map((file) => join(import.meta.dirname, file));
-  await run("javac", ["-encoding", "UTF-8", "-Xlint:all,-path,-classfile", "-Werror", "-cp", classPath, "-d", classes, ...sources]);
+  await run("javac", [
+    "-encoding",
+    "UTF-8",
+    "-Xlint:all,-path,-classfile",
+    "-Werror",
+    "-cp",
+    classPath,
+    "-d",
+    classes,
+    ...sources,
+  ]);
   return classPath;
 }
 
@@ -62,9 +81,14 @@ function asLaterVersion(_, value) {
  */
 async function startLaterVersion(t, node) {
   const proxy = createServer(async (request, response) => {
-    const body = await buffer(request), epoch = request.headers["run-epoch"];
+    const body = await buffer(request),
+      epoch = request.headers["run-epoch"];
     const headers = { Accept: request.headers.accept, ...(epoch && { "Run-Epoch": epoch }) };
-    const original = await fetch(node + request.url, { method: request.method, headers, body: body.length > 0 ? body : undefined });
+    const original = await fetch(node + request.url, {
+      method: request.method,
+      headers,
+      body: body.length > 0 ? body : undefined,
+    });
     response.writeHead(original.status, { "Content-Type": original.headers.get("Content-Type") });
     response.end(JSON.stringify(JSON.parse(await original.text(), asLaterVersion)));
   }).listen(0, "127.0.0.1");
@@ -75,7 +99,10 @@ async function startLaterVersion(t, node) {
 
 /** runMain runs the program with a new node. @param {import("node:test").TestContext} t @param {string} classPath */
 async function runMain(t, classPath, { later = false } = {}) {
-  const { urls: [node], stop } = await startCluster({ single: true });
+  const {
+    urls: [node],
+    stop,
+  } = await startCluster({ single: true });
   t.after(stop);
   await run("java", ["-cp", classPath, "Main"], { RUNLOG_SERVER: later ? await startLaterVersion(t, node) : node });
 }
@@ -86,7 +113,10 @@ test("the default library without options works until a response gains a field",
   await assert.rejects(runMain(t, classPath, { later: true }), /The field `later` in the JSON string is not defined/);
 });
 
-for (const [library, choice] of [["okhttp-gson", []], ["native", ["--library", "native"]]]) {
+for (const [library, choice] of [
+  ["okhttp-gson", []],
+  ["native", ["--library", "native"]],
+]) {
   test(`the library ${library} with the options of the guide also works with a later version`, async (t) => {
     const classPath = await build(library, library, [...choice, ...optionsOfGuide]);
     await runMain(t, classPath);

@@ -22,7 +22,10 @@ function asker(office, expiresMs) {
 
 /** checkClosed checks that nobody can approve the question of a run. @param {Office} office @param {Run} run */
 async function checkClosed(office, run) {
-  assert.equal((await problemOf(office.askIn(run.thread, [step("pay")], approval("question")))).code, "interrupt_not_pending");
+  assert.equal(
+    (await problemOf(office.askIn(run.thread, [step("pay")], approval("question")))).code,
+    "interrupt_not_pending",
+  );
   assert.deepEqual(await run.questions(), ["cancelled"]);
 }
 
@@ -39,7 +42,9 @@ export const cancels = {
   async "a cancel closes the questions of a child and of a grandchild"(office) {
     const host = office.serve();
     for (const deep of [false, true]) {
-      const { run } = await office.ask([call("child", deep ? office.child([call("grandchild", asker(office))]) : asker(office))]);
+      const { run } = await office.ask([
+        call("child", deep ? office.child([call("grandchild", asker(office))]) : asker(office)),
+      ]);
       const asking = await (deep ? await run.child() : run).child();
       await asking.ended("waiting");
       await run.cancel();
@@ -85,7 +90,13 @@ export const cancels = {
 
   async "a cancel of a retry reaches the children of the failed run, also before the retry has a host"(office) {
     const [working, others] = [office.child(twoSteps), { agent: "children" }];
-    const { run, job } = await office.ask([eager([call("asking", asker(office), others)], [step("start"), call("working", working, others)], [uncaught(step("bad"))])]);
+    const { run, job } = await office.ask([
+      eager(
+        [call("asking", asker(office), others)],
+        [step("start"), call("working", working, others)],
+        [uncaught(step("bad"))],
+      ),
+    ]);
     const [host, childHost] = [office.serve(), office.serve(others)];
     const asking = await run.child();
     await asking.ended("waiting");
@@ -126,7 +137,9 @@ export const cancels = {
       const asked = await office.ask([call("child", asker(office, ms))]);
       const child = await asked.run.child();
       await child.ended("waiting");
-      const answer = await office.askIn(child.thread, [nap("beyond the expiry", ms), step("pay"), returns("paid")], approval("question")).catch(() => undefined);
+      const answer = await office
+        .askIn(child.thread, [nap("beyond the expiry", ms), step("pay"), returns("paid")], approval("question"))
+        .catch(() => undefined);
       return answer && { ...asked, answer };
     });
     answer.job.openAll();

@@ -3,7 +3,21 @@ import assert from "node:assert/strict";
 import { until } from "../../../js/tests/stage.js";
 import { approval, attemptsOf, stop, withEnoughTime } from "../office.js";
 import { problemOf } from "../play.js";
-import { call, compensate, eager, fail, group, model, nap, parallel, returns, step, timeout, tool, uncaught } from "../program.js";
+import {
+  call,
+  compensate,
+  eager,
+  fail,
+  group,
+  model,
+  nap,
+  parallel,
+  returns,
+  step,
+  timeout,
+  tool,
+  uncaught,
+} from "../program.js";
 
 /**
  * @import { Office } from "../office.js"
@@ -33,7 +47,10 @@ async function failHotel(office, program) {
 const hotelRunsAgain = (program) => async (office) => {
   const host = office.serve();
   const { run, job } = await failHotel(office, program);
-  const finished = job.all("got").filter(({ value }) => value).map(({ label }) => label);
+  const finished = job
+    .all("got")
+    .filter(({ value }) => value)
+    .map(({ label }) => label);
   await (await run.retry()).ended("completed");
   await stop(host);
   assert.deepEqual([job.all("began", "hotel").length, job.all("got", "hotel").at(-1)?.value], [2, "hotel 2"]);
@@ -52,34 +69,64 @@ async function failShipping(office, program, ...failing) {
 /** @param {Run} run @param {string} name of the step that the refusal must name */
 async function checkLaterStep(run, name) {
   const problem = await problemOf(run.retry());
-  assert.deepEqual([problem.status, problem.code, problem.reason, problem.step], [409, "not_retryable", "later_step", name]);
+  assert.deepEqual(
+    [problem.status, problem.code, problem.reason, problem.step],
+    [409, "not_retryable", "later_step", name],
+  );
 }
 
 /** @param {Program} program @param {string} name @param {string[]} failing @returns {(office: Office) => Promise<void>} */
-const needsForce = (program, name, ...failing) => async (office) => {
-  const host = office.serve();
-  const { run, job } = await failShipping(office, program, ...failing);
-  await checkLaterStep(run, name);
-  job.openAll();
-  await (await run.retry({ force: true })).ended("completed");
-  assert.deepEqual(attemptsOf(job).filter((it) => !it.startsWith("outer")), ["pay 1", "ship 1", "refund 1", "ship 2"]);
-  await stop(host);
-};
+const needsForce =
+  (program, name, ...failing) =>
+  async (office) => {
+    const host = office.serve();
+    const { run, job } = await failShipping(office, program, ...failing);
+    await checkLaterStep(run, name);
+    job.openAll();
+    await (await run.retry({ force: true })).ended("completed");
+    assert.deepEqual(
+      attemptsOf(job).filter((it) => !it.startsWith("outer")),
+      ["pay 1", "ship 1", "refund 1", "ship 2"],
+    );
+    await stop(host);
+  };
 
 /** @type {import("../waits/sleeps.js").Scenarios} */
 export const continuing = {
-  "the failed step runs again, although another branch has gone on after the agent has thrown": hotelRunsAgain([eager([hotel], flights)]),
+  "the failed step runs again, although another branch has gone on after the agent has thrown": hotelRunsAgain([
+    eager([hotel], flights),
+  ]),
   "the same inside a step": hotelRunsAgain([uncaught(step("outer", { inner: [eager([hotel], flights)] }))]),
-  "the same if the other branch is inside a step": hotelRunsAgain([eager([hotel], [step("outer", { inner: flights })])]),
+  "the same if the other branch is inside a step": hotelRunsAgain([
+    eager([hotel], [step("outer", { inner: flights })]),
+  ]),
   "the same if the failure cancels the other branch": hotelRunsAgain([group([hotel], flights.map(uncaught))]),
-  "the same if the agent waits for a step that began before the failure": hotelRunsAgain([parallel([hotel], [step("search")]), step("flight")]),
+  "the same if the agent waits for a step that began before the failure": hotelRunsAgain([
+    parallel([hotel], [step("search")]),
+    step("flight"),
+  ]),
 
-  "a refund after the failure needs force, and the agent need not call it again": needsForce([compensate(order, [step("refund")])], "refund#1"),
-  "the same if the agent wraps the error": needsForce([{ ...compensate(order, [step("refund")]), wraps: true }], "refund#1"),
-  "the same if the agent throws an error of its own": needsForce([compensate(order, [step("refund"), fail])], "refund#1"),
+  "a refund after the failure needs force, and the agent need not call it again": needsForce(
+    [compensate(order, [step("refund")])],
+    "refund#1",
+  ),
+  "the same if the agent wraps the error": needsForce(
+    [{ ...compensate(order, [step("refund")]), wraps: true }],
+    "refund#1",
+  ),
+  "the same if the agent throws an error of its own": needsForce(
+    [compensate(order, [step("refund"), fail])],
+    "refund#1",
+  ),
   "the same if the refund has failed": needsForce([compensate(order, [step("refund")])], "refund#1", "refund"),
-  "the same if both are inside a step": needsForce([uncaught(step("outer", { inner: [compensate(order, [step("refund")])] }))], "outer#1/refund#1"),
-  "the same if only the failure is inside a step": needsForce([compensate([uncaught(step("outer", { inner: order }))], [step("refund")])], "refund#1"),
+  "the same if both are inside a step": needsForce(
+    [uncaught(step("outer", { inner: [compensate(order, [step("refund")])] }))],
+    "outer#1/refund#1",
+  ),
+  "the same if only the failure is inside a step": needsForce(
+    [compensate([uncaught(step("outer", { inner: order }))], [step("refund")])],
+    "refund#1",
+  ),
 
   async "a branch that begins a step after the failure, and before the agent throws, needs force"(office) {
     const host = office.serve();
@@ -97,7 +144,13 @@ export const continuing = {
     await second.ended("failed", "agent_failed");
     job.openAll();
     await (await second.retry({ force: true })).ended("completed");
-    assert.deepEqual([attemptsOf(job), job.all("got", "refund").map(({ value }) => value)], [["pay 1", "ship 1", "refund 1", "ship 2", "ship 3", "thank 1"], ["refund 1", "refund 1"]]);
+    assert.deepEqual(
+      [attemptsOf(job), job.all("got", "refund").map(({ value }) => value)],
+      [
+        ["pay 1", "ship 1", "refund 1", "ship 2", "ship 3", "thank 1"],
+        ["refund 1", "refund 1"],
+      ],
+    );
     await stop(host);
   },
 
@@ -111,7 +164,10 @@ export const continuing = {
     child.job.openAll();
     await (await run.retry({ force: true })).ended("completed");
     await stop(host);
-    assert.deepEqual([attemptsOf(child.job), job.all("got").at(-1)?.value], [["pay 1", "ship 1", "refund 1", "ship 2"], "shipped"]);
+    assert.deepEqual(
+      [attemptsOf(child.job), job.all("got").at(-1)?.value],
+      [["pay 1", "ship 1", "refund 1", "ship 2"], "shipped"],
+    );
   },
 
   async "a retry is refused if it would find the same cancelled child"(office) {
@@ -131,9 +187,13 @@ export const continuing = {
       const { run, job } = await office.ask([uncaught(call("child", asking))]);
       await run.ended("failed");
       const child = await run.child();
-      const retried = Date.now(), retry = await run.retry();
-      await until("a second question", async () => (await child.questions()).includes("pending") || (await retry.read()).ended);
-      if (!await office.askIn(child.thread, [returns("approved")], approval("question")).catch(() => false)) {
+      const retried = Date.now(),
+        retry = await run.retry();
+      await until(
+        "a second question",
+        async () => (await child.questions()).includes("pending") || (await retry.read()).ended,
+      );
+      if (!(await office.askIn(child.thread, [returns("approved")], approval("question")).catch(() => false))) {
         assert.ok((await retry.end()).endedAt >= retried + expiresMs / 2, "the question has expired at once");
         return false;
       }
@@ -156,7 +216,10 @@ export const continuing = {
     job.openAll();
     const next = office.serve();
     await Promise.all([retry.ended("completed"), queued.run.ended("completed")]);
-    assert.deepEqual((await queued.run.messages("branch")).map(({ content }) => content), ["Hello", "answer 2.", "queued"]);
+    assert.deepEqual(
+      (await queued.run.messages("branch")).map(({ content }) => content),
+      ["Hello", "answer 2.", "queued"],
+    );
     await stop(next);
   },
 
@@ -164,7 +227,9 @@ export const continuing = {
     const host = office.serve();
     await withEnoughTime(async (ms) => {
       const child = office.child([uncaught(step("book"))]);
-      const { run, job } = await office.ask([timeout("first", [uncaught(call("child", child))], [nap("deadline", ms)])]);
+      const { run, job } = await office.ask([
+        timeout("first", [uncaught(call("child", child))], [nap("deadline", ms)]),
+      ]);
       child.job.decide(() => "fail");
       if ((await run.end()).status !== "failed") return false;
       child.job.decide(() => "hold");

@@ -25,19 +25,29 @@ const statusesSeenBy = (job) => job.all("called").map(({ callerStatus }) => call
 const endsAs = (status, end) => async (office) => {
   const [always, chosen, other] = [office.child([]), office.child([]), office.child([])];
   const { run, job } = await office.ask([
-    defer("always", always, { agent: "cleanup" }), defer("chosen", chosen, { agent: "cleanup", on: [status] }),
-    defer("other", other, { agent: "cleanup", on: statuses.filter((it) => it !== status) }), { ...work, asks: status === "waiting" },
+    defer("always", always, { agent: "cleanup" }),
+    defer("chosen", chosen, { agent: "cleanup", on: [status] }),
+    defer("other", other, { agent: "cleanup", on: statuses.filter((it) => it !== status) }),
+    { ...work, asks: status === "waiting" },
   ]);
   const hosts = [office.serve({ concurrency: 1 }), office.serve({ agent: "cleanup" })];
   await job.message("gate", "work");
   const children = await run.children();
-  for (const child of children) assert.deepEqual(await child.read().then(({ wait, epoch }) => [wait.for, epoch]), ["caller", 0]);
+  for (const child of children)
+    assert.deepEqual(await child.read().then(({ wait, epoch }) => [wait.for, epoch]), ["caller", 0]);
   await end({ run, job }, hosts[0]);
   await run.ended(status);
   const ends = await Promise.all(children.map((child) => child.end()));
   await Promise.all(hosts.map(cutOff));
-  assert.deepEqual(ends.map((end) => (end.skipped ? "skipped" : end.status)).sort(), ["completed", "completed", "skipped"]);
-  assert.deepEqual([always, chosen, other].map(({ job }) => statusesSeenBy(job)), [[status], [status], []]);
+  assert.deepEqual(ends.map((end) => (end.skipped ? "skipped" : end.status)).sort(), [
+    "completed",
+    "completed",
+    "skipped",
+  ]);
+  assert.deepEqual(
+    [always, chosen, other].map(({ job }) => statusesSeenBy(job)),
+    [[status], [status], []],
+  );
 };
 
 /** failWithCleanup returns a run that has failed. Only a host with the name "cleanup" takes its child. @param {Office} office @param {string[]} [on] */
@@ -59,7 +69,11 @@ export const defers = {
 
   async "a cancel in a sleep is done at once, and needs no host of the caller"(office) {
     const refund = office.child([quick("refund")]);
-    const { run, job } = await office.ask([model("plan", "t"), tool("t", { inner: [defer("refund", refund, { agent: "refunds", on: ["cancelled"] })] }), nap("night", hourMs)]);
+    const { run, job } = await office.ask([
+      model("plan", "t"),
+      tool("t", { inner: [defer("refund", refund, { agent: "refunds", on: ["cancelled"] })] }),
+      nap("night", hourMs),
+    ]);
     job.openAll();
     const host = office.serve();
     await run.asleep("time");
@@ -92,7 +106,11 @@ export const defers = {
 
   async "later hosts create no second child, and the child has its agent and its limit"(office) {
     const options = { agent: "cleanup", limit: { key: office.prefix, max: 2 } };
-    const { run, job } = await office.ask([step("outer", { inner: [defer("inner", office.child([]), options)] }), defer("top", office.child([]), options), inbox("wake", hourMs)]);
+    const { run, job } = await office.ask([
+      step("outer", { inner: [defer("inner", office.child([]), options)] }),
+      defer("top", office.child([]), options),
+      inbox("wake", hourMs),
+    ]);
     const first = office.serve();
     await job.message("gate", "outer");
     await cutOff(first);
@@ -102,7 +120,10 @@ export const defers = {
     await office.say(run, "wake up");
     await run.ended("completed");
     const children = await Promise.all((await run.children()).map((child) => child.read()));
-    assert.deepEqual(children.map(({ agent, limit }) => ({ agent, limit })), [options, options]);
+    assert.deepEqual(
+      children.map(({ agent, limit }) => ({ agent, limit })),
+      [options, options],
+    );
     await stop(next);
   },
 
@@ -128,7 +149,13 @@ export const defers = {
     job.openAll();
     const retry = await run.retry({ force: true });
     await (await retry.child()).ended("completed");
-    assert.deepEqual([attemptsOf(job), statusesSeenBy(cleanup)], [["create 1", "work 1", "work 2"], ["failed", "completed"]]);
+    assert.deepEqual(
+      [attemptsOf(job), statusesSeenBy(cleanup)],
+      [
+        ["create 1", "work 1", "work 2"],
+        ["failed", "completed"],
+      ],
+    );
     await Promise.all(hosts.map(stop));
   },
 

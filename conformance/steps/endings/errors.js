@@ -22,7 +22,10 @@ function checkDeclined({ cause, refusal }) {
 export const errors = {
   async "a step tries again only if `when` is true"(office) {
     const retry = { attempts: 3, delayMs: 1, unless: "declined" };
-    const { run, job } = await office.ask([{ ...declined, retry }, step("search", { fails: true, code: "busy", retry })]);
+    const { run, job } = await office.ask([
+      { ...declined, retry },
+      step("search", { fails: true, code: "busy", retry }),
+    ]);
     job.openAll();
     const host = office.serve();
     await run.ended("completed");
@@ -33,7 +36,10 @@ export const errors = {
   },
 
   async "a panic or an exit is a failure of its attempt, and outside steps one of its run"(office) {
-    const { run, job } = await office.ask([step("work", { fails: true, panics: true, retry: { attempts: 2, delayMs: 1 } }), { ...fail, panics: true }]);
+    const { run, job } = await office.ask([
+      step("work", { fails: true, panics: true, retry: { attempts: 2, delayMs: 1 } }),
+      { ...fail, panics: true },
+    ]);
     job.openAll();
     const host = office.serve();
     assert.equal((await run.ended("failed", "agent_failed")).epoch, 1);
@@ -62,7 +68,9 @@ export const errors = {
 
   async "a cause passes through a child that throws it on, also inside another error"(office) {
     const grandchild = office.child([uncaught(declined)]);
-    const child = office.child([{ op: "try", inner: [uncaught(call("grandchild", grandchild))], catch: [], rethrows: true, wraps: true }]);
+    const child = office.child([
+      { op: "try", inner: [uncaught(call("grandchild", grandchild))], catch: [], rethrows: true, wraps: true },
+    ]);
     const { run, job } = await office.ask([call("child", child)]);
     grandchild.job.openAll();
     const host = office.serve();
@@ -77,38 +85,54 @@ export const errors = {
     const tooLong = (/** @type {string} */ name) => uncaught(step(name, { fails: true, public: "too_long" }));
     /** @type {(inner: Instruction, how: { wraps?: boolean, public?: string }) => Instruction} */
     const rethrow = (inner, how) => ({ op: "try", inner: [inner], catch: [], rethrows: true, ...how });
-    const givesUp = rethrow(uncaught(declined), { public: "gave_up" }), gaveUp = { code: "gave_up", message: "the program gives up" };
+    const givesUp = rethrow(uncaught(declined), { public: "gave_up" }),
+      gaveUp = { code: "gave_up", message: "the program gives up" };
     /** @type {[Instruction[], { code: string, message: string }][]} */
     const cases = [
       [[{ ...fail, public: "closed" }], { code: "closed", message: "the program fails" }],
       [[tooLong("model")], { code: "too_long", message: "model 1" }],
-      [[rethrow(uncaught(step("outer", { inner: [tooLong("inner")] })), { wraps: true })], { code: "too_long", message: "inner 1" }],
+      [
+        [rethrow(uncaught(step("outer", { inner: [tooLong("inner")] })), { wraps: true })],
+        { code: "too_long", message: "inner 1" },
+      ],
       [[givesUp], gaveUp],
       [[uncaught(step("outer", { inner: [givesUp] }))], gaveUp],
       [[rethrow(tooLong("replaced"), { public: "gave_up" })], gaveUp],
-      [[{ op: "try", inner: [tooLong("handled")], catch: [fail] }], { code: "agent_failed", message: "The agent failed." }],
+      [
+        [{ op: "try", inner: [tooLong("handled")], catch: [fail] }],
+        { code: "agent_failed", message: "The agent failed." },
+      ],
       [[uncaught(declined)], { code: "agent_failed", message: "The agent failed." }],
     ];
     const host = office.serve();
-    await Promise.all(cases.map(async ([program, wanted]) => {
-      const child = office.child(program), { run } = await office.ask([uncaught(call("child", child))]);
-      child.job.openAll();
-      await run.ended("failed", wanted.code);
-      for (const each of [run, await run.child()]) {
-        assert.deepEqual((await each.read()).error, wanted, JSON.stringify(program));
-        assert.doesNotMatch(JSON.stringify(await each.events()), /charge \d/);
-      }
-    }));
+    await Promise.all(
+      cases.map(async ([program, wanted]) => {
+        const child = office.child(program),
+          { run } = await office.ask([uncaught(call("child", child))]);
+        child.job.openAll();
+        await run.ended("failed", wanted.code);
+        for (const each of [run, await run.child()]) {
+          assert.deepEqual((await each.read()).error, wanted, JSON.stringify(program));
+          assert.doesNotMatch(JSON.stringify(await each.events()), /charge \d/);
+        }
+      }),
+    );
     await stop(host);
   },
 
   async "the error of a call has the exception of a child's agent, and the id of a cancelled child"(office) {
-    const { run, job } = await office.ask([call("cancelled", office.child([]), { agent: "nobody" }), call("failed", office.child([fail]))]);
+    const { run, job } = await office.ask([
+      call("cancelled", office.child([]), { agent: "nobody" }),
+      call("failed", office.child([fail])),
+    ]);
     const host = office.serve();
     const cancelled = await run.child();
     await cancelled.cancel();
     await run.ended("completed");
-    assert.deepEqual([(await job.message("got", "cancelled")).runId, (await job.message("got", "failed")).cause?.message], [cancelled.id, "the program fails"]);
+    assert.deepEqual(
+      [(await job.message("got", "cancelled")).runId, (await job.message("got", "failed")).cause?.message],
+      [cancelled.id, "the program fails"],
+    );
     await stop(host);
   },
 };
@@ -117,23 +141,36 @@ export const errors = {
  * playCauses checks that a later host gives its agent the errors that the first host has given.
  * @param {import("../play.js").Stage} stage @param {Host} first @param {Host} later
  */
-export const playCauses = (stage, first, later) => play(stage, async (thread) => {
-  const isOld = first.startsWith("old");
-  const program = [
-    step("plain", { fails: true }), step("outer", { inner: [uncaught(declined)] }),
-    ...(isOld ? [] : [step("panic", { fails: true, panics: true }), step("slow", { timeoutMs: 50 }), step("mail", { timeoutMs: 50, once: true })]), pause("end"),
-  ];
-  const run = await thread.ask();
-  const released = run.start(first, "lives", program).openAll("slow", "mail", "end");
-  await released.message("gate", "end");
-  released.release();
-  await released.message("done");
-  const next = run.start(later, "lives", program).openAll();
-  await run.done(next);
+export const playCauses = (stage, first, later) =>
+  play(stage, async (thread) => {
+    const isOld = first.startsWith("old");
+    const program = [
+      step("plain", { fails: true }),
+      step("outer", { inner: [uncaught(declined)] }),
+      ...(isOld
+        ? []
+        : [
+            step("panic", { fails: true, panics: true }),
+            step("slow", { timeoutMs: 50 }),
+            step("mail", { timeoutMs: 50, once: true }),
+          ]),
+      pause("end"),
+    ];
+    const run = await thread.ask();
+    const released = run.start(first, "lives", program).openAll("slow", "mail", "end");
+    await released.message("gate", "end");
+    released.release();
+    await released.message("done");
+    const next = run.start(later, "lives", program).openAll();
+    await run.done(next);
 
-  // Only the language that has thrown an error can know its class.
-  const outcomesOf = (/** @type {typeof next} */ job) => job.all("got").filter(({ label }) => label !== "charge").map((got) => ({ ...got, refusal: first === later && got.refusal }));
-  if (isOld) return assert.match(next.all("got", "plain")[0].cause?.message ?? "", /plain 1$/);
-  checkDeclined(released.all("got", "outer")[0]);
-  assert.deepEqual(outcomesOf(next), outcomesOf(released));
-});
+    // Only the language that has thrown an error can know its class.
+    const outcomesOf = (/** @type {typeof next} */ job) =>
+      job
+        .all("got")
+        .filter(({ label }) => label !== "charge")
+        .map((got) => ({ ...got, refusal: first === later && got.refusal }));
+    if (isOld) return assert.match(next.all("got", "plain")[0].cause?.message ?? "", /plain 1$/);
+    checkDeclined(released.all("got", "outer")[0]);
+    assert.deepEqual(outcomesOf(next), outcomesOf(released));
+  });

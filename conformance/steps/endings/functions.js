@@ -36,7 +36,8 @@ const late = step("late", { deaf: true, timeoutMs: 1000 });
  * @param {string} status @param {Array<typeof late>} program
  */
 const waitsBefore = (status, program) => async (/** @type {Office} */ office) => {
-  const { run, job } = await office.ask([defer("refund", office.child([]), { on: [status] }), ...program]), host = office.serve();
+  const { run, job } = await office.ask([defer("refund", office.child([]), { on: [status] }), ...program]),
+    host = office.serve();
   job.openAll("late");
   const { startedAt, endedAt } = await run.ended(status);
   assert.ok(endedAt - startedAt >= 10_000, `it has ended after ${endedAt - startedAt} ms`);
@@ -65,7 +66,11 @@ export const functions = {
   },
 
   async "a cancel waits if an earlier host has deferred a child inside a step"(office) {
-    const asked = await office.ask([step("outer", { inner: [defer("refund", office.child([]))] }), inbox("wake", hourMs), work]);
+    const asked = await office.ask([
+      step("outer", { inner: [defer("refund", office.child([]))] }),
+      inbox("wake", hourMs),
+      work,
+    ]);
     asked.job.openAll("work");
     const host = office.serve();
     await asked.run.asleep("message");
@@ -83,14 +88,18 @@ export const functions = {
   },
 
   async "a cancel waits if the agent has got a concurrency meanwhile"(office) {
-    const agent = office.prefix, asked = await office.ask([work], { agent }), host = office.serve({ agent });
+    const agent = office.prefix,
+      asked = await office.ask([work], { agent }),
+      host = office.serve({ agent });
     await asked.job.message("gate", "work");
     await asked.run.thread.send("PATCH", `/v1/agents/${agent}`, { concurrency: 1 });
     await checkWaits(asked, host);
   },
 
   async "a cancel waits if the run has a schedule"(office) {
-    const { job, input } = office.child([work]), thread = new Thread(office.stage), path = `/v1/schedules/${office.prefix}job`;
+    const { job, input } = office.child([work]),
+      thread = new Thread(office.stage),
+      path = `/v1/schedules/${office.prefix}job`;
     await thread.send("PUT", path, { cron: "@every 1s", input });
     const runId = await until("a run", async () => (await thread.send("GET", path)).lastRunId);
     await thread.send("DELETE", path);
@@ -110,7 +119,10 @@ export const functions = {
 
   async "other runs, and runs without a running function, do not wait"(office) {
     const host = office.serve();
-    for (const { run, job } of [await office.ask([work]), await office.ask([defer("refund", office.child([])), pause("work")])]) {
+    for (const { run, job } of [
+      await office.ask([work]),
+      await office.ask([defer("refund", office.child([])), pause("work")]),
+    ]) {
       await job.message("gate", "work");
       await run.cancel(neverMs);
       await run.ended("cancelled");

@@ -105,32 +105,52 @@ export const meetings = {
 };
 
 /** @param {import("../play.js").Stage} stage @param {Language} language @param {string} name of the habit @param {Meeting} meeting */
-export const playHabit = (stage, language, name, { meet, cuts, cancels }) => play(stage, async (thread) => {
-  const { beside, effects = [], notes = [], hangs, fails } = habits[name];
-  const office = new Office(thread, language);
-  const [{ run, job }, bystander] = [await office.ask([native(name)]), await office.ask([step("work")])];
-  const start = () => office.serve({ concurrency: 2, result: true });
-  const hosts = [start()];
-  await Promise.all([job.openAll("work").message("gate", "work"), bystander.job.message("gate"), beside && run.recorded("step", beside)]);
+export const playHabit = (stage, language, name, { meet, cuts, cancels }) =>
+  play(stage, async (thread) => {
+    const { beside, effects = [], notes = [], hangs, fails } = habits[name];
+    const office = new Office(thread, language);
+    const [{ run, job }, bystander] = [await office.ask([native(name)]), await office.ask([step("work")])];
+    const start = () => office.serve({ concurrency: 2, result: true });
+    const hosts = [start()];
+    await Promise.all([
+      job.openAll("work").message("gate", "work"),
+      bystander.job.message("gate"),
+      beside && run.recorded("step", beside),
+    ]);
 
-  await meet({
-    run, job, bystander, hangs, host: hosts[0],
-    serve: () => hosts.push(start()),
-    checkPlace: async () => (await office.ask([quick("next")])).run.ended("completed"),
+    await meet({
+      run,
+      job,
+      bystander,
+      hangs,
+      host: hosts[0],
+      serve: () => hosts.push(start()),
+      checkPlace: async () => (await office.ask([quick("next")])).run.ended("completed"),
+    });
+    for (const label of notes) await job.message("note", label);
+    if (!cancels) {
+      await run.asleep("message");
+      await office.say(run, "go on", {}, []);
+    }
+    const { result } = await run.ended(
+      cancels ? "cancelled" : fails ? "failed" : "completed",
+      fails && !cancels ? "agent_failed" : undefined,
+    );
+    bystander.job.openAll();
+    await bystander.run.ended("completed");
+    await Promise.all(hosts.filter((host) => host.all("done").length === 0).map(cutOff));
+
+    const expected = cancels
+      ? ["work", ...effects.filter((label) => label === "other")]
+      : ["work", ...(cuts ? ["work"] : []), "last", ...effects];
+    assert.deepEqual(
+      job
+        .all("began")
+        .map(({ label }) => label)
+        .sort(),
+      expected.sort(),
+    );
+    assert.equal(new Set(job.all("began", "work").map(({ key }) => key)).size, 1);
+    assert.deepEqual([...new Set(job.all("note").map(({ label }) => label))], notes);
+    assert.equal(result, cancels || fails ? undefined : "last");
   });
-  for (const label of notes) await job.message("note", label);
-  if (!cancels) {
-    await run.asleep("message");
-    await office.say(run, "go on", {}, []);
-  }
-  const { result } = await run.ended(cancels ? "cancelled" : fails ? "failed" : "completed", fails && !cancels ? "agent_failed" : undefined);
-  bystander.job.openAll();
-  await bystander.run.ended("completed");
-  await Promise.all(hosts.filter((host) => host.all("done").length === 0).map(cutOff));
-
-  const expected = cancels ? ["work", ...effects.filter((label) => label === "other")] : ["work", ...(cuts ? ["work"] : []), "last", ...effects];
-  assert.deepEqual(job.all("began").map(({ label }) => label).sort(), expected.sort());
-  assert.equal(new Set(job.all("began", "work").map(({ key }) => key)).size, 1);
-  assert.deepEqual([...new Set(job.all("note").map(({ label }) => label))], notes);
-  assert.equal(result, cancels || fails ? undefined : "last");
-});

@@ -12,32 +12,55 @@ const mebibyte = 1 << 20;
 export const limits = {
   async "a timeout can have 1 ms to 400 days"(office) {
     const long = [25 * dayMs, longestMs].flatMap((timeoutMs, n) => [
-      step(`step ${n}`, { timeoutMs, inner: [nap(`nap ${n}`, 20)] }), call(`call ${n}`, office.child([nap("nap", 20)]), { timeoutMs }),
+      step(`step ${n}`, { timeoutMs, inner: [nap(`nap ${n}`, 20)] }),
+      call(`call ${n}`, office.child([nap("nap", 20)]), { timeoutMs }),
     ]);
-    const { run, job } = await office.ask([...long, step("short", { timeoutMs: 1 }), call("short call", office.child([]), { timeoutMs: 1, agent: "nobody" })], { timeoutMs: longestMs });
+    const { run, job } = await office.ask(
+      [
+        ...long,
+        step("short", { timeoutMs: 1 }),
+        call("short call", office.child([]), { timeoutMs: 1, agent: "nobody" }),
+      ],
+      { timeoutMs: longestMs },
+    );
     job.openAll("short");
     const host = office.serve();
     await run.ended("completed");
     await stop(host);
-    assert.deepEqual([...new Set(job.all("got").filter(({ error }) => error).map(({ label, code }) => `${label}: ${code}`))], ["short: step_timeout", "short call: step_timeout"]);
+    assert.deepEqual(
+      [
+        ...new Set(
+          job
+            .all("got")
+            .filter(({ error }) => error)
+            .map(({ label, code }) => `${label}: ${code}`),
+        ),
+      ],
+      ["short: step_timeout", "short call: step_timeout"],
+    );
   },
 
   async "a wrong option fails the agent with its name, before any effect"(office) {
     const child = office.child([]);
     /** @type {[import("../program.js").Instruction, RegExp][]} */
     const wrong = [
-      [step("work", { timeoutMs: -1 }), /timeout/i], [step("work", { timeoutMs: longestMs + 1000 }), /timeout/i],
-      [call("child", child, { timeoutMs: -1 }), /timeout/i], [call("child", child, { timeoutMs: longestMs + 1000 }), /timeout/i],
-      [defer("child", child, { on: ["canceled"] }), /canceled/], [defer("child", child, { on: ["running"] }), /running/],
+      [step("work", { timeoutMs: -1 }), /timeout/i],
+      [step("work", { timeoutMs: longestMs + 1000 }), /timeout/i],
+      [call("child", child, { timeoutMs: -1 }), /timeout/i],
+      [call("child", child, { timeoutMs: longestMs + 1000 }), /timeout/i],
+      [defer("child", child, { on: ["canceled"] }), /canceled/],
+      [defer("child", child, { on: ["running"] }), /running/],
     ];
     const host = office.serve();
-    await Promise.all(wrong.map(async ([it, text]) => {
-      const { run, job } = await office.ask([it]);
-      job.openAll();
-      await run.ended("failed", "agent_failed");
-      assert.match((await run.failure()).message, text);
-      assert.deepEqual([attemptsOf(job), await run.children(), (await run.records()).length], [[], [], 1]);
-    }));
+    await Promise.all(
+      wrong.map(async ([it, text]) => {
+        const { run, job } = await office.ask([it]);
+        job.openAll();
+        await run.ended("failed", "agent_failed");
+        assert.match((await run.failure()).message, text);
+        assert.deepEqual([attemptsOf(job), await run.children(), (await run.records()).length], [[], [], 1]);
+      }),
+    );
     await stop(host);
   },
 
@@ -54,7 +77,10 @@ export const limits = {
     const descend = (levels) => uncaught(call("child", office.child(levels > 1 ? [descend(levels - 1)] : [])));
     const { run } = await office.ask([descend(16)]);
     const host = office.serve();
-    assert.match((await run.ended("failed", "agent_failed")).error.message, /^the child was not created: calls are nested too deeply/);
+    assert.match(
+      (await run.ended("failed", "agent_failed")).error.message,
+      /^the child was not created: calls are nested too deeply/,
+    );
     assert.match((await run.failure()).cause.message, /deep|depth/);
     await stop(host);
   },
@@ -83,12 +109,18 @@ export const limits = {
     const host = office.serve();
     await run.ended("completed");
     const inputs = /** @type {any[]} */ ((await job.message("got", "mail")).value);
-    assert.deepEqual(inputs.map(({ messages }) => messages[0].content.length), [2 * mebibyte, 2 * mebibyte]);
+    assert.deepEqual(
+      inputs.map(({ messages }) => messages[0].content.length),
+      [2 * mebibyte, 2 * mebibyte],
+    );
     await stop(host);
   },
 
   async "a step can return 2 MiB, and fails with too_large above 16 MiB"(office) {
-    const { run, job } = await office.ask([quick("large", { bytes: 2 * mebibyte }), quick("too large", { bytes: 17 * mebibyte })]);
+    const { run, job } = await office.ask([
+      quick("large", { bytes: 2 * mebibyte }),
+      quick("too large", { bytes: 17 * mebibyte }),
+    ]);
     const host = office.serve();
     await run.ended("completed");
     assert.deepEqual((await job.message("got", "large")).value, { bytes: 2 * mebibyte });
@@ -101,7 +133,8 @@ export const limits = {
     const { run, job } = await office.ask([call("private", large()), call("public", large(), { agent: "public" })]);
     const hosts = [office.serve(), office.serve({ agent: "public", result: true })];
     await run.ended("completed");
-    for (const label of ["private", "public"]) assert.deepEqual((await job.message("got", label)).value, { bytes: 2 * mebibyte }, label);
+    for (const label of ["private", "public"])
+      assert.deepEqual((await job.message("got", label)).value, { bytes: 2 * mebibyte }, label);
     await Promise.all(hosts.map(stop));
   },
 };

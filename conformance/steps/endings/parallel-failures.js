@@ -2,7 +2,20 @@
 import assert from "node:assert/strict";
 import { attemptsOf, stop } from "../office.js";
 import { problemOf } from "../play.js";
-import { call, compensate, group, ignore, nap, parallel, race, returns, step, storedRace, timeout, uncaught } from "../program.js";
+import {
+  call,
+  compensate,
+  group,
+  ignore,
+  nap,
+  parallel,
+  race,
+  returns,
+  step,
+  storedRace,
+  timeout,
+  uncaught,
+} from "../program.js";
 
 /**
  * @import { Office } from "../office.js"
@@ -42,13 +55,19 @@ const keptAreNamed = (inChild) => async (office) => {
   const host = office.serve();
   const { run, job } = await failPayments(office, inChild);
   const retry = await run.retry();
-  assert.deepEqual(retry.keptFailures.toSorted(), ["fee#1", "tax#1"].map((name) => (inChild ? `child#1/${name}` : name)));
+  assert.deepEqual(
+    retry.keptFailures.toSorted(),
+    ["fee#1", "tax#1"].map((name) => (inChild ? `child#1/${name}` : name)),
+  );
   await retry.ended("failed", "agent_failed");
   assert.equal((await problemOf(run.retry({ retryKept: true }))).reason, "thread_moved_on");
   const last = await retry.retry({ retryKept: true });
   await last.ended("completed");
   await stop(host);
-  assert.deepEqual([last.keptFailures, attemptsOf(job).sort()], [[], ["fee 1", "fee 2", "poll 1", "rent 1", "rent 2", "tax 1", "tax 2"]]);
+  assert.deepEqual(
+    [last.keptFailures, attemptsOf(job).sort()],
+    [[], ["fee 1", "fee 2", "poll 1", "rent 1", "rent 2", "tax 1", "tax 2"]],
+  );
 };
 
 /**
@@ -70,15 +89,25 @@ const raceKeepsItsWinner = (kind, winner) => async (office) => {
   await run.ended("failed");
   await (await run.retry({ force: true })).ended("completed");
   await stop(host);
-  assert.deepEqual(job.all("chose").map(({ branch }) => branch), [1, 1]);
-  assert.deepEqual(attemptsOf(job).filter((it) => /slow|fallback/.test(it)).sort(), ["fallback 1", "slow 1"]);
+  assert.deepEqual(
+    job.all("chose").map(({ branch }) => branch),
+    [1, 1],
+  );
+  assert.deepEqual(
+    attemptsOf(job)
+      .filter((it) => /slow|fallback/.test(it))
+      .sort(),
+    ["fallback 1", "slow 1"],
+  );
 };
 
 /** @type {import("../waits/sleeps.js").Scenarios} */
 export const parallelFailures = {
   async "a group is cancelled while a branch polls"(office) {
     const child = office.child([must("pack"), returns("packed")]);
-    const { run, job } = await office.ask([group([must("pay")], [must("upload")], [uncaught(call("child", child))], polling)]);
+    const { run, job } = await office.ask([
+      group([must("pay")], [must("upload")], [uncaught(call("child", child))], polling),
+    ]);
     const host = office.serve();
     await failAfter(job.openAll("pay", "upload"), "poll", "pay");
     if (office.host === "JavaScript") job.openAll(); // it cannot cancel
@@ -103,7 +132,9 @@ export const parallelFailures = {
 
   async "a retry names a failed child that it does not continue"(office) {
     const child = office.child([must("pack"), returns("packed")]);
-    const { run, job } = await office.ask([{ ...parallel([must("pay")], [uncaught(call("child", child))], polling), eager: true }]);
+    const { run, job } = await office.ask([
+      { ...parallel([must("pay")], [uncaught(call("child", child))], polling), eager: true },
+    ]);
     const host = office.serve();
     await failAfter(job.openAll("pay"), "poll", "pay");
     await run.ended("failed");

@@ -16,7 +16,14 @@ const asks = [step("question", { asks: true })];
 
 /** cancel runs the command for the thread of a run, and returns its summary. @param {Run} run @param {string[]} flags */
 async function cancel({ thread }, ...flags) {
-  const { stderr } = await promisify(execFile)(provideBinary(), ["cancel", "--server", thread.stage.urls[0], "--thread", thread.id, ...flags]);
+  const { stderr } = await promisify(execFile)(provideBinary(), [
+    "cancel",
+    "--server",
+    thread.stage.urls[0],
+    "--thread",
+    thread.id,
+    ...flags,
+  ]);
   return stderr;
 }
 
@@ -32,7 +39,8 @@ async function asker(office) {
 const approve = (office, run) => office.askIn(run.thread, [step("pay")], approval("question"));
 
 /** @param {Office} office @param {Run} run */
-const checkClosed = async (office, run) => assert.equal((await problemOf(approve(office, run))).code, "interrupt_not_pending");
+const checkClosed = async (office, run) =>
+  assert.equal((await problemOf(approve(office, run))).code, "interrupt_not_pending");
 
 /** @type {import("../waits/sleeps.js").Scenarios} */
 export const questions = {
@@ -61,7 +69,8 @@ export const questions = {
   },
 
   async "a call fails if the question of its child is cancelled"(office) {
-    const host = office.serve(), called = office.child(asks);
+    const host = office.serve(),
+      called = office.child(asks);
     called.job.openAll();
     const { run } = await office.ask([uncaught(call("child", called))]);
     const child = await run.child();

@@ -19,10 +19,13 @@ async function record({ job, runId, program, leaseMs, maxTakeovers }) {
   const release = new AbortController();
   releases.set(job, release);
   const log = (clients[maxTakeovers] ??= runlog(nodes, { maxTakeovers }));
-  const recording = await log.record((run) => {
-    tell(job, "called", { epoch: run.epoch });
-    return new Interpreter(job, run).perform(program);
-  }, { runId, leaseMs, waitMs: 60_000, signal: release.signal });
+  const recording = await log.record(
+    (run) => {
+      tell(job, "called", { epoch: run.epoch });
+      return new Interpreter(job, run).perform(program);
+    },
+    { runId, leaseMs, waitMs: 60_000, signal: release.signal },
+  );
   const { status, error } = await recording.done;
   tell(job, "done", { status, error: error && String(error) });
 }
@@ -43,13 +46,21 @@ async function serve({ job, serve: { leaseMs, maxTakeovers, version = "", declar
   const log = runlog(nodes, { leaseMs, maxTakeovers });
   servers.set(job, log);
   const agent = /** @type {string | undefined} */ (declared ? defineAgent(String(options.agent)) : options.agent);
-  await log.serve(async (run) => {
-    const { job: claimed, program, versions } = run.input.forwardedProps;
-    tell(claimed, "called", { epoch: run.epoch, callerStatus: run.callerStatus });
-    const interpreter = new Interpreter(claimed, run);
-    await interpreter.perform(versions?.[version] ?? program);
-    return interpreter.result;
-  }, { ...options, agent, summarize: summarize && { ...summarize, write: summaryOf(job) }, onEnd: ({ status, error }) => status === "released" && error && console.error(error) });
+  await log.serve(
+    async (run) => {
+      const { job: claimed, program, versions } = run.input.forwardedProps;
+      tell(claimed, "called", { epoch: run.epoch, callerStatus: run.callerStatus });
+      const interpreter = new Interpreter(claimed, run);
+      await interpreter.perform(versions?.[version] ?? program);
+      return interpreter.result;
+    },
+    {
+      ...options,
+      agent,
+      summarize: summarize && { ...summarize, write: summaryOf(job) },
+      onEnd: ({ status, error }) => status === "released" && error && console.error(error),
+    },
+  );
   tell(job, "done", { status: "served" });
 }
 

@@ -27,7 +27,13 @@ async function outcomeOf(step) {
     if (!(error instanceof StepFailed)) throw error;
     if (error instanceof StepInterrupted) return { interrupted: true, code: error.code };
     const { name, message, code, status } = error.cause ?? {};
-    return { error: error.message, code: error.code, runId: error.runId, cause: { name, message, code, status }, refusal: name === "Refusal" };
+    return {
+      error: error.message,
+      code: error.code,
+      runId: error.runId,
+      cause: { name, message, code, status },
+      refusal: name === "Refusal",
+    };
   }
 }
 
@@ -68,36 +74,79 @@ export class Interpreter {
   async #do(it) {
     const { job, run } = this;
     switch (it.op) {
-      case "step": return this.#report(it, run.step(it.name, (step) => this.#work(it, step), optionsOf(it)));
-      case "tool": return this.#report(it, run.tool(it.name, (step) => this.#work(it, step), optionsOf(it)));
-      case "quick": return this.#report(it, run.step(it.name, () => (it.bytes ? "x".repeat(it.bytes) : it.label), { repeat: !it.once }));
+      case "step":
+        return this.#report(
+          it,
+          run.step(it.name, (step) => this.#work(it, step), optionsOf(it)),
+        );
+      case "tool":
+        return this.#report(
+          it,
+          run.tool(it.name, (step) => this.#work(it, step), optionsOf(it)),
+        );
+      case "quick":
+        return this.#report(
+          it,
+          run.step(it.name, () => (it.bytes ? "x".repeat(it.bytes) : it.label), { repeat: !it.once }),
+        );
       case "nap":
         await run.sleep(it.name, it.ms ?? new Date(Number(it.until)));
         return tell(job, "got", { label: it.label, value: null, at: Date.now() });
-      case "inbox": return tell(job, "got", { label: it.label, value: await run.inbox(it.name, { waitMs: it.waitMs }) });
-      case "call": return this.#report(it, run.call(it.name, it.input, { agent: it.agent, limit: it.limit, timeoutMs: it.timeoutMs }));
-      case "defer": return this.#report(it, run.defer(it.name, it.input, { agent: it.agent, limit: it.limit, on: /** @type {any} */ (it.on) }));
-      case "usage": return this.#report(it, run.usage(it.name));
-      case "return": return (this.result = it.bytes ? "x".repeat(it.bytes) : it.value);
-      case "native": return (this.result = await natives[it.name](run, new Probe(job)));
-      case "pause": return ask(job, "gate", { label: it.label }, this.signal);
-      case "sleep": return sleep(it.ms);
-      case "parallel": return this.#parallel(it);
-      case "race": return this.#race(it);
-      case "changed": return this.#follow(it, await run.changed(it.name) ? 0 : 1, 0);
-      case "ignore": return this.perform(it.inner).catch(() => {});
-      case "try": return this.#try(it);
-      case "prompt": return tell(job, "history", await historyFor(run, "openai"));
-      case "history": return tell(job, "history", { messages: (await run.history()).messages });
-      case "approved": return tell(job, "got", { label: "approved", value: (await run.history()).interrupts.flatMap(({ toolCall }) => toolCall ?? []) });
-      case "inputs": return tell(job, "got", { label: "inputs", value: inputsOf(run) });
-      case "fail": throw it.panics ? "the program fails" : it.public ? new PublicError(it.public, "the program fails") : new Error("the program fails");
+      case "inbox":
+        return tell(job, "got", { label: it.label, value: await run.inbox(it.name, { waitMs: it.waitMs }) });
+      case "call":
+        return this.#report(
+          it,
+          run.call(it.name, it.input, { agent: it.agent, limit: it.limit, timeoutMs: it.timeoutMs }),
+        );
+      case "defer":
+        return this.#report(
+          it,
+          run.defer(it.name, it.input, { agent: it.agent, limit: it.limit, on: /** @type {any} */ (it.on) }),
+        );
+      case "usage":
+        return this.#report(it, run.usage(it.name));
+      case "return":
+        return (this.result = it.bytes ? "x".repeat(it.bytes) : it.value);
+      case "native":
+        return (this.result = await natives[it.name](run, new Probe(job)));
+      case "pause":
+        return ask(job, "gate", { label: it.label }, this.signal);
+      case "sleep":
+        return sleep(it.ms);
+      case "parallel":
+        return this.#parallel(it);
+      case "race":
+        return this.#race(it);
+      case "changed":
+        return this.#follow(it, (await run.changed(it.name)) ? 0 : 1, 0);
+      case "ignore":
+        return this.perform(it.inner).catch(() => {});
+      case "try":
+        return this.#try(it);
+      case "prompt":
+        return tell(job, "history", await historyFor(run, "openai"));
+      case "history":
+        return tell(job, "history", { messages: (await run.history()).messages });
+      case "approved":
+        return tell(job, "got", {
+          label: "approved",
+          value: (await run.history()).interrupts.flatMap(({ toolCall }) => toolCall ?? []),
+        });
+      case "inputs":
+        return tell(job, "got", { label: "inputs", value: inputsOf(run) });
+      case "fail":
+        throw it.panics
+          ? "the program fails"
+          : it.public
+            ? new PublicError(it.public, "the program fails")
+            : new Error("the program fails");
     }
   }
 
   /** @param {{ label: string, uncaught?: boolean }} it @param {Promise<unknown>} step */
   async #report({ label, uncaught }, step) {
-    tell(this.job, "got", { label, ...await outcomeOf(step) });
+    tell(this.job, "got", { label, ...(await outcomeOf(step)) });
     if (uncaught) await step;
   }
 
@@ -105,13 +154,20 @@ export class Interpreter {
   async #work({ label, ...it }, step) {
     const signal = it.deaf ? undefined : step.signal;
     const word = await ask(this.job, "began", { label, key: step.key, attempt: step.attempt }, signal);
-    if (it.tokens) step.usage({ provider: "p", model: "m", inputTokens: it.tokens, outputTokens: 1, cachedInputTokens: 2 });
+    if (it.tokens)
+      step.usage({ provider: "p", model: "m", inputTokens: it.tokens, outputTokens: 1, cachedInputTokens: 2 });
     for (const length of it.progress ?? []) step.progress("data-progress", "x".repeat(length));
     if (it.thinks) step.reasoning(word);
     if (it.speaks) step.text(word);
     for (const id of it.calls ?? []) step.toolCall(id, "f", { word });
     step.emit({ type: "CUSTOM", name: label, value: word });
-    if (it.asks) this.run.interrupt(label, { message: word, needs: it.needs, expects: it.expects, expiresAt: it.expiresMs ? new Date(Date.now() + it.expiresMs) : undefined });
+    if (it.asks)
+      this.run.interrupt(label, {
+        message: word,
+        needs: it.needs,
+        expects: it.expects,
+        expiresAt: it.expiresMs ? new Date(Date.now() + it.expiresMs) : undefined,
+      });
     await new Interpreter(this.job, this.run, step.signal).perform(it.inner);
     const verdict = await ask(this.job, "gate", { label }, signal);
     try {
@@ -121,7 +177,9 @@ export class Interpreter {
     }
     if (!it.fails && verdict !== "fail") return it.json ? { word } : word;
     if (it.public) throw new PublicError(it.public, word);
-    throw it.panics ? word : Object.assign(it.code ? new Refusal(word, it.code) : new Error(word), { retryAfterMs: it.retryAfterMs });
+    throw it.panics
+      ? word
+      : Object.assign(it.code ? new Refusal(word, it.code) : new Error(word), { retryAfterMs: it.retryAfterMs });
   }
 
   /** @param {Parallel} it */
@@ -133,7 +191,11 @@ export class Interpreter {
 
   /** @param {Race} it */
   async #race(it) {
-    await this.#follow(it, await Promise.race(it.branches.map(([first], branch) => this.#do(first).then(() => branch))), 1);
+    await this.#follow(
+      it,
+      await Promise.race(it.branches.map(([first], branch) => this.#do(first).then(() => branch))),
+      1,
+    );
   }
 
   /** @param {{ label: string, branches: Program[] }} it @param {number} branch @param {number} from */

@@ -53,7 +53,10 @@ async function order(run, probe) {
 
 /** @param {Probe} probe @param {Promise<unknown>} step must fail */
 async function expectFailure(probe, step) {
-  await step.then(() => probe.note("no failure"), (error) => error instanceof StepFailed || Promise.reject(error));
+  await step.then(
+    () => probe.note("no failure"),
+    (error) => error instanceof StepFailed || Promise.reject(error),
+  );
 }
 
 /** @returns {number} */
@@ -61,7 +64,11 @@ const recurse = () => 1 + recurse();
 
 /** Values that code throws, and that are hard to describe. */
 const oddErrors = [
-  null, undefined, Symbol("odd"), 1n, Object.create(null),
+  null,
+  undefined,
+  Symbol("odd"),
+  1n,
+  Object.create(null),
   Object.defineProperty(new Error(), "message", { get: () => recurse() }),
   ((error) => Object.assign(error, { cause: error, code: error }))(new Error("its own cause")),
 ];
@@ -103,7 +110,7 @@ export const natives = {
   },
 
   async "awaits a failure late"(run, probe) {
-    const check = async () => void await run.step("other", () => Promise.reject(new Error("out of stock")));
+    const check = async () => void (await run.step("other", () => Promise.reject(new Error("out of stock"))));
     const [ordered, checked] = [order(run, probe), check()];
     const result = await ordered;
     await expectFailure(probe, checked);
@@ -125,15 +132,23 @@ export const natives = {
   },
 
   async "uses threads"(run, probe) {
-    const inTimer = (/** @type {string} */ name) => new Promise((resolve) => setTimeout(() => resolve(run.step(name, probe.effect(name)))));
+    const inTimer = (/** @type {string} */ name) =>
+      new Promise((resolve) => setTimeout(() => resolve(run.step(name, probe.effect(name)))));
     await run.step("both", () => Promise.all(["other", "work"].map(inTimer)));
     return finish(run, probe);
   },
 
   async "panics in a step"(run, probe) {
     await expectFailure(probe, run.step("recurse", recurse));
-    await expectFailure(probe, run.step("callback", () => new Promise(() => setTimeout(recurse))));
-    for (const error of oddErrors) await expectFailure(probe, run.step("throw", () => Promise.reject(error)));
+    await expectFailure(
+      probe,
+      run.step("callback", () => new Promise(() => setTimeout(recurse))),
+    );
+    for (const error of oddErrors)
+      await expectFailure(
+        probe,
+        run.step("throw", () => Promise.reject(error)),
+      );
     return order(run, probe);
   },
 
@@ -157,7 +172,7 @@ export const natives = {
   },
 
   async "an inbox loses a race"(run, probe) {
-    probe.heard(await Promise.race([message(run), run.sleep("deadline", 50)]) ?? []);
+    probe.heard((await Promise.race([message(run), run.sleep("deadline", 50)])) ?? []);
     await run.step("work", probe.effect("work"));
     await run.step("last", probe.effect("last"));
   },

@@ -17,7 +17,10 @@ export const calls = {
     child.job.openAll();
     await run.ended("completed");
     assert.deepEqual((await job.message("got", "child")).value, value);
-    assert.deepEqual((await run.records()).map(({ begin, step, value }) => begin ?? [step, value]), ["child#1", ["child#1", value]]);
+    assert.deepEqual(
+      (await run.records()).map(({ begin, step, value }) => begin ?? [step, value]),
+      ["child#1", ["child#1", value]],
+    );
     const children = await run.children();
     const { callerRunId, threadId, agent, status } = await children[0].read();
     assert.deepEqual([children.length, callerRunId, agent, status], [1, run.id, undefined, "completed"]);
@@ -26,10 +29,17 @@ export const calls = {
   },
 
   async "a child needs no step and no result, and a failed child fails the call"(office) {
-    const { run, job } = await office.ask([call("plain", office.child([returns("text")])), call("nothing", office.child([])), call("failed", office.child([fail]))]);
+    const { run, job } = await office.ask([
+      call("plain", office.child([returns("text")])),
+      call("nothing", office.child([])),
+      call("failed", office.child([fail])),
+    ]);
     const host = office.serve();
     await run.ended("completed");
-    assert.deepEqual([(await job.message("got", "plain")).value, (await job.message("got", "nothing")).value], ["text", null]);
+    assert.deepEqual(
+      [(await job.message("got", "plain")).value, (await job.message("got", "nothing")).value],
+      ["text", null],
+    );
     const { error } = await job.message("got", "failed");
     assert.ok(error);
     assert.equal((await run.records()).at(-1)?.error, error);
@@ -59,7 +69,10 @@ export const calls = {
     await run.asleep("calls");
     const answer = await office.askIn(child.thread, [returns("answered")], approval("question"));
     await run.ended("completed");
-    assert.deepEqual([(await job.message("got", "child")).value, (await answer.run.read()).callerRunId], ["answered", run.id]);
+    assert.deepEqual(
+      [(await job.message("got", "child")).value, (await answer.run.read()).callerRunId],
+      ["answered", run.id],
+    );
     await stop(host);
   },
 
@@ -94,13 +107,19 @@ export const calls = {
       if (depth === 0) return [returns(0)];
       const children = [office.child(level(depth - 1)), office.child(level(depth - 1))];
       for (const { job } of children) job.openAll();
-      return [step("outer", { inner: [parallel(...children.map((child, n) => [call(`child ${n}`, child, { limit })]))] }), returns(depth)];
+      return [
+        step("outer", { inner: [parallel(...children.map((child, n) => [call(`child ${n}`, child, { limit })]))] }),
+        returns(depth),
+      ];
     };
     const { run, job } = await office.ask(level(3), { limit });
     job.openAll();
     const host = office.serve({ concurrency: 1 });
     await run.ended("completed");
-    assert.deepEqual([(await job.message("got", "child 0")).value, (await job.message("got", "child 1")).value, attemptsOf(job)], [2, 2, ["outer 1"]]);
+    assert.deepEqual(
+      [(await job.message("got", "child 0")).value, (await job.message("got", "child 1")).value, attemptsOf(job)],
+      [2, 2, ["outer 1"]],
+    );
     await stop(host);
   },
 
@@ -128,7 +147,10 @@ export const calls = {
     const host = office.serve({ concurrency: 4 });
     await run.ended("completed");
     const results = (await run.records()).filter((record) => record.step).map((record) => [record.step, record.value]);
-    assert.deepEqual(results.sort((a, b) => Number(a[1]) - Number(b[1])), numbers.map((n) => [`${n}#1`, n]));
+    assert.deepEqual(
+      results.sort((a, b) => Number(a[1]) - Number(b[1])),
+      numbers.map((n) => [`${n}#1`, n]),
+    );
     await stop(host);
   },
 };

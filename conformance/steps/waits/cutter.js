@@ -40,7 +40,12 @@ export class Cutter {
   connect(prefix, last, onCut) {
     const writes = new Int32Array(new SharedArrayBuffer(4));
     /** @type {Line} */
-    const line = { onCut, get writes() { return Atomics.load(writes, 0); } };
+    const line = {
+      onCut,
+      get writes() {
+        return Atomics.load(writes, 0);
+      },
+    };
     this.#lines.set(prefix, line);
     this.#proxy.postMessage({ prefix, last, writes });
     return line;

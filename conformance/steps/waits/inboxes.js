@@ -6,7 +6,8 @@ import { fail, inbox, model, nap, native, parallel, race, step, timeout } from "
 import { hourMs } from "./sleeps.js";
 
 /** @param {any} inputs @returns {string[]} */
-const textsOf = (inputs) => inputs.flatMap((/** @type {any} */ { messages }) => messages.map((/** @type {any} */ { content }) => content));
+const textsOf = (inputs) =>
+  inputs.flatMap((/** @type {any} */ { messages }) => messages.map((/** @type {any} */ { content }) => content));
 
 /** @param {import("../processes.js").Job} job @param {string} label */
 const taken = async (job, label) => textsOf((await job.message("got", label)).value);
@@ -46,7 +47,10 @@ export const inboxes = {
     const queued = [await office.say(run, "one"), await office.say(run, "two \u{1F600}")];
     job.openAll();
     await run.ended("completed");
-    assert.deepEqual([await taken(job, "empty"), await taken(job, "full"), await taken(job, "short")], [[], ["one", "two \u{1F600}"], []]);
+    assert.deepEqual(
+      [await taken(job, "empty"), await taken(job, "full"), await taken(job, "short")],
+      [[], ["one", "two \u{1F600}"], []],
+    );
     assert.deepEqual(await conversation(run), ["Hello", "a 1.", "one", "two \u{1F600}", "b 1."]);
     for (const other of queued) {
       const { status, takenBy } = await other.run.read();
@@ -69,7 +73,10 @@ export const inboxes = {
   },
 
   async "a message wakes a run that waits for several things"(office) {
-    const { run, job } = await office.ask([race("first", [inbox("message", 2 * hourMs)], [nap("timeout", hourMs)]), model("answer")]);
+    const { run, job } = await office.ask([
+      race("first", [inbox("message", 2 * hourMs)], [nap("timeout", hourMs)]),
+      model("answer"),
+    ]);
     job.openAll();
     const host = office.serve();
     await Promise.all([run.recorded("begin", "message#1"), run.recorded("begin", "timeout#1")]);
@@ -81,7 +88,9 @@ export const inboxes = {
   },
 
   async "two inboxes inside steps never get the same message"(office) {
-    const { run, job } = await office.ask([parallel(...["a", "b"].map((label) => [step(`outer ${label}`, { inner: [inbox(label, hourMs)] })]))]);
+    const { run, job } = await office.ask([
+      parallel(...["a", "b"].map((label) => [step(`outer ${label}`, { inner: [inbox(label, hourMs)] })])),
+    ]);
     job.openAll();
     const host = office.serve();
     await Promise.all([run.recorded("begin", "outer a#1/a#1"), run.recorded("begin", "outer b#1/b#1")]);
@@ -104,12 +113,13 @@ export const inboxes = {
     await stop(host);
   },
 
-  "an inbox that has lost a race takes nothing": (office) => atWork(office, "an inbox loses a race", async ({ run, job }, message) => {
-    await sleep(500); // the time for a wrong take
-    job.openAll();
-    await run.ended("completed");
-    assert.deepEqual([(await message.ended("completed")).takenBy, job.all("note")], [undefined, []]);
-  }),
+  "an inbox that has lost a race takes nothing": (office) =>
+    atWork(office, "an inbox loses a race", async ({ run, job }, message) => {
+      await sleep(500); // the time for a wrong take
+      job.openAll();
+      await run.ended("completed");
+      assert.deepEqual([(await message.ended("completed")).takenBy, job.all("note")], [undefined, []]);
+    }),
 
   async "an inbox that has lost a race takes a message when it is awaited again"(office) {
     if (office.host === "Go") return; // a race ends the context of its loser
@@ -120,15 +130,20 @@ export const inboxes = {
     });
   },
 
-  "an inbox that listens beside steps takes a message at once": (office) => atWork(office, "an inbox listens beside steps", async ({ run, job }, message) => {
-    await job.message("note", "No, stop");
-    job.openAll();
-    await run.ended("completed");
-    assert.equal((await message.ended("completed")).takenBy, run.id);
-  }),
+  "an inbox that listens beside steps takes a message at once": (office) =>
+    atWork(office, "an inbox listens beside steps", async ({ run, job }, message) => {
+      await job.message("note", "No, stop");
+      job.openAll();
+      await run.ended("completed");
+      assert.equal((await message.ended("completed")).takenBy, run.id);
+    }),
 
   async "an inbox in a function that has lost a race takes nothing"(office) {
-    const { run, job } = await office.ask([timeout("first", [inbox("loser", hourMs)], [nap("deadline", 50)]), step("work"), step("last")]);
+    const { run, job } = await office.ask([
+      timeout("first", [inbox("loser", hourMs)], [nap("deadline", 50)]),
+      step("work"),
+      step("last"),
+    ]);
     const host = office.serve();
     await job.message("gate", "work");
     const next = await office.say(run, "No, stop");
@@ -156,7 +171,10 @@ export const inboxes = {
     await run.ended("failed");
     const next = await office.say(run, "next");
     await next.run.ended("completed");
-    assert.deepEqual((await next.run.messages("branch")).map(({ content }) => content), ["Hello", "taken", "next"]);
+    assert.deepEqual(
+      (await next.run.messages("branch")).map(({ content }) => content),
+      ["Hello", "taken", "next"],
+    );
     await stop(host);
   },
 
@@ -169,7 +187,7 @@ export const inboxes = {
     const seen = [];
     for (const [n, { run, job }] of asked.entries()) {
       if ((await run.ended("completed")).takenBy) assert.deepEqual(job.messages, []);
-      else seen.push(String(n), ...await taken(job, "first"), ...await taken(job, "second"));
+      else seen.push(String(n), ...(await taken(job, "first")), ...(await taken(job, "second")));
     }
     const all = asked.map((_, n) => String(n));
     assert.deepEqual([seen, await conversation(asked[0].run)], [all, all]);

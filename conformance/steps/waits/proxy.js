@@ -12,7 +12,10 @@ const lines = new Map();
 async function forward(asked, answer) {
   const { method, url = "", headers } = asked;
   // Hosts then send each append alone, as they do to an old node.
-  if (url === "/v1/append") return void answer.writeHead(404, { "Content-Type": "application/problem+json", Connection: "close" }).end('{"type":"urn:runlog:problem:not_found","code":"not_found","status":404}');
+  if (url === "/v1/append")
+    return void answer
+      .writeHead(404, { "Content-Type": "application/problem+json", Connection: "close" })
+      .end('{"type":"urn:runlog:problem:not_found","code":"not_found","status":404}');
   const body = await buffer(asked);
   const [, run, below] = /^\/v1\/runs\/([^/]+)\/(events|calls|wait|place)\b/.exec(url) ?? [];
   const isWrite = run && method !== "GET" && !(below === "wait" && "waitMs" in JSON.parse(String(body)));
@@ -24,14 +27,25 @@ async function forward(asked, answer) {
   if (claimer) parentPort?.postMessage({ prefix: claimer.prefix, holder: claim.holder });
 
   const sent = request(node + url, { method, headers: { ...headers, "accept-encoding": "identity" }, agent }).end(body);
-  if (isLast) return void sent.on("response", (lost) => lost.resume()).on("error", () => {}).on("close", () => parentPort?.postMessage({ prefix: line.prefix, cut: true }));
+  if (isLast)
+    return void sent
+      .on("response", (lost) => lost.resume())
+      .on("error", () => {})
+      .on("close", () => parentPort?.postMessage({ prefix: line.prefix, cut: true }));
   answer.on("close", () => answer.writableEnded || sent.destroy());
-  const [answered] = await once(sent.on("error", () => {}), "response");
+  const [answered] = await once(
+    sent.on("error", () => {}),
+    "response",
+  );
   const content = await buffer(answered);
   if (claimer) for (const { runId } of JSON.parse(String(content)).runs ?? []) claimer.runs.add(runId);
-  answer.writeHead(answered.statusCode, { "Content-Type": answered.headers["content-type"] ?? "text/plain" }).end(content);
+  answer
+    .writeHead(answered.statusCode, { "Content-Type": answered.headers["content-type"] ?? "text/plain" })
+    .end(content);
 }
 
-const server = createServer({ keepAliveTimeout: 0 }, (asked, answer) => forward(asked, answer).catch(() => answer.destroy()));
+const server = createServer({ keepAliveTimeout: 0 }, (asked, answer) =>
+  forward(asked, answer).catch(() => answer.destroy()),
+);
 parentPort?.on("message", (line) => lines.set(line.prefix, { ...line, runs: new Set() }));
 server.listen(0, "127.0.0.1", () => parentPort?.postMessage(server.address()));

@@ -15,9 +15,18 @@ export const retries = {
     await job.fail("work");
     job.openAll();
     await run.ended("completed");
-    assert.deepEqual(job.all("began").map(({ key, attempt }) => [key, attempt]), [1, 2].map((attempt) => [keyOf(run.id, "work#1"), attempt]));
-    assert.deepEqual((await run.messages()).map(({ content }) => content), ["Hello", "work 2."]);
-    assert.deepEqual((await run.events()).filter(({ name }) => name === "work").map(({ value }) => value), ["work 2"]);
+    assert.deepEqual(
+      job.all("began").map(({ key, attempt }) => [key, attempt]),
+      [1, 2].map((attempt) => [keyOf(run.id, "work#1"), attempt]),
+    );
+    assert.deepEqual(
+      (await run.messages()).map(({ content }) => content),
+      ["Hello", "work 2."],
+    );
+    assert.deepEqual(
+      (await run.events()).filter(({ name }) => name === "work").map(({ value }) => value),
+      ["work 2"],
+    );
     await stop(host);
   },
 
@@ -35,10 +44,17 @@ export const retries = {
     await run.ended("completed");
     const { error = "" } = await job.message("got", "t");
     assert.match(error, /Error: t 4$/);
-    assert.deepEqual((await run.messages()).filter(({ role }) => role === "tool").map(({ content }) => content), [error]);
+    assert.deepEqual(
+      (await run.messages()).filter(({ role }) => role === "tool").map(({ content }) => content),
+      [error],
+    );
     const failures = (await run.records()).filter((record) => record.retry === "tool:t#1");
-    assert.deepEqual(failures.map((record) => record.error), ["1", "2", "3"].map((n) => error.replace("4", n)));
-    for (const [n, { until }] of failures.entries()) assert.ok(times[n] + 200 * 2 ** n <= Number(until) && Number(until) <= times[n + 1], `delay ${n}`);
+    assert.deepEqual(
+      failures.map((record) => record.error),
+      ["1", "2", "3"].map((n) => error.replace("4", n)),
+    );
+    for (const [n, { until }] of failures.entries())
+      assert.ok(times[n] + 200 * 2 ** n <= Number(until) && Number(until) <= times[n + 1], `delay ${n}`);
     await stop(host);
   },
 
@@ -59,7 +75,7 @@ export const retries = {
     const host = office.serve();
     await run.asleep("time");
     const until = Number((await run.records()).at(-1)?.until);
-    assert.ok(began + hourMs / 2 <= until && until <= Date.now() + 1.25 * hourMs / 2 + 2);
+    assert.ok(began + hourMs / 2 <= until && until <= Date.now() + (1.25 * hourMs) / 2 + 2);
     await stop(host);
   },
 
@@ -74,7 +90,9 @@ export const retries = {
   },
 
   async "inside a retried step, only the steps that have failed run again"(office) {
-    const { run, job } = await office.ask([step("outer", { retry, inner: [step("good", { json: true }), step("bad", { once: true })] })]);
+    const { run, job } = await office.ask([
+      step("outer", { retry, inner: [step("good", { json: true }), step("bad", { once: true })] }),
+    ]);
     job.openAll("bad", "outer");
     const host = office.serve();
     await job.fail("bad");
@@ -83,7 +101,10 @@ export const retries = {
     await run.ended("completed");
     await job.message("got", "outer");
     assert.deepEqual(attemptsOf(job), ["outer 1", "good 1", "bad 1", "outer 2", "bad 2"]);
-    assert.deepEqual(job.all("got").map(({ value, error }) => value ?? error?.replace("Runtime", "")), [{ word: "good 1" }, "Error: bad 1", { word: "good 1" }, "bad 2", "outer 2"]);
+    assert.deepEqual(
+      job.all("got").map(({ value, error }) => value ?? error?.replace("Runtime", "")),
+      [{ word: "good 1" }, "Error: bad 1", { word: "good 1" }, "bad 2", "outer 2"],
+    );
     assert.equal(new Set(job.all("began", "bad").map(({ key }) => key)).size, 1);
     await stop(host);
   },
@@ -96,7 +117,8 @@ export const retries = {
     await cancelled.job.message("gate");
     await cancelled.run.cancel();
     await Promise.all([cancelled.run.ended("cancelled"), asking.run.ended("waiting")]);
-    for (const { run, job } of [cancelled, asking]) assert.deepEqual([attemptsOf(job), (await run.records()).filter((record) => record.retry)], [["work 1"], []]);
+    for (const { run, job } of [cancelled, asking])
+      assert.deepEqual([attemptsOf(job), (await run.records()).filter((record) => record.retry)], [["work 1"], []]);
     await stop(host);
   },
 };

@@ -15,12 +15,21 @@ const longMs = 7000;
 /** @type {Scenarios} */
 export const sleeps = {
   async "a sleep never ends early, and a date in the past ends at once"(office) {
-    const began = Date.now(), date = new Date(began + 1200);
-    const { run, job } = await office.ask([nap("short", 300), nap("date", date), nap("past", new Date(1000)), nap("zero", 0)]);
+    const began = Date.now(),
+      date = new Date(began + 1200);
+    const { run, job } = await office.ask([
+      nap("short", 300),
+      nap("date", date),
+      nap("past", new Date(1000)),
+      nap("zero", 0),
+    ]);
     const host = office.serve();
     assert.equal((await run.ended("completed")).epoch, 1);
     const records = await run.records();
-    assert.deepEqual(records.map(({ begin, step, value }) => begin ?? [step, value]), ["short#1", "date#1", "past#1", "zero#1"].flatMap((name) => [name, [name, null]]));
+    assert.deepEqual(
+      records.map(({ begin, step, value }) => begin ?? [step, value]),
+      ["short#1", "date#1", "past#1", "zero#1"].flatMap((name) => [name, [name, null]]),
+    );
     const times = records.filter(({ begin }) => begin).map((record) => Number(record.until));
     assert.ok(times[0] >= began + 300);
     assert.deepEqual(times.slice(1, 3), [date.getTime(), 1000]);
@@ -62,7 +71,10 @@ export const sleeps = {
     for await (const { event } of runlog(run.thread.stage.urls).tail(run.id)) seen.push(event);
     await run.ended("completed");
     assert.deepEqual(seen, await run.events());
-    assert.deepEqual((await run.messages()).map(({ content }) => content), ["Hello", "evening 1.", "morning 1."]);
+    assert.deepEqual(
+      (await run.messages()).map(({ content }) => content),
+      ["Hello", "evening 1.", "morning 1."],
+    );
     const begins = (await run.records()).filter(({ begin }) => begin === "night#1");
     assert.equal(begins.length, 1);
     assert.ok((await job.message("got", "night")).at >= Number(begins[0].until));
@@ -71,7 +83,13 @@ export const sleeps = {
 
   async "a run sleeps across a change of its code"(office) {
     const before = [step("a"), step("b"), nap("night", longMs), pause("deploy")];
-    const after = [step("a"), changed("early", [step("added")], []), step("b"), nap("night", hourMs), changed("late", [step("new")], [step("old")])];
+    const after = [
+      step("a"),
+      changed("early", [step("added")], []),
+      step("b"),
+      nap("night", hourMs),
+      changed("late", [step("new")], [step("old")]),
+    ];
     const { run, job } = await office.ask(before, { versions: { after } });
     job.openAll("deploy");
     const host = office.serve();
@@ -98,7 +116,9 @@ export const sleeps = {
   },
 
   async "a run stays with its host while another step runs"(office) {
-    const { run, job } = await office.ask([parallel([step("work", { inner: [nap("inside", 1200), pause("hold")] })], [pause("start"), nap("night", hourMs)])]);
+    const { run, job } = await office.ask([
+      parallel([step("work", { inner: [nap("inside", 1200), pause("hold")] })], [pause("start"), nap("night", hourMs)]),
+    ]);
     const host = office.serve();
     await job.message("began", "work");
     job.openAll("hold");
@@ -111,7 +131,8 @@ export const sleeps = {
   },
 
   async "the loser of a race does not keep the run open"(office) {
-    const timeout = (/** @type {string} */ label) => race(label, [step(`${label} work`)], [nap(`${label} timeout`, hourMs)]);
+    const timeout = (/** @type {string} */ label) =>
+      race(label, [step(`${label} work`)], [nap(`${label} timeout`, hourMs)]);
     const { run, job } = await office.ask([step("outer", { inner: [timeout("inner")] }), timeout("top")]);
     const host = office.serve();
     job.openAll("top work");
@@ -138,7 +159,9 @@ export const sleeps = {
   },
 
   async "a drain releases a run that only waits inside a step, and the next host keeps the time"(office) {
-    const { run, job } = await office.ask([step("outer", { inner: [race("first", [nap("night", hourMs)], [inbox("message", hourMs)])] })]);
+    const { run, job } = await office.ask([
+      step("outer", { inner: [race("first", [nap("night", hourMs)], [inbox("message", hourMs)])] }),
+    ]);
     job.openAll();
     const host = office.serve();
     await Promise.all([run.recorded("begin", "outer#1/night#1"), run.recorded("begin", "outer#1/message#1")]);

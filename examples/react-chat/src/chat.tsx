@@ -38,18 +38,38 @@ function Chat() {
 
   return (
     <main>
-      {turn && <Conversation key={loaded.key} before={loaded.messages} turn={turn} queued={queued} reload={(messages) => setLoaded({ key: loaded.key + 1, messages })} />}
+      {turn && (
+        <Conversation
+          key={loaded.key}
+          before={loaded.messages}
+          turn={turn}
+          queued={queued}
+          reload={(messages) => setLoaded({ key: loaded.key + 1, messages })}
+        />
+      )}
       {error && <p role="alert">{error.message}</p>}
       <form onSubmit={submit}>
         <input name="text" autoComplete="off" aria-label="Message" autoFocus />
         <button>Send</button>
-        <button type="button" onClick={stop}>Stop</button>
+        <button type="button" onClick={stop}>
+          Stop
+        </button>
       </form>
     </main>
   );
 }
 
-function Conversation({ before, turn, queued, reload }: { before: Messages; turn: Said[]; queued: Said[]; reload(messages: Messages): void }) {
+function Conversation({
+  before,
+  turn,
+  queued,
+  reload,
+}: {
+  before: Messages;
+  turn: Said[];
+  queued: Said[];
+  reload(messages: Messages): void;
+}) {
   const chat = useChat({ threadId, connection, persistence: true });
   const messages = chat.messages.length > 0 ? chat.messages : before;
   const loadedTurn = useRef(turn);
@@ -63,16 +83,32 @@ function Conversation({ before, turn, queued, reload }: { before: Messages; turn
   return (
     <>
       <ul>
-        {messages.flatMap(({ id, role, parts }) => parts.map((part, i) => part.type === "text" && <li key={id + i} className={role}>{part.content}</li>))}
-        {waiting.map(({ id, content }) => <li key={id} className="user waiting">{content}</li>)}
+        {messages.flatMap(({ id, role, parts }) =>
+          parts.map(
+            (part, i) =>
+              part.type === "text" && (
+                <li key={id + i} className={role}>
+                  {part.content}
+                </li>
+              ),
+          ),
+        )}
+        {waiting.map(({ id, content }) => (
+          <li key={id} className="user waiting">
+            {content}
+          </li>
+        ))}
       </ul>
-      {chat.interrupts.map((question) => question.kind === "server-tool-approval" && (
-        <p key={question.id}>
-          {question.toolName} {JSON.stringify(question.originalArgs)}{" "}
-          <button onClick={() => question.resolveInterrupt(true)}>Approve</button>
-          <button onClick={() => question.resolveInterrupt(false)}>Refuse</button>
-        </p>
-      ))}
+      {chat.interrupts.map(
+        (question) =>
+          question.kind === "server-tool-approval" && (
+            <p key={question.id}>
+              {question.toolName} {JSON.stringify(question.originalArgs)}{" "}
+              <button onClick={() => question.resolveInterrupt(true)}>Approve</button>
+              <button onClick={() => question.resolveInterrupt(false)}>Refuse</button>
+            </p>
+          ),
+      )}
       {chat.error && <p role="alert">{chat.error.message}</p>}
     </>
   );

@@ -31,13 +31,17 @@ export function useQueue(log: PageClient, threadId: string) {
     if (!next) return;
     let retry: ReturnType<typeof setTimeout>;
     // The same key never makes two runs.
-    const send = () => log.ask({ messages: [next] }, { key: next.id, threadId, onBusy: "enqueue" }).then(() => {
-      setError(undefined);
-      setOutbox((before) => before.filter(({ id }) => id !== next.id));
-    }, (error) => {
-      setError(error); // for example, the queue is full
-      retry = setTimeout(send, 1000);
-    });
+    const send = () =>
+      log.ask({ messages: [next] }, { key: next.id, threadId, onBusy: "enqueue" }).then(
+        () => {
+          setError(undefined);
+          setOutbox((before) => before.filter(({ id }) => id !== next.id));
+        },
+        (error) => {
+          setError(error); // for example, the queue is full
+          retry = setTimeout(send, 1000);
+        },
+      );
     void send();
     return () => clearTimeout(retry);
   }, [log, threadId, next]);
@@ -54,7 +58,11 @@ async function follow(log: PageClient, threadId: string, signal: AbortSignal, re
   let turn: Said[] = [];
   async function load() {
     const { queued = [], interrupts, cursor } = await log.thread(threadId, { signal });
-    report({ turn, queued: queued.flatMap(({ messages }) => messages as Said[]), hasQuestion: interrupts.some(({ status }) => status === "pending") });
+    report({
+      turn,
+      queued: queued.flatMap(({ messages }) => messages as Said[]),
+      hasQuestion: interrupts.some(({ status }) => status === "pending"),
+    });
     return cursor;
   }
   for await (const { event } of log.follow(threadId, { after: await load(), signal })) {

@@ -6,7 +6,8 @@ import { Chat } from "./chat";
 import "./chat.css";
 
 // The address names the conversation. So a reload and a second tab show the same one.
-const threadId = new URLSearchParams(location.search).get("thread") || crypto.getRandomValues(new Uint32Array(4)).join("-"); // randomUUID needs HTTPS
+const threadId =
+  new URLSearchParams(location.search).get("thread") || crypto.getRandomValues(new Uint32Array(4)).join("-"); // randomUUID needs HTTPS
 history.replaceState(null, "", `?${new URLSearchParams({ thread: threadId })}`);
 
 /** newTicket gets access to this conversation. The client calls it again when the last ticket has expired. */
@@ -19,4 +20,8 @@ async function newTicket() {
 const log = runlog(location.origin, { tenant: "use-chat", access: newTicket }); // the server passes /v1 to a node
 const transport = chatTransport(log);
 
-createRoot(document.getElementById("root")!).render(<StrictMode><Chat threadId={threadId} log={log} transport={transport} /></StrictMode>);
+createRoot(document.getElementById("root")!).render(
+  <StrictMode>
+    <Chat threadId={threadId} log={log} transport={transport} />
+  </StrictMode>,
+);

@@ -1,4 +1,11 @@
-import { type ChatAddToolApproveResponseFunction as Approve, type DynamicToolUIPart, type ToolUIPart, type UIMessage, getToolName, isToolUIPart } from "ai";
+import {
+  type ChatAddToolApproveResponseFunction as Approve,
+  type DynamicToolUIPart,
+  type ToolUIPart,
+  type UIMessage,
+  getToolName,
+  isToolUIPart,
+} from "ai";
 
 /** Message shows a question or an answer. A question that waits in the queue has `remove`. */
 export function Message({ message, approve, remove }: { message: UIMessage; approve: Approve; remove?: () => void }) {
@@ -6,10 +13,23 @@ export function Message({ message, approve, remove }: { message: UIMessage; appr
     <article className={message.role}>
       {message.parts.map((part, i) => {
         if (part.type === "text") return <p key={i}>{part.text}</p>;
-        if (part.type === "reasoning" && part.text) return <details key={i}><summary>Reasoning</summary>{part.text}</details>;
+        if (part.type === "reasoning" && part.text)
+          return (
+            <details key={i}>
+              <summary>Reasoning</summary>
+              {part.text}
+            </details>
+          );
         return isToolUIPart(part) && <ToolCall key={i} call={part} approve={approve} />;
       })}
-      {remove && <footer>Queued <button className="quiet" onClick={remove}>Remove</button></footer>}
+      {remove && (
+        <footer>
+          Queued{" "}
+          <button className="quiet" onClick={remove}>
+            Remove
+          </button>
+        </footer>
+      )}
     </article>
   );
 }
@@ -27,13 +47,24 @@ const states: Record<ToolUIPart["state"], string> = {
 function ToolCall({ call, approve }: { call: ToolUIPart | DynamicToolUIPart; approve: Approve }) {
   return (
     <section className="tool" data-state={call.state}>
-      <h3>{getToolName(call)} <code>{JSON.stringify(call.input)}</code> <span>{states[call.state]}</span></h3>
-      {call.state === "output-available" && <pre>{[call.output].flat().map((row) => JSON.stringify(row)).join("\n")}</pre>}
+      <h3>
+        {getToolName(call)} <code>{JSON.stringify(call.input)}</code> <span>{states[call.state]}</span>
+      </h3>
+      {call.state === "output-available" && (
+        <pre>
+          {[call.output]
+            .flat()
+            .map((row) => JSON.stringify(row))
+            .join("\n")}
+        </pre>
+      )}
       {call.state === "output-error" && <pre>{call.errorText}</pre>}
       {call.state === "approval-requested" && (
         <div>
           {call.approval.requestReason && <p>{call.approval.requestReason}</p>}
-          <button className="primary" onClick={() => approve({ id: call.approval.id, approved: true })}>Approve</button>
+          <button className="primary" onClick={() => approve({ id: call.approval.id, approved: true })}>
+            Approve
+          </button>
           <button onClick={() => approve({ id: call.approval.id, approved: false })}>Refuse</button>
         </div>
       )}

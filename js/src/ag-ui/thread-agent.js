@@ -21,12 +21,15 @@ export class ThreadAgent extends HttpAgent {
    * @param {AgentConfig} [config]
    */
   constructor(log, threadId, config) {
-    if (typeof log?.submit !== "function") throw wrong("the first argument of ThreadAgent", "a client such as runlog(nodes)", log);
-    if (threadId !== undefined && typeof threadId !== "string") throw wrong("the second argument of ThreadAgent", "the id of a thread", threadId);
+    if (typeof log?.submit !== "function")
+      throw wrong("the first argument of ThreadAgent", "a client such as runlog(nodes)", log);
+    if (threadId !== undefined && typeof threadId !== "string")
+      throw wrong("the second argument of ThreadAgent", "the id of a thread", threadId);
     super({ ...config, threadId, url: "" });
     this.log = log;
     this.subscribe({
-      onRunStartedEvent({ agent, event: { runId }, input }) { // clones share this subscriber
+      onRunStartedEvent({ agent, event: { runId }, input }) {
+        // clones share this subscriber
         if (runId !== input.runId) Object.assign(agent, { shownRunId: runId }); // an empty thread only repeats the id of the input
       },
     });
@@ -39,20 +42,30 @@ export class ThreadAgent extends HttpAgent {
   /** @param {RunAgentInput} input */
   connect(input) {
     if (this.abortController.signal.aborted) this.abortController = new AbortController(); // HttpAgent renews it only in runAgent()
-    const { log, abortController: { signal } } = this;
+    const {
+      log,
+      abortController: { signal },
+    } = this;
     return eventsOf(this, input, () => log.connect(input, { scope: "branch", signal }));
   }
 
   /** @param {RunAgentInput} input */
   run(input) {
-    const { log, shownRunId, abortController: { signal } } = this, { threadId } = input;
+    const {
+        log,
+        shownRunId,
+        abortController: { signal },
+      } = this,
+      { threadId } = input;
     return eventsOf(this, input, async () => {
       signal.throwIfAborted();
       this._asked = log.submit(input, { key: input.runId, threadId, shownRunId }); // without the signal, because a cancel needs the id
       const { runId } = await this._asked;
       this.shownRunId = runId; // the page has its message, even if the user stops before the first event
       const { skipped, takenBy } = (await waitForTurn(log, threadId, runId, signal)) ?? {};
-      return skipped && !takenBy ? cancelledInQueue(log, input, runId, signal) : log.connect(input, { scope: "branch", signal });
+      return skipped && !takenBy
+        ? cancelledInQueue(log, input, runId, signal)
+        : log.connect(input, { scope: "branch", signal });
     });
   }
 
@@ -61,11 +74,19 @@ export class ThreadAgent extends HttpAgent {
    * @param {Partial<RunAgentInput>} [input]
    */
   enqueue(message, input) {
-    return this.log.ask({ ...input, messages: [message] }, { key: message.id, threadId: this.threadId, onBusy: "enqueue" });
+    return this.log.ask(
+      { ...input, messages: [message] },
+      { key: message.id, threadId: this.threadId, onBusy: "enqueue" },
+    );
   }
 
   abortRun() {
-    this._asked?.then(({ runId }) => cancel(this, runId), () => {}).catch(console.error); // runAgent() reports a failed submit
+    this._asked
+      ?.then(
+        ({ runId }) => cancel(this, runId),
+        () => {},
+      )
+      .catch(console.error); // runAgent() reports a failed submit
     super.abortRun();
   }
 }
@@ -88,7 +109,8 @@ function eventsOf({ maxEnforcedEntries }, input, respond) {
  * @param {AbortSignal} signal
  */
 async function waitForTurn(log, threadId, runId, signal) {
-  const { cursor, queued, runs } = await log.thread(threadId, { signal }), isOwn = (/** @type {{ runId: string }} */ run) => run.runId === runId;
+  const { cursor, queued, runs } = await log.thread(threadId, { signal }),
+    isOwn = (/** @type {{ runId: string }} */ run) => run.runId === runId;
   if (!queued?.some(isOwn)) return runs.find(isOwn);
   const over = new AbortController();
   const forget = abortWith(signal, over);
@@ -134,7 +156,9 @@ async function cancelledInQueue(log, { threadId, messages }, runId, signal) {
     { type: "MESSAGES_SNAPSHOT", messages: messages.filter(({ id }) => !sent.has(id)) },
     { type: "RUN_FINISHED", threadId, runId, outcome: { type: "cancelled" } },
   ];
-  return new Response(events.map((event) => `data: ${JSON.stringify(event)}\n\n`).join(""), { headers: { "Content-Type": "text/event-stream" } });
+  return new Response(events.map((event) => `data: ${JSON.stringify(event)}\n\n`).join(""), {
+    headers: { "Content-Type": "text/event-stream" },
+  });
 }
 
 /**

@@ -12,7 +12,8 @@ import { Parts, metadataOf } from "./parts.js";
  * @returns {AsyncGenerator<any, void, void>}
  */
 export async function* agentEvents(source, runId) {
-  if (typeof runId !== "string" || runId === "") throw new TypeError("agentEvents: give the id of the run. The message ids begin with it");
+  if (typeof runId !== "string" || runId === "")
+    throw new TypeError("agentEvents: give the id of the run. The message ids begin with it");
   const isResult = typeof source?.toUIMessageStream === "function";
   const stream = isResult ? source.toUIMessageStream({ sendSources: true }) : source;
   const translation = new Translation(runId);
@@ -107,8 +108,16 @@ class Translation {
   *end(steps) {
     yield* this.#parts.endAll();
     const finishReason = this.#finishReason;
-    if (finishReason === "error") return yield { type: "RUN_ERROR", message: "The model ended its answer with an error.", code: "model_error", metadata: { finishReason } };
-    const interrupts = [...this.#approvals.values()].filter((/** @type {any} */ { toolCallId }) => !this.#parts.isWithdrawn(toolCallId));
+    if (finishReason === "error")
+      return yield {
+        type: "RUN_ERROR",
+        message: "The model ended its answer with an error.",
+        code: "model_error",
+        metadata: { finishReason },
+      };
+    const interrupts = [...this.#approvals.values()].filter(
+      (/** @type {any} */ { toolCallId }) => !this.#parts.isWithdrawn(toolCallId),
+    );
     const counted = steps ?? [{ usage: this.#metadata?.totalUsage ?? this.#metadata?.usage }];
     const usage = sums(counted.filter(({ usage }) => typeof usage?.totalTokens === "number").map(usageOf));
     yield {
@@ -121,7 +130,8 @@ class Translation {
 
   /** @param {{ messageMetadata?: any }} chunk */
   #note({ messageMetadata }) {
-    if (messageMetadata !== undefined && messageMetadata !== null) this.#metadata = merged(this.#metadata, messageMetadata);
+    if (messageMetadata !== undefined && messageMetadata !== null)
+      this.#metadata = merged(this.#metadata, messageMetadata);
   }
 
   /**
@@ -138,13 +148,24 @@ class Translation {
 
 /** @param {any} request */
 function interruptOf({ approvalId: id, toolCallId, reason: message, signature, inputSchemaInput }) {
-  return { id, reason: "tool_approval", toolCallId, ...(message && { message }), ...metadataOf({ signature, inputSchemaInput }) };
+  return {
+    id,
+    reason: "tool_approval",
+    toolCallId,
+    ...(message && { message }),
+    ...metadataOf({ signature, inputSchemaInput }),
+  };
 }
 
 /** @param {any} step */
 const usageOf = ({ model, usage }) => ({
-  provider: model?.provider, model: model?.modelId, inputTokens: usage.inputTokens, outputTokens: usage.outputTokens, totalTokens: usage.totalTokens,
-  reasoningTokens: usage.outputTokenDetails?.reasoningTokens, cachedInputTokens: usage.inputTokenDetails?.cacheReadTokens,
+  provider: model?.provider,
+  model: model?.modelId,
+  inputTokens: usage.inputTokens,
+  outputTokens: usage.outputTokens,
+  totalTokens: usage.totalTokens,
+  reasoningTokens: usage.outputTokenDetails?.reasoningTokens,
+  cachedInputTokens: usage.inputTokenDetails?.cacheReadTokens,
 });
 
 /**
@@ -156,5 +177,8 @@ const usageOf = ({ model, usage }) => ({
 function merged(before, change) {
   if (change === undefined) return before;
   if (before?.constructor !== Object || change?.constructor !== Object) return change;
-  return { ...before, ...Object.fromEntries(Object.entries(change).map(([name, value]) => [name, merged(before[name], value)])) };
+  return {
+    ...before,
+    ...Object.fromEntries(Object.entries(change).map(([name, value]) => [name, merged(before[name], value)])),
+  };
 }

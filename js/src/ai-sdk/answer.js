@@ -108,7 +108,8 @@ export class Answer {
       this.#blocks.set(`${kind} ${id}`, block);
     }
     const { messageId, mark } = block;
-    if (delta !== "" || providerMetadata) { // reasoning can consist of its signature only
+    if (delta !== "" || providerMetadata) {
+      // reasoning can consist of its signature only
       this.#attempt.say(kind, messageId, delta, marked({ step: mark.step, index: mark.index }));
       if (kind === "TEXT") this.#parent = messageId;
     }
@@ -128,9 +129,13 @@ export class Answer {
     const { type, title, metadata: toolMetadata } = this.#tools?.[toolName] ?? {};
     const dynamic = part.dynamic || type === "dynamic" || (!providerExecuted && !this.#tools?.[toolName]) || undefined; // the SDK does the same
     let toolCallId = part.toolCallId || "call";
-    for (let n = 2; this.#calls.has(toolCallId) || this.#takenIds.has(toolCallId); n++) toolCallId = `${part.toolCallId || "call"}-${n}`;
+    for (let n = 2; this.#calls.has(toolCallId) || this.#takenIds.has(toolCallId); n++)
+      toolCallId = `${part.toolCallId || "call"}-${n}`;
     this.#callIds.set(part.toolCallId, toolCallId);
-    const place = { parentMessageId: this.#parent, metadata: marked(this.#nextMark({ providerMetadata, providerExecuted, dynamic, title, toolMetadata })) };
+    const place = {
+      parentMessageId: this.#parent,
+      metadata: marked(this.#nextMark({ providerMetadata, providerExecuted, dynamic, title, toolMetadata })),
+    };
     this.#calls.set(toolCallId, place);
     this.#attempt.emit(...callEvents({ ...place, toolCallId, toolCallName: toolName, args: input.trim() && input }));
     return { ...part, toolCallId };
@@ -140,7 +145,11 @@ export class Answer {
   #result(part) {
     const { toolCallId, result, isError, preliminary, providerMetadata } = part;
     if (preliminary) return part;
-    const metadata = { ...(isError && { failed: true }), ...outputMetadata(result), ...marked(this.#nextMark({ providerMetadata })) };
+    const metadata = {
+      ...(isError && { failed: true }),
+      ...outputMetadata(result),
+      ...marked(this.#nextMark({ providerMetadata })),
+    };
     this.#keep({ ...part, result: typeof result === "string" ? "text" : "json", event: this.#attempt.emitted });
     this.#attempt.emit(resultEvent(toolCallId, result, metadata));
     return part;
@@ -153,7 +162,13 @@ export class Answer {
     if (data) content.url = urlOf(part);
     this.#keep(data ? { ...part, data: data.type, event: this.#attempt.emitted } : part);
     const messageId = `${this.#attempt.id}-${this.#index}`;
-    this.#attempt.emit({ type: "ACTIVITY_SNAPSHOT", messageId, activityType: content.type, content, metadata: marked(this.#nextMark()) });
+    this.#attempt.emit({
+      type: "ACTIVITY_SNAPSHOT",
+      messageId,
+      activityType: content.type,
+      content,
+      metadata: marked(this.#nextMark()),
+    });
     return part;
   }
 }

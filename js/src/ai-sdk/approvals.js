@@ -11,10 +11,15 @@ import { isApprovedBy, isRestricted, refuses } from "../conversation/questions.j
 export function checkApprovals({ toolApproval, tools = {} }, step) {
   if ("toolsContext" in step) return;
   const advice = "Install version 7, which needs Node.js 22. With Node.js 20, `npm install ai` installs version 6";
-  if (toolApproval) throw new TypeError(`invoke: this version of the package ai ignores toolApproval, so tools would run without an approval. ${advice}`);
+  if (toolApproval)
+    throw new TypeError(
+      `invoke: this version of the package ai ignores toolApproval, so tools would run without an approval. ${advice}`,
+    );
   const name = Object.keys(tools).find((name) => tools[name]?.needsApproval);
   if (name !== undefined && !("experimental_context" in step)) {
-    throw new TypeError(`invoke: this version of the package ai ignores needsApproval, so ${name} would run without an approval. ${advice}`);
+    throw new TypeError(
+      `invoke: this version of the package ai ignores needsApproval, so ${name} would run without an approval. ${advice}`,
+    );
   }
 }
 
@@ -36,13 +41,23 @@ export async function withRealApprovals(messages, runId, readHistory, all, shown
   const isReal = (/** @type {any} */ { approvalId }) => {
     const requests = parts.filter((part) => part.type === "tool-approval-request" && part.approvalId === approvalId);
     const call = parts.findLast((part) => part.type === "tool-call" && part.toolCallId === requests[0]?.toolCallId);
-    const isAboutCall = (/** @type {any} */ { interrupt }) => call !== undefined && asSent(interrupt.toolCallId ?? "") === asSent(call.toolCallId);
+    const isAboutCall = (/** @type {any} */ { interrupt }) =>
+      call !== undefined && asSent(interrupt.toolCallId ?? "") === asSent(call.toolCallId);
     const questions = history.interrupts.filter((asked) => asked.interruptId === approvalId || isAboutCall(asked));
     if (!all && !questions.some(({ interrupt }) => isRestricted(interrupt))) return true;
     const asked = questions.find(({ interruptId }) => interruptId === approvalId);
-    return requests.length === 1 && asked !== undefined && isAboutCall(asked) && isApprovedBy(asked, runId) && shown.some(({ interrupt }) => interrupt.id === approvalId);
+    return (
+      requests.length === 1 &&
+      asked !== undefined &&
+      isAboutCall(asked) &&
+      isApprovedBy(asked, runId) &&
+      shown.some(({ interrupt }) => interrupt.id === approvalId)
+    );
   };
   const content = last.content.map((/** @type {any} */ part) =>
-    (isYes(part) && (refuses(part) || !isReal(part)) ? { ...part, approved: false, reason: "Nobody who may approve this call has done so." } : part));
+    isYes(part) && (refuses(part) || !isReal(part))
+      ? { ...part, approved: false, reason: "Nobody who may approve this call has done so." }
+      : part,
+  );
   return messages.with(-1, { ...last, content });
 }

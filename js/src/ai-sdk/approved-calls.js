@@ -12,7 +12,8 @@ import { passedOver } from "./ui-messages.js";
 const partsOf = (message) => (Array.isArray(message?.content) ? message.content : []);
 
 /** endOfReply returns the index after the last reply and its results. @param {any[]} messages */
-export const endOfReply = (messages) => messages.findLastIndex(({ role }) => !["user", "system", "developer"].includes(role)) + 1;
+export const endOfReply = (messages) =>
+  messages.findLastIndex(({ role }) => !["user", "system", "developer"].includes(role)) + 1;
 
 /**
  * isApprovedIn reports whether the last reply of model messages has the approval of a call.
@@ -20,7 +21,9 @@ export const endOfReply = (messages) => messages.findLastIndex(({ role }) => !["
  * @param {ApprovedCall} call
  */
 export const isApprovedIn = (messages, { interrupt }) =>
-  partsOf(messages[endOfReply(messages) - 1]).some(({ type, approvalId, approved }) => type === "tool-approval-response" && approvalId === interrupt.id && approved);
+  partsOf(messages[endOfReply(messages) - 1]).some(
+    ({ type, approvalId, approved }) => type === "tool-approval-response" && approvalId === interrupt.id && approved,
+  );
 
 /**
  * promptOf returns the model messages of a conversation. A user's message does not close an approved call. If a later turn has
@@ -32,7 +35,8 @@ export const isApprovedIn = (messages, { interrupt }) =>
  */
 export async function promptOf(approved, calls, conversation, options) {
   if (calls.length === 0) return toModelMessages(conversation, options);
-  const { messages, interrupts } = conversation, end = endOfReply(messages);
+  const { messages, interrupts } = conversation,
+    end = endOfReply(messages);
   const denials = passedOver(conversation).map((id) => resultEvent(id, { status: "denied" }, { denied: true }));
   const prompt = await toModelMessages({ messages: withResults(messages.slice(0, end), denials), interrupts }, options);
   const closed = calls.find((call) => !isApprovedIn(prompt, call));
@@ -57,7 +61,8 @@ export function isForOthers(tool, messages, { interrupt }) {
 
 /** inputsOf returns the input of a call after and before the schema of its tool. @param {ApprovedCall} call */
 export function inputsOf(call) {
-  const sent = parsed(call.arguments) ?? {}, { input = sent, inputSchemaInput = sent } = markOf(call.interrupt);
+  const sent = parsed(call.arguments) ?? {},
+    { input = sent, inputSchemaInput = sent } = markOf(call.interrupt);
   return [input, inputSchemaInput];
 }
 
@@ -68,9 +73,13 @@ export function inputsOf(call) {
  */
 function partsFor(messages, call) {
   const parts = messages.flatMap(partsOf);
-  const request = parts.findLast(({ type, approvalId }) => type === "tool-approval-request" && approvalId === call.interrupt.id);
+  const request = parts.findLast(
+    ({ type, approvalId }) => type === "tool-approval-request" && approvalId === call.interrupt.id,
+  );
   const made = parts.findLast(({ type, toolCallId }) => type === "tool-call" && toolCallId === request?.toolCallId);
-  const hasResult = partsOf(messages[endOfReply(messages) - 1]).some(({ type, toolCallId }) => type === "tool-result" && toolCallId === made?.toolCallId);
+  const hasResult = partsOf(messages[endOfReply(messages) - 1]).some(
+    ({ type, toolCallId }) => type === "tool-result" && toolCallId === made?.toolCallId,
+  );
   return { request, made, isDue: made !== undefined && isApprovedIn(messages, call) && !hasResult };
 }
 
@@ -98,7 +107,8 @@ export function checkGivenCall(approved, call, messages) {
  * @param {ApprovedCall} call
  */
 export function withCallAsShown(messages, call) {
-  const { made } = partsFor(messages, call), [input, inputSchemaInput] = inputsOf(call);
+  const { made } = partsFor(messages, call),
+    [input, inputSchemaInput] = inputsOf(call);
   if (!made) return messages;
   const isSame = canonical(parsed(encode(made.input).json)) === canonical(input); // it can have values that JSON lacks
   const isParsed = canonical(input) !== canonical(inputSchemaInput);
@@ -120,7 +130,11 @@ export function withInput(messages, call, input, inputSchemaInput) {
     [made, { ...made, toolName: call.name, input }],
     [request, inputSchemaInput === undefined ? plainRequest : { ...request, inputSchemaInput }],
   ]);
-  return messages.map((message) => (partsOf(message).some((part) => shown.has(part)) ? { ...message, content: partsOf(message).map((part) => shown.get(part) ?? part) } : message));
+  return messages.map((message) =>
+    partsOf(message).some((part) => shown.has(part))
+      ? { ...message, content: partsOf(message).map((part) => shown.get(part) ?? part) }
+      : message,
+  );
 }
 
 /**
@@ -132,7 +146,8 @@ export function withInput(messages, call, input, inputSchemaInput) {
 export function expectCalls(approved, calls, { tools, prompt, messages = prompt }) {
   const given = Array.isArray(messages) ? messages : [];
   for (const call of calls) {
-    const tool = tools?.[call.name], { id, interrupt } = call;
+    const tool = tools?.[call.name],
+      { id, interrupt } = call;
     if (isForOthers(tool, given, call)) approved.settled.add(id);
     else if (tool || (markOf(interrupt).input !== undefined && partsFor(given, call).isDue)) approved.expect(call); // a deploy can have removed the tool
   }

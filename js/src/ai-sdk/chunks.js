@@ -14,16 +14,36 @@ export function* earlierChunks(parts) {
   for (const part of parts) {
     const { type, id = "earlier", text, providerMetadata, citations } = part;
     if (type === "step-start") yield { type: "start-step" };
-    else if (type === "text" || type === "reasoning") yield* [{ type: `${type}-start`, id }, { type: `${type}-delta`, id, delta: text }, { type: `${type}-end`, id, providerMetadata, citations }];
+    else if (type === "text" || type === "reasoning")
+      yield* [
+        { type: `${type}-start`, id },
+        { type: `${type}-delta`, id, delta: text },
+        { type: `${type}-end`, id, providerMetadata, citations },
+      ];
     else if (part.toolCallId === undefined) yield part;
     else yield* earlierCall(part);
   }
 }
 
 /** @param {any} part */
-function* earlierCall({ type, callProviderMetadata, resultProviderMetadata, approval, state, input, output, errorText, ...call }) {
+function* earlierCall({
+  type,
+  callProviderMetadata,
+  resultProviderMetadata,
+  approval,
+  state,
+  input,
+  output,
+  errorText,
+  ...call
+}) {
   const { toolCallId, toolName = type.slice("tool-".length) } = call;
-  const start = { ...call, toolName, dynamic: type === "dynamic-tool" || undefined, providerMetadata: callProviderMetadata };
+  const start = {
+    ...call,
+    toolName,
+    dynamic: type === "dynamic-tool" || undefined,
+    providerMetadata: callProviderMetadata,
+  };
   // For a call with a result, `tool-input-available` would make the page run its tool again.
   if (state === "output-error") {
     yield { ...start, type: "tool-input-start" };
@@ -34,9 +54,23 @@ function* earlierCall({ type, callProviderMetadata, resultProviderMetadata, appr
   } else {
     yield { ...start, type: "tool-input-available", input };
   }
-  if (approval) yield { type: "tool-approval-request", toolCallId, approvalId: approval.id, signature: approval.signature, reason: approval.requestReason };
-  if (approval?.approved !== undefined) yield { type: "tool-approval-response", approvalId: approval.id, approved: approval.approved, reason: approval.reason };
-  if (state.startsWith("output")) yield { type: `tool-${state}`, toolCallId, output, errorText, providerMetadata: resultProviderMetadata };
+  if (approval)
+    yield {
+      type: "tool-approval-request",
+      toolCallId,
+      approvalId: approval.id,
+      signature: approval.signature,
+      reason: approval.requestReason,
+    };
+  if (approval?.approved !== undefined)
+    yield {
+      type: "tool-approval-response",
+      approvalId: approval.id,
+      approved: approval.approved,
+      reason: approval.reason,
+    };
+  if (state.startsWith("output"))
+    yield { type: `tool-${state}`, toolCallId, output, errorText, providerMetadata: resultProviderMetadata };
 }
 
 /** Chunks translates the events of one run. */
@@ -60,7 +94,8 @@ export class Chunks {
    * @returns {Generator<any, void, void>}
    */
   *of(event) {
-    const { type, toolCallId } = event, call = this.#calls.get(toolCallId);
+    const { type, toolCallId } = event,
+      call = this.#calls.get(toolCallId);
     const [, kind, edge] = /^(TEXT|REASONING)_MESSAGE_(START|CONTENT|END)$/.exec(type) ?? [];
     if (kind) return yield* this.#message(kind.toLowerCase(), edge, event);
     switch (type) {
@@ -76,7 +111,9 @@ export class Chunks {
       case "ACTIVITY_SNAPSHOT":
         return isPart(event) ? yield* this.#newPart(event, event.content) : undefined;
       case "CUSTOM":
-        return event.name?.startsWith("data-") ? yield { type: event.name, data: event.value, transient: true } : undefined;
+        return event.name?.startsWith("data-")
+          ? yield { type: event.name, data: event.value, transient: true }
+          : undefined;
       case "RUN_ERROR":
         return yield errorChunk(event);
       case "RUN_FINISHED":
@@ -125,12 +162,28 @@ export class Chunks {
     if (markOf(call?.start).edited) return yield* this.#edit(call?.start, call?.args);
     if (!call || markOf(call.start).parsed) return; // `onToolCall` must not get the call twice
     if (isWithdrawal(end)) return yield* this.#withdraw("toolCallId", toolCallId);
-    const { providerMetadata, providerExecuted = call.start.metadata?.providerTool, dynamic, title, toolMetadata } = { ...markOf(call.start), ...markOf(end) };
+    const {
+      providerMetadata,
+      providerExecuted = call.start.metadata?.providerTool,
+      dynamic,
+      title,
+      toolMetadata,
+    } = { ...markOf(call.start), ...markOf(end) };
     const input = parsed(call.args || "{}");
     // Arguments that are not JSON must not reach `onToolCall`. A repair or an error follows.
     const type = input === undefined ? "tool-input-start" : "tool-input-available";
     this.#callIds.push(toolCallId);
-    yield* this.#newPart(call.start, { type, toolCallId, toolName: call.start.toolCallName, input, providerMetadata, providerExecuted, dynamic, title, toolMetadata });
+    yield* this.#newPart(call.start, {
+      type,
+      toolCallId,
+      toolName: call.start.toolCallName,
+      input,
+      providerMetadata,
+      providerExecuted,
+      dynamic,
+      title,
+      toolMetadata,
+    });
   }
 
   /**
@@ -158,7 +211,14 @@ export class Chunks {
   *#finish({ outcome, metadata }) {
     for (const interrupt of outcome?.interrupts ?? []) {
       const toolCallId = interrupt.toolCallId && findCall(this.#callIds, interrupt.toolCallId);
-      if (toolCallId) yield { type: "tool-approval-request", approvalId: interrupt.id, toolCallId, reason: interrupt.message, signature: markOf(interrupt).signature };
+      if (toolCallId)
+        yield {
+          type: "tool-approval-request",
+          approvalId: interrupt.id,
+          toolCallId,
+          reason: interrupt.message,
+          signature: markOf(interrupt).signature,
+        };
     }
     // After any other reason, `sendAutomaticallyWhen` could start the cancelled answer again.
     yield { type: "finish", finishReason: outcome?.type === "cancelled" ? "interrupted" : metadata?.finishReason };
@@ -173,7 +233,8 @@ export class Chunks {
   *#newPart(event, chunk) {
     const { step: id } = markOf(event);
     const isCall = chunk.toolCallId !== undefined;
-    const staysInStep = this.#open.size > 0 || this.#step?.chunks.some((shown) => shown.id !== undefined && shown.id === chunk.id);
+    const staysInStep =
+      this.#open.size > 0 || this.#step?.chunks.some((shown) => shown.id !== undefined && shown.id === chunk.id);
     if (!this.#step || (this.#step.chunks.length > 0 && !staysInStep && beginsStep(this.#step, id, isCall))) {
       this.#step = { hasCalls: false, chunks: [] };
       yield { type: "start-step" };

@@ -76,7 +76,12 @@ export class Conversation {
    * @param {(signal: AbortSignal) => Promise<T>} work
    */
   unlessDown(work) {
-    return unlessDown(this.#log._nodes, this.threadId, { waitMs: [...this.watchers].find(({ waitMs }) => waitMs)?.waitMs }, work);
+    return unlessDown(
+      this.#log._nodes,
+      this.threadId,
+      { waitMs: [...this.watchers].find(({ waitMs }) => waitMs)?.waitMs },
+      work,
+    );
   }
 
   /** @param {any} request of the SDK */
@@ -91,17 +96,24 @@ export class Conversation {
     const questions = messages.filter((/** @type {any} */ { id, role }) => role === "user" && edits.added.has(id));
     for (const question of questions) this.unsent.add(question);
     const turn = Promise.all([this.#sending, this.stopped]);
-    const begun = this.unlessDown((signal) => turn.then(() => send(this.#log, { ...request, messages, edit, signal, loaded: this.loaded }))).then((reply) => {
-      if (reply.runId) this.#hasSent = true;
-      else undo();
-      return reply;
-    }, (error) => {
-      for (const { id } of blamed(questions, error)) this.#rejected.add(id);
-      undo(last?.role === "user" ? last.id : undefined); // a refused question stays on the page, and a refused edit brings back what followed it
-      throw error;
-    }).finally(() => {
-      for (const question of questions) this.unsent.delete(question);
-    });
+    const begun = this.unlessDown((signal) =>
+      turn.then(() => send(this.#log, { ...request, messages, edit, signal, loaded: this.loaded })),
+    )
+      .then(
+        (reply) => {
+          if (reply.runId) this.#hasSent = true;
+          else undo();
+          return reply;
+        },
+        (error) => {
+          for (const { id } of blamed(questions, error)) this.#rejected.add(id);
+          undo(last?.role === "user" ? last.id : undefined); // a refused question stays on the page, and a refused edit brings back what followed it
+          throw error;
+        },
+      )
+      .finally(() => {
+        for (const question of questions) this.unsent.delete(question);
+      });
     this.#sending = begun.catch(() => {});
     return this.#request(begun, abortSignal, { given, earlier: [...this.requests] });
   }
@@ -111,7 +123,9 @@ export class Conversation {
    * @param {any[]} messages
    */
   #sender(messages) {
-    return this.#given.map((given) => ({ given, edits: given.editsIn(messages) })).sort((a, b) => a.edits.size - b.edits.size)[0];
+    return this.#given
+      .map((given) => ({ given, edits: given.editsIn(messages) }))
+      .sort((a, b) => a.edits.size - b.edits.size)[0];
   }
 
   /** @param {import("./edits.js").Edits} edits */
@@ -119,7 +133,8 @@ export class Conversation {
     const isWatched = this.watchers.size > 0;
     const isLoading = [...this.watchers].some(({ hasLoaded }) => !hasLoaded);
     const last = edits.shown[edits.shown.length - 1];
-    const repeats = last?.role === "user" && last.parts.length > 0 && !edits.added.has(last.id) && !edits.changed.has(last.id); // as `regenerate` does
+    const repeats =
+      last?.role === "user" && last.parts.length > 0 && !edits.added.has(last.id) && !edits.changed.has(last.id); // as `regenerate` does
     return async (/** @type {any[]} */ logged, /** @type {Thread} */ thread) => {
       if (repeats && !logged.some(({ id }) => id === last.id) && (await wasDeleted(this.#log._nodes, thread))) {
         throw new RunlogError("run_deleted", "This message was deleted.");
@@ -171,10 +186,12 @@ export class Conversation {
    * @returns {Promise<Reply | undefined>}
    */
   async #replyFor(thread, id) {
-    const isMeant = (/** @type {any} */ message) => message.id === id || (message.role === "user" && answerId(message) === id);
+    const isMeant = (/** @type {any} */ message) =>
+      message.id === id || (message.role === "user" && answerId(message) === id);
     const queued = thread.queued?.findLast(({ messages }) => toUIMessages(messages).slice(-1).some(isMeant));
     if (queued) return replyOf(queued.runId, toUIMessages(queued.messages));
-    const logged = toUIMessages(await this.loaded.read(thread)), at = logged.findLastIndex(isMeant);
+    const logged = toUIMessages(await this.loaded.read(thread)),
+      at = logged.findLastIndex(isMeant);
     if (at < 0) return undefined;
     if (at >= logged.findLastIndex(({ role }) => role === "user")) return this.#newestReply(thread);
     const answer = logged.slice(at, at + 2).find(({ role }) => role === "assistant"); // another tab has gone on
@@ -212,7 +229,11 @@ export class Conversation {
       if (reply) {
         request.streams = true;
         this.version++;
-        const first = replays ? [...earlierChunks(reply.parts)] : earlier.length > 0 && reply.runId && reply.parts.length === 0 ? showsWork : reply.first ?? [];
+        const first = replays
+          ? [...earlierChunks(reply.parts)]
+          : earlier.length > 0 && reply.runId && reply.parts.length === 0
+            ? showsWork
+            : (reply.first ?? []);
         return streamOf(this.#chunks(request, reply, first, given), over);
       }
     } catch (error) {
@@ -233,11 +254,14 @@ export class Conversation {
     const request = { begun, streams: false, over: new AbortController() };
     this.requests.push(request);
     this.version++;
-    begun.then((reply) => {
-      request.reply = reply;
-      this.version++;
-      if (this.requests[0] !== request) void this.#refresh();
-    }, () => {});
+    begun.then(
+      (reply) => {
+        request.reply = reply;
+        this.version++;
+        if (this.requests[0] !== request) void this.#refresh();
+      },
+      () => {},
+    );
     request.over.signal.addEventListener("abort", () => {
       this.requests = this.requests.filter((open) => open !== request);
       this.version++;
@@ -256,7 +280,11 @@ export class Conversation {
    * @param {Request} request
    */
   #seen({ begun }) {
-    for (const watcher of this.watchers) begun.then((reply) => reply?.runId && watcher.streamed.add(reply.runId), () => {});
+    for (const watcher of this.watchers)
+      begun.then(
+        (reply) => reply?.runId && watcher.streamed.add(reply.runId),
+        () => {},
+      );
   }
 
   /** abort ends all requests. The runs behind the oldest one stay in the queue, and a watcher joins them at their turn. */
@@ -344,15 +372,21 @@ export class Conversation {
    * @returns {AsyncGenerator<any, void, void>}
    */
   async *#events(request, reply) {
-    const { runId = "", from = 0 } = reply, { signal } = request.over;
+    const { runId = "", from = 0 } = reply,
+      { signal } = request.over;
     const overlap = new Overlap();
-    for await (const { offset, event } of copiesOf(this.#log._nodes).tail(runId, { after: from - 1, signal, threadId: this.threadId })) {
+    for await (const { offset, event } of copiesOf(this.#log._nodes).tail(runId, {
+      after: from - 1,
+      signal,
+      threadId: this.threadId,
+    })) {
       if (offset === 1 && event.type === "RUN_FINISHED" && (await this.#followTake(reply, signal))) {
         request.isCut = reply.isSilent;
         await this.#refresh();
         return reply.isSilent ? undefined : yield* this.#events(request, reply);
       }
-      if (offset > from && questionsIn(event) && (request.isCut = await this.#streamsAnswerTo(event.value.runId))) return;
+      if (offset > from && questionsIn(event) && (request.isCut = await this.#streamsAnswerTo(event.value.runId)))
+        return;
       if (from > 0 && overlap.changesEarlier(event)) void this.#refresh();
       yield event;
     }
@@ -376,8 +410,13 @@ export class Conversation {
  * @param {any} error
  */
 function blamed(questions, error) {
-  if (hasCode(error, "unreachable")) return questions.filter(({ parts }) => parts.some((/** @type {any} */ { type }) => type === "file"));
-  if (hasCode(error, "too_large")) return questions.map((question) => ({ ...question, size: JSON.stringify(question).length })).sort((a, b) => b.size - a.size).slice(0, 1);
+  if (hasCode(error, "unreachable"))
+    return questions.filter(({ parts }) => parts.some((/** @type {any} */ { type }) => type === "file"));
+  if (hasCode(error, "too_large"))
+    return questions
+      .map((question) => ({ ...question, size: JSON.stringify(question).length }))
+      .sort((a, b) => b.size - a.size)
+      .slice(0, 1);
   return [400, 422].includes(error?.problem?.status) ? questions.slice(-1) : [];
 }
 
@@ -390,17 +429,20 @@ const endOf = ({ over: { signal } }) => signal.aborted || new Promise((done) => 
  * @param {AbortController} over
  */
 function streamOf(chunks, over) {
-  return new ReadableStream({
-    async pull(controller) {
-      const { done, value } = await unlessAborted(chunks.next(), over.signal).catch((error) => {
+  return new ReadableStream(
+    {
+      async pull(controller) {
+        const { done, value } = await unlessAborted(chunks.next(), over.signal).catch((error) => {
+          over.abort();
+          throw error;
+        });
+        if (!done) controller.enqueue(value);
+        if (!done && value.type !== "error") return;
         over.abort();
-        throw error;
-      });
-      if (!done) controller.enqueue(value);
-      if (!done && value.type !== "error") return;
-      over.abort();
-      controller.close();
+        controller.close();
+      },
+      cancel: () => void setTimeout(() => over.abort()), // the abort of the request may follow, and must still count
     },
-    cancel: () => void setTimeout(() => over.abort()), // the abort of the request may follow, and must still count
-  }, { highWaterMark: 0 });
+    { highWaterMark: 0 },
+  );
 }

@@ -20,7 +20,8 @@ export class Given {
     for (const message of shown) {
       const gist = this.#gists.get(message.id);
       if (gist && differs(gist, gistOf(message))) edits.changed.add(message.id);
-      if (!this.#gists.has(message.id) && message.parts.some(({ type }) => type !== "step-start")) edits.added.add(message.id);
+      if (!this.#gists.has(message.id) && message.parts.some(({ type }) => type !== "step-start"))
+        edits.added.add(message.id);
     }
     const order = [...this.#gists.keys()].filter((id) => ids.has(id));
     edits.reordered = [...ids].filter((id) => this.#gists.has(id)).some((id, i) => id !== order[i]);
@@ -36,7 +37,9 @@ export class Given {
     const own = new Set(edits.shown);
     const given = logged.filter((message) => !(own.has(message) && edits.added.has(message.id)));
     const before = this.#gists;
-    this.#gists = new Map(given.map((message) => [message.id, own.has(message) ? before.get(message.id) : gistOf(message)]));
+    this.#gists = new Map(
+      given.map((message) => [message.id, own.has(message) ? before.get(message.id) : gistOf(message)]),
+    );
     for (const id of edits.removed) if (!this.#gists.has(id)) this.#gists.set(id, undefined);
     return edits.apply(given);
   }
@@ -48,14 +51,17 @@ export class Given {
    */
   reset(messages) {
     const before = this.#gists;
-    const isOpen = (/** @type {Message} */ { id, role, parts }) => role === "assistant" && (before.has(id) ? !before.get(id) : parts.length === 0);
+    const isOpen = (/** @type {Message} */ { id, role, parts }) =>
+      role === "assistant" && (before.has(id) ? !before.get(id) : parts.length === 0);
     const sent = new Map(messages.map((message) => [message.id, isOpen(message) ? undefined : gistOf(message)]));
     this.#gists = new Map(sent);
     return (lastId) => {
       const now = this.#gists;
       const ids = [...before.keys()];
       const kept = lastId !== undefined && before.has(lastId) ? ids.slice(0, ids.indexOf(lastId) + 1) : ids;
-      this.#gists = new Map(kept.map((id) => [id, id === lastId || now.get(id) !== sent.get(id) ? now.get(id) : before.get(id)]));
+      this.#gists = new Map(
+        kept.map((id) => [id, id === lastId || now.get(id) !== sent.get(id) ? now.get(id) : before.get(id)]),
+      );
       for (const [id, gist] of now) if (!sent.has(id) && !this.#gists.has(id)) this.#gists.set(id, gist);
     };
   }
@@ -97,12 +103,15 @@ export class Edits {
   /** addsHistoryTo reports whether the page has new messages beside its question. @param {Message[]} logged */
   addsHistoryTo(logged) {
     const known = new Set(logged.map(({ id }) => id));
-    return this.shown.some(({ id, role }, i) => this.added.has(id) && !known.has(id) && (role !== "user" || i < this.shown.length - 1));
+    return this.shown.some(
+      ({ id, role }, i) => this.added.has(id) && !known.has(id) && (role !== "user" || i < this.shown.length - 1),
+    );
   }
 
   /** dropInitial is for a thread that has begun. Its history replaces the initial messages of a page, but not new questions. */
   dropInitial() {
-    for (const { id } of this.shown.slice(0, this.shown.findLastIndex(({ role }) => role !== "user") + 1)) this.added.delete(id);
+    for (const { id } of this.shown.slice(0, this.shown.findLastIndex(({ role }) => role !== "user") + 1))
+      this.added.delete(id);
   }
 
   /**
@@ -127,7 +136,9 @@ export class Edits {
    */
   apply(logged) {
     const own = new Map(this.shown.map((message) => [message.id, message]));
-    let result = logged.filter(({ id }) => !this.removed.has(id)).map((message) => (this.changed.has(message.id) && own.get(message.id)) || message);
+    let result = logged
+      .filter(({ id }) => !this.removed.has(id))
+      .map((message) => (this.changed.has(message.id) && own.get(message.id)) || message);
     const ids = new Set(result.map(({ id }) => id));
     if (this.reordered) {
       const inOrder = [...own.keys()].flatMap((id) => result.find((message) => message.id === id) ?? []);
@@ -157,7 +168,9 @@ export function addChunk(parts, chunk) {
   if (type === "text-delta") parts.findLast((part) => part.type === "text" && part.id === id).text += chunk.delta;
   if (type === "file") parts.push(chunk);
   if (type === "tool-input-available") {
-    const repaired = parts.slice(parts.findLastIndex((part) => part.type === "step-start") + 1).find((part) => part.toolCallId === toolCallId);
+    const repaired = parts
+      .slice(parts.findLastIndex((part) => part.type === "step-start") + 1)
+      .find((part) => part.toolCallId === toolCallId);
     if (repaired) repaired.input = chunk.input;
     else parts.push({ toolCallId, input: chunk.input });
   }
@@ -165,7 +178,8 @@ export function addChunk(parts, chunk) {
     const edited = parts.findLast((part) => part.toolCallId === toolCallId); // by an approver
     if (edited) edited.input = JSON.parse(chunk.inputTextDelta);
   }
-  if (type === "tool-output-available") Object.assign(parts.findLast((part) => part.toolCallId === toolCallId) ?? {}, { output: chunk.output });
+  if (type === "tool-output-available")
+    Object.assign(parts.findLast((part) => part.toolCallId === toolCallId) ?? {}, { output: chunk.output });
 }
 
 /**
@@ -173,8 +187,17 @@ export function addChunk(parts, chunk) {
  * @returns {Gist}
  */
 const gistOf = ({ role, parts }) => ({
-  content: JSON.stringify([role, ...parts.flatMap(({ type, text, url }) => (type === "text" && text) || (type === "file" && url) || [])]),
-  calls: parts.filter(({ toolCallId }) => toolCallId !== undefined).map(({ toolCallId, input, output }) => ({ id: asSent(toolCallId), input: JSON.stringify(input), output: JSON.stringify(output) })),
+  content: JSON.stringify([
+    role,
+    ...parts.flatMap(({ type, text, url }) => (type === "text" && text) || (type === "file" && url) || []),
+  ]),
+  calls: parts
+    .filter(({ toolCallId }) => toolCallId !== undefined)
+    .map(({ toolCallId, input, output }) => ({
+      id: asSent(toolCallId),
+      input: JSON.stringify(input),
+      output: JSON.stringify(output),
+    })),
 });
 
 /**
@@ -184,6 +207,8 @@ const gistOf = ({ role, parts }) => ({
  */
 function differs(given, own) {
   const isKept = (/** @type {Gist["calls"][number]} */ { id, input, output }) =>
-    own.calls.some((call) => call.id === id && (input ?? call.input) === call.input && (output ?? call.output) === call.output);
+    own.calls.some(
+      (call) => call.id === id && (input ?? call.input) === call.input && (output ?? call.output) === call.output,
+    );
   return given.content !== own.content || !given.calls.every(isKept);
 }

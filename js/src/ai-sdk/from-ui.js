@@ -8,19 +8,28 @@ import { chosenIds } from "./ui-messages.js";
  * @param {any} message
  * @returns {any[]}
  */
-export const fromUIMessage = (message) => (message.role === "assistant" ? fromAnswer(message) : [fromQuestion(message)]);
+export const fromUIMessage = (message) =>
+  message.role === "assistant" ? fromAnswer(message) : [fromQuestion(message)];
 
 /** @param {readonly any[]} messages */
-export const fromUIMessages = (messages) => messages.flatMap((message, index) => {
-  if (!Array.isArray(message?.parts) || typeof message.id !== "string" || message.parts.some((/** @type {any} */ part) => part.toolInvocation)) {
-    throw new TypeError(`runlog: message ${index} of fromUIMessages needs an id, and parts in the form of the AI SDK 5 or later`);
-  }
-  return fromUIMessage(message);
-});
+export const fromUIMessages = (messages) =>
+  messages.flatMap((message, index) => {
+    if (
+      !Array.isArray(message?.parts) ||
+      typeof message.id !== "string" ||
+      message.parts.some((/** @type {any} */ part) => part.toolInvocation)
+    ) {
+      throw new TypeError(
+        `runlog: message ${index} of fromUIMessages needs an id, and parts in the form of the AI SDK 5 or later`,
+      );
+    }
+    return fromUIMessage(message);
+  });
 
 /** @param {any} message of a user, or a system message */
 export function fromQuestion(message) {
-  const { id, role, parts, metadata } = message, answerId = chosenIds.get(message);
+  const { id, role, parts, metadata } = message,
+    answerId = chosenIds.get(message);
   const content = parts.flatMap((/** @type {any} */ part) => {
     const { providerMetadata, providerReference, filename } = part;
     const mark = (providerMetadata ?? providerReference) && marked({ providerMetadata, providerReference });
@@ -28,13 +37,26 @@ export function fromQuestion(message) {
     if (part.type !== "file") return [];
     const [prefix] = /^data:[^,]*;base64,/.exec(part.url) ?? [""];
     const source = { type: prefix ? "data" : "url", value: part.url.slice(prefix.length), mimeType: part.mediaType };
-    return [{ type: /^(image|audio|video)\//.exec(part.mediaType)?.[1] ?? "document", source, metadata: filename ? { filename, ...mark } : mark }];
+    return [
+      {
+        type: /^(image|audio|video)\//.exec(part.mediaType)?.[1] ?? "document",
+        source,
+        metadata: filename ? { filename, ...mark } : mark,
+      },
+    ];
   });
   const isText = role !== "user" || (content.length === 1 && content[0].type === "text");
-  const providerMetadata = isText ? parts.find((/** @type {any} */ part) => part.type === "text" && part.providerMetadata)?.providerMetadata : undefined;
+  const providerMetadata = isText
+    ? parts.find((/** @type {any} */ part) => part.type === "text" && part.providerMetadata)?.providerMetadata
+    : undefined;
   return {
-    id, role, content: isText ? content.map((/** @type {any} */ { text }) => text).join("") : content,
-    metadata: (answerId ?? metadata ?? providerMetadata) === undefined ? undefined : marked({ metadata, providerMetadata, answerId }),
+    id,
+    role,
+    content: isText ? content.map((/** @type {any} */ { text }) => text).join("") : content,
+    metadata:
+      (answerId ?? metadata ?? providerMetadata) === undefined
+        ? undefined
+        : marked({ metadata, providerMetadata, answerId }),
   };
 }
 
@@ -45,8 +67,13 @@ function fromAnswer({ id: answer, parts, metadata }) {
     const { type, text, providerMetadata, citations, toolCallId } = part;
     if (type === "step-start") steps++;
     if (type === "step-start" || part.state === "input-streaming") return [];
-    const id = `${answer}-${index}`, place = { step: `${answer}-${steps}`, index };
-    const message = { id, role: "assistant", metadata: marked({ ...place, answer, metadata, providerMetadata, citations }) };
+    const id = `${answer}-${index}`,
+      place = { step: `${answer}-${steps}`, index };
+    const message = {
+      id,
+      role: "assistant",
+      metadata: marked({ ...place, answer, metadata, providerMetadata, citations }),
+    };
     if (type === "text") return [{ ...message, content: text }];
     if (type === "reasoning") return [{ ...message, role: "reasoning", content: text }];
     if (toolCallId === undefined) return [{ ...message, role: "activity", activityType: type, content: part }];
@@ -58,8 +85,27 @@ function fromAnswer({ id: answer, parts, metadata }) {
  * @param {any} part
  * @param {import("./marks.js").Mark} place
  */
-function callOf({ type, toolCallId: id, toolName: name = type.slice("tool-".length), input, callProviderMetadata, providerExecuted, title, toolMetadata }, place) {
-  const mark = { ...place, providerMetadata: callProviderMetadata, providerExecuted, dynamic: type === "dynamic-tool" || undefined, title, toolMetadata };
+function callOf(
+  {
+    type,
+    toolCallId: id,
+    toolName: name = type.slice("tool-".length),
+    input,
+    callProviderMetadata,
+    providerExecuted,
+    title,
+    toolMetadata,
+  },
+  place,
+) {
+  const mark = {
+    ...place,
+    providerMetadata: callProviderMetadata,
+    providerExecuted,
+    dynamic: type === "dynamic-tool" || undefined,
+    title,
+    toolMetadata,
+  };
   return { id, type: "function", function: { name, arguments: JSON.stringify(input ?? {}) }, metadata: marked(mark) };
 }
 
@@ -70,10 +116,16 @@ function callOf({ type, toolCallId: id, toolName: name = type.slice("tool-".leng
  */
 export function resultOf({ toolCallId, state, output, errorText, approval, resultProviderMetadata: providerMetadata }) {
   const message = (/** @type {unknown} */ value, /** @type {Record<string, unknown> | undefined} */ outcome) => {
-    const { messageId: id, content, metadata } = resultEvent(toolCallId, value, providerMetadata ? { ...outcome, ...marked({ providerMetadata }) } : outcome);
+    const {
+      messageId: id,
+      content,
+      metadata,
+    } = resultEvent(toolCallId, value, providerMetadata ? { ...outcome, ...marked({ providerMetadata }) } : outcome);
     return [{ id, role: "tool", toolCallId, content, metadata }];
   };
   if (state === "output-available") return message(output, outputMetadata(output));
   if (state === "output-error") return message(errorText, { failed: true });
-  return state === "output-denied" || (approval && approval.approved !== true) ? message({ status: "denied", reason: approval?.reason }, { denied: true }) : [];
+  return state === "output-denied" || (approval && approval.approved !== true)
+    ? message({ status: "denied", reason: approval?.reason }, { denied: true })
+    : [];
 }

@@ -20,14 +20,16 @@ export function errorChunk({ message, code }) {
  * @returns {Hide}
  */
 export function hiding({ sendReasoning, sendSources, onError, redactToolErrors }) {
-  const showsReasoning = flagOf("sendReasoning", sendReasoning ?? true), showsSources = flagOf("sendSources", sendSources ?? true);
+  const showsReasoning = flagOf("sendReasoning", sendReasoning ?? true),
+    showsSources = flagOf("sendSources", sendSources ?? true);
   const redacts = flagOf("redactToolErrors", redactToolErrors ?? Boolean(onError));
   return (piece) => {
     const { type, errorText } = piece;
     if ((!showsReasoning && type.startsWith("reasoning")) || (!showsSources && type.startsWith("source-"))) return [];
     const shown = showsReasoning ? piece : withoutLooseIds(piece);
     if (errorText === undefined || !(type === "error" ? onError : redacts)) return [shown];
-    const code = codes.get(piece), error = Object.assign(new Error(errorText), code !== undefined && { code });
+    const code = codes.get(piece),
+      error = Object.assign(new Error(errorText), code !== undefined && { code });
     return [{ ...shown, errorText: onError?.(error) ?? "An error occurred." }];
   };
 }
@@ -35,6 +37,7 @@ export function hiding({ sendReasoning, sendSources, onError, redactToolErrors }
 /** After a purge, the model gets the answer as the app has saved it. @param {any} piece */
 function withoutLooseIds(piece) {
   const copy = { ...piece };
-  for (const name of ["providerMetadata", "callProviderMetadata", "resultProviderMetadata"]) copy[name] &&= withoutItemIds(copy[name]);
+  for (const name of ["providerMetadata", "callProviderMetadata", "resultProviderMetadata"])
+    copy[name] &&= withoutItemIds(copy[name]);
   return copy;
 }

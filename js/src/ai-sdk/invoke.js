@@ -9,7 +9,15 @@ import { flagOf } from "../options/checks.js";
 import { refuseMistakes } from "../options/names.js";
 import { scopeOf, stepsMember } from "../steps/scope.js";
 import { checkApprovals, withRealApprovals } from "./approvals.js";
-import { checkGivenCall, endOfReply, expectCalls, idIn, isApprovedIn, promptOf, withCallAsShown } from "./approved-calls.js";
+import {
+  checkGivenCall,
+  endOfReply,
+  expectCalls,
+  idIn,
+  isApprovedIn,
+  promptOf,
+  withCallAsShown,
+} from "./approved-calls.js";
 import { EditedCalls } from "./edited-calls.js";
 import { Loop } from "./loop.js";
 import { durableModel, silentModel } from "./model.js";
@@ -29,41 +37,60 @@ const invoking = new WeakSet();
  */
 export async function invoke(run, agent, given = {}) {
   const {
-    noRepeat = [], allowUntrustedInstructions, allowUntrustedEdits, steer, approvalsNeed, toolTimeoutMs,
-    storeInstructions, ...options
+    noRepeat = [],
+    allowUntrustedInstructions,
+    allowUntrustedEdits,
+    steer,
+    approvalsNeed,
+    toolTimeoutMs,
+    storeInstructions,
+    ...options
   } = given;
   const loop = new Loop(scopeOf(run), { approvalsNeed, toolTimeoutMs, storeInstructions });
   const steering = new Steering(run, loop, { steer, allowUntrustedInstructions });
-  if (typeof agent !== "function" && !(agent?.settings && agent.stream)) throw new TypeError("invoke: give streamText or a ToolLoopAgent");
-  if (typeof agent !== "function" && !agent.version) throw new TypeError("invoke: this agent is from an old version of the package ai. Install version 7");
+  if (typeof agent !== "function" && !(agent?.settings && agent.stream))
+    throw new TypeError("invoke: give streamText or a ToolLoopAgent");
+  if (typeof agent !== "function" && !agent.version)
+    throw new TypeError("invoke: this agent is from an old version of the package ai. Install version 7");
   if (agent.name === "generateText") throw new TypeError("invoke: give streamText instead of generateText");
   refuseMistakes("invoke of the AI SDK", given);
   refuseUnrecorded(options);
   if (loop.scope.isStopped) await loop.scope.ready();
-  if (invoking.has(run[stepsMember])) throw new TypeError("invoke: another invoke of this run has not ended. Inside a tool, call the AI SDK directly");
+  if (invoking.has(run[stepsMember]))
+    throw new TypeError("invoke: another invoke of this run has not ended. Inside a tool, call the AI SDK directly");
   invoking.add(run[stepsMember]);
   const letGo = loop.scope.keepRun();
   try {
     await loop.scope.ready();
-    for (const name of ["messages", "prompt"]) if (Array.isArray(options[name])) options[name] = forModel(options[name], allowUntrustedInstructions);
+    for (const name of ["messages", "prompt"])
+      if (Array.isArray(options[name])) options[name] = forModel(options[name], allowUntrustedInstructions);
     /** @type {ReturnType<typeof run.history> | undefined} */
     let read;
     const history = () => (read ??= run[stepsMember].approved.historyOf(run));
-    const approved = await approvedCallsOf(run, history), own = [options.messages, options.prompt].find(Array.isArray) ?? [];
+    const approved = await approvedCallsOf(run, history),
+      own = [options.messages, options.prompt].find(Array.isArray) ?? [];
     const due = approved.filter((call) => !loop.scope.executions.has(idIn(own, call)));
     for (const call of due) checkGivenCall(run[stepsMember].approved, call, own);
     if (options.messages === undefined && options.prompt === undefined) {
       const { messages, interrupts } = withNewestAnswers(await history(), run.runId);
       const conversation = { messages: [...messages, ...steering.taken], interrupts }; // an earlier `invoke` of this run can have taken some
       const denied = passedOver(conversation);
-      const decided = interrupts.filter(({ byRunId }) => byRunId === run.runId).map(({ interrupt }) => interrupt.toolCallId);
-      options.messages = await promptOf(run[stepsMember].approved, approved, conversation, { tools: options.tools ?? agent.tools, allowUntrustedInstructions });
-      loop.isIdle = onlyClosesOlder(conversation, run.runId, await run[stepsMember].decisions()) && (await loop.scope.changed("runlog.idle"));
+      const decided = interrupts
+        .filter(({ byRunId }) => byRunId === run.runId)
+        .map(({ interrupt }) => interrupt.toolCallId);
+      options.messages = await promptOf(run[stepsMember].approved, approved, conversation, {
+        tools: options.tools ?? agent.tools,
+        allowUntrustedInstructions,
+      });
+      loop.isIdle =
+        onlyClosesOlder(conversation, run.runId, await run[stepsMember].decisions()) &&
+        (await loop.scope.changed("runlog.idle"));
       for (const toolCallId of denied) loop.deny(toolCallId);
       loop.takenIds = new Set(openCallIds(messages, [...denied, ...decided]));
     }
     for (const name of ["messages", "prompt"].filter((name) => Array.isArray(options[name]))) {
-      const messages = approved.reduce(withCallAsShown, [...options[name]]), end = endOfReply(messages);
+      const messages = approved.reduce(withCallAsShown, [...options[name]]),
+        end = endOfReply(messages);
       loop.steps.approvedIds = new Set(approved.map((call) => idIn(messages, call)));
       const hidesApproval = end < messages.length && approved.some((call) => isApprovedIn(messages, call));
       if (hidesApproval && (await loop.scope.changed("runlog.approved"))) steering.held = messages.splice(end);
@@ -79,7 +106,9 @@ export async function invoke(run, agent, given = {}) {
       return withSteps(loop, steering, edited, noRepeat, notesOf(run[stepsMember], history, steering));
     });
     await loop.steps.run(() => loop.follow(result.fullStream));
-    loop.scope.answerWith(result, () => ((options.output ?? agent.settings?.output) && !loop.isIdle ? result.output : result.text));
+    loop.scope.answerWith(result, () =>
+      (options.output ?? agent.settings?.output) && !loop.isIdle ? result.output : result.text,
+    );
     return result;
   } finally {
     invoking.delete(run[stepsMember]);
@@ -94,10 +123,16 @@ export async function invoke(run, agent, given = {}) {
  * @param {() => Promise<History>} readHistory
  */
 async function approvedCallsOf(run, readHistory) {
-  const { runId } = run, steps = /** @type {Steps} */ (run[stepsMember]), resume = await steps.decisions();
+  const { runId } = run,
+    steps = /** @type {Steps} */ (run[stepsMember]),
+    resume = await steps.decisions();
   const history = resume.length > 0 && (await readHistory().catch(fallback(undefined, "forbidden"))); // a ticket can be for one run
   if (!history) return [];
-  return steps.approved.find(withNewestAnswers(history, runId), { runId, resume }, { isYes: (payload) => payload?.approved === true });
+  return steps.approved.find(
+    withNewestAnswers(history, runId),
+    { runId, resume },
+    { isYes: (payload) => payload?.approved === true },
+  );
 }
 
 /**
@@ -122,7 +157,8 @@ function followTimeouts(loop, signal, timeout) {
  * @returns {(prompt: any[], model: any) => Promise<any[]>}
  */
 function notesOf(steps, history, { taken }) {
-  const rejected = new Map(), originals = new WeakMap(); // the SDK keeps the messages of the step before
+  const rejected = new Map(),
+    originals = new WeakMap(); // the SDK keeps the messages of the step before
   return async (given, { modelId }) => {
     const prompt = given.map((message) => originals.get(message) ?? message);
     if (prompt.flatMap(attachmentsOf).length === 0) return prompt;
@@ -150,12 +186,19 @@ async function start(agent, options, change) {
 
 /** @param {any} options */
 function refuseUnrecorded(options) {
-  for (const [name, advice] of [["experimental_transform", ""], ["experimental_steering", ". Use steer: true"]]) {
-    if (options[name]) throw new TypeError(`invoke: ${name} is not supported, because the log would not show what it does${advice}`);
+  for (const [name, advice] of [
+    ["experimental_transform", ""],
+    ["experimental_steering", ". Use steer: true"],
+  ]) {
+    if (options[name])
+      throw new TypeError(`invoke: ${name} is not supported, because the log would not show what it does${advice}`);
   }
   for (const caller of Object.values(options.experimental_toolCallers ?? {}).flat()) {
     const tool = options.tools?.[caller];
-    if (tool && tool.type !== "provider") throw new TypeError(`invoke: the tool ${caller} cannot call other tools, because a new host would repeat these calls`);
+    if (tool && tool.type !== "provider")
+      throw new TypeError(
+        `invoke: the tool ${caller} cannot call other tools, because a new host would repeat these calls`,
+      );
   }
 }
 
@@ -181,7 +224,11 @@ function withSteps(loop, steering, options, noRepeat, noted) {
   const repair = repairToolCall && durableRepair(loop, repairToolCall);
   return {
     ...rest,
-    tools: tools && Object.fromEntries(Object.entries(tools).map(([name, tool]) => [name, durableTool(loop, name, tool, !noRepeat.includes(name))])),
+    tools:
+      tools &&
+      Object.fromEntries(
+        Object.entries(tools).map(([name, tool]) => [name, durableTool(loop, name, tool, !noRepeat.includes(name))]),
+      ),
     repairToolCall: repair,
     experimental_repairToolCall: repair,
     async prepareStep(/** @type {any} */ step) {
@@ -191,8 +238,13 @@ function withSteps(loop, steering, options, noRepeat, noted) {
       const prepared = await prepareStep?.({ ...step, messages: await noted(messages, step.model) });
       watch(loop, step, prepared);
       const model = prepared?.model ?? step.model; // here the SDK has turned the name of a model into the model
-      if (typeof model === "string") throw new TypeError("invoke: prepareStep must return a model, not its name. Use gateway(name)");
-      return { ...prepared, messages: await noted(prepared?.messages ?? messages, model), model: durableModel(loop, model) };
+      if (typeof model === "string")
+        throw new TypeError("invoke: prepareStep must return a model, not its name. Use gateway(name)");
+      return {
+        ...prepared,
+        messages: await noted(prepared?.messages ?? messages, model),
+        model: durableModel(loop, model),
+      };
     },
   };
 }
@@ -204,7 +256,9 @@ function withSteps(loop, steering, options, noRepeat, noted) {
  */
 function watch({ context }, ...sources) {
   for (const source of sources) {
-    for (const [tool, object] of Object.entries(source?.toolsContext ?? {})) context.objects[`toolsContext.${tool}`] = object;
-    for (const name of ["runtimeContext", "experimental_context"]) if (source?.[name] !== undefined) context.objects[name] = source[name];
+    for (const [tool, object] of Object.entries(source?.toolsContext ?? {}))
+      context.objects[`toolsContext.${tool}`] = object;
+    for (const name of ["runtimeContext", "experimental_context"])
+      if (source?.[name] !== undefined) context.objects[name] = source[name];
   }
 }

@@ -30,7 +30,8 @@ export class Loaded {
     const page = this.#page;
     let branch = await readBranch(this.#nodes, thread, { ...options, page });
     // Another tab can have asked again for the turn before this part.
-    if (page?.from && branch.messages.length === 0) branch = await readBranch(this.#nodes, thread, { ...options, page: { turns: page.turns } });
+    if (page?.from && branch.messages.length === 0)
+      branch = await readBranch(this.#nodes, thread, { ...options, page: { turns: page.turns } });
     if (page === this.#page && options?.runId === undefined) this.#beginAt(branch.nextCursor);
     return branch;
   }
@@ -41,7 +42,10 @@ export class Loaded {
    * @param {Init} init
    */
   async extend(thread, init) {
-    const older = await readBranch(this.#nodes, thread, { ...init, page: this.#page && { turns: this.#page.turns, before: this.#page.from } });
+    const older = await readBranch(this.#nodes, thread, {
+      ...init,
+      page: this.#page && { turns: this.#page.turns, before: this.#page.from },
+    });
     this.#beginAt(older.nextCursor);
     return older;
   }

@@ -53,10 +53,22 @@ export class Loop {
   changeOf({ toolCallId, toolName, input }, more) {
     const { parts, calls } = this.answer;
     const made = parts.find((part) => part.type === "tool-call" && part.toolCallId === toolCallId);
-    const [before, after] = [made?.input.trim() || "{}", input].map((text) => (parsed(text) === undefined ? text : canonical(parsed(text))));
+    const [before, after] = [made?.input.trim() || "{}", input].map((text) =>
+      parsed(text) === undefined ? text : canonical(parsed(text)),
+    );
     if (!made || (made.toolName === toolName && before === after)) return [];
-    const mark = { ...markOf(calls[toolCallId]), dynamic: this.tools?.[toolName]?.type === "dynamic" || undefined, ...more };
-    return callEvents({ ...calls[toolCallId], metadata: marked(mark), toolCallId, toolCallName: toolName, args: input });
+    const mark = {
+      ...markOf(calls[toolCallId]),
+      dynamic: this.tools?.[toolName]?.type === "dynamic" || undefined,
+      ...more,
+    };
+    return callEvents({
+      ...calls[toolCallId],
+      metadata: marked(mark),
+      toolCallId,
+      toolCallName: toolName,
+      args: input,
+    });
   }
 
   /**
@@ -81,7 +93,8 @@ export class Loop {
     }
     await this.resultsStored;
     if (errors.length > 0) throw errors[0];
-    for (const interrupt of this.#approvals.values()) this.scope.note({ interrupt: restricted(interrupt, this.#needs) });
+    for (const interrupt of this.#approvals.values())
+      this.scope.note({ interrupt: restricted(interrupt, this.#needs) });
   }
 
   /** @param {any} part */
@@ -100,11 +113,17 @@ export class Loop {
         return this.deny(toolCallId);
       case "tool-error":
       case "tool-result": // no step has answered an invalid call, or a call of a tool that the SDK has itself, such as toolSearch
-        if (part.providerExecuted || part.preliminary || this.executed.delete(toolCallId)) return this.#open.delete(toolCallId);
-        return part.type === "tool-error" ? this.#store(toolCallId, textOf(part.error), { failed: true }) : this.#store(toolCallId, part.output, outputMetadata(part.output));
+        if (part.providerExecuted || part.preliminary || this.executed.delete(toolCallId))
+          return this.#open.delete(toolCallId);
+        return part.type === "tool-error"
+          ? this.#store(toolCallId, textOf(part.error), { failed: true })
+          : this.#store(toolCallId, part.output, outputMetadata(part.output));
       case "finish-step": // the SDK runs no tool of an answer that a limit or a filter has cut off
         for (const [id, name] of this.#open) {
-          if (this.tools?.[name]?.execute) this.#store(id, `The tool did not run, because the answer ended with "${part.finishReason}".`, { failed: true });
+          if (this.tools?.[name]?.execute)
+            this.#store(id, `The tool did not run, because the answer ended with "${part.finishReason}".`, {
+              failed: true,
+            });
         }
         return this.#open.clear();
       case "finish":
@@ -119,7 +138,9 @@ export class Loop {
    */
   #store(toolCallId, value, metadata) {
     this.#open.delete(toolCallId);
-    const stored = this.steps.step(`result:${toolCallId}`, (attempt) => attempt.emit(resultEvent(toolCallId, value, metadata)));
+    const stored = this.steps.step(`result:${toolCallId}`, (attempt) =>
+      attempt.emit(resultEvent(toolCallId, value, metadata)),
+    );
     this.resultsStored = Promise.allSettled([this.resultsStored, stored]); // the log refuses it only if the call has a result
   }
 }
@@ -129,5 +150,9 @@ export class Loop {
  * @param {any} request
  */
 const interruptFor = ({ approvalId, toolCall: { toolCallId, input }, reason, signature }) => ({
-  id: approvalId, reason: "tool_approval", toolCallId, message: reason, metadata: marked({ signature, input: JSON.parse(encode(input).json) }),
+  id: approvalId,
+  reason: "tool_approval",
+  toolCallId,
+  message: reason,
+  metadata: marked({ signature, input: JSON.parse(encode(input).json) }),
 });

@@ -44,13 +44,17 @@ export function withoutItemIds(providerMetadata) {
 }
 
 /** isPart reports whether the content of an activity is a part of a UI message. The durable fetch stores sources and files without a mark. @param {any} activity */
-export const isPart = (activity) => markOf(activity).step !== undefined || (activity.content?.type === activity.activityType && /^(file|source-url|source-document)$/.test(activity.activityType));
+export const isPart = (activity) =>
+  markOf(activity).step !== undefined ||
+  (activity.content?.type === activity.activityType &&
+    /^(file|source-url|source-document)$/.test(activity.activityType));
 
 /**
  * outputMetadata marks a result that is a string, if a reader could take it for JSON.
  * @param {unknown} output
  */
-export const outputMetadata = (output) => (typeof output === "string" && parsed(output) !== undefined ? { "runlog.text": true } : undefined);
+export const outputMetadata = (output) =>
+  typeof output === "string" && parsed(output) !== undefined ? { "runlog.text": true } : undefined;
 
 /**
  * resultState returns what a tool message or a TOOL_CALL_RESULT means for the part of its call.
@@ -60,7 +64,8 @@ export const outputMetadata = (output) => (typeof output === "string" && parsed(
 export function resultState({ content, metadata, error }) {
   if (metadata?.denied) return { state: "output-denied" };
   if (typeof error === "string") return { state: "output-error", errorText: error };
-  if (metadata?.failed || metadata?.interrupted) return { state: "output-error", errorText: typeof content === "string" ? content : JSON.stringify(content) };
+  if (metadata?.failed || metadata?.interrupted)
+    return { state: "output-error", errorText: typeof content === "string" ? content : JSON.stringify(content) };
   const output = typeof content === "string" && !metadata?.["runlog.text"] ? parsed(content) : undefined;
   return { state: "output-available", output: output === undefined ? content : output };
 }

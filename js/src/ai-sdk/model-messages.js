@@ -18,15 +18,30 @@ export async function toModelMessages(history, options) {
   const { tools, allowUntrustedInstructions } = checkOptions("toModelMessages", options);
   const { messages: all, interrupts } = Array.isArray(history) ? { messages: history, interrupts: [] } : history;
   const prompt = new Prompt(all, tools);
-  const converted = toUIMessages({ messages: forModel(all, allowUntrustedInstructions).map(withPlainCalls), interrupts });
+  const converted = toUIMessages({
+    messages: forModel(all, allowUntrustedInstructions).map(withPlainCalls),
+    interrupts,
+  });
   for (const message of converted) {
     const { role, parts } = message;
-    if (role === "system") prompt.add(defined({ role, content: parts.map((/** @type {any} */ { text }) => text ?? "").join(""), providerOptions: parts[0]?.providerMetadata }));
-    if (role === "user") prompt.add({ role, content: (message === converted.at(-1) ? parts : parts.map(readable)).flatMap(contentOf) });
+    if (role === "system")
+      prompt.add(
+        defined({
+          role,
+          content: parts.map((/** @type {any} */ { text }) => text ?? "").join(""),
+          providerOptions: parts[0]?.providerMetadata,
+        }),
+      );
+    if (role === "user")
+      prompt.add({ role, content: (message === converted.at(-1) ? parts : parts.map(readable)).flatMap(contentOf) });
     if (role === "assistant") await prompt.addAnswer(parts);
   }
   const hasLostReasoning = hasSummary(all) && !all.some(({ metadata }) => metadata?.["runlog.keepsReasoning"]);
-  const messages = prompt.messages().map((message) => (message.role === "system" ? message : { ...message, content: message.content.map(withoutRole) }));
+  const messages = prompt
+    .messages()
+    .map((message) =>
+      message.role === "system" ? message : { ...message, content: message.content.map(withoutRole) },
+    );
   return hasLostReasoning ? messages.map(withoutLooseIds) : messages;
 }
 
@@ -47,12 +62,20 @@ function withoutRole(part) {
  */
 function withoutLooseIds(message) {
   if (message.role !== "assistant" || message.content.some(({ type }) => type === "reasoning")) return message;
-  const content = message.content.map((part) => (part.providerOptions ? { ...part, providerOptions: withoutItemIds(part.providerOptions) } : part));
+  const content = message.content.map((part) =>
+    part.providerOptions ? { ...part, providerOptions: withoutItemIds(part.providerOptions) } : part,
+  );
   return { ...message, content };
 }
 
 /** The built-in tools of the durable fetch do not have the form that the SDK's providers expect of theirs. @param {any} message */
-const withPlainCalls = (message) => ({ ...message, toolCalls: message.toolCalls?.map((/** @type {any} */ call) => ({ ...call, metadata: { ...call.metadata, providerTool: undefined } })) });
+const withPlainCalls = (message) => ({
+  ...message,
+  toolCalls: message.toolCalls?.map((/** @type {any} */ call) => ({
+    ...call,
+    metadata: { ...call.metadata, providerTool: undefined },
+  })),
+});
 
 /**
  * @typedef {Array<{ place: number, part: object }>} Content the parts of a message, which `place` sorts
@@ -75,7 +98,9 @@ class Prompt {
    * @param {Record<string, any> | undefined} tools
    */
   constructor(logged, tools) {
-    this.#results = new Map(logged.map((message, arrival) => [message.toolCallId, { metadata: message.metadata, arrival }]));
+    this.#results = new Map(
+      logged.map((message, arrival) => [message.toolCallId, { metadata: message.metadata, arrival }]),
+    );
     this.#tools = tools;
   }
 
@@ -104,10 +129,19 @@ class Prompt {
   }
 
   messages() {
-    for (const { step, otherwise, ...result } of this.#provided) (this.#turns.get(step) ?? otherwise).assistant.push(result);
-    const sorted = (/** @type {Content} */ content) => content.sort((a, b) => a.place - b.place).map(({ part }) => part);
+    for (const { step, otherwise, ...result } of this.#provided)
+      (this.#turns.get(step) ?? otherwise).assistant.push(result);
+    const sorted = (/** @type {Content} */ content) =>
+      content.sort((a, b) => a.place - b.place).map(({ part }) => part);
     return this.#entries
-      .flatMap((entry) => ("message" in entry ? [entry.message] : [{ role: "assistant", content: sorted(entry.assistant) }, { role: "tool", content: sorted(entry.tool) }]))
+      .flatMap((entry) =>
+        "message" in entry
+          ? [entry.message]
+          : [
+              { role: "assistant", content: sorted(entry.assistant) },
+              { role: "tool", content: sorted(entry.tool) },
+            ],
+      )
       .filter(({ content }) => content.length > 0);
   }
 
@@ -118,18 +152,51 @@ class Prompt {
    * @param {Turn} last
    */
   async #addCall({ assistant, tool }, place, part, last) {
-    const { toolCallId, toolName = part.type.slice("tool-".length), state, approval, providerExecuted, callProviderMetadata } = part;
+    const {
+      toolCallId,
+      toolName = part.type.slice("tool-".length),
+      state,
+      approval,
+      providerExecuted,
+      callProviderMetadata,
+    } = part;
     const input = state === "output-error" && typeof part.input !== "object" ? {} : part.input;
-    assistant.push({ place, part: defined({ type: "tool-call", toolCallId, toolName, input, providerExecuted, providerOptions: callProviderMetadata }) });
+    assistant.push({
+      place,
+      part: defined({
+        type: "tool-call",
+        toolCallId,
+        toolName,
+        input,
+        providerExecuted,
+        providerOptions: callProviderMetadata,
+      }),
+    });
     if (state === "approval-responded" || (providerExecuted && approval?.approved !== undefined)) {
       const { id: approvalId, approved, reason, signature, inputSchemaInput } = approval;
-      assistant.push({ place, part: defined({ type: "tool-approval-request", approvalId, toolCallId, signature, inputSchemaInput }) });
-      tool.push({ place: 0, part: defined({ type: "tool-approval-response", approvalId, approved, reason, providerExecuted }) });
+      assistant.push({
+        place,
+        part: defined({ type: "tool-approval-request", approvalId, toolCallId, signature, inputSchemaInput }),
+      });
+      tool.push({
+        place: 0,
+        part: defined({ type: "tool-approval-response", approvalId, approved, reason, providerExecuted }),
+      });
     }
-    if (providerExecuted ? state !== "output-available" && state !== "output-error" : state === "approval-responded") return;
+    if (providerExecuted ? state !== "output-available" && state !== "output-error" : state === "approval-responded")
+      return;
     const { metadata, arrival = 0 } = this.#results.get(toolCallId) ?? {};
-    const output = await outputOf({ ...part, output: decode(part.output, metadata?.[typesKey]) }, this.#tools?.[toolName]);
-    const result = defined({ type: "tool-result", toolCallId, toolName, output, providerOptions: part.resultProviderMetadata ?? callProviderMetadata });
+    const output = await outputOf(
+      { ...part, output: decode(part.output, metadata?.[typesKey]) },
+      this.#tools?.[toolName],
+    );
+    const result = defined({
+      type: "tool-result",
+      toolCallId,
+      toolName,
+      output,
+      providerOptions: part.resultProviderMetadata ?? callProviderMetadata,
+    });
     const { step, index = 0 } = markOf({ metadata });
     if (!providerExecuted) tool.push({ place: placeOfResult(part, arrival), part: result });
     else if (step === undefined) assistant.push({ place, part: result });
@@ -159,9 +226,27 @@ const readable = (part) => (part.type !== "file" || part.providerReference || UR
  * @param {any} part
  * @returns {object[]}
  */
-function contentOf({ type, text, url, mediaType, filename, kind, providerReference: reference, providerMetadata: providerOptions }) {
+function contentOf({
+  type,
+  text,
+  url,
+  mediaType,
+  filename,
+  kind,
+  providerReference: reference,
+  providerMetadata: providerOptions,
+}) {
   if (type === "text" || type === "reasoning") return [defined({ type, text, providerOptions })];
-  if (type === "file" || type === "reasoning-file") return [defined({ type, data: reference ? { type: "reference", reference } : new URL(url), mediaType, filename, providerOptions })];
+  if (type === "file" || type === "reasoning-file")
+    return [
+      defined({
+        type,
+        data: reference ? { type: "reference", reference } : new URL(url),
+        mediaType,
+        filename,
+        providerOptions,
+      }),
+    ];
   return type === "custom" ? [defined({ type, kind, providerOptions })] : [];
 }
 
@@ -172,9 +257,16 @@ function contentOf({ type, text, url, mediaType, filename, kind, providerReferen
 function outputOf({ state, toolCallId, input, output, errorText, approval, providerExecuted }, tool) {
   if (state === "output-denied") return defined({ type: "execution-denied", reason: approval.reason });
   if (state === "output-error") return { type: providerExecuted ? "error-json" : "error-text", value: errorText };
-  if (state !== "output-available") return { type: "error-text", value: "This call has no result. It may have had an effect." };
-  return tool?.toModelOutput?.({ toolCallId, input, output }) ?? { type: typeof output === "string" ? "text" : "json", value: asJson(output) };
+  if (state !== "output-available")
+    return { type: "error-text", value: "This call has no result. It may have had an effect." };
+  return (
+    tool?.toModelOutput?.({ toolCallId, input, output }) ?? {
+      type: typeof output === "string" ? "text" : "json",
+      value: asJson(output),
+    }
+  );
 }
 
 /** asJson converts an output as the SDK does. A BigInt would fail each later run of the thread, so it becomes a string. @param {unknown} output */
-const asJson = (output) => JSON.parse(JSON.stringify(output ?? null, (_, value) => (typeof value === "bigint" ? String(value) : value)));
+const asJson = (output) =>
+  JSON.parse(JSON.stringify(output ?? null, (_, value) => (typeof value === "bigint" ? String(value) : value)));

@@ -14,7 +14,9 @@ import { Answer, recall } from "./answer.js";
 export function durableModel(loop, model) {
   const { specificationVersion, provider, modelId } = model;
   return {
-    specificationVersion, provider, modelId,
+    specificationVersion,
+    provider,
+    modelId,
     get supportedUrls() {
       return model.supportedUrls;
     },
@@ -71,11 +73,14 @@ class ModelCall {
   start() {
     return new Promise((respond, reject) => {
       this.#respond = respond;
-      this.#answer().then(() => this.#close(), (error) => {
-        if (!this.#out) return reject(error);
-        this.#pass({ type: "error", error });
-        this.#close();
-      });
+      this.#answer().then(
+        () => this.#close(),
+        (error) => {
+          if (!this.#out) return reject(error);
+          this.#pass({ type: "error", error });
+          this.#close();
+        },
+      );
     });
   }
 
@@ -88,10 +93,15 @@ class ModelCall {
 
   async #recorded() {
     await this.#loop.resultsStored;
-    const tokens = (/** @type {Recorded} */ { parts = [] }) => parts.flatMap(({ type, usage }) => (type === "finish" ? usageOf(this.#model, usage) : []));
+    const tokens = (/** @type {Recorded} */ { parts = [] }) =>
+      parts.flatMap(({ type, usage }) => (type === "finish" ? usageOf(this.#model, usage) : []));
     for (;;) {
       try {
-        return await this.#loop.steps.model((attempt) => this.#ask(attempt), { recall, streams: true, usageOf: tokens });
+        return await this.#loop.steps.model((attempt) => this.#ask(attempt), {
+          recall,
+          streams: true,
+          usageOf: tokens,
+        });
       } catch (error) {
         if (!(error instanceof StepFailed)) throw error;
         if (this.#asked) throw thrownIn(error); // the SDK decides about a retry from the provider's own error
@@ -107,13 +117,17 @@ class ModelCall {
     abortSignal.throwIfAborted();
     attempt.usage = [usageOf(this.#model)];
     attempt.mark = await markOf(this.#options.prompt, this.#model.modelId);
-    if (this.#loop.steps.storesInstructions) await attempt.storeInstructions({ model: this.#model.modelId, ...this.#options });
-    const { stream, ...response } = await unlessAborted(Promise.resolve(this.#model.doStream({ ...this.#options, prompt: withNumberedCalls(this.#options.prompt) })), abortSignal);
+    if (this.#loop.steps.storesInstructions)
+      await attempt.storeInstructions({ model: this.#model.modelId, ...this.#options });
+    const { stream, ...response } = await unlessAborted(
+      Promise.resolve(this.#model.doStream({ ...this.#options, prompt: withNumberedCalls(this.#options.prompt) })),
+      abortSignal,
+    );
     const reader = (this.#reader = stream.getReader());
     const answer = new Answer(attempt, this.#loop.tools, this.#loop.takenIds);
     this.#open(response);
     try {
-      for (let next; !(next = await reader.read()).done; ) {
+      for (let next; !(next = await reader.read()).done;) {
         const { type, error, usage } = next.value;
         if (type === "finish") attempt.usage = [usageOf(this.#model, usage)];
         if (type === "error") {
@@ -159,9 +173,15 @@ class ModelCall {
  * @param {any} part
  */
 async function withShortId(part) {
-  const member = "toolCallId" in part ? "toolCallId" : "id", callId = part[member], short = await shortIdOf(callId);
+  const member = "toolCallId" in part ? "toolCallId" : "id",
+    callId = part[member],
+    short = await shortIdOf(callId);
   if (!short) return part;
-  return { ...part, [member]: short, ...(part.type === "tool-call" && { providerMetadata: { ...part.providerMetadata, runlog: { callId } } }) };
+  return {
+    ...part,
+    [member]: short,
+    ...(part.type === "tool-call" && { providerMetadata: { ...part.providerMetadata, runlog: { callId } } }),
+  };
 }
 
 /** @param {any[]} prompt */
@@ -171,9 +191,15 @@ function withNumberedCalls(prompt) {
     if (!part.toolCallId) return part;
     const { runlog, ...others } = part.providerOptions ?? {};
     const toolCallId = part.type === "tool-call" ? ofCall(part.toolCallId, runlog?.callId) : ofResult(part.toolCallId);
-    return { ...part, toolCallId, ...(runlog && { providerOptions: Object.keys(others).length > 0 ? others : undefined }) };
+    return {
+      ...part,
+      toolCallId,
+      ...(runlog && { providerOptions: Object.keys(others).length > 0 ? others : undefined }),
+    };
   };
-  return prompt.map((message) => (Array.isArray(message.content) ? { ...message, content: message.content.map(numbered) } : message));
+  return prompt.map((message) =>
+    Array.isArray(message.content) ? { ...message, content: message.content.map(numbered) } : message,
+  );
 }
 
 /**
@@ -183,7 +209,7 @@ function withNumberedCalls(prompt) {
 async function finishAfterError(reader) {
   const timer = setTimeout(() => reader.cancel().catch(() => {}), 250);
   try {
-    for (let next; !(next = await reader.read()).done; ) if (next.value.type === "finish") return next.value;
+    for (let next; !(next = await reader.read()).done;) if (next.value.type === "finish") return next.value;
   } catch {
     // the first error counts
   } finally {
@@ -198,9 +224,14 @@ async function finishAfterError(reader) {
  */
 function usageOf({ provider, modelId }, usage) {
   const { inputTokens: input, outputTokens: output, reasoningTokens, cachedInputTokens } = usage ?? {};
-  const [inputTokens, outputTokens] = [input, output].map((tokens) => (typeof tokens === "number" ? tokens : tokens?.total));
+  const [inputTokens, outputTokens] = [input, output].map((tokens) =>
+    typeof tokens === "number" ? tokens : tokens?.total,
+  );
   return {
-    provider, model: modelId, inputTokens, outputTokens,
+    provider,
+    model: modelId,
+    inputTokens,
+    outputTokens,
     totalTokens: (inputTokens ?? outputTokens) === undefined ? undefined : (inputTokens ?? 0) + (outputTokens ?? 0),
     reasoningTokens: output?.reasoning ?? reasoningTokens,
     cachedInputTokens: input?.cacheRead ?? cachedInputTokens,

@@ -11,9 +11,11 @@ import { answeredAs, sameCall } from "./ui-messages.js";
  * @param {import("../types.js").Thread} thread
  */
 export function withoutOldApprovals(messages, answer, { interrupts }) {
-  const last = messages.at(-1), question = messages.at(-2);
+  const last = messages.at(-1),
+    question = messages.at(-2);
   if (last?.id !== answer.id || !question) return undefined;
-  const wasAsked = (/** @type {any} */ { approval }) => interrupts.some(({ interruptId }) => interruptId === approval?.id);
+  const wasAsked = (/** @type {any} */ { approval }) =>
+    interrupts.some(({ interruptId }) => interruptId === approval?.id);
   const isOld = (/** @type {any} */ part) => {
     const own = ["approval-responded", "output-denied"].includes(part.state) && sameCall(answer.parts, part); // an import denies open calls
     return own?.state === "approval-responded" && own.approval?.approved === true && !wasAsked(own) && !wasAsked(part);
@@ -23,6 +25,12 @@ export function withoutOldApprovals(messages, answer, { interrupts }) {
   if (start + others.length === last.parts.length) return undefined;
   const kept = others.some((/** @type {any} */ { toolCallId }) => toolCallId) ? others : []; // a prompt must not end with the model's text
   const parts = [...last.parts.slice(0, start), ...kept];
-  const end = parts.some(({ type }) => type !== "step-start") ? [question, { ...last, parts }] : [answeredAs(question, last.id)];
-  return { messages: [...messages.slice(0, -2), ...end], parts, first: [{ type: "reset-step" }, ...earlierChunks(kept)] };
+  const end = parts.some(({ type }) => type !== "step-start")
+    ? [question, { ...last, parts }]
+    : [answeredAs(question, last.id)];
+  return {
+    messages: [...messages.slice(0, -2), ...end],
+    parts,
+    first: [{ type: "reset-step" }, ...earlierChunks(kept)],
+  };
 }

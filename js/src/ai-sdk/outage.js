@@ -14,12 +14,18 @@ import { abortWith } from "../platform/signals.js";
  * @param {(signal: AbortSignal) => Promise<T>} work its signal aborts when nobody waits for it any more
  */
 export async function unlessDown(nodes, threadId, { waitMs, signal }, work) {
-  const ms = timeoutOf("waitMs", waitMs), over = new AbortController(), unfollow = abortWith(signal, over);
+  const ms = timeoutOf("waitMs", waitMs),
+    over = new AbortController(),
+    unfollow = abortWith(signal, over);
   try {
     const result = unlessAborted(work(over.signal), over.signal);
     while (ms !== undefined && !(await settlesWithin(result, ms / 2))) {
-      const read = nodes.json(threadPath(threadId, "?messages=false&consistency=linearizable&limit=1"), { signal: over.signal, patienceMs: Infinity });
-      if (!(await settlesWithin(Promise.race([read, result]), ms / 2))) throw new RunlogError("unreachable", `runlog has not answered within ${ms} ms`);
+      const read = nodes.json(threadPath(threadId, "?messages=false&consistency=linearizable&limit=1"), {
+        signal: over.signal,
+        patienceMs: Infinity,
+      });
+      if (!(await settlesWithin(Promise.race([read, result]), ms / 2)))
+        throw new RunlogError("unreachable", `runlog has not answered within ${ms} ms`);
     }
     return await result;
   } finally {

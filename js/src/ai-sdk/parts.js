@@ -50,7 +50,12 @@ export class Parts {
     yield* this.#endText(keyOf(chunk)); // providers use the same id in each step, and not all of them end it
     const kind = chunk.type.startsWith("text") ? "TEXT" : "REASONING";
     /** @type {Text} */
-    const text = { kind, messageId: `${this.#runId}:${++this.#count}`, open: true, providerMetadata: chunk.providerMetadata };
+    const text = {
+      kind,
+      messageId: `${this.#runId}:${++this.#count}`,
+      open: true,
+      providerMetadata: chunk.providerMetadata,
+    };
     this.#texts.set(keyOf(chunk), text);
     this.#step.texts.push(text);
     yield startOf(text);
@@ -61,13 +66,18 @@ export class Parts {
     if (!this.#texts.has(keyOf(chunk))) yield* this.startText(chunk);
     const text = /** @type {Text} */ (this.#texts.get(keyOf(chunk)));
     text.providerMetadata = chunk.providerMetadata ?? text.providerMetadata;
-    if (chunk.delta !== "") yield { type: `${text.kind}_MESSAGE_CONTENT`, messageId: text.messageId, delta: chunk.delta };
+    if (chunk.delta !== "")
+      yield { type: `${text.kind}_MESSAGE_CONTENT`, messageId: text.messageId, delta: chunk.delta };
   }
 
   /** @param {any} chunk */
   *endText(chunk) {
     const text = this.#texts.get(keyOf(chunk));
-    if (text) Object.assign(text, { providerMetadata: chunk.providerMetadata ?? text.providerMetadata, citations: chunk.citations });
+    if (text)
+      Object.assign(text, {
+        providerMetadata: chunk.providerMetadata ?? text.providerMetadata,
+        citations: chunk.citations,
+      });
     yield* this.#endText(keyOf(chunk));
   }
 
@@ -110,13 +120,17 @@ export class Parts {
   *endCall(chunk) {
     const { toolCallId, input = {} } = chunk;
     const streamed = this.#calls.get(toolCallId);
-    const fits = streamed?.state === "streaming" && streamed.toolCallName === chunk.toolName && (streamed.args === "" || means(streamed.args, input));
+    const fits =
+      streamed?.state === "streaming" &&
+      streamed.toolCallName === chunk.toolName &&
+      (streamed.args === "" || means(streamed.args, input));
     if (!fits) yield* this.startCall(chunk);
     const call = /** @type {Call} */ (this.#calls.get(toolCallId));
     if (call.args === "") yield { type: "TOOL_CALL_ARGS", toolCallId, delta: JSON.stringify(input ?? {}) };
     call.state = "called";
     const end = { type: "TOOL_CALL_END", toolCallId, ...(fits && callMetadata(chunk)) };
-    if (chunk.providerExecuted) call.ending = end; // its result belongs to the step, and only an open call can be withdrawn with a result
+    if (chunk.providerExecuted)
+      call.ending = end; // its result belongs to the step, and only an open call can be withdrawn with a result
     else yield end;
   }
 
@@ -141,7 +155,9 @@ export class Parts {
    */
   custom({ type: name, ...rest }) {
     this.#step.hasCustom = true;
-    return name.startsWith("data-") ? { type: "CUSTOM", name, value: rest.data ?? null, ...metadataOf({ id: rest.id }) } : { type: "CUSTOM", name, value: rest };
+    return name.startsWith("data-")
+      ? { type: "CUSTOM", name, value: rest.data ?? null, ...metadataOf({ id: rest.id }) }
+      : { type: "CUSTOM", name, value: rest };
   }
 
   startStep() {
@@ -167,7 +183,12 @@ export class Parts {
     for (const call of calls) {
       const { toolCallId, toolCallName } = call;
       const isOpen = call.state === "streaming" || call.ending !== undefined;
-      if (call.state === "withdrawn" || this.#calls.get(toolCallId) !== call || (!isOpen && this.#answered.has(toolCallId))) continue;
+      if (
+        call.state === "withdrawn" ||
+        this.#calls.get(toolCallId) !== call ||
+        (!isOpen && this.#answered.has(toolCallId))
+      )
+        continue;
       if (!isOpen) yield { type: "TOOL_CALL_START", toolCallId, toolCallName };
       Object.assign(call, { state: "withdrawn", ending: undefined });
       yield withdrawal("CALL", toolCallId);
@@ -198,10 +219,15 @@ export class Parts {
 const keyOf = ({ type, id }) => `${type.split("-")[0]} ${id}`;
 
 /** @param {Text} text */
-const startOf = ({ kind, messageId }) => ({ type: `${kind}_MESSAGE_START`, messageId, role: kind === "TEXT" ? "assistant" : "reasoning" });
+const startOf = ({ kind, messageId }) => ({
+  type: `${kind}_MESSAGE_START`,
+  messageId,
+  role: kind === "TEXT" ? "assistant" : "reasoning",
+});
 
 /** @param {any} chunk */
-const callMetadata = ({ providerMetadata, providerExecuted, dynamic, title, toolMetadata }) => metadataOf({ providerMetadata, providerExecuted, dynamic, title, toolMetadata });
+const callMetadata = ({ providerMetadata, providerExecuted, dynamic, title, toolMetadata }) =>
+  metadataOf({ providerMetadata, providerExecuted, dynamic, title, toolMetadata });
 
 /**
  * means says whether streamed arguments are the input of a call. The input of an invalid call is the streamed text itself.

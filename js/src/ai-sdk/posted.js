@@ -16,9 +16,13 @@ export class Refusal extends Error {
 }
 
 const isName = (/** @type {unknown} */ value) => typeof value === "string" && value !== "";
-const isValidPart = (/** @type {any} */ part) => isName(part?.type) && (part.type !== "text" || typeof part.text === "string") && (part.type !== "file" || isName(part.url)) &&
+const isValidPart = (/** @type {any} */ part) =>
+  isName(part?.type) &&
+  (part.type !== "text" || typeof part.text === "string") &&
+  (part.type !== "file" || isName(part.url)) &&
   (part.toolCallId === undefined || (isName(part.toolCallId) && isName(part.state)));
-const isMessage = (/** @type {any} */ message) => isName(message?.id) && Array.isArray(message.parts) && message.parts.every(isValidPart);
+const isMessage = (/** @type {any} */ message) =>
+  isName(message?.id) && Array.isArray(message.parts) && message.parts.every(isValidPart);
 const isInstruction = (/** @type {any} */ message) => ["system", "developer"].includes(message?.role);
 const isTurn = (/** @type {any} */ message) => ["user", "assistant"].includes(message?.role);
 
@@ -32,20 +36,27 @@ const isTurn = (/** @type {any} */ message) => ["user", "assistant"].includes(me
  */
 export function requestOf(nodes, posted, { answerId, trusted, fromTable, fromPage, body, onBusy }) {
   if (fromPage && (fromTable || posted?.message)) {
-    throw new TypeError(`runlog: fromPage needs the page's whole list as messages, so it cannot be used with ${fromTable ? "fromTable" : "message"}`);
+    throw new TypeError(
+      `runlog: fromPage needs the page's whole list as messages, so it cannot be used with ${fromTable ? "fromTable" : "message"}`,
+    );
   }
   const given = messagesOf(posted).filter((message) => trusted || !isInstruction(message));
   if (!isName(posted?.id) || !isTurn(given.at(-1)) || !isMessage(given.at(-1))) {
     throw new Refusal(400, "The request needs an id, and UI messages that end with one of the user or the assistant.");
   }
   const last = answeredAs(given.at(-1), answerId);
-  const earlier = given.slice(0, given.findIndex((message) => message?.id === last.id)); // the app's table can have the last one, too
+  const earlier = given.slice(
+    0,
+    given.findIndex((message) => message?.id === last.id),
+  ); // the app's table can have the last one, too
   const later = given.slice(earlier.length + 1).filter((message) => message?.id !== last.id);
-  const decides = (/** @type {string} */ id) => last.parts.some((/** @type {any} */ { approval }) => approval?.id === id && approval.approved !== undefined);
+  const decides = (/** @type {string} */ id) =>
+    last.parts.some((/** @type {any} */ { approval }) => approval?.id === id && approval.approved !== undefined);
   function checkedLast() {
     if (trusted || last.role === "user") return last;
     const stored = given[earlier.length];
-    if (!isMessage(stored) || (posted.message && earlier.length === given.length - 1)) throw new Refusal(400, "The earlier messages lack this answer.");
+    if (!isMessage(stored) || (posted.message && earlier.length === given.length - 1))
+      throw new Refusal(400, "The earlier messages lack this answer.");
     return withDecisions(stored, last);
   }
   return {
@@ -55,8 +66,15 @@ export function requestOf(nodes, posted, { answerId, trusted, fromTable, fromPag
     endIn: fromPage ? (logged) => endIn(logged, earlier) : undefined,
     oldChat: fromTable || earlier.length === 0 ? undefined : () => [...checked(earlier), checkedLast()],
     async edit(logged, thread, rewrite) {
-      if ([...logged, ...given].some((message) => message?.id === last.id && message.role !== last.role)) throw new Refusal(400, "A message with another role has this id.");
-      if (!trusted && thread.interrupts.some(({ interruptId, interrupt, status }) => status === "pending" && isRestricted(interrupt) && decides(interruptId))) {
+      if ([...logged, ...given].some((message) => message?.id === last.id && message.role !== last.role))
+        throw new Refusal(400, "A message with another role has this id.");
+      if (
+        !trusted &&
+        thread.interrupts.some(
+          ({ interruptId, interrupt, status }) =>
+            status === "pending" && isRestricted(interrupt) && decides(interruptId),
+        )
+      ) {
         throw new Refusal(403, "An answer to this question needs the permission write.");
       }
       if (!fromTable) return logged;
@@ -82,7 +100,9 @@ export function requestOf(nodes, posted, { answerId, trusted, fromTable, fromPag
 function endIn(logged, shown) {
   if (shown.length === 0) return 0;
   const id = shown.at(-1)?.id;
-  const at = logged.findLastIndex((message) => message.id === id || (message.role === "user" && answerIdOf(message) === id));
+  const at = logged.findLastIndex(
+    (message) => message.id === id || (message.role === "user" && answerIdOf(message) === id),
+  );
   return at < 0 ? undefined : at + 1;
 }
 
@@ -90,7 +110,8 @@ function endIn(logged, shown) {
 function checked(messages) {
   for (const message of messages) {
     const isValid = isMessage(message) && (isTurn(message) || isInstruction(message));
-    if (!isValid) throw new Refusal(400, `The earlier message with the id ${JSON.stringify(message?.id)} is no UI message.`);
+    if (!isValid)
+      throw new Refusal(400, `The earlier message with the id ${JSON.stringify(message?.id)} is no UI message.`);
   }
   return messages;
 }
@@ -107,7 +128,8 @@ function messagesOf(posted) {
   for (const [i, message] of given.entries()) {
     const repeatsRow = posted.message && i === given.length - 1 && given[i - 1]?.id === "";
     if (["number", "bigint"].includes(typeof message?.id)) named.push({ ...message, id: String(message.id) });
-    else if (message?.id === "" && message.role === "assistant") named.push({ ...message, id: repeatsRow ? named[i - 1].id : answerIdOf(named[i - 1]) });
+    else if (message?.id === "" && message.role === "assistant")
+      named.push({ ...message, id: repeatsRow ? named[i - 1].id : answerIdOf(named[i - 1]) });
     else named.push(message);
   }
   return named;
@@ -123,6 +145,8 @@ const withDecisions = (stored, posted) => ({
   parts: stored.parts.map((/** @type {any} */ part) => {
     const { state, approval, output, errorText } = (part.toolCallId && sameCall(posted.parts, part)) ?? {};
     if (part.state === "approval-requested" && state === "approval-responded") return { ...part, state, approval };
-    return part.state === "input-available" && ["output-available", "output-error"].includes(state) ? { ...part, state, output, errorText } : part;
+    return part.state === "input-available" && ["output-available", "output-error"].includes(state)
+      ? { ...part, state, output, errorText }
+      : part;
   }),
 });

@@ -87,7 +87,11 @@ export async function cancel(log, runId, signal) {
  * @param {AskOptions} options
  */
 async function ask(log, { chatId, body, asking, signal }, input, options) {
-  const { runId } = await askAsAllowed(log, { ...input, forwardedProps: body }, { ...asking, signal, threadId: chatId, onBusy: "reject", ...options });
+  const { runId } = await askAsAllowed(
+    log,
+    { ...input, forwardedProps: body },
+    { ...asking, signal, threadId: chatId, onBusy: "reject", ...options },
+  );
   return log._tenant.inCluster(runId);
 }
 
@@ -101,18 +105,28 @@ async function planFor({ _nodes: nodes }, { messages, shown = messages, loaded, 
   const last = messages.at(-1);
   /** @type {import("../conversation/plan.js").List} */
   const list = {
-    said: last.role === "assistant" ? [] : [last], earlier: messages.slice(0, -1), oldChat, endIn: (logged) => endIn?.(logged),
+    said: last.role === "assistant" ? [] : [last],
+    earlier: messages.slice(0, -1),
+    oldChat,
+    endIn: (logged) => endIn?.(logged),
     compare(queued) {
       if (JSON.stringify(queued.content) !== JSON.stringify(fromQuestion(last).content)) return "edited";
       return markOf(queued).answerId === chosenIds.get(last) ? "same" : "resent";
     },
-    resultsFor: ({ logged }) => logged.slice(-1).flatMap((caller) => outputsIn(shown, caller).map((result) => ({ caller, result }))),
+    resultsFor: ({ logged }) =>
+      logged.slice(-1).flatMap((caller) => outputsIn(shown, caller).map((result) => ({ caller, result }))),
   };
-  return readPlan(nodes, list, { removesTurns: endIn ? "always" : "never", answersCalls: "open", dismissesInterrupts: true }, {
-    thread, newest: await (loaded?.read(thread) ?? readBranch(nodes, thread)),
-    convert: (branch) => new Rewrite(nodes, thread, branch),
-    edit: (rewrite) => edit(rewrite.logged, thread, rewrite),
-  });
+  return readPlan(
+    nodes,
+    list,
+    { removesTurns: endIn ? "always" : "never", answersCalls: "open", dismissesInterrupts: true },
+    {
+      thread,
+      newest: await (loaded?.read(thread) ?? readBranch(nodes, thread)),
+      convert: (branch) => new Rewrite(nodes, thread, branch),
+      edit: (rewrite) => edit(rewrite.logged, thread, rewrite),
+    },
+  );
 }
 
 /**
@@ -125,17 +139,26 @@ async function planFor({ _nodes: nodes }, { messages, shown = messages, loaded, 
 async function sendQuestion(log, request, known) {
   const { chatId, asking, signal } = request;
   const [thread, canQueue] = await Promise.all([known ?? threadOf(log, request), log._level.has(claimsLevel)]);
-  const plan = await planFor(log, request, thread), editsQueue = plan.unqueued.length > 0;
-  const runId = plan.repeats ?? (await (editsQueue ? editQueued(log, request, thread, plan) : start(log, request, thread, plan, canQueue)));
+  const plan = await planFor(log, request, thread),
+    editsQueue = plan.unqueued.length > 0;
+  const runId =
+    plan.repeats ??
+    (await (editsQueue ? editQueued(log, request, thread, plan) : start(log, request, thread, plan, canQueue)));
   if (!runId) return sendQuestion(log, request);
   // An app can let replaced runs finish. A request is repeated if the first one has failed here.
-  if (asking?.onBusy === "interrupt" && (plan.replaces || plan.repeats || editsQueue)) await cancelAhead(log, { runId, threadId: chatId }, signal);
+  if (asking?.onBusy === "interrupt" && (plan.replaces || plan.repeats || editsQueue))
+    await cancelAhead(log, { runId, threadId: chatId }, signal);
   return runId;
 }
 
 /** @type {(log: Client, request: ChatRequest, thread: Thread, plan: Plan) => Promise<string | undefined>} */
 function editQueued(log, request, thread, { unqueued }) {
-  const last = request.messages.at(-1), [{ messages }] = unqueued, kept = messages.slice(0, messages.findIndex(({ id }) => id === last.id));
+  const last = request.messages.at(-1),
+    [{ messages }] = unqueued,
+    kept = messages.slice(
+      0,
+      messages.findIndex(({ id }) => id === last.id),
+    );
   return unqueue(thread, unqueued, {
     ask: (place) => ask(log, request, { messages: [...kept, fromQuestion(last)] }, place),
     cancel: (runId) => cancel(log, runId, request.signal),
@@ -144,12 +167,19 @@ function editQueued(log, request, thread, { unqueued }) {
 
 /** @type {(log: Client, request: ChatRequest, thread: Thread, plan: Plan, canQueue: boolean) => Promise<string>} */
 async function start(log, request, thread, { parent, before, results, added, replaces, dismissed }, canQueue) {
-  const { asking, shown = [] } = request, row = before.at(-1);
+  const { asking, shown = [] } = request,
+    row = before.at(-1);
   const { messages, place } = await parent.to([...before, ...added]);
   messages.splice(place ? -1 : 0, 0, ...results);
-  if (row?.role === "assistant" && !parent.logged.includes(row)) messages.splice(-1, 0, ...withRowVersion(outputsIn(shown, row), thread));
+  if (row?.role === "assistant" && !parent.logged.includes(row))
+    messages.splice(-1, 0, ...withRowVersion(outputsIn(shown, row), thread));
   const appended = canQueue && !replaces ? { onBusy: /** @type {const} */ ("enqueue") } : placeAfter(parent.branch);
-  return ask(log, request, { messages, resume: cancelsOf(dismissed) }, { ...(place ?? appended), ...(asking && { onBusy: asking.onBusy }) });
+  return ask(
+    log,
+    request,
+    { messages, resume: cancelsOf(dismissed) },
+    { ...(place ?? appended), ...(asking && { onBusy: asking.onBusy }) },
+  );
 }
 
 /**
@@ -161,7 +191,10 @@ async function start(log, request, thread, { parent, before, results, added, rep
 function withRowVersion(messages, { cursor }) {
   const last = messages.at(-1);
   if (!last) return messages;
-  return [...messages.slice(0, -1), { ...last, metadata: { ...last.metadata, ...marked({ ...markOf(last), rowVersion: ordinalOf(cursor) }) } }];
+  return [
+    ...messages.slice(0, -1),
+    { ...last, metadata: { ...last.metadata, ...marked({ ...markOf(last), rowVersion: ordinalOf(cursor) }) } },
+  ];
 }
 
 /**
@@ -176,31 +209,47 @@ async function sendDecisions(log, request, thread) {
   const reply = { messageId: answer.id, parts: answer.parts };
   const [run] = thread.runs;
   if (run && !run.ended) return reply;
-  const { parent: rewrite, before: edited, replaces } = await planFor(log, request, thread), { branch } = rewrite;
+  const { parent: rewrite, before: edited, replaces } = await planFor(log, request, thread),
+    { branch } = rewrite;
   const versioned = (/** @type {any[]} */ messages) => (request.asking ? withRowVersion(messages, thread) : messages);
   const again = withoutOldApprovals(edited, answer, thread);
   if (again) {
-    const { messages, place } = await rewrite.to(again.messages), { parts, first } = again;
-    return ask(log, request, { messages: versioned(messages), resume: cancelsOf(branch.interrupts) }, place ?? {}).then((runId) => ({ ...reply, runId, parts, first }), fallback(reply, "thread_busy"));
+    const { messages, place } = await rewrite.to(again.messages),
+      { parts, first } = again;
+    return ask(log, request, { messages: versioned(messages), resume: cancelsOf(branch.interrupts) }, place ?? {}).then(
+      (runId) => ({ ...reply, runId, parts, first }),
+      fallback(reply, "thread_busy"),
+    );
   }
   const continues = rewrite.logged.at(-1)?.id === answer.id;
   const input = continues ? await continuation(log, run, branch, rewrite.logged.at(-1), answer) : undefined;
   const isEdited = replaces || edited.length > rewrite.logged.length;
   const sendsEdits = isEdited && edited.at(-1)?.id === answer.id && (input || !continues);
   if (sendsEdits && input?.resume?.some(({ payload }) => payload?.approved === true)) {
-    throw new TypeError("chatTransport: an approval cannot be sent together with changes of setMessages. Undo the changes, or reload the chat");
+    throw new TypeError(
+      "chatTransport: an approval cannot be sent together with changes of setMessages. Undo the changes, or reload the chat",
+    );
   }
   checkShownCalls(answer, rewrite.logged, branch);
   if (sendsEdits) {
     const { messages, place } = await rewrite.to(request.asking ? edited : [...edited.slice(0, -1), answer]); // a route has checked its last message
-    return { ...reply, runId: await ask(log, request, { messages: versioned(messages), resume: resumeOf(branch, answer.parts) }, place ?? {}) };
+    return {
+      ...reply,
+      runId: await ask(
+        log,
+        request,
+        { messages: versioned(messages), resume: resumeOf(branch, answer.parts) },
+        place ?? {},
+      ),
+    };
   }
   if (!input) return reply;
   const place = { parentRunId: run.runId, key: await digest(`after\0${run.runId}`) }; // all tabs have this key
   try {
     return { ...reply, runId: await ask(log, request, input, place) };
   } catch (error) {
-    if (!hasCode(error, "interrupt_not_pending", "thread_busy") || error.problem?.interruptStatus === "replaced") throw error;
+    if (!hasCode(error, "interrupt_not_pending", "thread_busy") || error.problem?.interruptStatus === "replaced")
+      throw error;
     return reply; // another tab was faster
   }
 }
@@ -222,11 +271,13 @@ export async function eventAt(nodes, runId, offset, init) {
  * @param {any[]} parts of the page's answer
  */
 function resumeOf({ interrupts }, parts) {
-  const resume = interrupts.filter(({ status }) => status === "pending" || status === "expired").map(({ interruptId, runId, status }) => {
-    const { approved, reason } = parts.findLast(({ approval }) => approval?.id === interruptId)?.approval ?? {};
-    if (approved === undefined || status === "expired") return { interruptId, status: "cancelled" };
-    return { interruptId, status: "resolved", payload: { approved, reason }, metadata: askedBy(runId) };
-  });
+  const resume = interrupts
+    .filter(({ status }) => status === "pending" || status === "expired")
+    .map(({ interruptId, runId, status }) => {
+      const { approved, reason } = parts.findLast(({ approval }) => approval?.id === interruptId)?.approval ?? {};
+      if (approved === undefined || status === "expired") return { interruptId, status: "cancelled" };
+      return { interruptId, status: "resolved", payload: { approved, reason }, metadata: askedBy(runId) };
+    });
   return resume.length > 0 ? resume : undefined;
 }
 
@@ -243,9 +294,12 @@ async function continuation(log, run, branch, logged, answer) {
   const resume = resumeOf(branch, answer.parts);
   const messages = outputsIn([answer], logged);
   if (messages.length > 0 || resume?.some(({ status }) => status === "resolved")) return { messages, resume };
-  if (!endsWithResults(logged) || !endsWithResults(answer) || callsOf(answer).length !== callsOf(logged).length) return undefined;
+  if (!endsWithResults(logged) || !endsWithResults(answer) || callsOf(answer).length !== callsOf(logged).length)
+    return undefined;
   // If the model had nothing more to say, `sendAutomaticallyWhen` would ask it again for ever.
-  const isComplete = run.status === "completed" && (await eventAt(log._nodes, run.runId, run.tail - 1)).metadata?.finishReason !== "tool-calls";
+  const isComplete =
+    run.status === "completed" &&
+    (await eventAt(log._nodes, run.runId, run.tail - 1)).metadata?.finishReason !== "tool-calls";
   return isComplete ? undefined : { messages, resume };
 }
 
@@ -255,13 +309,18 @@ async function continuation(log, run, branch, logged, answer) {
  * @param {any} logged an answer
  * @returns {any[]}
  */
-const outputsIn = (shown, logged) => logged.parts.flatMap((/** @type {any} */ part) => {
-  const output = part.state === "input-available" && sameCall(shown.findLast(({ id }) => id === logged.id)?.parts ?? [], part);
-  return output?.state === "output-available" || output?.state === "output-error" ? resultOf({ ...output, toolCallId: part.toolCallId }) : [];
-});
+const outputsIn = (shown, logged) =>
+  logged.parts.flatMap((/** @type {any} */ part) => {
+    const output =
+      part.state === "input-available" && sameCall(shown.findLast(({ id }) => id === logged.id)?.parts ?? [], part);
+    return output?.state === "output-available" || output?.state === "output-error"
+      ? resultOf({ ...output, toolCallId: part.toolCallId })
+      : [];
+  });
 
 /** @param {{ parts: any[] }} answer */
-const callsOf = ({ parts }) => parts.filter(({ toolCallId, providerExecuted }) => toolCallId !== undefined && !providerExecuted);
+const callsOf = ({ parts }) =>
+  parts.filter(({ toolCallId, providerExecuted }) => toolCallId !== undefined && !providerExecuted);
 
 /**
  * endsWithResults reports whether the last model call of an answer has called tools, and all of them have their results.
@@ -281,5 +340,7 @@ function endsWithResults({ parts }) {
  */
 export function replyOf(runId, messages) {
   const last = messages.at(-1);
-  return last?.role === "assistant" ? { runId, messageId: last.id, parts: last.parts } : { runId, messageId: answerId(last), parts: [] };
+  return last?.role === "assistant"
+    ? { runId, messageId: last.id, parts: last.parts }
+    : { runId, messageId: answerId(last), parts: [] };
 }

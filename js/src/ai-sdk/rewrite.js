@@ -47,9 +47,16 @@ export class Rewrite {
   #copy(message) {
     const sources = this.#sources.get(message);
     if (!sources || message.role !== "assistant") return sources ?? fromUIMessage(message);
-    const denied = message.parts.filter((/** @type {any} */ { toolCallId, approval }) => approval && approval.approved !== true && !sources.some((source) => source.toolCallId === toolCallId));
+    const denied = message.parts.filter(
+      (/** @type {any} */ { toolCallId, approval }) =>
+        approval && approval.approved !== true && !sources.some((source) => source.toolCallId === toolCallId),
+    );
     return [
-      ...sources.map((source) => (source.role === "tool" ? source : { ...source, metadata: { ...source.metadata, ...marked({ ...markOf(source), answer: message.id }) } })),
+      ...sources.map((source) =>
+        source.role === "tool"
+          ? source
+          : { ...source, metadata: { ...source.metadata, ...marked({ ...markOf(source), answer: message.id }) } },
+      ),
       ...denied.flatMap(resultOf),
     ];
   }

@@ -11,7 +11,12 @@ import { Refusal, requestOf } from "./posted.js";
 import { cancel, send } from "./request.js";
 /** @import { Client } from "../types.js" */
 
-const headers = { "content-type": "text/event-stream", "cache-control": "no-cache", "x-vercel-ai-ui-message-stream": "v1", "x-accel-buffering": "no" };
+const headers = {
+  "content-type": "text/event-stream",
+  "cache-control": "no-cache",
+  "x-vercel-ai-ui-message-stream": "v1",
+  "x-accel-buffering": "no",
+};
 /** Proxies close a silent connection. */
 const heartbeatMs = 10_000;
 
@@ -22,21 +27,42 @@ const heartbeatMs = 10_000;
  */
 export async function chatResponse(log, posted, options = {}) {
   const {
-    answerId = crypto.randomUUID(), body, stopWith, trusted, fromTable, fromPage, onBusy = "interrupt", waitMs, signal, sendReasoning, sendSources, onError, redactToolErrors, ...asking
+    answerId = crypto.randomUUID(),
+    body,
+    stopWith,
+    trusted,
+    fromTable,
+    fromPage,
+    onBusy = "interrupt",
+    waitMs,
+    signal,
+    sendReasoning,
+    sendSources,
+    onError,
+    redactToolErrors,
+    ...asking
   } = checkOptions("chatResponse", options);
   checkName("answerId", answerId);
   const hide = hiding({ sendReasoning, sendSources, onError, redactToolErrors });
-  const flags = { trusted: flagOf("trusted", trusted), fromTable: flagOf("fromTable", fromTable), fromPage: flagOf("fromPage", fromPage) };
+  const flags = {
+    trusted: flagOf("trusted", trusted),
+    fromTable: flagOf("fromTable", fromTable),
+    fromPage: flagOf("fromPage", fromPage),
+  };
   try {
     const request = requestOf(log._nodes, posted, { answerId, body, onBusy, ...flags });
-    const reply = await inChat(log, request.chatId, { waitMs, signal }, (thread, signal) => send(log, { ...request, body, signal, asking: { ...asking, onBusy } }, thread));
+    const reply = await inChat(log, request.chatId, { waitMs, signal }, (thread, signal) =>
+      send(log, { ...request, body, signal, asking: { ...asking, onBusy } }, thread),
+    );
     const stop = () => reply.runId && log.cancel(reply.runId).catch(console.error);
     if (stopWith?.aborted) await stop();
     stopWith?.addEventListener("abort", stop);
     return responseOf(await new Conversation(log, request.chatId).relay(reply), hide);
   } catch (error) {
-    if (error instanceof Refusal || hasCode(error, "too_large", "invalid_event")) return new Response(error.message, { status: error.status ?? 413 });
-    if (hasCode(error, "interrupt_outdated", "interrupt_not_pending")) return new Response(error.message, { status: 409 });
+    if (error instanceof Refusal || hasCode(error, "too_large", "invalid_event"))
+      return new Response(error.message, { status: error.status ?? 413 });
+    if (hasCode(error, "interrupt_outdated", "interrupt_not_pending"))
+      return new Response(error.message, { status: 409 });
     return unavailable(error, waitMs);
   }
 }
@@ -47,10 +73,13 @@ export async function chatResponse(log, posted, options = {}) {
  * @param {import("../../ai-sdk.js").ResumeResponseOptions} [options]
  */
 export async function resumeResponse(log, id, options) {
-  const { lacks, endedWithinMs = 60_000, waitMs, signal, ...hidden } = checkOptions("resumeResponse", options), hide = hiding(hidden);
+  const { lacks, endedWithinMs = 60_000, waitMs, signal, ...hidden } = checkOptions("resumeResponse", options),
+    hide = hiding(hidden);
   if (typeof (lacks ?? "") !== "string") throw wrong("lacks", "the id of a message", lacks);
   const respond = (/** @type {ReadableStream | null} */ chunks) =>
-    (lacks && !chunks ? new Response("This reply is not available. Reload the chat.", { status: 404 }) : responseOf(chunks, hide)); // 204 would clear the page's error
+    lacks && !chunks
+      ? new Response("This reply is not available. Reload the chat.", { status: 404 })
+      : responseOf(chunks, hide); // 204 would clear the page's error
   return inChat(log, id, { waitMs, signal }, (thread) => {
     const conversation = new Conversation(log, id);
     return lacks ? conversation.replay(thread, lacks) : conversation.resume(undefined, endedWithinMs);
@@ -79,7 +108,9 @@ export async function stopChat(log, id, options) {
 function inChat(log, id, bound, work) {
   checkName("the id of a chat", id ?? null);
   const threadId = log._tenant.inCluster(id);
-  return unlessDown(log._nodes, threadId, bound, async (signal) => work(await afterHandover(log, threadId, signal), signal));
+  return unlessDown(log._nodes, threadId, bound, async (signal) =>
+    work(await afterHandover(log, threadId, signal), signal),
+  );
 }
 
 /**
@@ -101,7 +132,8 @@ function unavailable(error, waitMs) {
  */
 async function afterHandover(log, threadId, signal) {
   for (;;) {
-    const thread = await readThread(log._nodes, threadId, { signal }), [run] = thread.runs;
+    const thread = await readThread(log._nodes, threadId, { signal }),
+      [run] = thread.runs;
     if (!thread.queued?.length || !run?.cancelRequested || run.ended) return thread;
     for await (const _ of tail(log._nodes, run.runId, { after: run.tail - 1, signal }));
   }
@@ -115,15 +147,19 @@ async function afterHandover(log, threadId, signal) {
 function responseOf(chunks, hide) {
   if (!chunks) return new Response(null, { status: 204 });
   const shown = new TransformStream({ transform: (chunk, out) => hide(chunk).forEach((kept) => out.enqueue(kept)) });
-  const reader = chunks.pipeThrough(shown).getReader(), encoder = new TextEncoder();
-  return new Response(new ReadableStream({
-    async pull(out) {
-      const write = (/** @type {string} */ line) => out.enqueue(encoder.encode(`${line}\n\n`));
-      const heartbeat = setInterval(write, heartbeatMs, ":");
-      const { done, value } = await reader.read().finally(() => clearInterval(heartbeat));
-      write(`data: ${done ? "[DONE]" : JSON.stringify(value)}`);
-      if (done) out.close();
-    },
-    cancel: () => reader.cancel(),
-  }), { headers });
+  const reader = chunks.pipeThrough(shown).getReader(),
+    encoder = new TextEncoder();
+  return new Response(
+    new ReadableStream({
+      async pull(out) {
+        const write = (/** @type {string} */ line) => out.enqueue(encoder.encode(`${line}\n\n`));
+        const heartbeat = setInterval(write, heartbeatMs, ":");
+        const { done, value } = await reader.read().finally(() => clearInterval(heartbeat));
+        write(`data: ${done ? "[DONE]" : JSON.stringify(value)}`);
+        if (done) out.close();
+      },
+      cancel: () => reader.cancel(),
+    }),
+    { headers },
+  );
 }

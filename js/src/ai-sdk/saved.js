@@ -26,12 +26,18 @@ export async function answerOf(log, runId, options) {
   const shown = (/** @type {any} */ message) => ({ ...message, parts: message.parts.flatMap(hide) });
   const run = await runOf(log, runId);
   if (!run) return null;
-  const thread = await readThread(log._nodes, log._tenant.inCluster(run.threadId)), id = log._tenant.inCluster(runId);
+  const thread = await readThread(log._nodes, log._tenant.inCluster(run.threadId)),
+    id = log._tenant.inCluster(runId);
   const left = run.skipped ? undefined : await leftBy(log, thread, id).catch(fallback(undefined, "run_deleted"));
   const message = left && (await unlessReplaced(log, thread, id, left.row.message));
   if (!left || !message) return null;
   const previous = await completedBy(log, thread, left).catch(fallback(undefined, "run_deleted"));
-  return { threadId: run.threadId, ...left.row, message: shown(message), ...(previous && { previous: { ...previous, message: shown(previous.message) } }) };
+  return {
+    threadId: run.threadId,
+    ...left.row,
+    message: shown(message),
+    ...(previous && { previous: { ...previous, message: shown(previous.message) } }),
+  };
 }
 
 /**
@@ -42,14 +48,23 @@ export async function answerOf(log, runId, options) {
  */
 async function leftBy(log, thread, runId) {
   const branch = await readBranch(log._nodes, thread, { runId, page: { turns: 2 } });
-  const { runIds } = branch, sources = sourcedMessages(branch), turns = [...sources.keys()], message = turns.at(-1);
+  const { runIds } = branch,
+    sources = sourcedMessages(branch),
+    turns = [...sources.keys()],
+    message = turns.at(-1);
   if (message?.role !== "assistant") return undefined;
-  const lastIdOf = async (/** @type {string} */ id) => toUIMessages(await readBranch(log._nodes, thread, { runId: id, page: { turns: 1 } }).catch(fallback([], "run_deleted"))).at(-1)?.id;
+  const lastIdOf = async (/** @type {string} */ id) =>
+    toUIMessages(
+      await readBranch(log._nodes, thread, { runId: id, page: { turns: 1 } }).catch(fallback([], "run_deleted")),
+    ).at(-1)?.id;
   let first = runIds.length - 1; // only the runs of this answer count, because retention can purge earlier ones between two versions
   while (first > 0 && (await lastIdOf(runIds[first - 1])) === message.id) first--;
   const { startedAt } = (await runOf(log, runIds[first])) ?? (await runOf(log, runId)) ?? {};
   const questionId = turns.findLast(({ role }) => role === "user")?.id;
-  const copied = turns.slice(-2).flatMap((turn) => sources.get(turn)).findLast((source) => markOf(source).rowVersion !== undefined);
+  const copied = turns
+    .slice(-2)
+    .flatMap((turn) => sources.get(turn))
+    .findLast((source) => markOf(source).rowVersion !== undefined);
   const version = (markOf(copied).rowVersion ?? 0) + runIds.length - first;
   return { row: { message, questionId, version, startedAt }, turns, sources, runBefore: runIds[first - 1] };
 }
@@ -62,9 +77,15 @@ async function leftBy(log, thread, runId) {
  * @param {any} message
  */
 async function unlessReplaced(log, thread, runId, message) {
-  if (thread.runs[0]?.runId === runId || (await readBranch(log._nodes, thread, { page: { turns: 1 } })).runIds.includes(runId)) return message;
+  if (
+    thread.runs[0]?.runId === runId ||
+    (await readBranch(log._nodes, thread, { page: { turns: 1 } })).runIds.includes(runId)
+  )
+    return message;
   const newest = await readBranch(log._nodes, thread);
-  return newest.messages.some((source) => markOf(source).answer === message.id) ? toUIMessages(newest).find(({ id }) => id === message.id) : undefined;
+  return newest.messages.some((source) => markOf(source).answer === message.id)
+    ? toUIMessages(newest).find(({ id }) => id === message.id)
+    : undefined;
 }
 
 /**
@@ -74,13 +95,16 @@ async function unlessReplaced(log, thread, runId, message) {
  * @param {NonNullable<Awaited<ReturnType<typeof leftBy>>>} left
  */
 async function completedBy(log, thread, { row: next, turns, sources, runBefore }) {
-  const message = turns.at(-3), callsOf = (/** @type {{ parts: any[] }} */ { parts }) => parts.filter(({ toolCallId }) => toolCallId !== undefined);
+  const message = turns.at(-3),
+    callsOf = (/** @type {{ parts: any[] }} */ { parts }) => parts.filter(({ toolCallId }) => toolCallId !== undefined);
   if (!message || callsOf(message).length === 0) return undefined;
   const { rowVersion } = markOf(sources.get(message)?.at(-1));
-  if (rowVersion !== undefined) return { message, questionId: turns.at(-4)?.id, version: rowVersion + 1, startedAt: next.startedAt };
+  if (rowVersion !== undefined)
+    return { message, questionId: turns.at(-4)?.id, version: rowVersion + 1, startedAt: next.startedAt };
   if (!runBefore) return undefined;
   const { row } = (await leftBy(log, thread, runBefore)) ?? {};
-  if (!row || row.message.id !== message.id || callsOf(row.message).every(({ state }) => state.startsWith("output"))) return undefined;
+  if (!row || row.message.id !== message.id || callsOf(row.message).every(({ state }) => state.startsWith("output")))
+    return undefined;
   const { status } = (await runOf(log, runBefore)) ?? {};
   return status === "failed" || status === "lost" ? undefined : { ...row, message, version: row.version + 1 };
 }

@@ -41,7 +41,8 @@ export async function checkAlreadyApproved(log, chatId, answer) {
 }
 
 /** @param {{ parts: any[] }} answer */
-const approvedCalls = ({ parts }) => parts.filter(({ state, approval }) => state === "approval-responded" && approval?.approved === true);
+const approvedCalls = ({ parts }) =>
+  parts.filter(({ state, approval }) => state === "approval-responded" && approval?.approved === true);
 
 /**
  * isShownAs compares the tools and inputs of two parts. A page has the input from before or after the tool's schema.
@@ -49,10 +50,12 @@ const approvedCalls = ({ parts }) => parts.filter(({ state, approval }) => state
  * @param {any} shown
  */
 function isShownAs(call, shown) {
-  const inputsOf = (/** @type {any} */ { input = {}, approval }) => [input, approval?.inputSchemaInput].flatMap((one) => (one === undefined ? [] : canonical(one)));
+  const inputsOf = (/** @type {any} */ { input = {}, approval }) =>
+    [input, approval?.inputSchemaInput].flatMap((one) => (one === undefined ? [] : canonical(one)));
   const toolOf = (/** @type {any} */ { type, toolName }) => toolName ?? type.slice("tool-".length);
   return toolOf(call) === toolOf(shown) && inputsOf(shown).some((input) => inputsOf(call).includes(input));
 }
 
 /** @param {string} cause */
-const outdated = (cause) => new RunlogError("interrupt_outdated", `The approved call cannot run, because ${cause}. Reload the chat.`);
+const outdated = (cause) =>
+  new RunlogError("interrupt_outdated", `The approved call cannot run, because ${cause}. Reload the chat.`);

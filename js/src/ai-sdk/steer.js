@@ -70,9 +70,16 @@ export class Steering {
     const steps = Reflect.get(this.#run, stepsMember);
     const known = new Set([...(await steps.approved.historyOf(this.#run)).messages, ...this.taken].map(({ id }) => id));
     const { runId, retryOf } = this.#run; // the answer of a retry also has messages of the failed runs
-    const isOwn = (/** @type {any} */ { id, role }) => role !== "user" && (String(id).includes(`${runId}-`) || (retryOf !== undefined && role !== "system" && role !== "developer"));
-    const messages = inputs.flatMap((input) => input.messages ?? []).filter((message) => !known.has(message.id) && !isOwn(message) && known.add(message.id));
+    const isOwn = (/** @type {any} */ { id, role }) =>
+      role !== "user" &&
+      (String(id).includes(`${runId}-`) || (retryOf !== undefined && role !== "system" && role !== "developer"));
+    const messages = inputs
+      .flatMap((input) => input.messages ?? [])
+      .filter((message) => !known.has(message.id) && !isOwn(message) && known.add(message.id));
     this.taken.push(...messages);
-    return toModelMessages(messages, { tools: this.#loop.tools, allowUntrustedInstructions: this.#options.allowUntrustedInstructions });
+    return toModelMessages(messages, {
+      tools: this.#loop.tools,
+      allowUntrustedInstructions: this.#options.allowUntrustedInstructions,
+    });
   }
 }

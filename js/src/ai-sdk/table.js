@@ -64,9 +64,14 @@ async function summarizedRows(nodes, thread, rewrite, kept, rows) {
   const summary = short.messages.find(({ metadata }) => metadata?.[summaryType]);
   if (!summary) return [];
   const { before } = /** @type {any} */ (branch.messages.find(({ id }) => id === summary.id))?.content ?? {};
-  const sourced = [...sourcedMessages(branch)], ids = sourced.map(([{ id }]) => id);
-  const cut = Math.max(0, sourced.findIndex(([, sources]) => sources.some(({ id }) => id === before)));
-  const older = new Set(ids.slice(0, cut)), newer = new Set(ids.slice(cut));
+  const sourced = [...sourcedMessages(branch)],
+    ids = sourced.map(([{ id }]) => id);
+  const cut = Math.max(
+    0,
+    sourced.findIndex(([, sources]) => sources.some(({ id }) => id === before)),
+  );
+  const older = new Set(ids.slice(0, cut)),
+    newer = new Set(ids.slice(cut));
   const end = rows.findIndex((row) => newer.has(row?.id));
   return rows.slice(0, end < 0 ? rows.findLastIndex((row) => older.has(row?.id)) + 1 : end);
 }
@@ -80,7 +85,8 @@ async function summarizedRows(nodes, thread, rewrite, kept, rows) {
  */
 export function keptBefore(logged, last, later) {
   const isEdit = later.some((row) => row?.role === "assistant");
-  const replaced = new Set(isEdit ? later.map((row) => row?.id) : []), own = logged.findIndex(({ id }) => id === last.id);
+  const replaced = new Set(isEdit ? later.map((row) => row?.id) : []),
+    own = logged.findIndex(({ id }) => id === last.id);
   const at = own < 0 ? logged.findIndex(({ id }) => replaced.has(id)) : own;
   const kept = at < 0 ? logged : logged.slice(0, at);
   return own < 0 && isEdit && kept.length === 1 && kept[0].id === answerId() ? [] : kept; // only the rest of a purged answer would stay
@@ -94,11 +100,16 @@ export function keptBefore(logged, last, later) {
 export async function withRows(rewrite, { kept, rows, lacking, last, body, mayBranch }) {
   // An empty answer leaves nothing in the log, so each turn would copy it again.
   const added = new Set([...lacking.values()].filter((row) => toUIMessages(fromUIMessage(row)).length > 0));
-  const all = [...merged(kept, rows, added), last], room = inputLimit - reservedBytes - bytesOf(body);
+  const all = [...merged(kept, rows, added), last],
+    room = inputLimit - reservedBytes - bytesOf(body);
   const from = (/** @type {number} */ start) => all.filter((message, i) => i >= start || !added.has(message));
-  const start = firstThatFits(all, room), end = all.indexOf(kept.at(-1)) + 1;
+  const start = firstThatFits(all, room),
+    end = all.indexOf(kept.at(-1)) + 1;
   // A row in the middle begins a new branch, which can need copies of earlier messages, too.
-  const branches = mayBranch && all.slice(start, end).some((message) => added.has(message)) && bytesOf((await rewrite.to(from(start))).messages) <= room;
+  const branches =
+    mayBranch &&
+    all.slice(start, end).some((message) => added.has(message)) &&
+    bytesOf((await rewrite.to(from(start))).messages) <= room;
   const wanted = from(branches ? start : Math.max(start, end));
   return mayBranch && (branches || kept.length === 1) ? withoutRest(wanted, kept, rows) : wanted;
 }
@@ -112,7 +123,8 @@ export async function withRows(rewrite, { kept, rows, lacking, last, body, mayBr
  */
 function withoutRest(wanted, [first, second], rows) {
   if (first?.id !== answerId() || rows.some((row) => row?.id === first.id)) return wanted;
-  const others = wanted.filter((message) => message !== first), copied = second ? others.slice(0, others.indexOf(second)) : others;
+  const others = wanted.filter((message) => message !== first),
+    copied = second ? others.slice(0, others.indexOf(second)) : others;
   return copied.some(({ role }) => role === "assistant") ? others : wanted;
 }
 
@@ -123,13 +135,15 @@ function withoutRest(wanted, [first, second], rows) {
  * @param {Set<any>} added
  */
 function merged(logged, rows, added) {
-  const ids = new Set(logged.map(({ id }) => id)), waiting = [];
+  const ids = new Set(logged.map(({ id }) => id)),
+    waiting = [];
   const beginsWithRest = logged[0]?.id === answerId(); // of an answer whose question is purged
   /** @type {Map<string, any[]>} */
   const before = new Map();
   for (const row of new Set(rows)) {
     if (added.has(row)) waiting.push(row);
-    else if (ids.has(row?.id) && !before.has(row.id)) before.set(before.size === 0 && beginsWithRest ? logged[0].id : row.id, waiting.splice(0));
+    else if (ids.has(row?.id) && !before.has(row.id))
+      before.set(before.size === 0 && beginsWithRest ? logged[0].id : row.id, waiting.splice(0));
   }
   return [...logged.flatMap((message) => [...(before.get(message.id) ?? []), message]), ...waiting];
 }

@@ -69,7 +69,11 @@ export class Takes {
   async #in(runId, signal) {
     if (this.#known.runId !== runId) this.#known = { runId, after: -1, hasSpoken: false, takes: [] };
     const known = this.#known;
-    for await (const { offset, event } of copiesOf(this.#nodes).tail(runId, { after: known.after, live: false, signal })) {
+    for await (const { offset, event } of copiesOf(this.#nodes).tail(runId, {
+      after: known.after,
+      live: false,
+      signal,
+    })) {
       if (offset <= known.after) continue; // another call reads at the same time
       known.after = offset;
       known.hasSpoken ||= isOutput(event);
@@ -85,7 +89,10 @@ export class Takes {
 }
 
 /** @param {any} event */
-const isOutput = ({ type, role }) => (type === "TEXT_MESSAGE_START" ? (role ?? "assistant") === "assistant" : /^(TOOL_CALL_START|REASONING_|ACTIVITY_)/.test(type));
+const isOutput = ({ type, role }) =>
+  type === "TEXT_MESSAGE_START"
+    ? (role ?? "assistant") === "assistant"
+    : /^(TOOL_CALL_START|REASONING_|ACTIVITY_)/.test(type);
 
 /** Overlap notices the events that change an earlier answer: a tool or a text can be in progress when a message is taken. */
 export class Overlap {
@@ -111,9 +118,14 @@ export function splitAt({ messageId }, branch, first) {
   const at = messages.findIndex(({ id }, i) => id === messageId || answerId(messages[i - 1]) === messageId);
   const start = first ? messages.findIndex(({ id }) => id === first.messages[0].id) - 1 : Infinity;
   const answered = new Set(branch.messages.map(({ toolCallId }) => toolCallId));
-  const reopened = (/** @type {any} */ part) => (part.state === "output-error" && !answered.has(part.toolCallId) ? defined({ ...part, state: "input-available", errorText: undefined }) : part);
+  const reopened = (/** @type {any} */ part) =>
+    part.state === "output-error" && !answered.has(part.toolCallId)
+      ? defined({ ...part, state: "input-available", errorText: undefined })
+      : part;
   return {
-    before: (at < 0 ? messages : messages.slice(0, at)).map((message, i) => (i < start ? message : { ...message, parts: message.parts.map(reopened) })),
+    before: (at < 0 ? messages : messages.slice(0, at)).map((message, i) =>
+      i < start ? message : { ...message, parts: message.parts.map(reopened) },
+    ),
     after: at < 0 ? [] : messages.slice(at).filter(({ role }) => role !== "assistant"),
   };
 }

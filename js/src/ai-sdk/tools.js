@@ -12,8 +12,16 @@ import { outputMetadata } from "./marks.js";
  */
 export function durableTool(loop, name, tool, repeat) {
   if (!tool?.execute) return tool;
-  const { steps } = loop, { toolTimeoutMs: timeoutMs } = steps;
-  const settings = { repeat, timeoutMs, endsWith: steps.signal, exact: tool.toModelOutput !== undefined, metadata: outputMetadata, watch: { context: loop.context, tool: name } };
+  const { steps } = loop,
+    { toolTimeoutMs: timeoutMs } = steps;
+  const settings = {
+    repeat,
+    timeoutMs,
+    endsWith: steps.signal,
+    exact: tool.toModelOutput !== undefined,
+    metadata: outputMetadata,
+    watch: { context: loop.context, tool: name },
+  };
   const execute = (/** @type {unknown} */ input, /** @type {any} */ options) => {
     const { toolCallId } = options;
     loop.executed.add(toolCallId);
@@ -21,13 +29,24 @@ export function durableTool(loop, name, tool, repeat) {
     const first = steps.reuse(toolCallId);
     if (first) return first.then(({ output }) => output, asRecorded);
     const edit = steps.approvedIds.has(toolCallId) ? loop.edits.get(toolCallId) : undefined;
-    return steps.tool(toolCallId, (attempt) => {
-      const json = jsonOf(input);
-      if (json) attempt.emit(...loop.changeOf({ toolCallId, toolName: name, input: json }, { parsed: true }));
-      const { step } = attempt;
-      const abortSignal = timeoutMs === undefined ? options.abortSignal : loop.limitsTools ? AbortSignal.any([options.abortSignal, step.signal]) : step.signal;
-      return lastOf(tool.execute(input, { ...options, abortSignal, step }));
-    }, { ...settings, edit }).catch(asRecorded);
+    return steps
+      .tool(
+        toolCallId,
+        (attempt) => {
+          const json = jsonOf(input);
+          if (json) attempt.emit(...loop.changeOf({ toolCallId, toolName: name, input: json }, { parsed: true }));
+          const { step } = attempt;
+          const abortSignal =
+            timeoutMs === undefined
+              ? options.abortSignal
+              : loop.limitsTools
+                ? AbortSignal.any([options.abortSignal, step.signal])
+                : step.signal;
+          return lastOf(tool.execute(input, { ...options, abortSignal, step }));
+        },
+        { ...settings, edit },
+      )
+      .catch(asRecorded);
   };
   return { ...tool, execute };
 }
@@ -39,13 +58,20 @@ export function durableTool(loop, name, tool, repeat) {
  */
 export function durableRepair(loop, repair) {
   return (/** @type {any} */ failure) => {
-    const { toolCallId, providerMetadata } = failure.toolCall, runlog = providerMetadata?.runlog; // it has a long id
-    return loop.steps.step(`repair:${toolCallId}`, async (attempt) => {
-      const call = await repair(failure);
-      if (!call) return null;
-      attempt.emit(...loop.changeOf({ ...call, toolCallId }));
-      return { ...call, toolCallId, ...(runlog && { providerMetadata: { ...call.providerMetadata, runlog } }) };
-    }, { endsWith: loop.steps.signal }).catch(asRecorded);
+    const { toolCallId, providerMetadata } = failure.toolCall,
+      runlog = providerMetadata?.runlog; // it has a long id
+    return loop.steps
+      .step(
+        `repair:${toolCallId}`,
+        async (attempt) => {
+          const call = await repair(failure);
+          if (!call) return null;
+          attempt.emit(...loop.changeOf({ ...call, toolCallId }));
+          return { ...call, toolCallId, ...(runlog && { providerMetadata: { ...call.providerMetadata, runlog } }) };
+        },
+        { endsWith: loop.steps.signal },
+      )
+      .catch(asRecorded);
   };
 }
 

@@ -33,13 +33,18 @@ export function chatTransport(log, ...extra) {
     sendMessages: async (/** @type {any} */ request) => conversationOf(request.chatId).send(request),
     reconnectToStream: async (/** @type {any} */ { chatId, abortSignal }) => conversationOf(chatId).resume(abortSignal),
     watch(/** @type {unknown} */ given, /** @type {import("../../ai-sdk.js").WatchOptions} */ options = {}) {
-      const chat = watchedChat(given), checked = checkOptions("watch", options);
+      const chat = watchedChat(given),
+        checked = checkOptions("watch", options);
       if (checked.turns !== undefined) checkCount("turns", checked.turns);
-      const watcher = new Watcher(log, conversationOf(chat.id), chat, { ...checked, waitMs: timeoutOf("waitMs", checked.waitMs) });
+      const watcher = new Watcher(log, conversationOf(chat.id), chat, {
+        ...checked,
+        waitMs: timeoutOf("waitMs", checked.waitMs),
+      });
       return () => watcher.stop();
     },
     async loadOlder(/** @type {unknown} */ chat) {
-      const id = idOf(chat), [watcher] = conversations.get(id)?.watchers ?? [];
+      const id = idOf(chat),
+        [watcher] = conversations.get(id)?.watchers ?? [];
       if (!watcher) throw new TypeError("loadOlder: give a chat that is watched");
       await watcher.loadOlder();
       return conversationOf(id).loaded.hasOlder;

@@ -58,18 +58,38 @@ export function sourcedMessages(history) {
     const { id, role, content } = message;
     const { answer, answerId: chosen, metadata, providerMetadata } = markOf(message);
     if (role === "user" || role === "system" || role === "developer") {
-      converted.push({ id, role: role === "user" ? role : "system", metadata, parts: questionParts(content, providerMetadata), chosen, sources: [] });
+      converted.push({
+        id,
+        role: role === "user" ? role : "system",
+        metadata,
+        parts: questionParts(content, providerMetadata),
+        chosen,
+        sources: [],
+      });
     }
     for (const { from, part } of answerParts(message, calls)) {
       const last = converted.at(-1);
-      if (last?.role !== "assistant" || (answer ?? last.id) !== last.id) converted.push({ id: answer ?? last?.chosen ?? answerId(last), role: "assistant", metadata, steps: [], sources: [] });
+      if (last?.role !== "assistant" || (answer ?? last.id) !== last.id)
+        converted.push({
+          id: answer ?? last?.chosen ?? answerId(last),
+          role: "assistant",
+          metadata,
+          steps: [],
+          sources: [],
+        });
       add(converted.at(-1).steps, markOf(from), part);
       if (part.toolCallId !== undefined) callers.set(part.toolCallId, converted.at(-1));
     }
     (callers.get(message.toolCallId) ?? converted.at(-1))?.sources.push(message);
   }
-  return new Map(converted.map(({ steps, chosen, sources, ...message }, i) =>
-    [steps ? defined({ ...message, parts: joined(steps, i === converted.length - 1) }) : answeredAs(defined(message), chosen), sources]));
+  return new Map(
+    converted.map(({ steps, chosen, sources, ...message }, i) => [
+      steps
+        ? defined({ ...message, parts: joined(steps, i === converted.length - 1) })
+        : answeredAs(defined(message), chosen),
+      sources,
+    ]),
+  );
 }
 
 /**
@@ -79,7 +99,10 @@ export function sourcedMessages(history) {
  */
 export function passedOver(history) {
   const answered = new Set(history.messages.map(({ toolCallId }) => toolCallId));
-  return toUIMessages(history).flatMap(({ parts }) => parts).filter(({ state, toolCallId }) => state === "output-denied" && !answered.has(toolCallId)).map(({ toolCallId }) => toolCallId);
+  return toUIMessages(history)
+    .flatMap(({ parts }) => parts)
+    .filter(({ state, toolCallId }) => state === "output-denied" && !answered.has(toolCallId))
+    .map(({ toolCallId }) => toolCallId);
 }
 
 /**
@@ -88,13 +111,24 @@ export function passedOver(history) {
  */
 function questionParts(content, providerMetadata) {
   if (!Array.isArray(content)) return [defined({ type: "text", text: content ?? "", providerMetadata })];
-  return content.flatMap(/** @returns {object[]} */ ({ type, text, source, metadata }) => {
-    const { providerMetadata, providerReference } = markOf({ metadata });
-    if (type === "text") return [defined({ type, text, providerMetadata })];
-    if (source?.type !== "url" && source?.type !== "data") return [];
-    const mediaType = source.mimeType ?? (type === "document" ? "application/octet-stream" : `${type}/*`);
-    return [defined({ type: "file", mediaType, filename: metadata?.filename, providerMetadata, providerReference, url: source.type === "url" ? source.value : `data:${mediaType};base64,${source.value}` })];
-  });
+  return content.flatMap(
+    /** @returns {object[]} */ ({ type, text, source, metadata }) => {
+      const { providerMetadata, providerReference } = markOf({ metadata });
+      if (type === "text") return [defined({ type, text, providerMetadata })];
+      if (source?.type !== "url" && source?.type !== "data") return [];
+      const mediaType = source.mimeType ?? (type === "document" ? "application/octet-stream" : `${type}/*`);
+      return [
+        defined({
+          type: "file",
+          mediaType,
+          filename: metadata?.filename,
+          providerMetadata,
+          providerReference,
+          url: source.type === "url" ? source.value : `data:${mediaType};base64,${source.value}`,
+        }),
+      ];
+    },
+  );
 }
 
 /**
@@ -105,10 +139,12 @@ function questionParts(content, providerMetadata) {
 function* answerParts(message, calls) {
   const { id, role, content, toolCalls } = message;
   const { providerMetadata, citations } = markOf(message);
-  if (role === "reasoning") yield { from: message, part: { type: "reasoning", id, text: content, providerMetadata, state: "done" } };
+  if (role === "reasoning")
+    yield { from: message, part: { type: "reasoning", id, text: content, providerMetadata, state: "done" } };
   if (role === "activity" && isPart(message)) yield { from: message, part: content };
   if (role !== "assistant") return;
-  if (content || providerMetadata) yield { from: message, part: { type: "text", text: content ?? "", providerMetadata, citations, state: "done" } };
+  if (content || providerMetadata)
+    yield { from: message, part: { type: "text", text: content ?? "", providerMetadata, citations, state: "done" } };
   for (const call of toolCalls ?? []) yield { from: call, part: calls.partOf(call) };
 }
 
@@ -134,7 +170,9 @@ function joined(steps, isLast) {
   const placed = (/** @type {object} */ part, /** @type {Mark} */ place) => (places.set(part, place), part);
   return steps.flatMap(({ id, parts }, i) => [
     placed({ type: "step-start" }, { step: id }),
-    ...parts.sort((a, b) => a.index - b.index).map(({ part, index }) => placed(defined(isLast && i === steps.length - 1 ? part : closed(part)), { index })),
+    ...parts
+      .sort((a, b) => a.index - b.index)
+      .map(({ part, index }) => placed(defined(isLast && i === steps.length - 1 ? part : closed(part)), { index })),
   ]);
 }
 
@@ -144,8 +182,10 @@ function joined(steps, isLast) {
  */
 function closed(part) {
   const { toolCallId, state, approval, providerExecuted } = part;
-  if (toolCallId === undefined || state.startsWith("output") || (providerExecuted && approval?.approved !== false)) return part;
-  if (approval && !approval.approved) return { ...part, state: "output-denied", approval: { ...approval, approved: false } };
+  if (toolCallId === undefined || state.startsWith("output") || (providerExecuted && approval?.approved !== false))
+    return part;
+  if (approval && !approval.approved)
+    return { ...part, state: "output-denied", approval: { ...approval, approved: false } };
   return { ...part, state: "output-error", errorText: "This call has no result. It may have had an effect." };
 }
 
@@ -160,7 +200,9 @@ class Calls {
    * @param {History["interrupts"]} interrupts
    */
   constructor(messages, interrupts) {
-    this.#results = new Map(messages.filter(({ role }) => role === "tool").map((message) => [message.toolCallId, message]));
+    this.#results = new Map(
+      messages.filter(({ role }) => role === "tool").map((message) => [message.toolCallId, message]),
+    );
     const ids = messages.flatMap(({ toolCalls }) => toolCalls ?? []).map(({ id }) => id);
     for (const asked of interrupts) {
       if (asked.interrupt?.toolCallId) this.#interrupts.set(findCall(ids, asked.interrupt.toolCallId), asked);
@@ -169,21 +211,53 @@ class Calls {
 
   /** @param {any} call */
   partOf(call) {
-    const { id: toolCallId, function: { name, arguments: args } } = call;
-    const { providerMetadata, providerExecuted = call.metadata?.providerTool, dynamic, title, toolMetadata } = markOf(call);
+    const {
+      id: toolCallId,
+      function: { name, arguments: args },
+    } = call;
+    const {
+      providerMetadata,
+      providerExecuted = call.metadata?.providerTool,
+      dynamic,
+      title,
+      toolMetadata,
+    } = markOf(call);
     const result = this.#results.get(toolCallId);
     const asked = this.#interrupts.get(toolCallId);
     const sent = parsed(args) ?? {};
     const { input = sent, inputSchemaInput = sent } = markOf(call).edited ? {} : markOf(asked?.interrupt);
-    const approval = asked && approvalOf(asked, JSON.stringify(input) === JSON.stringify(inputSchemaInput) ? undefined : inputSchemaInput);
+    const approval =
+      asked &&
+      approvalOf(asked, JSON.stringify(input) === JSON.stringify(inputSchemaInput) ? undefined : inputSchemaInput);
     const part = {
-      ...(dynamic ? { type: "dynamic-tool", toolName: name } : { type: `tool-${name}` }), toolCallId, input, providerExecuted, title, toolMetadata,
-      callProviderMetadata: providerMetadata, resultProviderMetadata: markOf(result).providerMetadata,
+      ...(dynamic ? { type: "dynamic-tool", toolName: name } : { type: `tool-${name}` }),
+      toolCallId,
+      input,
+      providerExecuted,
+      title,
+      toolMetadata,
+      callProviderMetadata: providerMetadata,
+      resultProviderMetadata: markOf(result).providerMetadata,
     };
-    if (!result) return { ...part, approval, state: !approval ? "input-available" : "approved" in approval ? "approval-responded" : "approval-requested" };
+    if (!result)
+      return {
+        ...part,
+        approval,
+        state: !approval ? "input-available" : "approved" in approval ? "approval-responded" : "approval-requested",
+      };
     const outcome = resultState(result);
-    if (outcome.state !== "output-denied") return { ...part, ...outcome, approval: approval?.approved ? approval : undefined };
-    return { ...part, ...outcome, approval: defined({ id: toolCallId, ...approval, approved: false, reason: approval?.reason ?? parsed(result.content)?.reason }) };
+    if (outcome.state !== "output-denied")
+      return { ...part, ...outcome, approval: approval?.approved ? approval : undefined };
+    return {
+      ...part,
+      ...outcome,
+      approval: defined({
+        id: toolCallId,
+        ...approval,
+        approved: false,
+        reason: approval?.reason ?? parsed(result.content)?.reason,
+      }),
+    };
   }
 }
 
@@ -194,8 +268,17 @@ class Calls {
  */
 function approvalOf({ interruptId, interrupt, status, response }, inputSchemaInput) {
   const answer = /** @type {any} */ (response);
-  const decision = status !== "pending" && { approved: status === "resolved" && answer?.approved === true, reason: answer?.reason };
-  return defined({ id: interruptId, requestReason: interrupt.message, signature: markOf(interrupt).signature, inputSchemaInput, ...decision });
+  const decision = status !== "pending" && {
+    approved: status === "resolved" && answer?.approved === true,
+    reason: answer?.reason,
+  };
+  return defined({
+    id: interruptId,
+    requestReason: interrupt.message,
+    signature: markOf(interrupt).signature,
+    inputSchemaInput,
+    ...decision,
+  });
 }
 
 /**
@@ -204,7 +287,8 @@ function approvalOf({ interruptId, interrupt, status, response }, inputSchemaInp
  * @param {T} object
  * @returns {T}
  */
-export const defined = (object) => /** @type {T} */ (Object.fromEntries(Object.entries(object).filter(([, value]) => value !== undefined)));
+export const defined = (object) =>
+  /** @type {T} */ (Object.fromEntries(Object.entries(object).filter(([, value]) => value !== undefined)));
 
 /**
  * sameCall returns the page's part for a call of the log.
@@ -212,6 +296,9 @@ export const defined = (object) => /** @type {T} */ (Object.fromEntries(Object.e
  * @param {any} part of the log
  */
 export function sameCall(parts, { toolCallId }) {
-  const id = findCall(parts.flatMap((shown) => shown.toolCallId ?? []), toolCallId);
+  const id = findCall(
+    parts.flatMap((shown) => shown.toolCallId ?? []),
+    toolCallId,
+  );
   return id === undefined ? undefined : parts.findLast((shown) => shown.toolCallId === id);
 }

@@ -87,15 +87,18 @@ export class Watcher {
   refresh() {
     if (this.#loadWaits) return this.#loading;
     this.#loadWaits = true;
-    return (this.#loading = this.#loading.then(() => {
-      this.#loadWaits = false;
-      return this.#load(false);
-    }).catch(this.onError));
+    return (this.#loading = this.#loading
+      .then(() => {
+        this.#loadWaits = false;
+        return this.#load(false);
+      })
+      .catch(this.onError));
   }
 
   /** loadOlder shows the next page in all chats of the conversation, after the load in progress. */
   loadOlder() {
-    const conversation = this.#conversation, init = { signal: this.#stop.signal };
+    const conversation = this.#conversation,
+      init = { signal: this.#stop.signal };
     const loading = this.#loading.then(async () => {
       if (!conversation.loaded.hasOlder) return;
       const thread = await readThread(this.#nodes, conversation.threadId, init);
@@ -103,7 +106,10 @@ export class Watcher {
       if (!older) return void (await this.#load(false)); // an edit or retention has removed the turn before the page
       conversation.version++;
       // The last answer of a conversation can wait for its tools. This one has a question after it.
-      const messages = toUIMessages({ ...older, messages: [...older.messages, { id: "", role: "user", content: "" }] }).slice(0, -1);
+      const messages = toUIMessages({
+        ...older,
+        messages: [...older.messages, { id: "", role: "user", content: "" }],
+      }).slice(0, -1);
       for (const watcher of conversation.watchers) watcher.#show((shown) => joined(messages, shown));
     });
     this.#loading = loading.catch(() => {});
@@ -115,8 +121,13 @@ export class Watcher {
     const { query } = copiesOf(this.#nodes); // only the types of the events matter here
     for (;;) {
       try {
-        for await (const { event } of follow(this.#nodes, this.#conversation.threadId, { after, signal: this.#stop.signal, query })) {
-          if (event.type.startsWith("RUN_") || (event.type === "CUSTOM" && event.name === "runlog.queued")) void this.refresh();
+        for await (const { event } of follow(this.#nodes, this.#conversation.threadId, {
+          after,
+          signal: this.#stop.signal,
+          query,
+        })) {
+          if (event.type.startsWith("RUN_") || (event.type === "CUSTOM" && event.name === "runlog.queued"))
+            void this.refresh();
         }
         return;
       } catch (error) {
@@ -134,7 +145,9 @@ export class Watcher {
    */
   #load(isFirst) {
     // A deletion or a purge can come between the read of the thread and that of its run.
-    return this.#tryLoad(isFirst).catch((error) => (hasCode(error, "run_deleted") ? this.#tryLoad(isFirst) : Promise.reject(error)));
+    return this.#tryLoad(isFirst).catch((error) =>
+      hasCode(error, "run_deleted") ? this.#tryLoad(isFirst) : Promise.reject(error),
+    );
   }
 
   /** @param {boolean} isFirst */
@@ -186,9 +199,12 @@ export class Watcher {
       const show = await this.#withTakes(reply, thread, takes);
       return () => (show(), this.#join(reply));
     }
-    const messages = toUIMessages(await this.#conversation.loaded.read(thread, { ...this.#init, at: joins ? 1 : undefined }));
+    const messages = toUIMessages(
+      await this.#conversation.loaded.read(thread, { ...this.#init, at: joins ? 1 : undefined }),
+    );
     const waits = run?.status === "waiting" || run?.status === "completed";
-    if (!joins) return () => this.#show((shown) => this.#withQueue(waits ? withDecisions(messages, shown) : messages, thread));
+    if (!joins)
+      return () => this.#show((shown) => this.#withQueue(waits ? withDecisions(messages, shown) : messages, thread));
     return () => {
       const reply = replyOf(run.runId, messages);
       this.#show(() => this.#withQueue(withAnswer(messages, reply), thread));
@@ -209,14 +225,23 @@ export class Watcher {
     const takes = isNewest ? await this.#conversation.takes.inNewest(thread, this.#stop.signal) : [];
     if (takes.length > 0) return this.#withTakes(reply, thread, takes, streams);
     const answerIn = (/** @type {any[]} */ shown) => shown.findLastIndex(({ id }) => id === messageId);
-    if (streams) return () => isNewest && this.#show((shown) => (answerIn(shown) < 0 ? shown : this.#withQueue(shown.slice(0, answerIn(shown) + 1), thread)));
+    if (streams)
+      return () =>
+        isNewest &&
+        this.#show((shown) =>
+          answerIn(shown) < 0 ? shown : this.#withQueue(shown.slice(0, answerIn(shown) + 1), thread),
+        );
     // The SDK can stop only its newest request. So this one must end, before the chat joins the answer to another tab.
     if (thread.queued?.some((run) => run.runId === runId)) return () => over.abort();
     const { skipped, takenBy } = isNewest ? thread.runs[0] : await readRun(this.#nodes, runId, this.#init);
     if (skipped) return takenBy ? undefined : () => over.abort(); // the request finds the run that has taken its question
-    const messages = withAnswer(toUIMessages(await this.#conversation.loaded.read(thread, { ...this.#init, runId, at: from + 1 })), reply);
+    const messages = withAnswer(
+      toUIMessages(await this.#conversation.loaded.read(thread, { ...this.#init, runId, at: from + 1 })),
+      reply,
+    );
     if (isNewest) return () => this.#show(() => this.#withQueue(messages, thread));
-    return () => this.#show((shown) => joined(messages, shown.slice(shown.findLastIndex(({ role }) => role === "assistant") + 1)));
+    return () =>
+      this.#show((shown) => joined(messages, shown.slice(shown.findLastIndex(({ role }) => role === "assistant") + 1)));
   }
 
   /**
@@ -228,11 +253,16 @@ export class Watcher {
    * @returns {Promise<Update>}
    */
   async #withTakes(reply, thread, takes, streams) {
-    const { before, after } = splitAt(reply, await this.#conversation.loaded.read(thread, this.#init), thread.runs[0].ended ? undefined : takes[0]);
-    return () => this.#show((shown) => {
-      const streamed = streams ? shown.filter(({ id }) => id === reply.messageId) : [];
-      return this.#withQueue([...withAnswer([...before, ...streamed], reply), ...after], thread);
-    });
+    const { before, after } = splitAt(
+      reply,
+      await this.#conversation.loaded.read(thread, this.#init),
+      thread.runs[0].ended ? undefined : takes[0],
+    );
+    return () =>
+      this.#show((shown) => {
+        const streamed = streams ? shown.filter(({ id }) => id === reply.messageId) : [];
+        return this.#withQueue([...withAnswer([...before, ...streamed], reply), ...after], thread);
+      });
   }
 
   /**
@@ -249,7 +279,9 @@ export class Watcher {
     const runIds = JSON.stringify(queued.map(({ runId }) => runId));
     if (runIds === this.#reported) return;
     this.#reported = runIds;
-    const questions = queued.flatMap((run) => questionsOf(run).map(({ id }) => ({ messageId: id, runId: this.#tenant.inProgram(run.runId) })));
+    const questions = queued.flatMap((run) =>
+      questionsOf(run).map(({ id }) => ({ messageId: id, runId: this.#tenant.inProgram(run.runId) })),
+    );
     this.#queued = questions.map(({ messageId }) => messageId);
     this.#onQueue?.(questions);
   }
@@ -312,7 +344,10 @@ function withDecisions(messages, shown) {
   if (!mine) return messages;
   const parts = last.parts.map((/** @type {any} */ part) => {
     const own = part.toolCallId && sameCall(mine, part);
-    const isAhead = part.state === "approval-requested" ? own?.state === "approval-responded" : part.state === "input-available" && own?.state?.startsWith("output");
+    const isAhead =
+      part.state === "approval-requested"
+        ? own?.state === "approval-responded"
+        : part.state === "input-available" && own?.state?.startsWith("output");
     return isAhead ? own : part;
   });
   return [...messages.slice(0, -1), { ...last, parts }];

@@ -21,16 +21,23 @@ const queueing = ["enqueue", "interrupt"];
  * @param {object} input
  * @param {AskOptions} options
  */
-export async function ask({ _nodes: nodes, _tenant: tenant, _level: level }, input, { key: given, signal, ...options }) {
+export async function ask(
+  { _nodes: nodes, _tenant: tenant, _level: level },
+  input,
+  { key: given, signal, ...options },
+) {
   const chosenKey = keyOf(given);
   if (isDeclared(input)) throw new TypeError("runlog: give the agent as an option, as in ask(input, { agent })");
   warnOfEmptied("the input of ask", input);
   const attachments = attachmentsOf(input);
   checkAttachments(attachments);
   const waiting = waitingOf(options);
-  const timeoutMs = timeoutOf("timeoutMs", options.timeoutMs), retainMs = retentionOf(options.retainMs);
-  const keepWaiting = flagOf("keepWaiting", options.keepWaiting), priority = priorityOf(options.priority);
-  if (keepWaiting || priority) await level.need(jobsLevel, `the option ${keepWaiting ? "keepWaiting" : "priority"}`, signal);
+  const timeoutMs = timeoutOf("timeoutMs", options.timeoutMs),
+    retainMs = retentionOf(options.retainMs);
+  const keepWaiting = flagOf("keepWaiting", options.keepWaiting),
+    priority = priorityOf(options.priority);
+  if (keepWaiting || priority)
+    await level.need(jobsLevel, `the option ${keepWaiting ? "keepWaiting" : "priority"}`, signal);
   if (timeoutMs !== undefined) await level.need(endingsLevel, "the option timeoutMs", signal);
   const needs = Object.entries(waiting).flatMap(([name, value]) => (value === undefined ? [] : [name]));
   if (queueing.includes(options.onBusy ?? "")) needs.push(`onBusy: "${options.onBusy}"`);
@@ -38,11 +45,21 @@ export async function ask({ _nodes: nodes, _tenant: tenant, _level: level }, inp
   const named = tenant.sent({ ...options, ...waiting, timeoutMs, retainMs, keepWaiting, priority });
   const key = chosenKey ?? (hasSecureRandom() ? randomUUID() : await weakKey(named.threadId ?? input));
   named.runId ??= await tenant.newRun(options.threadId, key, signal);
-  if (attachments.length > 0) await copiesOf(nodes).sends(named.threadId, attachments.map(({ base64 }) => base64));
-  const { runId, threadId } = await nodes.json("/v1/runs", {
-    method: "POST", headers: { "Idempotency-Key": key }, json: { input, ...named }, signal, sendsClock: waiting.startAt !== undefined,
-    repeat: (failure) => isTransient(failure) && failure.code !== "queue_full",
-  }).catch((error) => Promise.reject(hasCode(error, "too_large") ? naming(error, attachments) : error));
+  if (attachments.length > 0)
+    await copiesOf(nodes).sends(
+      named.threadId,
+      attachments.map(({ base64 }) => base64),
+    );
+  const { runId, threadId } = await nodes
+    .json("/v1/runs", {
+      method: "POST",
+      headers: { "Idempotency-Key": key },
+      json: { input, ...named },
+      signal,
+      sendsClock: waiting.startAt !== undefined,
+      repeat: (failure) => isTransient(failure) && failure.code !== "queue_full",
+    })
+    .catch((error) => Promise.reject(hasCode(error, "too_large") ? naming(error, attachments) : error));
   return tenant.received({ runId, threadId });
 }
 
@@ -54,7 +71,8 @@ export async function ask({ _nodes: nodes, _tenant: tenant, _level: level }, inp
  */
 export function askAsAllowed(log, input, options) {
   return log.ask(input, options).catch((error) => {
-    if (hasCode(error, "forbidden") && error.problem?.member === "onBusy") return log.ask(input, { ...options, onBusy: undefined });
+    if (hasCode(error, "forbidden") && error.problem?.member === "onBusy")
+      return log.ask(input, { ...options, onBusy: undefined });
     throw error;
   });
 }
@@ -63,7 +81,8 @@ export function askAsAllowed(log, input, options) {
 function keyOf(key) {
   if (key === "") warnOnce("the key of ask is empty, so a repeated call creates another run");
   if (key === undefined || key === null || key === "") return undefined;
-  if (Number.isNaN(key) || typeof key === "function" || /^\[object \w+\]$/.test(String(key))) throw wrong("key", "a string", key); // all calls would share one run
+  if (Number.isNaN(key) || typeof key === "function" || /^\[object \w+\]$/.test(String(key)))
+    throw wrong("key", "a string", key); // all calls would share one run
   return String(key);
 }
 
@@ -79,7 +98,8 @@ const weakKey = (subject) => digest(JSON.stringify([randomUUID(), subject]));
  * @param {AskOptions} options
  */
 function waitingOf({ agent, startAt, limit, onBusy }) {
-  if (onBusy && !["allow", "reject", ...queueing].includes(onBusy)) throw wrong("onBusy", '"allow", "reject", "enqueue" or "interrupt"', onBusy);
+  if (onBusy && !["allow", "reject", ...queueing].includes(onBusy))
+    throw wrong("onBusy", '"allow", "reject", "enqueue" or "interrupt"', onBusy);
   return { agent: agentOf(agent), startAt: timeOf(startAt ?? undefined), limit: limitOf(limit ?? undefined) };
 }
 

@@ -12,14 +12,21 @@ export const inputLimit = 16 << 20;
  * @returns {Attachment[]}
  */
 export function attachmentsOf(input) {
-  const parts = Array.isArray(input?.messages) ? input.messages.flatMap((/** @type {any} */ message) => message?.content ?? []) : [];
+  const parts = Array.isArray(input?.messages)
+    ? input.messages.flatMap((/** @type {any} */ message) => message?.content ?? [])
+    : [];
   return parts.flatMap((/** @type {any} */ part) => {
     const { source, metadata, data, url, filename, mimeType, type } = part ?? {};
     const value = source?.value ?? data ?? url;
     if (typeof value !== "string") return [];
     const [prefix] = /^data:[^,]*;base64,/.exec(value) ?? [""];
     const isData = prefix !== "" || source?.type === "data" || value === data;
-    return isData ? { name: String(metadata?.filename ?? filename ?? source?.mimeType ?? mimeType ?? type), base64: value.slice(prefix.length) } : [];
+    return isData
+      ? {
+          name: String(metadata?.filename ?? filename ?? source?.mimeType ?? mimeType ?? type),
+          base64: value.slice(prefix.length),
+        }
+      : [];
   });
 }
 
@@ -30,7 +37,9 @@ export function attachmentsOf(input) {
 export function checkAttachments(attachments) {
   if (lengthOf(attachments) <= inputLimit) return;
   const message = `${described(attachments)}, but the attachments of one request can have 12 MB together. Store larger files elsewhere, and send their URLs`;
-  throw new RunlogError("too_large", message, { problem: { status: 413, code: "too_large", detail: message, limit: inputLimit } });
+  throw new RunlogError("too_large", message, {
+    problem: { status: 413, code: "too_large", detail: message, limit: inputLimit },
+  });
 }
 
 /**
@@ -40,7 +49,10 @@ export function checkAttachments(attachments) {
  */
 export function naming(error, attachments) {
   if (attachments.length === 0 || error.message.includes("the attachment ")) return error; // newer nodes name it
-  return new RunlogError(error.code, `${error.message} (${described(attachments)})`, { problem: error.problem, cause: error });
+  return new RunlogError(error.code, `${error.message} (${described(attachments)})`, {
+    problem: error.problem,
+    cause: error,
+  });
 }
 
 /** @param {Attachment[]} attachments */

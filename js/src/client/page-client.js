@@ -4,7 +4,16 @@ import { connectBranch, connectThread } from "../cluster/connect.js";
 import { copiesOf } from "../cluster/copies.js";
 import { filterQuery } from "../cluster/filter.js";
 import { readBranch, readThread } from "../cluster/history.js";
-import { Level, cancelCausesLevel, changesLevel, endingsLevel, idleRunsLevel, jobsLevel, lifetimesLevel, retriesLevel } from "../cluster/level.js";
+import {
+  Level,
+  cancelCausesLevel,
+  changesLevel,
+  endingsLevel,
+  idleRunsLevel,
+  jobsLevel,
+  lifetimesLevel,
+  retriesLevel,
+} from "../cluster/level.js";
 import { list } from "../cluster/lists.js";
 import { Nodes, readRun, runPath, threadPath } from "../cluster/nodes.js";
 import { tail } from "../cluster/tail.js";
@@ -45,14 +54,16 @@ export class PageClient {
    * @param {AskOptions<Named>} [given]
    */
   async ask(input, given = {}) {
-    if (typeof given === "string") throw wrong("the second argument of ask", "an object with options such as agent", given);
+    if (typeof given === "string")
+      throw wrong("the second argument of ask", "an object with options such as agent", given);
     const { takeoverMs = this._takeoverMs, ...options } = checkOptions("ask", given);
     return ask(this.#client, input, { ...options, takeoverMs, keepWaiting: options.keepWaiting ?? this.#keepWaiting });
   }
 
   /** @type {Client["retry"]} */
   async retry(failed, options) {
-    if (typeof options === "boolean") throw wrong("the second argument of retry", "an object such as { force: true }", options);
+    if (typeof options === "boolean")
+      throw wrong("the second argument of retry", "an object such as { force: true }", options);
     const { force: given, from, retryKept: keptGiven, signal } = checkOptions("retry", options);
     checkName("the run of retry", failed ?? null);
     checkName("from", from);
@@ -64,7 +75,9 @@ export class PageClient {
     const path = runPath(this._tenant.inCluster(failed), "/retry");
     const request = { method: "POST", json: { force, from, retryKept }, signal };
     const { runId, threadId, passedRunIds, keptFailures } = await this._nodes.json(path, request);
-    const passed = passedRunIds && { passedRunIds: passedRunIds.map((/** @type {string} */ id) => this._tenant.inProgram(id)) };
+    const passed = passedRunIds && {
+      passedRunIds: passedRunIds.map((/** @type {string} */ id) => this._tenant.inProgram(id)),
+    };
     return this._tenant.received({ runId, threadId, ...passed, ...(keptFailures && { keptFailures }) });
   }
 
@@ -75,14 +88,20 @@ export class PageClient {
    */
   async schedule(id, input, options) {
     const path = this.#schedulePath(id);
-    if (typeof options !== "object" || options === null) throw wrong("the third argument of schedule", 'an object such as { cron: "@daily" }', options);
+    if (typeof options !== "object" || options === null)
+      throw wrong("the third argument of schedule", 'an object such as { cron: "@daily" }', options);
     refuseMistakes("schedule", options);
     warnOfEmptied("the input of schedule", input);
     const { signal, ...members } = options; // the cluster rejects the members that it does not know
     checkName("cron", members.cron ?? null);
     const json = {
-      ...members, input, agent: agentOf(members.agent), limit: limitOf(members.limit ?? undefined),
-      priority: priorityOf(members.priority), timeoutMs: timeoutOf("timeoutMs", members.timeoutMs), retainMs: retentionOf(members.retainMs),
+      ...members,
+      input,
+      agent: agentOf(members.agent),
+      limit: limitOf(members.limit ?? undefined),
+      priority: priorityOf(members.priority),
+      timeoutMs: timeoutOf("timeoutMs", members.timeoutMs),
+      retainMs: retentionOf(members.retainMs),
     };
     await this._level.need(jobsLevel, "schedule", signal);
     if (members.retainMs !== undefined) await this._level.need(changesLevel, "retainMs of a schedule", signal);
@@ -99,7 +118,8 @@ export class PageClient {
 
   /** @type {Client["unschedule"]} */
   async unschedule(id, options) {
-    const { signal } = checkOptions("unschedule", options), path = this.#schedulePath(id);
+    const { signal } = checkOptions("unschedule", options),
+      path = this.#schedulePath(id);
     await this._level.need(jobsLevel, "unschedule", signal);
     await this._nodes.json(path, { method: "DELETE", signal });
   }
@@ -112,7 +132,11 @@ export class PageClient {
 
   /** @type {Client["tail"]} */
   async *tail(runId, options = {}) {
-    for await (const { offset, event } of tail(this._nodes, this._tenant.inCluster(runId), checkOptions("tail", options))) {
+    for await (const { offset, event } of tail(
+      this._nodes,
+      this._tenant.inCluster(runId),
+      checkOptions("tail", options),
+    )) {
       yield { offset, event: this._tenant.receivedEvent(event) };
     }
   }
@@ -128,7 +152,10 @@ export class PageClient {
 
   /** @type {Client["follow"]} */
   async *follow(threadId, options = {}) {
-    for await (const { cursor, event } of copiesOf(this._nodes).follow(this._tenant.inCluster(threadId), checkOptions("follow", options))) {
+    for await (const { cursor, event } of copiesOf(this._nodes).follow(
+      this._tenant.inCluster(threadId),
+      checkOptions("follow", options),
+    )) {
       yield { cursor, event: this._tenant.receivedEvent(event) };
     }
   }
@@ -151,7 +178,9 @@ export class PageClient {
   /** @type {Client["run"]} */
   async run(runId, options) {
     const { signal } = checkOptions("run", options);
-    return this._tenant.received(await readRun(this._nodes, this._tenant.inCluster(runId), { signal }).catch(fallback(null, "run_not_found")));
+    return this._tenant.received(
+      await readRun(this._nodes, this._tenant.inCluster(runId), { signal }).catch(fallback(null, "run_not_found")),
+    );
   }
 
   /** @type {Client["transcript"]} */
@@ -159,20 +188,25 @@ export class PageClient {
     const { scope, signal } = checkOptions("transcript", options);
     checkName("the run of transcript", runId ?? null);
     const query = new URLSearchParams({ scope: scope ?? "run", consistency: "linearizable" });
-    return this._tenant.received(await this._nodes.json(runPath(this._tenant.inCluster(runId), `/transcript?${query}`), { signal }));
+    return this._tenant.received(
+      await this._nodes.json(runPath(this._tenant.inCluster(runId), `/transcript?${query}`), { signal }),
+    );
   }
 
   /** @type {Client["thread"]} */
   async thread(threadId, options) {
     const { signal } = checkOptions("thread", options);
     const id = this._tenant.inCluster(threadId);
-    return this._tenant.received(await copiesOf(this._nodes).of(id).read(threadPath(id, "?consistency=linearizable"), { signal }, "thread"));
+    return this._tenant.received(
+      await copiesOf(this._nodes).of(id).read(threadPath(id, "?consistency=linearizable"), { signal }, "thread"),
+    );
   }
 
   /** @type {Client["history"]} */
   async history(threadId, options) {
     const { signal, turns, before } = checkOptions("history", options);
-    const page = turns === undefined && before === undefined ? undefined : { turns: /** @type {number} */ (turns), before };
+    const page =
+      turns === undefined && before === undefined ? undefined : { turns: /** @type {number} */ (turns), before };
     if (page) await this._level.need(lifetimesLevel, "a page of a history", signal);
     const thread = await readThread(this._nodes, this._tenant.inCluster(threadId), { signal });
     const { messages, interrupts, nextCursor } = await readBranch(this._nodes, thread, { signal, page });
@@ -182,13 +216,18 @@ export class PageClient {
   /** @type {Client["search"]} */
   async search(words, options) {
     const { limit, cursor, ...filter } = checkOptions("search", options);
-    const page = await this._nodes.json(`/v1/search?${await filterQuery(this.#client, filter, { q: words, limit, cursor })}`, { signal: filter.signal });
+    const page = await this._nodes.json(
+      `/v1/search?${await filterQuery(this.#client, filter, { q: words, limit, cursor })}`,
+      { signal: filter.signal },
+    );
     return { ...page, hits: page.hits.map((/** @type {Hit} */ hit) => this._tenant.received(hit)) };
   }
 
   /** @type {Client["stats"]} */
   async stats(options = {}) {
-    return this._nodes.json(`/v1/stats?${await filterQuery(this.#client, checkOptions("stats", options))}`, { signal: options.signal });
+    return this._nodes.json(`/v1/stats?${await filterQuery(this.#client, checkOptions("stats", options))}`, {
+      signal: options.signal,
+    });
   }
 
   /** @type {Client["threads"]} */
@@ -208,7 +247,11 @@ export class PageClient {
   async *interrupts(options = {}) {
     checkOptions("interrupts", options);
     const isFiltered = (options.threadId ?? options.agent ?? undefined) !== undefined;
-    await this._level.need(isFiltered ? endingsLevel : retriesLevel, isFiltered ? "interrupts with threadId or agent" : "interrupts", options.signal);
+    await this._level.need(
+      isFiltered ? endingsLevel : retriesLevel,
+      isFiltered ? "interrupts with threadId or agent" : "interrupts",
+      options.signal,
+    );
     yield* list(this.#client, "interrupts", options);
   }
 
@@ -227,7 +270,9 @@ export class PageClient {
     const { metadata, retainMs, signal } = checkOptions("patchRun", patch);
     checkName("the run of patchRun", runId ?? null);
     const json = { metadata: metadata ?? undefined, retainMs: retentionOf(retainMs) };
-    return this._tenant.received(await this._nodes.json(runPath(this._tenant.inCluster(runId)), { method: "PATCH", json, signal }));
+    return this._tenant.received(
+      await this._nodes.json(runPath(this._tenant.inCluster(runId)), { method: "PATCH", json, signal }),
+    );
   }
 
   /** @type {Client["patchThread"]} */
@@ -236,23 +281,35 @@ export class PageClient {
     checkName("the thread of patchThread", threadId ?? null);
     if (typeof metadata !== "object") throw wrong("metadata", "an object", metadata);
     await this._level.need(retriesLevel, "patchThread", signal);
-    return this._tenant.received(await this._nodes.json(threadPath(this._tenant.inCluster(threadId)), { method: "PATCH", json: { metadata }, signal }));
+    return this._tenant.received(
+      await this._nodes.json(threadPath(this._tenant.inCluster(threadId)), {
+        method: "PATCH",
+        json: { metadata },
+        signal,
+      }),
+    );
   }
 
   /** @type {Client["deleteThread"]} */
   async deleteThread(threadId, options) {
     const { cancel, children, signal } = checkOptions("deleteThread", options);
     checkName("the thread of deleteThread", threadId ?? null);
-    const chosen = Object.entries({ cancel, children }).filter(([name, value]) => flagOf(name, value)).map(([name]) => name);
+    const chosen = Object.entries({ cancel, children })
+      .filter(([name, value]) => flagOf(name, value))
+      .map(([name]) => name);
     if (chosen.length > 0) await this._level.need(lifetimesLevel, `the option ${chosen[0]} of deleteThread`, signal);
     const query = chosen.map((name) => `${name}=true`).join("&");
-    await this._nodes.json(threadPath(this._tenant.inCluster(threadId)) + (query && `?${query}`), { method: "DELETE", signal });
+    await this._nodes.json(threadPath(this._tenant.inCluster(threadId)) + (query && `?${query}`), {
+      method: "DELETE",
+      signal,
+    });
   }
 
   /** @type {Client["cancel"]} */
   async cancel(runId, options) {
     const { reason, withinMs, signal } = checkOptions("cancel", options);
-    await this._nodes.json(runPath(this._tenant.inCluster(runId), "/cancel"), { method: "POST", json: { reason, withinMs }, signal })
+    await this._nodes
+      .json(runPath(this._tenant.inCluster(runId), "/cancel"), { method: "POST", json: { reason, withinMs }, signal })
       .catch(fallback(null, "run_ended")); // it has its end
   }
 
@@ -260,7 +317,11 @@ export class PageClient {
   async ticket(grants, options) {
     const { expiresInMs, sub, signal } = checkOptions("ticket", options);
     for (const grant of grants) checkFixed("runs", checkOptions("a grant", grant).runs ?? {});
-    const { ticket } = await this._nodes.json("/v1/tickets", { method: "POST", json: { grants: grants.map((grant) => this._tenant.grant(grant)), expiresInMs, sub }, signal });
+    const { ticket } = await this._nodes.json("/v1/tickets", {
+      method: "POST",
+      json: { grants: grants.map((grant) => this._tenant.grant(grant)), expiresInMs, sub },
+      signal,
+    });
     return ticket;
   }
 }

@@ -28,16 +28,25 @@ import { fallback } from "../error.js";
  * @param {Reading<V>} reading
  */
 export async function readPlan(nodes, list, rules, reading) {
-  const { thread, convert, edit, signal } = reading, newest = convert(reading.newest);
+  const { thread, convert, edit, signal } = reading,
+    newest = convert(reading.newest);
   if (has(queuedIn(thread), list.said.at(-1)?.id)) return planOf(list, { thread, newest }, rules);
   /** @type {Known<V>} */
-  const known = { thread, newest, ...(list.said.length > 0 && (await readVersions(nodes, list, rules, reading, newest))) };
+  const known = {
+    thread,
+    newest,
+    ...(list.said.length > 0 && (await readVersions(nodes, list, rules, reading, newest))),
+  };
   known.edited = await edit?.(known.followed ?? newest);
   known.isDeleted = list.oldChat && newest.logged.length === 0 && (await wasDeleted(nodes, thread, signal));
-  const plan = planOf(list, known, rules), { runIds, interrupts } = plan.parent.branch;
+  const plan = planOf(list, known, rules),
+    { runIds, interrupts } = plan.parent.branch;
   if (rules.answersCalls === "open" || list.resultsFor(plan.parent).length === 0) return plan;
   const brief = interrupts.length === 0; // only the full form names the run of a call
-  const { toolCalls } = await nodes.json(runPath(runIds[runIds.length - 1], `/tools?scope=branch&brief=${brief}&consistency=linearizable`), { signal });
+  const { toolCalls } = await nodes.json(
+    runPath(runIds[runIds.length - 1], `/tools?scope=branch&brief=${brief}&consistency=linearizable`),
+    { signal },
+  );
   return planOf(list, { ...known, calls: toolCalls }, rules);
 }
 
@@ -52,9 +61,11 @@ export async function readPlan(nodes, list, rules, reading) {
  * @returns {Promise<{ shown?: V, followed?: V }>}
  */
 async function readVersions(nodes, { said, shownRunId, endIn }, { removesTurns }, { thread, convert }, newest) {
-  const versionOf = (/** @type {Branch | undefined} */ branch) => (branch === newest.branch ? newest : branch && convert(branch));
+  const versionOf = (/** @type {Branch | undefined} */ branch) =>
+    branch === newest.branch ? newest : branch && convert(branch);
   const hasEnd = (/** @type {V | undefined} */ version) => version !== undefined && endIn(version.logged) !== undefined;
-  const search = async () => versionOf(await findBranch(nodes, thread, newest.branch, (branch) => hasEnd(versionOf(branch))));
+  const search = async () =>
+    versionOf(await findBranch(nodes, thread, newest.branch, (branch) => hasEnd(versionOf(branch))));
   if (removesTurns === "always") {
     const followsQueue = !hasEnd(newest) && hasEnd(convert({ messages: queuedIn(thread), interrupts: [], runIds: [] }));
     return followsQueue ? {} : { followed: await search() };
@@ -62,7 +73,11 @@ async function readVersions(nodes, { said, shownRunId, endIn }, { removesTurns }
   if (!shownRunId || has(newest.logged, said.at(-1)?.id)) return {};
   // If the shown run is deleted, a list that ends with a logged turn was cut, too. But an earlier message without a reply can be that run's own.
   const ifDeleted = said.length === 1 ? newest.branch : undefined;
-  const shown = versionOf(await shownBranch(nodes, thread, newest.branch, shownRunId).catch(fallback(ifDeleted, "run_not_found", "run_deleted")));
+  const shown = versionOf(
+    await shownBranch(nodes, thread, newest.branch, shownRunId).catch(
+      fallback(ifDeleted, "run_not_found", "run_deleted"),
+    ),
+  );
   return { shown, followed: shown && !hasEnd(shown) ? await search() : undefined };
 }
 
@@ -76,7 +91,8 @@ async function readVersions(nodes, { said, shownRunId, endIn }, { removesTurns }
  */
 async function shownBranch(nodes, thread, newest, runId) {
   if (runId === thread.runs[0]?.runId) return newest;
-  const { threadId, skipped, wait, parentRunId } = thread.queued?.find((run) => run.runId === runId) ?? (await readRun(nodes, runId));
+  const { threadId, skipped, wait, parentRunId } =
+    thread.queued?.find((run) => run.runId === runId) ?? (await readRun(nodes, runId));
   if (threadId !== thread.threadId) return undefined;
   if (skipped || wait?.for === "thread") return parentRunId ? newest : undefined;
   return readBranch(nodes, thread, { runId });
@@ -91,7 +107,8 @@ async function shownBranch(nodes, thread, newest, runId) {
  */
 export async function unqueue({ runs, queued = [] }, replaced, { ask, cancel }) {
   // If the queue has run empty meanwhile, the edit begins a branch at the place of the first run.
-  const [first] = replaced, parentRunId = first.parentRunId ?? (queued[queued.indexOf(first) - 1] ?? runs[0])?.runId;
+  const [first] = replaced,
+    parentRunId = first.parentRunId ?? (queued[queued.indexOf(first) - 1] ?? runs[0])?.runId;
   const place = parentRunId === first.runId ? { newBranch: true } : { parentRunId };
   const asked = await ask({ ...place, onBusy: "reject" }).catch(fallback(undefined, "thread_busy"));
   if (!asked) for (const { runId } of [...replaced].reverse()) await cancel(runId); // so that none of them gets its turn meanwhile
@@ -114,7 +131,9 @@ export async function cancelAhead(log, { runId, threadId }, signal) {
   const json = closesInterrupts ? { questions: true } : {};
   for (const run of [activeRun, ...queued.slice(0, queued.indexOf(edit))].reverse()) {
     if (!run || run.runId === edit.parentRunId) return;
-    await log._nodes.json(runPath(run.runId, "/cancel"), { method: "POST", json, signal }).catch(fallback(null, "run_ended"));
+    await log._nodes
+      .json(runPath(run.runId, "/cancel"), { method: "POST", json, signal })
+      .catch(fallback(null, "run_ended"));
   }
 }
 

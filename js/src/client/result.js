@@ -16,12 +16,23 @@ const againMs = 200;
  * @param {AbortSignal | undefined} signal
  */
 export async function resultOf({ _nodes: nodes, _tenant: tenant }, runId, agent, signal) {
-  const read = (query = "") => nodes.json(runPath(tenant.inCluster(runId), `?waitMs=${waitMs}${query}`), { signal, patienceMs: Infinity, heldMs: waitMs, polls: true });
+  const read = (query = "") =>
+    nodes.json(runPath(tenant.inCluster(runId), `?waitMs=${waitMs}${query}`), {
+      signal,
+      patienceMs: Infinity,
+      heldMs: waitMs,
+      polls: true,
+    });
   for (;;) {
     const began = performance.now();
     // A follower may not know a new run yet.
-    const run = await read().catch((error) => (hasCode(error, "run_not_found") ? read("&consistency=linearizable") : Promise.reject(error)));
-    if (agent !== undefined && run.agent !== agent) throw new TypeError(`runlog: run ${runId} belongs to ${run.agent ? `the agent ${run.agent}` : "no agent"}, not to ${agent}`);
+    const run = await read().catch((error) =>
+      hasCode(error, "run_not_found") ? read("&consistency=linearizable") : Promise.reject(error),
+    );
+    if (agent !== undefined && run.agent !== agent)
+      throw new TypeError(
+        `runlog: run ${runId} belongs to ${run.agent ? `the agent ${run.agent}` : "no agent"}, not to ${agent}`,
+      );
     if (run.status === "completed") return run.result;
     if (run.ended) throw notCompleted(tenant.received(run));
     await pause(Math.max(began + againMs - performance.now(), 0), signal);
@@ -30,4 +41,8 @@ export async function resultOf({ _nodes: nodes, _tenant: tenant }, runId, agent,
 
 /** @param {RunInfo} run */
 const notCompleted = (run) =>
-  new RunlogError("not_completed", `run ${run.runId} has ended with the status ${run.status}${run.error?.message ? `: ${run.error.message}` : ""}`, { problem: { run } });
+  new RunlogError(
+    "not_completed",
+    `run ${run.runId} has ended with the status ${run.status}${run.error?.message ? `: ${run.error.message}` : ""}`,
+    { problem: { run } },
+  );

@@ -26,14 +26,16 @@ const rules = { removesTurns: "ifShown", answersCalls: "pending", dismissesInter
  * @returns {ReturnType<Client["submit"]>}
  */
 export async function submit(log, input, { shownRunId, ...options }) {
-  const { _tenant: tenant } = log, request = { log, input, options, list: listOf(input, tenant.inCluster(shownRunId)) };
+  const { _tenant: tenant } = log,
+    request = { log, input, options, list: listOf(input, tenant.inCluster(shownRunId)) };
   const decides = options.parentRunId || input.resume?.some(({ status }) => status !== "cancelled");
   const runId = await (decides ? sendDecisions(request) : send(request));
   return tenant.received({ runId: tenant.inCluster(runId), threadId: tenant.inCluster(options.threadId) });
 }
 
 /** @type {(request: Request, input: Input, options: AskOptions) => Promise<string>} */
-const ask = async ({ log, ...given }, input, options) => (await askAsAllowed(log, { ...given.input, ...input }, { ...given.options, ...options })).runId;
+const ask = async ({ log, ...given }, input, options) =>
+  (await askAsAllowed(log, { ...given.input, ...input }, { ...given.options, ...options })).runId;
 
 /** @param {Request} request */
 async function read({ log: { _nodes: nodes, _tenant: tenant }, list, options: { threadId, parentRunId, signal } }) {
@@ -42,7 +44,16 @@ async function read({ log: { _nodes: nodes, _tenant: tenant }, list, options: { 
   if (newest.messages.some((message) => !isUser(message) && has(list.said, message.id))) {
     throw new TypeError("runlog: a user message of submit has the id of a message with another role");
   }
-  return { thread, newest, plan: await readPlan(nodes, list, rules, { thread, newest, signal, convert: (branch) => ({ branch, logged: branch.messages }) }) };
+  return {
+    thread,
+    newest,
+    plan: await readPlan(nodes, list, rules, {
+      thread,
+      newest,
+      signal,
+      convert: (branch) => ({ branch, logged: branch.messages }),
+    }),
+  };
 }
 
 /**
@@ -51,12 +62,15 @@ async function read({ log: { _nodes: nodes, _tenant: tenant }, list, options: { 
  * @returns {Promise<string>}
  */
 async function send(request) {
-  const { log, list, input, options } = request, { threadId, signal } = options;
+  const { log, list, input, options } = request,
+    { threadId, signal } = options;
   const found = await (list.said.length > 0 ? read(request) : read(request).catch(fallback(undefined, "forbidden"))); // a ticket can lack `read`
   if (!found) return ask(request, { messages: [] }, { onBusy: input.resume?.length ? "reject" : "enqueue" });
-  const { thread, newest, plan } = found, [edited] = plan.unqueued;
+  const { thread, newest, plan } = found,
+    [edited] = plan.unqueued;
   if (!plan.repeats && !edited && !plan.replaces) return append(request, thread, plan);
-  const runId = plan.repeats ?? (await (edited ? editQueued(request, thread, plan) : replace(request, thread, newest, plan)));
+  const runId =
+    plan.repeats ?? (await (edited ? editQueued(request, thread, plan) : replace(request, thread, newest, plan)));
   if (!runId) return send(request);
   await cancelAhead(log, { runId, threadId }, signal); // also for a repeated request: the first one may have failed before that
   return runId;
@@ -69,15 +83,24 @@ async function send(request) {
  * @param {Plan} plan
  */
 async function append(request, thread, { parent, before, results, added }) {
-  const { list } = request, messages = [...before.slice(parent.logged.length), ...results, ...linked(added, list, thread)];
+  const { list } = request,
+    messages = [...before.slice(parent.logged.length), ...results, ...linked(added, list, thread)];
   if (list.resume?.length) return ask(request, { messages }, { onBusy: "reject" });
   const isInLastTurn = (/** @type {{ caller: Json }} */ { caller }) => lastTurnOf(parent.logged).includes(caller);
-  if (messages.length === 0 && thread.activeRun && !thread.queued?.length && list.resultsFor(parent).some(isInLastTurn)) {
+  if (
+    messages.length === 0 &&
+    thread.activeRun &&
+    !thread.queued?.length &&
+    list.resultsFor(parent).some(isInLastTurn)
+  ) {
     throw new RunlogError("thread_busy", "Send the result of a tool after the run that has called it has ended.");
   }
-  if (added.length > 0 || results.length === 0 || thread.activeRun || thread.queued?.length) return ask(request, { messages }, { onBusy: "enqueue" });
+  if (added.length > 0 || results.length === 0 || thread.activeRun || thread.queued?.length)
+    return ask(request, { messages }, { onBusy: "enqueue" });
   // Another tab can send the same results at the same time.
-  return ask(request, { messages }, { onBusy: "reject" }).catch((error) => (hasCode(error, "thread_busy") ? send(request) : Promise.reject(error)));
+  return ask(request, { messages }, { onBusy: "reject" }).catch((error) =>
+    hasCode(error, "thread_busy") ? send(request) : Promise.reject(error),
+  );
 }
 
 /**
@@ -90,7 +113,9 @@ function linked(added, { earlier, said }, { activeRun }) {
   const posted = [...earlier, ...said].filter(isUser);
   return added.map((message) => {
     const previous = posted[posted.indexOf(message) - 1];
-    return activeRun && previous ? { ...message, metadata: { ...message.metadata, [followsKey]: previous.id } } : message;
+    return activeRun && previous
+      ? { ...message, metadata: { ...message.metadata, [followsKey]: previous.id } }
+      : message;
   });
 }
 
@@ -100,11 +125,17 @@ function linked(added, { earlier, said }, { activeRun }) {
  * @param {Plan} plan
  */
 function editQueued({ log, list: { earlier, said }, input, options }, thread, { unqueued }) {
-  const [{ messages }] = unqueued, posted = [...earlier, ...said.slice(0, -1)];
+  const [{ messages }] = unqueued,
+    posted = [...earlier, ...said.slice(0, -1)];
   const own = messages.findIndex(({ id }) => id === said.at(-1)?.id);
-  const kept = messages.slice(0, own < 0 ? messages.findIndex((message) => isUser(message) && !has(posted, message.id)) : own);
+  const kept = messages.slice(
+    0,
+    own < 0 ? messages.findIndex((message) => isUser(message) && !has(posted, message.id)) : own,
+  );
   return unqueue(thread, unqueued, {
-    ask: async (place) => (await log.ask({ ...input, messages: [...kept, said.at(-1)], resume: undefined }, { ...options, ...place })).runId,
+    ask: async (place) =>
+      (await log.ask({ ...input, messages: [...kept, said.at(-1)], resume: undefined }, { ...options, ...place }))
+        .runId,
     cancel: (runId) => log.cancel(runId, { signal: options.signal }),
   });
 }
@@ -118,9 +149,13 @@ function editQueued({ log, list: { earlier, said }, input, options }, thread, { 
  */
 async function replace(request, thread, newest, { parent: { branch }, before, results, added, dismissed }) {
   const isCut = before.length < branch.messages.length;
-  const { place, lacking } = isCut ? await placeFor(request.log._nodes, thread, branch, before) : { place: placeAfter(branch), lacking: [] };
+  const { place, lacking } = isCut
+    ? await placeFor(request.log._nodes, thread, branch, before)
+    : { place: placeAfter(branch), lacking: [] };
   const keptRuns = "parentRunId" in place ? branch.runIds.slice(0, branch.runIds.indexOf(place.parentRunId) + 1) : [];
-  const resume = cancelsOf(newest.interrupts.filter((asked) => !keptRuns.includes(asked.runId) || dismissed.includes(asked)));
+  const resume = cancelsOf(
+    newest.interrupts.filter((asked) => !keptRuns.includes(asked.runId) || dismissed.includes(asked)),
+  );
   return ask(request, { messages: [...lacking, ...results, ...added], resume }, { ...place, onBusy: "interrupt" });
 }
 
@@ -129,11 +164,23 @@ async function replace(request, thread, newest, { parent: { branch }, before, re
  * @param {Request} request
  */
 async function sendDecisions(request) {
-  const { log, list, input, options: { threadId, parentRunId, signal } } = request;
+  const {
+    log,
+    list,
+    input,
+    options: { threadId, parentRunId, signal },
+  } = request;
   const hasResults = list.earlier.slice(list.earlier.findLastIndex(isUser) + 1).some(({ role }) => role === "tool");
   const [found] = await Promise.all([
-    hasResults ? read({ ...request, list: { ...list, said: [] } }).catch(fallback(undefined, "forbidden", "run_not_found", "run_deleted")) : undefined,
-    parentRunId && checkApprovals(log._nodes, log._tenant.inCluster(threadId), input, signal).catch(fallback(undefined, "forbidden")),
+    hasResults
+      ? read({ ...request, list: { ...list, said: [] } }).catch(
+          fallback(undefined, "forbidden", "run_not_found", "run_deleted"),
+        )
+      : undefined,
+    parentRunId &&
+      checkApprovals(log._nodes, log._tenant.inCluster(threadId), input, signal).catch(
+        fallback(undefined, "forbidden"),
+      ),
   ]);
   const resume = input.resume?.map(asForwarded);
   return ask(request, { messages: [...(found?.plan.results ?? []), ...list.said], resume }, { onBusy: "reject" });
@@ -157,12 +204,17 @@ function asForwarded(decision) {
  * @param {AbortSignal} [signal]
  */
 async function checkApprovals(nodes, threadId, { resume }, signal) {
-  const ids = resume?.filter(({ status, payload }) => status === "resolved" && approves(payload)).map(({ interruptId }) => interruptId);
+  const ids = resume
+    ?.filter(({ status, payload }) => status === "resolved" && approves(payload))
+    .map(({ interruptId }) => interruptId);
   if (!ids?.length) return;
   const thread = await readThread(nodes, threadId, { signal });
-  const older = thread.interrupts.filter(({ interruptId, interrupt, status, runId }) =>
-    ids.includes(interruptId) && interrupt?.toolCallId && status === "pending" && runId !== thread.runs[0]?.runId);
+  const older = thread.interrupts.filter(
+    ({ interruptId, interrupt, status, runId }) =>
+      ids.includes(interruptId) && interrupt?.toolCallId && status === "pending" && runId !== thread.runs[0]?.runId,
+  );
   if (older.length === 0) return;
-  const { runIds } = await readBranch(nodes, thread, { signal }), replaced = older.find(({ runId }) => !runIds.includes(runId));
+  const { runIds } = await readBranch(nodes, thread, { signal }),
+    replaced = older.find(({ runId }) => !runIds.includes(runId));
   if (replaced) throw outdatedApproval(replaced.interruptId);
 }

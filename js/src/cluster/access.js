@@ -24,7 +24,11 @@ export async function explained(nodes, error, prefix) {
   const grants = await grantsOf(nodes, { patienceMs: 0 }).catch(() => undefined);
   if (!grants) return error;
   const where = prefix ? `ids that begin with ${prefix}` : "any prefix";
-  return new RunlogError("forbidden", `the credential does not allow write for ${where}. It allows: ${grants.map(textOf).join("; ")}`, { problem: error.problem, cause: error });
+  return new RunlogError(
+    "forbidden",
+    `the credential does not allow write for ${where}. It allows: ${grants.map(textOf).join("; ")}`,
+    { problem: error.problem, cause: error },
+  );
 }
 
 /**
@@ -34,7 +38,8 @@ export async function explained(nodes, error, prefix) {
  */
 export function checkFixed(name, value) {
   if (value === undefined) throw new TypeError(`ticket: ${name} is undefined, so the ticket would not fix it`);
-  if (typeof value === "object" && value !== null) for (const [member, inner] of Object.entries(value)) checkFixed(`${name}.${member}`, inner);
+  if (typeof value === "object" && value !== null)
+    for (const [member, inner] of Object.entries(value)) checkFixed(`${name}.${member}`, inner);
 }
 
 /**
@@ -43,7 +48,9 @@ export function checkFixed(name, value) {
  */
 export function warnOfKeyInPage(credential) {
   if (typeof credential !== "string" || !credential.startsWith("rlk_") || !("document" in globalThis)) return;
-  warnOnce("this page has a key, which each of its users can read. Keep the key on your server, and give the page a ticket.");
+  warnOnce(
+    "this page has a key, which each of its users can read. Keep the key on your server, and give the page a ticket.",
+  );
 }
 
 /** @param {Grant} grant */

@@ -75,8 +75,17 @@ export class AppendStream {
       (this.#request = request).once("socket", (socket) => socket.unref()); // only an append keeps the process alive
       request.write("\n"); // the node answers with an empty line
     };
-    const init = { method: "POST", headers: { "Content-Type": "application/x-ndjson" }, upload, once: true, signal: this.#stop.signal, repeat: () => false };
-    await this.#nodes.send("/v1/append", init, (response, attempt) => this.#read(response, attempt.keep())).catch(() => {});
+    const init = {
+      method: "POST",
+      headers: { "Content-Type": "application/x-ndjson" },
+      upload,
+      once: true,
+      signal: this.#stop.signal,
+      repeat: () => false,
+    };
+    await this.#nodes
+      .send("/v1/append", init, (response, attempt) => this.#read(response, attempt.keep()))
+      .catch(() => {});
     clearInterval(timer);
     this.#stop.abort();
     this.#request?.destroy();

@@ -64,8 +64,10 @@ export class Appends {
   async send(head, events, init) {
     const alone = async (isUnknown = false) => {
       const began = performance.now();
-      const post = (/** @type {import("./nodes.js").Init} */ request) => this.#nodes.json(runPath(head.runId, "/events"), { ...init, method: "POST", ...request });
-      const headers = headersOf(head), answer = await post({ body: events, headers, isUnknown, lookUp: lookUpAppend(post, headers, init.onFence) });
+      const post = (/** @type {import("./nodes.js").Init} */ request) =>
+        this.#nodes.json(runPath(head.runId, "/events"), { ...init, method: "POST", ...request });
+      const headers = headersOf(head),
+        answer = await post({ body: events, headers, isUnknown, lookUp: lookUpAppend(post, headers, init.onFence) });
       this.#singleMs = Math.min(this.#stream ? this.#singleMs : Infinity, performance.now() - began);
       return answer;
     };
@@ -141,7 +143,8 @@ export class Appends {
         }
       });
     } catch (error) {
-      const rejected = error instanceof RunlogError && error.status !== undefined && error.status < 500 && !isTransient(error); // for example by an old node
+      const rejected =
+        error instanceof RunlogError && error.status !== undefined && error.status < 500 && !isTransient(error); // for example by an old node
       this.#aloneUntil = performance.now() + (rejected ? afterRejectionMs : afterFailureMs);
     }
     for (const { settle } of appends) settle();
@@ -163,5 +166,8 @@ function settleAtAbort(signal, settle) {
 
 /** @param {Head} head */
 export const headersOf = ({ runEpoch, producerId, producerEpoch, producerSeq }) => ({
-  "Run-Epoch": String(runEpoch), "Producer-Id": producerId, "Producer-Epoch": String(producerEpoch), "Producer-Seq": String(producerSeq),
+  "Run-Epoch": String(runEpoch),
+  "Producer-Id": producerId,
+  "Producer-Epoch": String(producerEpoch),
+  "Producer-Seq": String(producerSeq),
 });

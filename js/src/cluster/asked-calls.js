@@ -14,7 +14,8 @@ import { runPath } from "./nodes.js";
  * @returns {{ payload?: any } | undefined}
  */
 export function resolutionOf({ interruptId, interrupt, status, response, byRunId }, { runId, resume }) {
-  const decision = byRunId === runId ? { status, payload: response } : resume.find((entry) => entry.interruptId === interruptId);
+  const decision =
+    byRunId === runId ? { status, payload: response } : resume.find((entry) => entry.interruptId === interruptId);
   return interrupt?.toolCallId && decision?.status === "resolved" ? decision : undefined;
 }
 
@@ -25,7 +26,9 @@ export function resolutionOf({ interruptId, interrupt, status, response, byRunId
  * @param {Parameters<typeof resolutionOf>[1]} run
  */
 export function checkBranch(interrupts, runIds, run) {
-  const replaced = interrupts.find((asked) => approves(resolutionOf(asked, run)?.payload) && !runIds.includes(asked.runId));
+  const replaced = interrupts.find(
+    (asked) => approves(resolutionOf(asked, run)?.payload) && !runIds.includes(asked.runId),
+  );
   if (replaced) throw outdatedApproval(replaced.interruptId);
 }
 
@@ -38,10 +41,14 @@ export function checkBranch(interrupts, runIds, run) {
  * @returns {Promise<Asked[]>}
  */
 export function withAskedCalls(nodes, interrupts, run, init) {
-  return Promise.all(interrupts.map(async ({ toolCall, ...asked }) => {
-    const call = resolutionOf(asked, run) && (toolCall ?? (await readAskedCall(nodes, asked, init)));
-    return call ? { ...asked, toolCall: { name: call.name, arguments: call.arguments?.trim() ? call.arguments : "{}" } } : asked;
-  }));
+  return Promise.all(
+    interrupts.map(async ({ toolCall, ...asked }) => {
+      const call = resolutionOf(asked, run) && (toolCall ?? (await readAskedCall(nodes, asked, init)));
+      return call
+        ? { ...asked, toolCall: { name: call.name, arguments: call.arguments?.trim() ? call.arguments : "{}" } }
+        : asked;
+    }),
+  );
 }
 
 /**
@@ -52,7 +59,9 @@ export function withAskedCalls(nodes, interrupts, run, init) {
  */
 async function readAskedCall(nodes, { runId, interrupt }, init) {
   for (const scope of ["run", "branch"]) {
-    const { messages } = await nodes.json(runPath(runId, `/transcript?scope=${scope}&consistency=linearizable`), init).catch(fallback({ messages: [] }, "run_deleted"));
+    const { messages } = await nodes
+      .json(runPath(runId, `/transcript?scope=${scope}&consistency=linearizable`), init)
+      .catch(fallback({ messages: [] }, "run_deleted"));
     const call = callIn(messages, interrupt.toolCallId);
     if (call) return call.function;
   }
@@ -65,6 +74,10 @@ async function readAskedCall(nodes, { runId, interrupt }, init) {
  * @returns {Json | undefined}
  */
 export function callIn(messages, id) {
-  const calls = messages.flatMap(({ toolCalls }) => toolCalls ?? []), found = findCall(calls.map((call) => call.id), id);
+  const calls = messages.flatMap(({ toolCalls }) => toolCalls ?? []),
+    found = findCall(
+      calls.map((call) => call.id),
+      id,
+    );
   return calls.findLast((call) => call.id === found);
 }

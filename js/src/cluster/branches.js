@@ -17,8 +17,10 @@ export const placeAfter = ({ runIds }) => ({ parentRunId: runIds[runIds.length -
  */
 export async function* otherBranches(nodes, thread, branch) {
   const seen = new Set(branch.runIds);
-  for (let before = ""; ; ) {
-    const { runs, nextCursor } = await nodes.json(threadPath(thread.threadId, `?messages=false&consistency=linearizable&limit=1000${before}`));
+  for (let before = ""; ;) {
+    const { runs, nextCursor } = await nodes.json(
+      threadPath(thread.threadId, `?messages=false&consistency=linearizable&limit=1000${before}`),
+    );
     for (const { runId, skipped, wait } of runs) {
       if (seen.has(runId) || skipped || wait?.for === "thread") continue;
       const other = await readBranch(nodes, thread, { runId }).catch(fallback(undefined, "run_deleted"));
@@ -78,12 +80,19 @@ async function lastRunWithin(nodes, thread, branch, kept, from) {
   /** @type {{ place: Place, lacking: any[], older?: number }} */
   let found = { place: { newBranch: true }, lacking: kept };
   for (let low = 0, high = runIds.length - 2, i = high; low <= high; i = (low + high) >> 1) {
-    const { messages, nextCursor, messagesOmitted } = await readBranch(nodes, thread, { runId: runIds[i], page: from ? { turns: 1, from } : undefined });
+    const { messages, nextCursor, messagesOmitted } = await readBranch(nodes, thread, {
+      runId: runIds[i],
+      page: from ? { turns: 1, from } : undefined,
+    });
     if (nextCursor !== from) {
       low = i + 1; // the run has ended before that place
     } else if (messages.every((message) => texts.has(JSON.stringify(message)))) {
       const ids = new Set(messages.map(({ id }) => id));
-      found = { place: { parentRunId: runIds[i] }, lacking: kept.filter(({ id }) => !ids.has(id)), older: messagesOmitted };
+      found = {
+        place: { parentRunId: runIds[i] },
+        lacking: kept.filter(({ id }) => !ids.has(id)),
+        older: messagesOmitted,
+      };
       low = i + 1;
     } else {
       high = i - 1;

@@ -13,7 +13,8 @@ const waitMs = 5000;
 const editKinds = ["deleted", "purged", "updated", "threadUpdated"];
 
 /** tailOf returns the offset of the next change. @type {(nodes: Nodes, signal?: AbortSignal) => Promise<number>} */
-const tailOf = async (nodes, signal) => (await nodes.json("/v1/changes?from=tail&consistency=linearizable", { signal, patienceMs: Infinity })).tail;
+const tailOf = async (nodes, signal) =>
+  (await nodes.json("/v1/changes?from=tail&consistency=linearizable", { signal, patienceMs: Infinity })).tail;
 
 /**
  * poll returns the changes from an offset on, and where to continue.
@@ -38,12 +39,14 @@ async function poll(nodes, filter, from, signal) {
  */
 export async function* changes(log, { from, prefix, threadPrefix, edits, signal }) {
   const { _nodes: nodes, _tenant: tenant } = log;
-  if (prefix || threadPrefix || edits) await log._level.need(changesLevel, "changes with a prefix or with edits", signal, Infinity);
+  if (prefix || threadPrefix || edits)
+    await log._level.need(changesLevel, "changes with a prefix or with edits", signal, Infinity);
   const filter = prefix || threadPrefix ? String(await filterQuery(log, { prefix, threadPrefix })) : "";
   for (let next = from === "tail" ? await tailOf(nodes, signal) : from; ;) {
     const page = await poll(nodes, filter, next, signal);
     for (const change of page.changes) {
-      if (change.threadId.startsWith(tenant.prefix) && (edits || !editKinds.includes(change.change))) yield tenant.received(change);
+      if (change.threadId.startsWith(tenant.prefix) && (edits || !editKinds.includes(change.change)))
+        yield tenant.received(change);
     }
     next = page.next;
   }
@@ -64,12 +67,20 @@ export async function* sync(log, { from, prefix, threadPrefix, signal }) {
     if (next === undefined) {
       next = await tailOf(nodes, signal);
       yield { change: "reset" };
-      for await (const run of rowsOf(nodes, "runs", new URLSearchParams(`${filter}&order=asc&limit=1000`), signal, Infinity)) {
+      for await (const run of rowsOf(
+        nodes,
+        "runs",
+        new URLSearchParams(`${filter}&order=asc&limit=1000`),
+        signal,
+        Infinity,
+      )) {
         yield { ...tenant.received(run), change: "listed" };
       }
       yield { change: "synced", next };
     }
-    const page = await poll(nodes, filter, next, signal).catch(fallback(undefined, "changes_gone", "offset_out_of_range"));
+    const page = await poll(nodes, filter, next, signal).catch(
+      fallback(undefined, "changes_gone", "offset_out_of_range"),
+    );
     if (!page) next = undefined;
     else if (page.changes.length === 0 && page.next > next) yield { change: "progress", next: (next = page.next) };
     else for (const change of page.changes) yield { ...tenant.received(change), next: (next = change.offset + 1) };

@@ -9,7 +9,9 @@ import { runPath, threadPath } from "./nodes.js";
 
 /** connectThread joins all runs of a thread. @type {Connect} */
 export function connectThread(nodes, input, signal) {
-  const messages = Array.isArray(input.messages) ? input.messages.map((message) => ({ id: message?.id })) : input.messages; // a node reads only ids
+  const messages = Array.isArray(input.messages)
+    ? input.messages.map((message) => ({ id: message?.id }))
+    : input.messages; // a node reads only ids
   const path = threadPath(input.threadId, "/connect?consistency=linearizable");
   return open(nodes, input.threadId, path, { method: "POST", body: JSON.stringify({ ...input, messages }), signal });
 }
@@ -20,10 +22,15 @@ export function connectThread(nodes, input, signal) {
  * @type {Connect}
  */
 export async function connectBranch(nodes, input, signal) {
-  const thread = await readThread(nodes, input.threadId, { signal }), run = thread.activeRun ?? thread.runs[0];
+  const thread = await readThread(nodes, input.threadId, { signal }),
+    run = thread.activeRun ?? thread.runs[0];
   if (!run?.tail) return connectThread(nodes, input, signal);
-  const { threadId } = input, { runId, ended } = run;
-  const { interrupts } = ended && thread.interrupts.length > 0 ? await readBranch(nodes, thread, { signal, page: { turns: 1 } }) : { interrupts: [] };
+  const { threadId } = input,
+    { runId, ended } = run;
+  const { interrupts } =
+    ended && thread.interrupts.length > 0
+      ? await readBranch(nodes, thread, { signal, page: { turns: 1 } })
+      : { interrupts: [] };
   const pending = interrupts.filter(({ status }) => status === "pending").map(({ interrupt }) => interrupt);
   let known = input.messages ?? [];
 
@@ -37,7 +44,12 @@ export async function connectBranch(nodes, input, signal) {
     return ended ? withPending(event, { threadId, runId }, pending) : [event];
   }
 
-  const response = await open(nodes, threadId, runPath(runId, "/events?join=snapshot&scope=branch&consistency=linearizable"), { signal });
+  const response = await open(
+    nodes,
+    threadId,
+    runPath(runId, "/events?join=snapshot&scope=branch&consistency=linearizable"),
+    { signal },
+  );
   return new Response(response.body?.pipeThrough(replacing(corrected)), response);
 }
 
@@ -51,12 +63,16 @@ export async function connectBranch(nodes, input, signal) {
  */
 function open(nodes, threadId, path, init) {
   const copies = copiesOf(nodes);
-  return nodes.send(path + copies.query, { ...init, headers: { Accept: "text/event-stream" }, web: true }, async (response, attempt) => {
-    await checkEvents(response);
-    attempt.keep();
-    const web = /** @type {Response} */ (response);
-    return web.body ? new Response(web.body.pipeThrough(copies.completing(threadId, init.signal)), web) : web;
-  });
+  return nodes.send(
+    path + copies.query,
+    { ...init, headers: { Accept: "text/event-stream" }, web: true },
+    async (response, attempt) => {
+      await checkEvents(response);
+      attempt.keep();
+      const web = /** @type {Response} */ (response);
+      return web.body ? new Response(web.body.pipeThrough(copies.completing(threadId, init.signal)), web) : web;
+    },
+  );
 }
 
 /**
@@ -68,7 +84,8 @@ function open(nodes, threadId, path, init) {
 function resetFor(known, messages) {
   const sent = messages.filter(({ role }) => role !== "activity");
   if (messages.length === 0 || known.every(({ id }, i) => id === sent[i]?.id)) return [];
-  const metadata = sent.length < messages.length ? { "@ag-ui/client": { authoritativeActivityTypes: null } } : undefined;
+  const metadata =
+    sent.length < messages.length ? { "@ag-ui/client": { authoritativeActivityTypes: null } } : undefined;
   return [{ type: "MESSAGES_SNAPSHOT", messages: [{ id: messages[0].id, role: "reasoning", content: "" }], metadata }];
 }
 
@@ -82,7 +99,8 @@ function resetFor(known, messages) {
 function withPending(event, ids, interrupts) {
   const finished = { type: "RUN_FINISHED", ...ids };
   if (interrupts.length === 0) return [event.outcome?.type === "interrupt" ? finished : event];
-  if (event.type === "RUN_FINISHED" || event.type === "RUN_ERROR") return [{ ...finished, outcome: { type: "interrupt", interrupts } }];
+  if (event.type === "RUN_FINISHED" || event.type === "RUN_ERROR")
+    return [{ ...finished, outcome: { type: "interrupt", interrupts } }];
   return event.type === "RUN_STARTED" || event.type.endsWith("_SNAPSHOT") ? [event] : [];
 }
 
@@ -92,12 +110,17 @@ function withPending(event, ids, interrupts) {
  * @returns {TransformStream<Uint8Array, Uint8Array>}
  */
 function replacing(replace) {
-  const decoder = new TextDecoder(), encoder = new TextEncoder();
+  const decoder = new TextDecoder(),
+    encoder = new TextEncoder();
   /** @param {string} line */
   function replaced(line) {
     if (!line.startsWith("data:")) return line;
     const event = JSON.parse(line.slice("data:".length));
-    return replace(event).map((next) => (next === event ? line : `data: ${JSON.stringify(next)}`)).join("\n\n");
+    return replace(event)
+      .map((next) => (next === event ? line : `data: ${JSON.stringify(next)}`))
+      .join("\n\n");
   }
-  return new TransformStream({ transform: (bytes, out) => out.enqueue(encoder.encode(decoder.decode(bytes).split("\n").map(replaced).join("\n"))) });
+  return new TransformStream({
+    transform: (bytes, out) => out.enqueue(encoder.encode(decoder.decode(bytes).split("\n").map(replaced).join("\n"))),
+  });
 }

@@ -48,9 +48,11 @@ class Copies {
   of(threadId) {
     const chars = this.#threads.get(threadId)?.chars ?? 0;
     if (chars > copyChars && this.#threads.delete(threadId)) this.#chars -= chars;
-    const copy = this.#threads.get(threadId) ?? new Copy(this.#nodes, threadId, this.#mark, (more) => {
-      if (this.#threads.get(threadId) === copy) this.#chars += more;
-    });
+    const copy =
+      this.#threads.get(threadId) ??
+      new Copy(this.#nodes, threadId, this.#mark, (more) => {
+        if (this.#threads.get(threadId) === copy) this.#chars += more;
+      });
     if (!this.#threads.delete(threadId)) this.#chars += copy.chars;
     for (const [id, oldest] of this.#threads) {
       if (this.#chars - copy.chars <= othersChars) break;
@@ -82,7 +84,9 @@ class Copies {
   async *tail(runId, { threadId, ...options }) {
     const init = { signal: options.signal, patienceMs: Infinity };
     for await (const { offset, event } of tail(this.#nodes, runId, { ...options, query: this.query })) {
-      const whole = this.#hasMark(event) ? await this.of((threadId ??= (await readRun(this.#nodes, runId, init)).threadId)).whole(event, init) : event;
+      const whole = this.#hasMark(event)
+        ? await this.of((threadId ??= (await readRun(this.#nodes, runId, init)).threadId)).whole(event, init)
+        : event;
       if (!whole) return yield* tail(this.#nodes, runId, { ...options, after: offset - 1 });
       yield { offset, event: whole };
     }
@@ -96,7 +100,9 @@ class Copies {
    */
   async *follow(threadId, { after, signal }) {
     for await (const { cursor, event } of follow(this.#nodes, threadId, { after, signal, query: this.query })) {
-      const whole = this.#hasMark(event) ? await this.of(threadId).whole(event, { signal, patienceMs: Infinity }) : event;
+      const whole = this.#hasMark(event)
+        ? await this.of(threadId).whole(event, { signal, patienceMs: Infinity })
+        : event;
       if (!whole) return yield* follow(this.#nodes, threadId, { after, signal });
       yield { cursor: (after = cursor), event: whole };
     }
@@ -109,16 +115,22 @@ class Copies {
    * @returns {TransformStream<Uint8Array, Uint8Array>}
    */
   completing(threadId, signal) {
-    const decoder = new TextDecoder(), encoder = new TextEncoder();
+    const decoder = new TextDecoder(),
+      encoder = new TextEncoder();
     let begun = "";
     return new TransformStream({
       transform: async (bytes, out) => {
-        const text = decoder.decode(bytes, { stream: true }), end = text.lastIndexOf("\n") + 1;
+        const text = decoder.decode(bytes, { stream: true }),
+          end = text.lastIndexOf("\n") + 1;
         if (end === 0) return void (begun += text);
         const lines = begun + text.slice(0, end);
         begun = text.slice(end);
         const whole = lines.includes(this.#mark) ? await this.of(threadId).whole(lines, { signal }) : lines;
-        if (whole === undefined) throw new RunlogError("run_deleted", "a run with an attachment was deleted while the thread was read. Connect again");
+        if (whole === undefined)
+          throw new RunlogError(
+            "run_deleted",
+            "a run with an attachment was deleted while the thread was read. Connect again",
+          );
         out.enqueue(encoder.encode(whole));
       },
     });
@@ -189,7 +201,11 @@ class Copy {
    * @param {unknown} answer
    */
   async #keepFrom(messages, answer) {
-    const lacking = new Set(Array.from(JSON.stringify(answer).matchAll(this.#marks), ([, name]) => name).filter((name) => !this.#attachments.has(name)));
+    const lacking = new Set(
+      Array.from(JSON.stringify(answer).matchAll(this.#marks), ([, name]) => name).filter(
+        (name) => !this.#attachments.has(name),
+      ),
+    );
     for (let at = messages.length - 1; at >= 0 && lacking.size > 0; at--) {
       for (const text of attachmentsIn(messages[at])) {
         const name = await digest(text);
@@ -210,7 +226,8 @@ class Copy {
     const lacking = new Set();
     const attachmentOf = (/** @type {string} */ name) => this.#attachments.get(name) ?? (lacking.add(name), "");
     // `replace` would copy each attachment. Joined strings share their characters.
-    const complete = (/** @type {string} */ text) => text.split(this.#marks).reduce((before, piece, i) => before + (i % 2 === 1 ? attachmentOf(piece) : piece));
+    const complete = (/** @type {string} */ text) =>
+      text.split(this.#marks).reduce((before, piece, i) => before + (i % 2 === 1 ? attachmentOf(piece) : piece));
     const fill = () => withStrings(value, (text) => (text.includes(this.#mark) ? complete(text) : text));
     const filled = fill();
     if (lacking.size === 0) return filled;
@@ -240,10 +257,13 @@ class Copy {
    */
   async #load(names, { signal, patienceMs }) {
     while ((names = names.filter((name) => !this.#attachments.has(name))).length > 0) {
-      const shared = this.#loading.get(names[0]), settled = shared && settlesWithin(shared, sharedMs);
+      const shared = this.#loading.get(names[0]),
+        settled = shared && settlesWithin(shared, sharedMs);
       if (settled && (await (signal ? unlessAborted(settled, signal) : settled))) continue;
       const wanted = names.filter((name) => shared || !this.#loading.has(name)).slice(0, digestsInRequest);
-      const loading = this.#request(wanted, { signal, patienceMs }).finally(() => wanted.forEach((name) => this.#loading.delete(name)));
+      const loading = this.#request(wanted, { signal, patienceMs }).finally(() =>
+        wanted.forEach((name) => this.#loading.delete(name)),
+      );
       for (const name of wanted) this.#loading.set(name, loading);
       await loading;
       if (!wanted.some((name) => this.#attachments.has(name))) return false; // a large answer has only some
@@ -269,7 +289,9 @@ class Copy {
  */
 function attachmentsIn(value) {
   if (typeof value !== "string") return Object.values(value ?? {}).flatMap(attachmentsIn);
-  return value.length < attachmentChars ? [] : value.split(/[^A-Za-z0-9+/=]/).filter(({ length }) => length >= attachmentChars);
+  return value.length < attachmentChars
+    ? []
+    : value.split(/[^A-Za-z0-9+/=]/).filter(({ length }) => length >= attachmentChars);
 }
 
 /** deepCopy copies a JSON value. Unlike `structuredClone`, it shares the strings. @type {<T>(value: T) => T} */
@@ -296,5 +318,10 @@ function withStrings(value, change) {
  * @returns {number}
  */
 function charsOf(value) {
-  return 32 + (typeof value === "string" ? value.length : Object.values(value ?? {}).reduce((sum, member) => sum + charsOf(member), 0));
+  return (
+    32 +
+    (typeof value === "string"
+      ? value.length
+      : Object.values(value ?? {}).reduce((sum, member) => sum + charsOf(member), 0))
+  );
 }

@@ -19,13 +19,18 @@ const entryChars = 1000;
  * @param {Init} init
  */
 export async function withCutOff(nodes, threadId, { interrupts, runIds }, init) {
-  const between = interrupts.map((asked) => runIds.slice(runIds.indexOf(asked.runId) + 1, runIds.indexOf(asked.byRunId ?? ""))); // -1 leaves out this run
+  const between = interrupts.map((asked) =>
+    runIds.slice(runIds.indexOf(asked.runId) + 1, runIds.indexOf(asked.byRunId ?? "")),
+  ); // -1 leaves out this run
   /** @type {Map<string, string[]>} */
   const actedOn = new Map();
   for await (const run of runsOf(nodes, threadId, new Set(between.flat()), init)) {
-    if (run.status !== "completed" && run.status !== "waiting") actedOn.set(run.runId, await actedOnBy(nodes, run, init));
+    if (run.status !== "completed" && run.status !== "waiting")
+      actedOn.set(run.runId, await actedOnBy(nodes, run, init));
   }
-  return interrupts.map((asked, at) => (between[at].some((runId) => actedOn.get(runId)?.includes(asked.interruptId)) ? { ...asked, cutOff: true } : asked));
+  return interrupts.map((asked, at) =>
+    between[at].some((runId) => actedOn.get(runId)?.includes(asked.interruptId)) ? { ...asked, cutOff: true } : asked,
+  );
 }
 
 /**
@@ -37,8 +42,11 @@ export async function withCutOff(nodes, threadId, { interrupts, runIds }, init) 
  * @returns {AsyncGenerator<RunInfo>}
  */
 async function* runsOf(nodes, threadId, lacking, init) {
-  for (let before = ""; lacking.size > 0; ) {
-    const { runs, nextCursor } = await nodes.json(threadPath(threadId, `?messages=false&consistency=linearizable&limit=1000${before}`), init);
+  for (let before = ""; lacking.size > 0;) {
+    const { runs, nextCursor } = await nodes.json(
+      threadPath(threadId, `?messages=false&consistency=linearizable&limit=1000${before}`),
+      init,
+    );
     for (const run of runs) if (lacking.delete(run.runId)) yield run;
     if (!nextCursor) return;
     before = `&before=${encodeURIComponent(nextCursor)}`;
@@ -52,7 +60,8 @@ async function* runsOf(nodes, threadId, lacking, init) {
  * @param {Init} init
  */
 async function actedOnBy(nodes, { runId, endedAt }, init) {
-  const key = `${endedAt} ${runId}`, known = cacheOf(nodes).get(key);
+  const key = `${endedAt} ${runId}`,
+    known = cacheOf(nodes).get(key);
   if (known) return known;
   /** Middleware can write some events before the first step. @type {{ events: Json[] }} */
   const { events } = await nodes.json(runPath(runId, "/events?limit=100&consistency=linearizable"), init);

@@ -15,8 +15,13 @@ export const ordinalOf = (cursor) => parseInt(cursor.replace(/^c/, ""));
  */
 export async function wasDeleted(nodes, { threadId, cursor, runs }, signal) {
   if (ordinalOf(cursor) === 0) return false;
-  for (let ordinal = runs.length > 0 ? 0 : ordinalOf(cursor) - 1; ; ) {
-    const events = follow(nodes, threadId, { after: `c${ordinal}.1`, live: false, signal, query: copiesOf(nodes).query });
+  for (let ordinal = runs.length > 0 ? 0 : ordinalOf(cursor) - 1; ;) {
+    const events = follow(nodes, threadId, {
+      after: `c${ordinal}.1`,
+      live: false,
+      signal,
+      query: copiesOf(nodes).query,
+    });
     try {
       const { value } = await events.next();
       return value ? ordinalOf(value.cursor) > ordinal : runs.length === 0; // a reader passes over deleted runs

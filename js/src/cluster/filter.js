@@ -13,12 +13,21 @@ import { changesLevel, lifetimesLevel, retriesLevel } from "./level.js";
 export async function filterQuery({ _tenant: tenant, _level: level }, filter, more = {}, newer = ["agent"]) {
   const { prefix, threadPrefix, threadId, status, tool, since, until, agent, metadata, signal } = filter;
   const parameters = {
-    ...more, prefix: tenant.inCluster(prefix ?? (threadPrefix ? undefined : "")) || undefined, threadPrefix: tenant.inCluster(threadPrefix || undefined),
-    threadId: tenant.inCluster(threadId), status, tool, since, until, agent, ...labelsOf(metadata ?? {}),
+    ...more,
+    prefix: tenant.inCluster(prefix ?? (threadPrefix ? undefined : "")) || undefined,
+    threadPrefix: tenant.inCluster(threadPrefix || undefined),
+    threadId: tenant.inCluster(threadId),
+    status,
+    tool,
+    since,
+    until,
+    agent,
+    ...labelsOf(metadata ?? {}),
   };
   const query = new URLSearchParams({ consistency: "linearizable" });
   for (const [name, value] of Object.entries(parameters)) {
-    if (value !== undefined && value !== null) query.set(name, String(value instanceof Date ? timeOfDate(value) : value));
+    if (value !== undefined && value !== null)
+      query.set(name, String(value instanceof Date ? timeOfDate(value) : value));
   }
   if (query.has("minDurationMs")) await level.need(lifetimesLevel, "the filter minDurationMs", signal);
   if (threadPrefix) await level.need(changesLevel, "the filter threadPrefix", signal);
@@ -29,9 +38,13 @@ export async function filterQuery({ _tenant: tenant, _level: level }, filter, mo
 
 /** labelsOf also refuses `undefined`. Without that filter, a user could get the threads of all others. @param {object} metadata */
 function labelsOf(metadata) {
-  if (typeof metadata !== "object" || Symbol.iterator in metadata) throw wrong("metadata", "an object with names and values", metadata);
-  return Object.fromEntries(Object.entries(metadata).map(([name, value]) => {
-    if (typeof value !== "string" && typeof value !== "boolean" && !Number.isFinite(value)) throw wrong(`metadata.${name}`, "a string, a number or a boolean", value);
-    return [`metadata.${name}`, value];
-  }));
+  if (typeof metadata !== "object" || Symbol.iterator in metadata)
+    throw wrong("metadata", "an object with names and values", metadata);
+  return Object.fromEntries(
+    Object.entries(metadata).map(([name, value]) => {
+      if (typeof value !== "string" && typeof value !== "boolean" && !Number.isFinite(value))
+        throw wrong(`metadata.${name}`, "a string, a number or a boolean", value);
+      return [`metadata.${name}`, value];
+    }),
+  );
 }

@@ -8,13 +8,39 @@ import { isObject, parsed } from "../json.js";
  * @type {Record<string, string[] | undefined>}
  */
 const members = {
-  "access": ["open"], "agents": ["paused"], "agents/*": ["agent"], "cancels": ["runs"], "changes": ["tail"], "claims": ["runs"],
-  "interrupts": ["interrupts"], "leases": ["runs"], "locks/*": ["epoch"], "runs": ["runId", "runs"], "runs/*": ["runId"],
-  "runs/*/calls": ["calls"], "runs/*/cancel": ["runId"], "runs/*/events": ["tail"], "runs/*/give-back": [], "runs/*/inbox": ["inputs"],
-  "runs/*/lease": ["epoch"], "runs/*/place": [], "runs/*/records": ["records"], "runs/*/retry": ["runId"], "runs/*/wait": ["calls"],
-  "runs/*/transcript": ["messages"], "schedules": ["schedules"], "schedules/*": ["scheduleId"], "search": ["hits"], "stats": ["runs"],
-  "stream/*/jwks.json": ["keys"], "threads": ["threads"], "threads/*": ["threadId"], "threads/*/attachments": ["attachments"],
-  "threads/*/envelope": ["threadId"], "threads/*/prompt": ["threadId"], "tickets": ["ticket"],
+  access: ["open"],
+  agents: ["paused"],
+  "agents/*": ["agent"],
+  cancels: ["runs"],
+  changes: ["tail"],
+  claims: ["runs"],
+  interrupts: ["interrupts"],
+  leases: ["runs"],
+  "locks/*": ["epoch"],
+  runs: ["runId", "runs"],
+  "runs/*": ["runId"],
+  "runs/*/calls": ["calls"],
+  "runs/*/cancel": ["runId"],
+  "runs/*/events": ["tail"],
+  "runs/*/give-back": [],
+  "runs/*/inbox": ["inputs"],
+  "runs/*/lease": ["epoch"],
+  "runs/*/place": [],
+  "runs/*/records": ["records"],
+  "runs/*/retry": ["runId"],
+  "runs/*/wait": ["calls"],
+  "runs/*/transcript": ["messages"],
+  schedules: ["schedules"],
+  "schedules/*": ["scheduleId"],
+  search: ["hits"],
+  stats: ["runs"],
+  "stream/*/jwks.json": ["keys"],
+  threads: ["threads"],
+  "threads/*": ["threadId"],
+  "threads/*/attachments": ["attachments"],
+  "threads/*/envelope": ["threadId"],
+  "threads/*/prompt": ["threadId"],
+  tickets: ["ticket"],
 };
 
 /** The routes that can answer a POST with 204. */
@@ -28,7 +54,11 @@ export class ForeignAnswer extends Error {
    */
   constructor({ status, headers }, text = "") {
     const location = status >= 300 && status < 400 && headers.get("Location")?.split("?")[0];
-    super(status === 0 ? "a redirect" : `${status} ${location ? `redirect to ${location}` : text.slice(0, 2000).replace(/\s+/g, " ").trim().slice(0, 200)}`.trim());
+    super(
+      status === 0
+        ? "a redirect"
+        : `${status} ${location ? `redirect to ${location}` : text.slice(0, 2000).replace(/\s+/g, " ").trim().slice(0, 200)}`.trim(),
+    );
     this.status = status;
   }
 }
@@ -40,8 +70,11 @@ export class ForeignAnswer extends Error {
 export async function problemOf(response) {
   const text = await response.text();
   const problem = parsed(text);
-  if (!String(problem?.type).startsWith("urn:runlog:problem:") || typeof problem?.code !== "string") throw new ForeignAnswer(response, text);
-  return new RunlogError(problem.code, problem.detail ?? problem.title, { problem: { ...problem, status: response.status } });
+  if (!String(problem?.type).startsWith("urn:runlog:problem:") || typeof problem?.code !== "string")
+    throw new ForeignAnswer(response, text);
+  return new RunlogError(problem.code, problem.detail ?? problem.title, {
+    problem: { ...problem, status: response.status },
+  });
 }
 
 /**
@@ -52,7 +85,11 @@ export async function problemOf(response) {
  * @param {string} [method]
  */
 export function jsonOf(response, text, path, method) {
-  const route = path.split("?", 1)[0].slice("/v1/".length).replace(/\/[^/]*/, "/*"), wanted = members[route];
+  const route = path
+      .split("?", 1)[0]
+      .slice("/v1/".length)
+      .replace(/\/[^/]*/, "/*"),
+    wanted = members[route];
   if (response.status === 204 && (!wanted || method === "DELETE" || withoutContent.has(route))) return "";
   const value = parsed(text);
   if (!isObject(value) || (wanted && !wanted.some((name) => name in value))) throw new ForeignAnswer(response, text);
@@ -64,5 +101,6 @@ export function jsonOf(response, text, path, method) {
  * @param {Answer} response
  */
 export async function checkEvents(response) {
-  if (response.status !== 204 && !response.headers.get("Content-Type")?.startsWith("text/event-stream")) throw new ForeignAnswer(response, await response.text());
+  if (response.status !== 204 && !response.headers.get("Content-Type")?.startsWith("text/event-stream"))
+    throw new ForeignAnswer(response, await response.text());
 }

@@ -30,7 +30,12 @@ export function withNewestAnswers({ messages, interrupts }, runId) {
   const approved = interrupts.filter((asked) => isApprovedBy(asked, runId));
   const ids = new Set(approved.map(({ interrupt }) => asSent(interrupt.toolCallId ?? "")));
   const last = messages.findLastIndex(({ role }) => role !== "tool");
-  return { messages: messages.filter(({ toolCallId, metadata }, at) => !(at > last && metadata?.denied && ids.has(asSent(toolCallId)))), interrupts };
+  return {
+    messages: messages.filter(
+      ({ toolCallId, metadata }, at) => !(at > last && metadata?.denied && ids.has(asSent(toolCallId))),
+    ),
+    interrupts,
+  };
 }
 
 /** firstRunOf returns the run that has the input, and from which the keys of steps come. @param {Hold} hold */
@@ -53,17 +58,25 @@ const lacksBranches = (error) => hasCode(error, "bad_request") && error.problem?
  * @returns {Promise<Thread>}
  */
 export async function readThread(nodes, threadId, init) {
-  const read = (/** @type {string} */ query) => copiesOf(nodes).of(threadId).read(threadPath(threadId, `?messages=false&consistency=linearizable&${query}`), init);
+  const read = (/** @type {string} */ query) =>
+    copiesOf(nodes)
+      .of(threadId)
+      .read(threadPath(threadId, `?messages=false&consistency=linearizable&${query}`), init);
   const thread = await read("limit=1");
   for (let page = thread; ; page = await read(`limit=100&before=${encodeURIComponent(page.nextCursor)}`)) {
-    const run = page.runs.find((/** @type {RunInfo} */ { skipped, wait }) => !skipped && wait?.for !== "thread") ?? thread.activeRun;
-    if (run || !page.nextCursor) return { ...thread, runs: run ? [run] : [], hasNewerRuns: thread.runs[0]?.runId !== run?.runId };
+    const run =
+      page.runs.find((/** @type {RunInfo} */ { skipped, wait }) => !skipped && wait?.for !== "thread") ??
+      thread.activeRun;
+    if (run || !page.nextCursor)
+      return { ...thread, runs: run ? [run] : [], hasNewerRuns: thread.runs[0]?.runId !== run?.runId };
   }
 }
 
 /** @param {string} runId @param {Record<string, string | number | boolean | undefined>} query */
 function branchPath(runId, query) {
-  const given = Object.entries(query).map(([name, value]) => (value === undefined ? "" : `&${name}=${encodeURIComponent(value)}`));
+  const given = Object.entries(query).map(([name, value]) =>
+    value === undefined ? "" : `&${name}=${encodeURIComponent(value)}`,
+  );
   return runPath(runId, `/transcript?scope=branch&consistency=linearizable${given.join("")}`);
 }
 
@@ -76,11 +89,22 @@ function branchPath(runId, query) {
  */
 export async function readBranch(nodes, thread, { runId = thread.runs[0]?.runId, at, page, summarized, ...init } = {}) {
   if (runId === undefined) return { messages: [], interrupts: [], runIds: [] };
-  const path = branchPath(runId, { at, summarized, ...page }), copy = copiesOf(nodes).of(thread.threadId);
+  const path = branchPath(runId, { at, summarized, ...page }),
+    copy = copiesOf(nodes).of(thread.threadId);
   const scope = page ? "page" : summarized ? "short" : "branch"; // one client can read all three in each turn
-  const { messages, runIds, nextCursor, messagesOmitted } = await copy.read(path, { ...init, repeat: (failure) => isTransient(failure) || lacksBranches(failure) }, scope);
+  const { messages, runIds, nextCursor, messagesOmitted } = await copy.read(
+    path,
+    { ...init, repeat: (failure) => isTransient(failure) || lacksBranches(failure) },
+    scope,
+  );
   const interrupts = interruptsOf(thread, at === undefined ? runIds : runIds.slice(0, -1));
-  return { messages, runIds, nextCursor, messagesOmitted, interrupts: nextCursor || page?.before ? onPage(interrupts, messages, !page?.before) : interrupts };
+  return {
+    messages,
+    runIds,
+    nextCursor,
+    messagesOmitted,
+    interrupts: nextCursor || page?.before ? onPage(interrupts, messages, !page?.before) : interrupts,
+  };
 }
 
 /** interruptsOf returns the interrupts that some runs have raised. @param {Thread} thread @param {string[]} runIds */
@@ -98,7 +122,10 @@ function interruptsOf({ interrupts }, runIds) {
 function onPage(interrupts, messages, isNewest) {
   const calls = new Set(messages.flatMap(({ toolCalls }) => toolCalls ?? []).map(({ id }) => id));
   const has = (/** @type {string} */ id) => calls.has(id) || (isNewest && calls.has(asSent(id))); // only another branch has used the id before
-  return interrupts.filter(({ interrupt, status }) => !interrupt?.toolCallId || has(interrupt.toolCallId) || (isNewest && ["pending", "expired"].includes(status)));
+  return interrupts.filter(
+    ({ interrupt, status }) =>
+      !interrupt?.toolCallId || has(interrupt.toolCallId) || (isNewest && ["pending", "expired"].includes(status)),
+  );
 }
 
 /**
@@ -113,7 +140,8 @@ function onPage(interrupts, messages, isNewest) {
 export async function readQuestion(nodes, hold, { input = {}, forAdapter }) {
   const { runId, threadId, tail, signal } = hold;
   const init = { signal, patienceMs: Infinity };
-  const thread = await readThread(nodes, threadId, init), run = { runId, resume: decisionsIn(input) };
+  const thread = await readThread(nodes, threadId, init),
+    run = { runId, resume: decisionsIn(input) };
   const begun = forAdapter && !hold.view && beginnings.get(hold);
   const branch = begun
     ? { ...deepCopy(begun), interrupts: interruptsOf(thread, begun.runIds.slice(0, -1)) }
@@ -122,9 +150,16 @@ export async function readQuestion(nodes, hold, { input = {}, forAdapter }) {
   checkBranch(thread.interrupts, [...branch.runIds, runId], run);
   if (hold.view && hasSummary(messages)) {
     const shown = new Set(onPage(branch.interrupts, messages, true));
-    branch.interrupts = branch.interrupts.filter((asked) => shown.has(asked) || asked.byRunId === runId || resolutionOf(asked, run));
+    branch.interrupts = branch.interrupts.filter(
+      (asked) => shown.has(asked) || asked.byRunId === runId || resolutionOf(asked, run),
+    );
   }
-  const interrupts = await withAskedCalls(nodes, forAdapter ? branch.interrupts : await withCutOff(nodes, threadId, branch, init), run, init);
+  const interrupts = await withAskedCalls(
+    nodes,
+    forAdapter ? branch.interrupts : await withCutOff(nodes, threadId, branch, init),
+    run,
+    init,
+  );
   if (tail > 0) return { messages, interrupts };
   const known = new Set(messages.map(({ id }) => id));
   return {
@@ -143,7 +178,10 @@ export async function readQuestion(nodes, hold, { input = {}, forAdapter }) {
  * @returns {Promise<Json | undefined>}
  */
 export async function readInput(nodes, hold) {
-  const { events } = await nodes.json(runPath(firstRunOf(hold), "/events?limit=1&minOffset=1"), { signal: hold.signal, patienceMs: Infinity });
+  const { events } = await nodes.json(runPath(firstRunOf(hold), "/events?limit=1&minOffset=1"), {
+    signal: hold.signal,
+    patienceMs: Infinity,
+  });
   return events[0].event.input;
 }
 
@@ -161,8 +199,11 @@ const beginnings = new WeakMap();
  * @returns {Promise<History["messages"]>}
  */
 export async function readMessages(nodes, hold, claimed) {
-  const path = runPath(firstRunOf(hold), "/transcript?at=1&scope=branch&consistency=linearizable"), init = { signal: hold.signal, patienceMs: Infinity };
-  const { messages, runIds } = claimed?.messages ? claimed : await copiesOf(nodes).of(hold.threadId).read(path, init, "branch");
+  const path = runPath(firstRunOf(hold), "/transcript?at=1&scope=branch&consistency=linearizable"),
+    init = { signal: hold.signal, patienceMs: Infinity };
+  const { messages, runIds } = claimed?.messages
+    ? claimed
+    : await copiesOf(nodes).of(hold.threadId).read(path, init, "branch");
   if (!runIds) return messages;
   beginnings.set(hold, { messages: deepCopy(messages), runIds }); // the agent may change its own
   if (firstRunOf(hold) === hold.runId) branchRuns.set(hold, runIds);
@@ -179,8 +220,14 @@ export async function readMessages(nodes, hold, claimed) {
  */
 export async function readSummarized(nodes, hold, newest, limits) {
   const runId = newest?.runId ?? firstRunOf(hold);
-  const path = branchPath(runId, { summarized: true, ...limits, ...(newest ? { atSummary: newest.messageId } : { at: 1 }) });
-  const branch = await copiesOf(nodes).of(hold.threadId).read(path, { signal: hold.signal, patienceMs: Infinity }, "short");
+  const path = branchPath(runId, {
+    summarized: true,
+    ...limits,
+    ...(newest ? { atSummary: newest.messageId } : { at: 1 }),
+  });
+  const branch = await copiesOf(nodes)
+    .of(hold.threadId)
+    .read(path, { signal: hold.signal, patienceMs: Infinity }, "short");
   hold.view = { summarized: true, runId, at: branch.offset };
   if (runId === hold.runId) branchRuns.set(hold, branch.runIds);
   return branch;

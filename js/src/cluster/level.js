@@ -54,7 +54,11 @@ export class Level {
    */
   async need(wanted, what, signal, patienceMs) {
     for (const end = Date.now() + graceMs; !(await this.has(wanted, signal, patienceMs)); await pause(200, signal)) {
-      if (Date.now() >= end) throw new RunlogError("upgrade_pending", `${what} needs a cluster with level ${wanted}. Upgrade all nodes of runlog, and run them without --hold-level`);
+      if (Date.now() >= end)
+        throw new RunlogError(
+          "upgrade_pending",
+          `${what} needs a cluster with level ${wanted}. Upgrade all nodes of runlog, and run them without --hold-level`,
+        );
       this.#nodes.next();
     }
   }

@@ -30,6 +30,9 @@ export async function* list(log, kind, { summary, minDurationMs, ...filter } = {
   const { _nodes: nodes, _tenant: tenant } = log;
   const query = await filterQuery(log, filter, { summary, minDurationMs, ...more }, ["agent", "since", "until"]);
   for await (const row of rowsOf(nodes, kind, query, filter.signal)) {
-    yield { ...tenant.received(row), ...(row.activeRuns && { activeRuns: row.activeRuns.map((/** @type {string} */ id) => tenant.inProgram(id)) }) };
+    yield {
+      ...tenant.received(row),
+      ...(row.activeRuns && { activeRuns: row.activeRuns.map((/** @type {string} */ id) => tenant.inProgram(id)) }),
+    };
   }
 }

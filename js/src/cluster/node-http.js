@@ -29,7 +29,9 @@ const agents = {};
  * @param {unknown} fetch
  */
 export const isNodesFetch = (fetch) =>
-  typeof fetch === "function" && runtime.process?.getBuiltinModule !== undefined && Function.prototype.toString.call(fetch).includes("internal/deps/undici");
+  typeof fetch === "function" &&
+  runtime.process?.getBuiltinModule !== undefined &&
+  Function.prototype.toString.call(fetch).includes("internal/deps/undici");
 
 const dispatcherKeys = [1, 2].map((version) => Symbol.for(`undici.globalDispatcher.${version}`));
 const isKnownAsPlain = perObject(isPlain);
@@ -39,9 +41,20 @@ export const hasOwnDispatcher = () => dispatcherKeys.some((key) => runtime[key] 
 
 /** isPlain reports whether a dispatcher is the one that undici makes by itself. In doubt, it is not. @param {any} dispatcher */
 function isPlain(dispatcher) {
-  if (builtin("util").types.isProxy(dispatcher) || dispatcher.constructor?.name !== "Agent" || Object.hasOwn(dispatcher, "dispatch")) return false;
-  const { options, factory } = Object.fromEntries(Object.getOwnPropertySymbols(dispatcher).map((key) => [key.description, dispatcher[key]]));
-  return factory?.name === "defaultFactory" && options !== undefined && Object.values(options).every((value) => value === undefined || value === Infinity);
+  if (
+    builtin("util").types.isProxy(dispatcher) ||
+    dispatcher.constructor?.name !== "Agent" ||
+    Object.hasOwn(dispatcher, "dispatch")
+  )
+    return false;
+  const { options, factory } = Object.fromEntries(
+    Object.getOwnPropertySymbols(dispatcher).map((key) => [key.description, dispatcher[key]]),
+  );
+  return (
+    factory?.name === "defaultFactory" &&
+    options !== undefined &&
+    Object.values(options).every((value) => value === undefined || value === Infinity)
+  );
 }
 
 /** NodeHttp sends requests to one address. */
@@ -74,13 +87,24 @@ export class NodeHttp {
     return new Promise((resolve, reject) => {
       /** @type {Record<string, string | number>} */
       const own = method === "GET" ? { "User-Agent": "node", "Accept-Encoding": "gzip" } : { "User-Agent": "node" };
-      if (body !== undefined) Object.assign(own, { "Content-Type": "text/plain;charset=UTF-8", "Content-Length": runtime.Buffer.byteLength(body) });
+      if (body !== undefined)
+        Object.assign(own, {
+          "Content-Type": "text/plain;charset=UTF-8",
+          "Content-Length": runtime.Buffer.byteLength(body),
+        });
       // `fetch` also takes other types, and a key from a file with its line break.
       for (const [name, value] of Object.entries(headers)) {
         if (name.toLowerCase() !== "accept-encoding") own[name] = String(value).trim(); // Body decodes only gzip
       }
       const target = this.#prefix + path.replace(/[^!-~]+/g, encodeURIComponent); // as `fetch` does, for example with a tenant in a stream's name
-      const request = this.#module.request({ agent: this.#agent, hostname: this.#hostname, port: this.#port, method, path: target, headers: own });
+      const request = this.#module.request({
+        agent: this.#agent,
+        hostname: this.#hostname,
+        port: this.#port,
+        method,
+        path: target,
+        headers: own,
+      });
       /** @type {Body | undefined} */
       let received;
       const fail = (/** @type {unknown} */ why) => (received ? received.fail(why) : (reject(why), request.destroy()));
@@ -89,7 +113,13 @@ export class NodeHttp {
         const { statusCode: status = 0 } = message;
         const stream = (received = new Body(message));
         const get = (/** @type {string} */ name) => message.headers[name.toLowerCase()]?.toString() ?? null;
-        resolve({ ok: status >= 200 && status < 300, status, headers: { get }, text: () => stream.text(), body: { getReader: () => stream } });
+        resolve({
+          ok: status >= 200 && status < 300,
+          status,
+          headers: { get },
+          text: () => stream.text(),
+          body: { getReader: () => stream },
+        });
       });
       if (upload) upload(request);
       else request.end(body);
@@ -113,18 +143,24 @@ class Body {
   constructor(message) {
     const fail = (/** @type {unknown} */ why) => this.fail(why);
     this.#message = message.on("error", fail);
-    this.#source = message.headers["content-encoding"] === "gzip" ? message.pipe(builtin("zlib").createGunzip().on("error", fail)) : message;
-    this.#source.on("end", () => this.#finish({ failed: false })).on("data", (chunk) => {
-      if (this.#end) return;
-      this.#chunks.push(chunk);
-      if ((this.#bytes += chunk.length) > 1 << 16) this.#source.pause();
-      this.#wake();
-    });
+    this.#source =
+      message.headers["content-encoding"] === "gzip"
+        ? message.pipe(builtin("zlib").createGunzip().on("error", fail))
+        : message;
+    this.#source
+      .on("end", () => this.#finish({ failed: false }))
+      .on("data", (chunk) => {
+        if (this.#end) return;
+        this.#chunks.push(chunk);
+        if ((this.#bytes += chunk.length) > 1 << 16) this.#source.pause();
+        this.#wake();
+      });
   }
 
   /** @returns {Promise<{ done: boolean, value?: Uint8Array }>} */
   async read() {
-    while (this.#chunks.length === 0 && !this.#end) await new Promise((resolve) => (this.#wake = () => resolve(undefined)));
+    while (this.#chunks.length === 0 && !this.#end)
+      await new Promise((resolve) => (this.#wake = () => resolve(undefined)));
     if (this.#end?.failed) throw this.#end.why;
     const chunks = this.#chunks.splice(0);
     this.#bytes = 0;
@@ -134,7 +170,7 @@ class Body {
 
   async text() {
     const chunks = [];
-    for (let next; !(next = await this.read()).done; ) chunks.push(next.value);
+    for (let next; !(next = await this.read()).done;) chunks.push(next.value);
     return /** @type {string} */ ((chunks.length === 1 ? chunks[0] : runtime.Buffer.concat(chunks)).toString());
   }
 

@@ -112,7 +112,9 @@ export class Nodes {
    */
   async json(path, { json, ...init } = {}) {
     if (json !== undefined) init.body = JSON.stringify(json);
-    return this.send(path, init, async (response, attempt) => jsonOf(response, await attempt.textOf(response), path, init.method));
+    return this.send(path, init, async (response, attempt) =>
+      jsonOf(response, await attempt.textOf(response), path, init.method),
+    );
   }
 
   /**
@@ -125,15 +127,33 @@ export class Nodes {
    * @returns {Promise<T>}
    */
   async send(path, init, use) {
-    const { body, patienceMs = 60_000, attemptMs, heldMs = 0, repeat = isTransient, extraMs, lookUp, once, polls, signal, headers, method, upload, web } = init;
+    const {
+      body,
+      patienceMs = 60_000,
+      attemptMs,
+      heldMs = 0,
+      repeat = isTransient,
+      extraMs,
+      lookUp,
+      once,
+      polls,
+      signal,
+      headers,
+      method,
+      upload,
+      web,
+    } = init;
     const slots = this.#short.slotsFor(path, init);
     let { isUnknown = false } = init;
     let deadline = Date.now() + patienceMs;
     let renewed = false;
-    let short = attemptMs === undefined && (heldMs > 0 || (this.#urls.length === 1 && quickRoutes.test(path))) ? shortAttempts : 0;
+    let short =
+      attemptMs === undefined && (heldMs > 0 || (this.#urls.length === 1 && quickRoutes.test(path)))
+        ? shortAttempts
+        : 0;
     /** The last answers, if all of them are foreign and do not say that the fault passes. @type {{ count: number, since: number } | undefined} */
     let pages;
-    for (let failures = 0; ; ) {
+    for (let failures = 0; ;) {
       signal?.throwIfAborted();
       if (slots && !slots.take()) deadline = await slots.wait(deadline, signal);
       const at = this.#at;
@@ -149,7 +169,18 @@ export class Nodes {
         warnOfKeyInPage(credential);
         const trace = method === "POST" && path === "/v1/runs" ? traceHeader(given) : undefined;
         const clock = init.sendsClock && { "Runlog-Now": String(Date.now()) };
-        const request = { method, body, upload, headers: { ...trace, ...clock, ...given, ...(credential && { Authorization: `Bearer ${credential}` }), ...headers } };
+        const request = {
+          method,
+          body,
+          upload,
+          headers: {
+            ...trace,
+            ...clock,
+            ...given,
+            ...(credential && { Authorization: `Bearer ${credential}` }),
+            ...headers,
+          },
+        };
         const response = await this.#exchange(at, path, request, attempt, web);
         waitMs = 1000 * Number(response.headers.get("Retry-After"));
         if (response.ok) {
@@ -181,9 +212,15 @@ export class Nodes {
       if (failure.code !== "unreachable" && !repeat(failure)) throw failure;
       // Another node may still have its copy of the run, but waiting does not help.
       if (failure.code === "archive_damaged" && failures + 1 >= this.#urls.length) throw failure;
-      pages = foreign && isLasting(failure) ? { count: (pages?.count ?? 0) + 1, since: pages?.since ?? Date.now() } : undefined;
+      pages =
+        foreign && isLasting(failure)
+          ? { count: (pages?.count ?? 0) + 1, since: pages?.since ?? Date.now() }
+          : undefined;
       isUnknown ||= mayBeCarriedOut(failure);
-      const rejection = pages && pages.count >= this.#urls.length && this.#judge(failure, Date.now() - pages.since, body?.length ?? 0, polls);
+      const rejection =
+        pages &&
+        pages.count >= this.#urls.length &&
+        this.#judge(failure, Date.now() - pages.since, body?.length ?? 0, polls);
       if (rejection) return settle(rejection, isUnknown, lookUp);
       this.next(at);
       failures++;
@@ -206,9 +243,14 @@ export class Nodes {
    */
   #judge(failure, ms, bytes, polls) {
     const { status = 0, problem, message } = failure;
-    if (status === 413 && bytes > smallBytes) return new RunlogError("too_large", "a proxy rejected the request as too large", { problem });
+    if (status === 413 && bytes > smallBytes)
+      return new RunlogError("too_large", "a proxy rejected the request as too large", { problem });
     if (bytes > "{}".length && !polls && Math.min(ms, this.#servedMs) >= blockedMs) {
-      return new RunlogError("too_large", `a proxy keeps rejecting this request with the status ${status}, although it passes others on`, { problem });
+      return new RunlogError(
+        "too_large",
+        `a proxy keeps rejecting this request with the status ${status}, although it passes others on`,
+        { problem },
+      );
     }
     if (ms < wrongAddressMs) return;
     if (!this.#reached) throw failure;
@@ -229,8 +271,11 @@ export class Nodes {
    */
   async probe(ms, signal) {
     const at = this.#at;
-    const isSilent = () => this.json("/v1/access", { signal, attemptMs: ms, patienceMs: 0, once: true, urgent: true })
-      .then(() => false, (error) => !signal?.aborted && error.code === "unreachable" && error.status === undefined);
+    const isSilent = () =>
+      this.json("/v1/access", { signal, attemptMs: ms, patienceMs: 0, once: true, urgent: true }).then(
+        () => false,
+        (error) => !signal?.aborted && error.code === "unreachable" && error.status === undefined,
+      );
     const silences = await Promise.all(Array.from({ length: this.#urls.length > 1 ? 1 : 3 }, isSilent));
     if (silences.includes(true)) this.#move(at, () => true);
     return !silences.includes(false);
@@ -247,13 +292,24 @@ export class Nodes {
    */
   async #exchange(at, path, request, attempt, web) {
     attempt.throwIfAborted();
-    const { method, headers, body } = request, base = this.#urls[at];
+    const { method, headers, body } = request,
+      base = this.#urls[at];
     if (path.includes("%2F")) keepSlashes(headers, base, path);
     path = sendLevel(headers, base, path);
     /** @param {string} url @param {"manual" | "follow"} redirect */
-    const fetch = (url, redirect) => this.#fetch(url, { ...(method && { method }), headers, body, redirect, signal: attempt.signal, cache: "no-store" });
+    const fetch = (url, redirect) =>
+      this.#fetch(url, {
+        ...(method && { method }),
+        headers,
+        body,
+        redirect,
+        signal: attempt.signal,
+        cache: "no-store",
+      });
     /** @type {Answer & { type?: string }} */
-    const answer = await (this.#direct && this.canUpload && !web ? this.#direct[at].send(path, request, attempt) : fetch(base + path, "manual"));
+    const answer = await (this.#direct && this.canUpload && !web
+      ? this.#direct[at].send(path, request, attempt)
+      : fetch(base + path, "manual"));
     if (answer.ok) return answer;
     if (answer.type !== "opaqueredirect") return followed(answer, base + path, request, fetch);
     return (await keepsRequests(base, request, attempt.signal, this.#fetch)) ? fetch(base + path, "follow") : answer;
@@ -355,7 +411,7 @@ class Attempt {
   async textOf(response) {
     const isUsed = "bodyUsed" in response && response.bodyUsed; // a program's own `fetch` can read the body, and replace `text`
     const reader = isUsed ? undefined : response.body?.getReader?.();
-    for (const chunks = []; ; ) {
+    for (const chunks = []; ;) {
       clearTimeout(this.#timer);
       const ms = reader ? silentMs : timeFor(Number(response.headers.get("Content-Length") ?? 4e6));
       this.#timer = setTimeout(() => this.abort(new Error(`the response has stalled for ${ms} ms`)), ms);
@@ -406,10 +462,14 @@ function baseOf(address) {
   try {
     url = new URL(address, globalThis.location?.href);
   } catch {
-    throw new TypeError(`runlog: ${JSON.stringify(address)} is not the address of a node. An example is http://127.0.0.1:4437`);
+    throw new TypeError(
+      `runlog: ${JSON.stringify(address)} is not the address of a node. An example is http://127.0.0.1:4437`,
+    );
   }
-  if (!/^https?:$/.test(url.protocol)) throw new TypeError(`runlog: the address ${address} must begin with http:// or https://`);
-  if (url.username || url.password) throw new TypeError("runlog: send the user name and password in `headers`, not in the address");
+  if (!/^https?:$/.test(url.protocol))
+    throw new TypeError(`runlog: the address ${address} must begin with http:// or https://`);
+  if (url.username || url.password)
+    throw new TypeError("runlog: send the user name and password in `headers`, not in the address");
   return url.origin + url.pathname.replace(/\/+$/, "");
 }
 
@@ -450,12 +510,16 @@ const mayBeCarriedOut = ({ status = 0 }) => status < 400 || status === 408 || st
  * @param {string} url
  * @param {unknown} cause
  */
-const unreachable = (url, cause) => cause instanceof ForeignAnswer
-  ? new RunlogError("unreachable", `the answer of ${url} is not from a runlog node: ${cause.message}`, { problem: { status: cause.status } })
-  : new RunlogError("unreachable", `${url} does not answer: ${reasonOf(cause)}`, { cause });
+const unreachable = (url, cause) =>
+  cause instanceof ForeignAnswer
+    ? new RunlogError("unreachable", `the answer of ${url} is not from a runlog node: ${cause.message}`, {
+        problem: { status: cause.status },
+      })
+    : new RunlogError("unreachable", `${url} does not answer: ${reasonOf(cause)}`, { cause });
 
 /** @param {any} error */
-const reasonOf = (error) => error?.cause?.message || error?.cause?.code || error?.message || error?.code || String(error);
+const reasonOf = (error) =>
+  error?.cause?.message || error?.cause?.code || error?.message || error?.code || String(error);
 
 /** @param {string} runId */
 export const runPath = (runId, rest = "") => `/v1/runs/${encodeURIComponent(runId)}${rest}`;

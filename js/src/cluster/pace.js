@@ -58,7 +58,10 @@ export class Pace {
     if (this.#line.size === 0) return this.#stopTimer();
     if (this.#timer !== undefined) return;
     const [{ sentAt = 0 }] = this.#underway;
-    this.#timer = setTimeout(() => this.#forgetSlow(), Math.max(Math.ceil(sentAt + this.#slowMs - performance.now()), 1));
+    this.#timer = setTimeout(
+      () => this.#forgetSlow(),
+      Math.max(Math.ceil(sentAt + this.#slowMs - performance.now()), 1),
+    );
   }
 
   #stopTimer() {

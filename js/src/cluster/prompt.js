@@ -14,7 +14,8 @@ import { isTransient, threadPath } from "./nodes.js";
 /** So many answers of nodes without the route end the search for a newer node. */
 const mostOldNodes = 8;
 
-export const mayNotReadSteps = "this host may not read the steps of earlier runs, so prompts lack their signatures and keep rejected attachments. Give it write for the whole thread";
+export const mayNotReadSteps =
+  "this host may not read the steps of earlier runs, so prompts lack their signatures and keep rejected attachments. Give it write for the whole thread";
 
 /**
  * readPrompt returns the answer of the node, with all attachments.
@@ -26,14 +27,25 @@ export const mayNotReadSteps = "this host may not read the steps of earlier runs
  */
 export async function readPrompt(nodes, hold, query, conversation) {
   const { runId: head = firstRunOf(hold), ...view } = hold.view ?? {};
-  const given = Object.entries({ head, allFiles: true, ...view, ...query, consistency: "linearizable" }).filter(([, value]) => value !== undefined);
-  const path = threadPath(hold.threadId, `/prompt?${given.map(([name, value]) => `${name}=${encodeURIComponent(value)}`).join("&")}`);
+  const given = Object.entries({ head, allFiles: true, ...view, ...query, consistency: "linearizable" }).filter(
+    ([, value]) => value !== undefined,
+  );
+  const path = threadPath(
+    hold.threadId,
+    `/prompt?${given.map(([name, value]) => `${name}=${encodeURIComponent(value)}`).join("&")}`,
+  );
   let oldNodes = 0;
-  const repeat = (/** @type {RunlogError} */ failure) => isTransient(failure) || (failure.code === "not_found" && ++oldNodes < mostOldNodes);
+  const repeat = (/** @type {RunlogError} */ failure) =>
+    isTransient(failure) || (failure.code === "not_found" && ++oldNodes < mostOldNodes);
   try {
-    return await copiesOf(nodes).of(hold.threadId).read(path, { signal: hold.signal, patienceMs: Infinity, repeat }, "prompt", conversation);
+    return await copiesOf(nodes)
+      .of(hold.threadId)
+      .read(path, { signal: hold.signal, patienceMs: Infinity, repeat }, "prompt", conversation);
   } catch (error) {
-    if (hasCode(error, "not_found")) throw new RunlogError("upgrade_pending", "the nodes are too old for historyFor. Upgrade all nodes", { cause: error });
+    if (hasCode(error, "not_found"))
+      throw new RunlogError("upgrade_pending", "the nodes are too old for historyFor. Upgrade all nodes", {
+        cause: error,
+      });
     if (!hasCode(error, "forbidden") || !query.model) throw error;
     warnOnce(mayNotReadSteps);
     return readPrompt(nodes, hold, { ...query, model: undefined }, conversation);

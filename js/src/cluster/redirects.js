@@ -17,7 +17,10 @@ export async function followed(answer, url, { method = "GET", headers, upload },
     const location = answer.headers.get("Location");
     const to = location === null ? undefined : new URL(location, from);
     if (!to || !/^https?:$/.test(to.protocol) || (hasCredential(headers) && to.origin !== from.origin)) break;
-    answer.body?.getReader().cancel().catch(() => {});
+    answer.body
+      ?.getReader()
+      .cancel()
+      .catch(() => {});
     answer = await send((from = to).href, "manual");
   }
   return answer;
@@ -33,7 +36,9 @@ export async function followed(answer, url, { method = "GET", headers, upload },
  */
 export async function keepsRequests(base, { method = "GET", headers }, signal, fetch) {
   if (method === "GET") return true;
-  const { redirected, status, url } = await fetch(`${base}/v1/access`, { method, headers, signal }).catch(() => Response.error());
+  const { redirected, status, url } = await fetch(`${base}/v1/access`, { method, headers, signal }).catch(() =>
+    Response.error(),
+  );
   return redirected && status === 405 && (!hasCredential(headers) || new URL(url).origin === new URL(base).origin);
 }
 

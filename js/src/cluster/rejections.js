@@ -26,7 +26,9 @@ export class CallInDoubt extends RunlogError {}
 export async function settle(rejection, isUnknown, lookUp) {
   const withoutNode = isUnknown ? unknown(rejection) : rejection;
   if (!lookUp) throw withoutNode;
-  const answer = await lookUp(rejection, isUnknown).catch((error) => Promise.reject(!(error instanceof CallInDoubt) && hasCode(error, "too_large") ? withoutNode : error));
+  const answer = await lookUp(rejection, isUnknown).catch((error) =>
+    Promise.reject(!(error instanceof CallInDoubt) && hasCode(error, "too_large") ? withoutNode : error),
+  );
   if (!answer) throw rejection;
   return answer;
 }
@@ -41,10 +43,11 @@ export async function settle(rejection, isUnknown, lookUp) {
  */
 export const lookUpAppend = (post, headers, onFence) => async (rejection, isUnknown) => {
   /** @param {Record<string, string>} headers */
-  const ask = (headers, writes = false) => post({ body: fence, headers: writes ? headers : { ...headers, "Expected-Offset": noTail } }).catch((error) => {
-    if (hasCode(error, "producer_conflict", "offset_conflict", "run_ended")) return error.problem;
-    throw hasCode(error, "invalid_event") ? unknown(rejection) : error; // nothing can come before RUN_STARTED
-  });
+  const ask = (headers, writes = false) =>
+    post({ body: fence, headers: writes ? headers : { ...headers, "Expected-Offset": noTail } }).catch((error) => {
+      if (hasCode(error, "producer_conflict", "offset_conflict", "run_ended")) return error.problem;
+      throw hasCode(error, "invalid_event") ? unknown(rejection) : error; // nothing can come before RUN_STARTED
+    });
   const answer = await ask(headers, isUnknown);
   if (!answer.code) onFence?.(answer.tail);
   if (answer.code !== "producer_conflict") return undefined;
@@ -58,13 +61,22 @@ export const lookUpAppend = (post, headers, onFence) => async (rejection, isUnkn
  * @param {string[]} keys
  * @returns {LookUp<{ calls: Child[] }>}
  */
-export const lookUpCalls = (post, keys) => async ({ code, message }, isUnknown) => {
-  const doubt = new CallInDoubt(code, `${message}, but an earlier attempt may still create the child`);
-  const { calls } = await post({ json: { calls: keys.map((key) => ({ key, input: false })) } }).catch((error) => Promise.reject(isUnknown && hasCode(error, "too_large") ? doubt : error));
-  const exists = (/** @type {typeof calls[0]} */ { ended, endedAt }) => !ended || endedAt !== undefined;
-  if (isUnknown && !calls.every(exists)) throw doubt;
-  return calls.some(exists) ? { calls: calls.map((call) => (exists(call) ? call : { ...call, error: `${code}: ${message}` })) } : undefined;
-};
+export const lookUpCalls =
+  (post, keys) =>
+  async ({ code, message }, isUnknown) => {
+    const doubt = new CallInDoubt(code, `${message}, but an earlier attempt may still create the child`);
+    const { calls } = await post({ json: { calls: keys.map((key) => ({ key, input: false })) } }).catch((error) =>
+      Promise.reject(isUnknown && hasCode(error, "too_large") ? doubt : error),
+    );
+    const exists = (/** @type {typeof calls[0]} */ { ended, endedAt }) => !ended || endedAt !== undefined;
+    if (isUnknown && !calls.every(exists)) throw doubt;
+    return calls.some(exists)
+      ? { calls: calls.map((call) => (exists(call) ? call : { ...call, error: `${code}: ${message}` })) }
+      : undefined;
+  };
 
 /** @param {RunlogError} rejection */
-const unknown = (rejection) => new RunlogError("unreachable", `${rejection.message}, but an earlier attempt may have been carried out`, { cause: rejection });
+const unknown = (rejection) =>
+  new RunlogError("unreachable", `${rejection.message}, but an earlier attempt may have been carried out`, {
+    cause: rejection,
+  });

@@ -41,7 +41,10 @@ export async function* tail(nodes, runId, { after, live = true, signal, query = 
  * @returns {Promise<number>}
  */
 async function tailOf(nodes, runId, from, signal) {
-  const page = await nodes.json(runPath(runId, `/events?from=${from}&limit=1&consistency=linearizable`), { signal, patienceMs: Infinity });
+  const page = await nodes.json(runPath(runId, `/events?from=${from}&limit=1&consistency=linearizable`), {
+    signal,
+    patienceMs: Infinity,
+  });
   return page.tail;
 }
 
@@ -76,19 +79,26 @@ async function* connections(nodes, path, isComplete, signal) {
   const live = !isComplete;
   for (let idle = 0; ; idle++) {
     const polls = live && isHidden();
-    const stream = await nodes.send(path() + (live && !polls ? "" : "&live=false&consistency=linearizable"), { headers: { Accept: "text/event-stream" }, signal, patienceMs: Infinity }, async (response, attempt) => {
-      await checkEvents(response);
-      return response.status === 204 ? null : { body: response.body, attempt: attempt.keep() };
-    });
+    const stream = await nodes.send(
+      path() + (live && !polls ? "" : "&live=false&consistency=linearizable"),
+      { headers: { Accept: "text/event-stream" }, signal, patienceMs: Infinity },
+      async (response, attempt) => {
+        await checkEvents(response);
+        return response.status === 204 ? null : { body: response.body, attempt: attempt.keep() };
+      },
+    );
     if (!stream) return; // the run has ended, and there are no more events
     const { body, attempt } = stream;
     if (!body) {
       attempt.release();
-      throw new TypeError("the response of this fetch has no body that streams. Give runlog another one with the option fetch");
+      throw new TypeError(
+        "the response of this fetch has no body that streams. Give runlog another one with the option fetch",
+      );
     }
     const leaveIfHidden = () => live && !polls && isHidden() && attempt.abort(new Error("the tab is hidden"));
     const unlisten = onVisibilityChange(leaveIfHidden);
-    let isEmpty = true, hasEnded = false;
+    let isEmpty = true,
+      hasEnded = false;
     try {
       leaveIfHidden();
       for await (const received of events({ body, attempt }, () => (isEmpty = false))) {
@@ -117,7 +127,12 @@ async function* connections(nodes, path, isComplete, signal) {
 /** untilNextPoll ends early if the tab is shown. @param {AbortSignal | undefined} signal */
 function untilNextPoll(signal) {
   let unlisten = () => {};
-  return isHidden() && Promise.race([pause(hiddenPollMs, signal), new Promise((shown) => (unlisten = onVisibilityChange(shown)))]).finally(unlisten);
+  return (
+    isHidden() &&
+    Promise.race([pause(hiddenPollMs, signal), new Promise((shown) => (unlisten = onVisibilityChange(shown)))]).finally(
+      unlisten,
+    )
+  );
 }
 
 /**

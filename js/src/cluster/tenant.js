@@ -3,7 +3,18 @@ import { isTaken } from "./history.js";
 /** @import { Grant, Nodes } from "../types.js" */
 
 /** The members that name a run, a thread or a schedule, and the members of a thread that have such members themselves. */
-const ids = ["runId", "threadId", "parentRunId", "byRunId", "callerRunId", "takenBy", "retryOf", "firstRunId", "scheduleId", "lastRunId"];
+const ids = [
+  "runId",
+  "threadId",
+  "parentRunId",
+  "byRunId",
+  "callerRunId",
+  "takenBy",
+  "retryOf",
+  "firstRunId",
+  "scheduleId",
+  "lastRunId",
+];
 const nested = ["activeRun", "runs", "queued", "interrupts"];
 /** The members of a grant that say what it applies to. */
 const objects = ["prefix", "thread", "run", "stream"];
@@ -24,7 +35,8 @@ function translate(object, members, change) {
 }
 
 const isAboutRun = (/** @type {any} */ event) => typeof event?.type === "string" && event.type.startsWith("RUN_");
-const isAboutQueue = (/** @type {any} */ event) => event?.type === "CUSTOM" && event.name === "runlog.queued" && Array.isArray(event.value?.runIds);
+const isAboutQueue = (/** @type {any} */ event) =>
+  event?.type === "CUSTOM" && event.name === "runlog.queued" && Array.isArray(event.value?.runIds);
 
 /**
  * Tenant translates between the ids of a program and those of the cluster. With the tenant `acme`, the program's `chat-1`
@@ -40,7 +52,10 @@ export class Tenant {
   constructor(nodes, name = "") {
     this.#nodes = nodes;
     const plain = String(name).replace(/:$/, "");
-    if (plain.includes(":")) throw new TypeError(`runlog: the tenant ${JSON.stringify(name)} contains ":". A tenant is the part of an id before the first ":"`);
+    if (plain.includes(":"))
+      throw new TypeError(
+        `runlog: the tenant ${JSON.stringify(name)} contains ":". A tenant is the part of an id before the first ":"`,
+      );
     /** What the ids of the cluster begin with. It is empty if the program has no tenant: then nothing is translated. */
     this.prefix = plain && `${plain}:`;
   }
@@ -86,8 +101,13 @@ export class Tenant {
    */
   received(object) {
     if (!this.prefix) return object;
-    const inner = (/** @type {any} */ value) => (Array.isArray(value) ? value.map((item) => this.received(item)) : this.received(value));
-    return translate(translate(object, ids, (id) => this.inProgram(id)), nested, inner);
+    const inner = (/** @type {any} */ value) =>
+      Array.isArray(value) ? value.map((item) => this.received(item)) : this.received(value);
+    return translate(
+      translate(object, ids, (id) => this.inProgram(id)),
+      nested,
+      inner,
+    );
   }
 
   /** @param {Grant} grant */
@@ -105,7 +125,11 @@ export class Tenant {
 
   /** @param {any} event */
   receivedEvent(event) {
-    if (isAboutQueue(event)) return { ...event, value: { ...event.value, runIds: event.value.runIds.map((/** @type {string} */ id) => this.inProgram(id)) } };
+    if (isAboutQueue(event))
+      return {
+        ...event,
+        value: { ...event.value, runIds: event.value.runIds.map((/** @type {string} */ id) => this.inProgram(id)) },
+      };
     if (isTaken(event)) return { ...event, value: this.received(event.value) };
     return isAboutRun(event) ? this.received(event) : event;
   }

@@ -47,7 +47,11 @@ export class Context {
     // An outer step makes its own changes again before it gets this record, which then overwrites them.
     const others = [...this.#running].filter(([other]) => !name.startsWith(`${other}/`));
     // The changes can build on what the others had done before this step began. No record has that yet.
-    if (others.length > 0) changes = storable([...new Set([...states, ...others.flatMap(([, other]) => other.states)])].sort((a, b) => a.number - b.number), now);
+    if (others.length > 0)
+      changes = storable(
+        [...new Set([...states, ...others.flatMap(([, other]) => other.states)])].sort((a, b) => a.number - b.number),
+        now,
+      );
     for (const [, other] of others) other.states.push(now);
     const beside = others.filter(([, { repeat }]) => repeat).map(([other]) => other);
     return { changes, beside: beside.length > 0 ? beside : undefined, version: ++this.#version };
@@ -61,10 +65,15 @@ export class Context {
    */
   restore(tool, { changes, beside = [], version = 0 }, hasFinished) {
     this.#version = Math.max(this.#version, version);
-    const lost = (/** @type {string} */ why) => new RunlogError("context_lost", `The tool ${tool} has changed the context, and this host cannot restore that: ${why}.`);
+    const lost = (/** @type {string} */ why) =>
+      new RunlogError(
+        "context_lost",
+        `The tool ${tool} has changed the context, and this host cannot restore that: ${why}.`,
+      );
     if (!changes) return lost("the change is too large, or is not plain data");
     const cutOff = beside.find((name) => !hasFinished(name));
-    if (cutOff) return lost(`the step ${cutOff} ran at the same time and was cut off, so it may have made a part of the change`);
+    if (cutOff)
+      return lost(`the step ${cutOff} ran at the same time and was cut off, so it may have made a part of the change`);
     try {
       for (const change of changes) apply(this.objects, change);
     } catch (error) {
@@ -78,7 +87,9 @@ export class Context {
    * @param {import("../records/past.js").Finished[]} records
    */
   restoreEarlier(records) {
-    for (const { step, context } of [...records].sort((a, b) => (a.context?.version ?? 0) - (b.context?.version ?? 0))) {
+    for (const { step, context } of [...records].sort(
+      (a, b) => (a.context?.version ?? 0) - (b.context?.version ?? 0),
+    )) {
       const lost = context && this.restore(step, context, (name) => records.some((other) => other.step === name));
       if (lost) throw lost;
     }

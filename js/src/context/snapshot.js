@@ -17,7 +17,8 @@ const methodsOfResources = ["on", "addEventListener", "close", "end", "destroy",
 const isComposite = (value) => typeof value === "object" && value !== null;
 
 /** @param {object} value */
-const isPlain = (value) => [Object.prototype, Array.prototype, Map.prototype, null].includes(Object.getPrototypeOf(value));
+const isPlain = (value) =>
+  [Object.prototype, Array.prototype, Map.prototype, null].includes(Object.getPrototypeOf(value));
 
 /** @param {unknown} value */
 const isWhole = (value) => value instanceof Set || value instanceof Date || value instanceof Uint8Array;
@@ -29,7 +30,9 @@ const isWhole = (value) => value instanceof Set || value instanceof Date || valu
 function membersOf(value) {
   if (value instanceof Map) return [...value];
   const members = Object.entries(Object.getOwnPropertyDescriptors(value));
-  return members.flatMap(([key, member]) => ("value" in member && (member.enumerable || Array.isArray(value)) ? [[key, member.value]] : []));
+  return members.flatMap(([key, member]) =>
+    "value" in member && (member.enumerable || Array.isArray(value)) ? [[key, member.value]] : [],
+  );
 }
 
 /**
@@ -68,7 +71,11 @@ export function snapshot(value, always = 0, known = new Map()) {
  */
 function privateFields(instance) {
   const shown = [];
-  for (let type = Object.getPrototypeOf(instance); type && type !== Object.prototype; type = Object.getPrototypeOf(type)) {
+  for (
+    let type = Object.getPrototypeOf(instance);
+    type && type !== Object.prototype;
+    type = Object.getPrototypeOf(type)
+  ) {
     for (const { get } of Object.values(Object.getOwnPropertyDescriptors(type))) {
       try {
         if (get && /^[^{]*\{[^(=]*this\.#[^(=]*$/.test(String(get))) shown.push(get.call(instance));
@@ -102,12 +109,15 @@ export function* changesBetween(before, after, path = [], skipped = new Set()) {
   if (!Object.is(before.value, after.value)) return yield ["set", checked(path), encode(after.value)];
   if (before.whole !== after.whole) return yield ["fill", checked(path), encode(after.value)];
   if (before.hidden !== after.hidden) throw new NotData();
-  const { members: old } = before, { members, value } = after;
+  const { members: old } = before,
+    { members, value } = after;
   if (!old || !members || skipped.has(value)) return;
   skipped.add(value);
   const changes = (function* () {
-    for (const key of old.keys()) if (!members.has(key)) yield /** @type {Change} */ (["delete", checked([...path, key])]);
-    for (const [key, member] of members) yield* changesBetween(old.get(key) ?? { value: Symbol() }, member, [...path, key], skipped);
+    for (const key of old.keys())
+      if (!members.has(key)) yield /** @type {Change} */ (["delete", checked([...path, key])]);
+    for (const [key, member] of members)
+      yield* changesBetween(old.get(key) ?? { value: Symbol() }, member, [...path, key], skipped);
   })();
   let changed = false;
   for (const change of changes) {
@@ -134,12 +144,17 @@ export function apply(root, [how, path, encoded]) {
   if (!isComposite(place) || (how === "fill") !== isWhole(place)) throw new NotData();
   if (how === "fill") return fill(place, decode(encoded));
   if (place instanceof Map) return void (how === "set" ? place.set(key, decode(encoded)) : place.delete(key));
-  const member = { value: decode(encoded), ...(!Object.hasOwn(place, key) && { writable: true, enumerable: true, configurable: true }) };
-  if (!(how === "set" ? Reflect.defineProperty(place, key, member) : Reflect.deleteProperty(place, key))) throw new NotData();
+  const member = {
+    value: decode(encoded),
+    ...(!Object.hasOwn(place, key) && { writable: true, enumerable: true, configurable: true }),
+  };
+  if (!(how === "set" ? Reflect.defineProperty(place, key, member) : Reflect.deleteProperty(place, key)))
+    throw new NotData();
 }
 
 /** @param {unknown} value @param {string | number} key */
-const memberOf = (value, key) => (value instanceof Map ? value.get(key) : isComposite(value) && Object.hasOwn(value, key) ? value[key] : undefined);
+const memberOf = (value, key) =>
+  value instanceof Map ? value.get(key) : isComposite(value) && Object.hasOwn(value, key) ? value[key] : undefined;
 
 /** @param {any} place @param {any} content */
 function fill(place, content) {
@@ -160,7 +175,8 @@ function encode(value, outer = []) {
   if (value === undefined) return ["undefined"];
   if (typeof value === "number" || typeof value === "bigint") return [typeof value, String(value)];
   if (!isComposite(value) || outer.includes(value)) throw new NotData();
-  const each = (/** @type {Iterable<unknown>} */ values) => Array.from(values, (member) => encode(member, [...outer, value]));
+  const each = (/** @type {Iterable<unknown>} */ values) =>
+    Array.from(values, (member) => encode(member, [...outer, value]));
   if (value instanceof Date) return ["date", encode(value.getTime())];
   if (value instanceof Set) return ["set", each(value)];
   if (value instanceof Uint8Array) return [value.constructor.name === "Buffer" ? "buffer" : "bytes", Array.from(value)];
@@ -178,16 +194,27 @@ function decode(encoded) {
   const [type, content] = encoded;
   const pairs = () => content.map((/** @type {unknown[]} */ pair) => pair.map(decode));
   switch (type) {
-    case "undefined": return undefined;
-    case "number": return Number(content);
-    case "bigint": return BigInt(content);
-    case "date": return new Date(/** @type {number} */ (decode(content)));
-    case "set": return new Set(content.map(decode));
-    case "bytes": return Uint8Array.from(content);
-    case "buffer": return (/** @type {any} */ (globalThis).Buffer ?? Uint8Array).from(content);
-    case "array": return content.map(decode);
-    case "map": return new Map(pairs());
-    case "object": return Object.fromEntries(pairs());
-    default: throw new NotData();
+    case "undefined":
+      return undefined;
+    case "number":
+      return Number(content);
+    case "bigint":
+      return BigInt(content);
+    case "date":
+      return new Date(/** @type {number} */ (decode(content)));
+    case "set":
+      return new Set(content.map(decode));
+    case "bytes":
+      return Uint8Array.from(content);
+    case "buffer":
+      return /** @type {any} */ ((globalThis).Buffer ?? Uint8Array).from(content);
+    case "array":
+      return content.map(decode);
+    case "map":
+      return new Map(pairs());
+    case "object":
+      return Object.fromEntries(pairs());
+    default:
+      throw new NotData();
   }
 }

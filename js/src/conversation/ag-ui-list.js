@@ -9,9 +9,11 @@ import { has, isUser, lastTurnOf, turnIn } from "./plan.js";
 const roles = ["user", "assistant", "reasoning", "tool"];
 
 /** TanStack AI adds such a message when a request fails. */
-const isEmptyReply = (/** @type {Json} */ { role, content, toolCalls }) => role === "assistant" && !content && !toolCalls?.length;
+const isEmptyReply = (/** @type {Json} */ { role, content, toolCalls }) =>
+  role === "assistant" && !content && !toolCalls?.length;
 /** With `pendingExecution`, a tool message is an approval of TanStack AI. */
-const isResult = (/** @type {Json} */ { role, toolCallId, content }) => role === "tool" && typeof toolCallId === "string" && !parsed(content)?.pendingExecution;
+const isResult = (/** @type {Json} */ { role, toolCallId, content }) =>
+  role === "tool" && typeof toolCallId === "string" && !parsed(content)?.pendingExecution;
 
 /**
  * listOf reads the input of `submit`. It sends the user messages at its end.
@@ -20,10 +22,17 @@ const isResult = (/** @type {Json} */ { role, toolCallId, content }) => role ===
  * @returns {import("./plan.js").List}
  */
 export function listOf({ messages, resume }, shownRunId) {
-  const list = messages.filter(({ role }) => role !== "system" && role !== "developer").filter((message, i, { length }) => i === length - 1 || !isEmptyReply(message));
-  const start = list.findLastIndex((message) => !isUser(message)) + 1, earlier = list.slice(0, start), said = list.slice(start);
+  const list = messages
+    .filter(({ role }) => role !== "system" && role !== "developer")
+    .filter((message, i, { length }) => i === length - 1 || !isEmptyReply(message));
+  const start = list.findLastIndex((message) => !isUser(message)) + 1,
+    earlier = list.slice(0, start),
+    said = list.slice(start);
   return {
-    said, earlier, resume, shownRunId,
+    said,
+    earlier,
+    resume,
+    shownRunId,
     compare: ({ content }) => (JSON.stringify(content) === JSON.stringify(said.at(-1)?.content) ? "same" : "edited"),
     endIn: (logged) => endIn(logged, lastTurnOf(earlier)),
     resultsFor: ({ logged }) => resultsFor(logged, earlier),
@@ -50,12 +59,14 @@ function endIn(logged, [question, ...reply]) {
  */
 function resultsFor(logged, posted) {
   const answered = new Set(logged.map(({ toolCallId }) => toolCallId));
-  return logged.flatMap((caller, at) => (caller.toolCalls ?? []).flatMap((/** @type {Json} */ { id: toolCallId }) => {
-    const result = !answered.has(toolCallId) && resultOf(toolCallId, logged.slice(0, at + 1), posted);
-    if (!result) return [];
-    const id = has(logged, result.id) ? `${toolCallId}-result` : result.id; // the node ignores a message whose id it has
-    return { caller, result: plain({ ...result, id, toolCallId }) };
-  }));
+  return logged.flatMap((caller, at) =>
+    (caller.toolCalls ?? []).flatMap((/** @type {Json} */ { id: toolCallId }) => {
+      const result = !answered.has(toolCallId) && resultOf(toolCallId, logged.slice(0, at + 1), posted);
+      if (!result) return [];
+      const id = has(logged, result.id) ? `${toolCallId}-result` : result.id; // the node ignores a message whose id it has
+      return { caller, result: plain({ ...result, id, toolCallId }) };
+    }),
+  );
 }
 
 /**
@@ -67,16 +78,25 @@ function resultsFor(logged, posted) {
  */
 function resultOf(callId, logged, posted) {
   const isNamesake = (/** @type {string} */ id) => asSent(id) === asSent(callId);
-  const resultsIn = (/** @type {Json[]} */ messages) => messages.filter((message) => isNamesake(String(message.toolCallId)) && isResult(message));
-  const question = logged.findLast(isUser), start = logged.findLastIndex(isUser) + 1;
+  const resultsIn = (/** @type {Json[]} */ messages) =>
+    messages.filter((message) => isNamesake(String(message.toolCallId)) && isResult(message));
+  const question = logged.findLast(isUser),
+    start = logged.findLastIndex(isUser) + 1;
   const from = posted.findIndex(({ id }) => id === question?.id) + 1;
   if (question && from === 0 && posted.some(isUser)) return undefined; // the turn of another tab
-  const callsIn = (/** @type {Json[]} */ messages) => messages.flatMap(({ toolCalls }) => toolCalls ?? []).map(({ id }) => id).filter(isNamesake);
+  const callsIn = (/** @type {Json[]} */ messages) =>
+    messages
+      .flatMap(({ toolCalls }) => toolCalls ?? [])
+      .map(({ id }) => id)
+      .filter(isNamesake);
   // A late result can follow later turns, up to the first of them that uses the id again.
   const next = posted.findIndex((message, i) => i >= from && isUser(message));
   const end = posted.findIndex((message, i) => next >= 0 && i > next && callsIn([message]).length > 0);
   const results = resultsIn(posted.slice(from, end < 0 ? undefined : end));
-  return results.find(({ toolCallId }) => toolCallId === callId && callId !== asSent(callId)) ?? results[callsIn(logged.slice(start)).indexOf(callId)];
+  return (
+    results.find(({ toolCallId }) => toolCallId === callId && callId !== asSent(callId)) ??
+    results[callsIn(logged.slice(start)).indexOf(callId)]
+  );
 }
 
 /**
@@ -85,19 +105,26 @@ function resultOf(callId, logged, posted) {
  * @param {Json[]} posted
  */
 function oldChatOf(posted) {
-  const texts = new Set(posted.filter(({ role }) => roles.includes(role)).map((message) => JSON.stringify(plain(message)))); // the node drops exact repeats, too
+  const texts = new Set(
+    posted.filter(({ role }) => roles.includes(role)).map((message) => JSON.stringify(plain(message))),
+  ); // the node drops exact repeats, too
   /** @type {Json[]} */
-  const messages = [...texts].map((text) => JSON.parse(text)), open = new Map(), paired = new Set();
+  const messages = [...texts].map((text) => JSON.parse(text)),
+    open = new Map(),
+    paired = new Set();
   for (const message of messages) {
     for (const call of message.toolCalls ?? []) open.set(call.id, call);
     if (!open.has(message.toolCallId) || !isResult(message)) continue;
     paired.add(message).add(open.get(message.toolCallId));
     open.delete(message.toolCallId);
   }
-  return messages.filter((message) => message.role !== "tool" || paired.has(message)).map(({ toolCalls, ...message }) => {
-    const answered = toolCalls?.filter((/** @type {Json} */ call) => paired.has(call));
-    return answered?.length ? { ...message, toolCalls: answered } : message;
-  }).filter((message) => !isEmptyReply(message));
+  return messages
+    .filter((message) => message.role !== "tool" || paired.has(message))
+    .map(({ toolCalls, ...message }) => {
+      const answered = toolCalls?.filter((/** @type {Json} */ call) => paired.has(call));
+      return answered?.length ? { ...message, toolCalls: answered } : message;
+    })
+    .filter((message) => !isEmptyReply(message));
 }
 
 /**

@@ -12,7 +12,10 @@ import { Verdicts, callOf, mostNames, refusals } from "./verdicts.js";
 
 export const leftOut = { type: "text", text: "[left out: an attachment that could not be read]" };
 
-const contentMembers = "source image_url image file input_audio inlineData inline_data fileData file_data value data base64 url file_url fileUri file_uri file_id reference".split(" ");
+const contentMembers =
+  "source image_url image file input_audio inlineData inline_data fileData file_data value data base64 url file_url fileUri file_uri file_id reference".split(
+    " ",
+  );
 
 /** The export has a text file as this line and its text. */
 const textFileHead = /^\[\w+ (text\/|application\/json).{0,999}\]\n(?!\[left out)/gm;
@@ -21,13 +24,16 @@ const textFileHead = /^\[\w+ (text\/|application\/json).{0,999}\]\n(?!\[left out
 const partsOf = ({ role = "user", parts, content = parts }) => (role === "user" ? [content ?? []].flat() : []);
 
 /** @param {any} part */
-const isAttachment = (part) => (part?.type ? !/text$|^tool_/.test(part.type) : typeof part === "object" && contentOf(part));
+const isAttachment = (part) =>
+  part?.type ? !/text$|^tool_/.test(part.type) : typeof part === "object" && contentOf(part);
 
 /** @param {any} part @returns {string} */
-const textOf = (part) => [part, part?.text, part?.type === "text" && part.content].find((text) => typeof text === "string") ?? "";
+const textOf = (part) =>
+  [part, part?.text, part?.type === "text" && part.content].find((text) => typeof text === "string") ?? "";
 
 /** @param {Json} message */
-export const filesOf = (message) => partsOf(message).flatMap((part) => (isAttachment(part) ? [part] : textOf(part).match(textFileHead) ?? []));
+export const filesOf = (message) =>
+  partsOf(message).flatMap((part) => (isAttachment(part) ? [part] : (textOf(part).match(textFileHead) ?? [])));
 
 /** @param {Json} message @returns {Json[]} */
 export const attachmentsOf = (message) => partsOf(message).filter(isAttachment);
@@ -35,7 +41,8 @@ export const attachmentsOf = (message) => partsOf(message).filter(isAttachment);
 /** @param {any} part @returns {string | undefined} */
 function contentOf(part) {
   if (typeof part === "string" || part instanceof URL) return String(part);
-  if (part?.byteLength >= 0) return /** @type {any} */ (globalThis).Buffer?.from(part).toString("base64") ?? String(part.byteLength);
+  if (part?.byteLength >= 0)
+    return /** @type {any} */ (globalThis).Buffer?.from(part).toString("base64") ?? String(part.byteLength);
   const member = contentMembers.find((name) => part?.[name]);
   return member && contentOf(part[member]);
 }
@@ -62,7 +69,10 @@ const nameOf = async (part) => (await digest(sampleOf(part))).slice(0, 8);
  * @param {Set<string>} [expected] the models that the run has made histories for. If it asks another one, that gets their notes
  */
 export async function markOf(prompt, model, expected = new Set()) {
-  const parts = [prompt].flat().flatMap((message) => filesOf(message ?? {})).slice(-mostNames);
+  const parts = [prompt]
+    .flat()
+    .flatMap((message) => filesOf(message ?? {}))
+    .slice(-mostNames);
   const promptFor = model ? [model, ...(expected.has(model) ? [] : expected)] : [];
   return parts.length > 0 ? { attachments: await Promise.all(parts.map(nameOf)), promptFor } : { textOnly: true };
 }
@@ -74,11 +84,15 @@ export async function markOf(prompt, model, expected = new Set()) {
  * @param {string} [model] without it, the calls of all models count
  */
 export async function readRejected({ earlierRecords, runId }, messages, model) {
-  const newest = messages.findLastIndex(({ role }) => role === "user"), verdicts = new Verdicts(messages);
-  for (let at = 0; at < newest; at++) for (const part of attachmentsOf(messages[at])) verdicts.files.push({ at, part, name: await nameOf(part), failures: 0 });
+  const newest = messages.findLastIndex(({ role }) => role === "user"),
+    verdicts = new Verdicts(messages);
+  for (let at = 0; at < newest; at++)
+    for (const part of attachmentsOf(messages[at]))
+      verdicts.files.push({ at, part, name: await nameOf(part), failures: 0 });
   if (verdicts.files.length > 0) await follow(earlierRecords, messages, newest, verdicts, model);
   const rejected = verdicts.files.filter(({ rejection }) => rejection);
-  if (rejected.some(({ rejection }) => rejection?.answers === 0)) console.warn(`runlog: run ${runId} leaves out attachments, because a provider has rejected a prompt with them`);
+  if (rejected.some(({ rejection }) => rejection?.answers === 0))
+    console.warn(`runlog: run ${runId} leaves out attachments, because a provider has rejected a prompt with them`);
   return new Set(rejected.map(({ part }) => part));
 }
 
@@ -101,20 +115,32 @@ export async function readAhead({ earlierRecords }, messages) {
  * @param {string} [model]
  */
 async function follow(earlier, messages, newest, verdicts, model) {
-  const runIds = await earlier.runIds(), all = new Set(runIds), runs = [];
+  const runIds = await earlier.runIds(),
+    all = new Set(runIds),
+    runs = [];
   const spoken = new Map(messages.map(({ id, role }, at) => [role === "assistant" && writerOf(String(id), all), at]));
   for (const runId of runIds.reverse()) {
     const made = await callsOf(earlier, runId);
-    const calls = made.filter(({ models }) => !model || models.length === 0 || models.includes(model)), works = calls.every(({ isAnswered }) => isAnswered);
+    const calls = made.filter(({ models }) => !model || models.length === 0 || models.includes(model)),
+      works = calls.every(({ isAnswered }) => isAnswered);
     let end = spoken.get(runId) ?? -1;
     if (end < 0 || !works) {
-      const lastId = await earlier.once(`last ${runId}`, async () => (await earlier.read(runId, "/transcript?scope=branch&messages=1")).messages?.at(-1)?.id);
-      end = Math.max(end, messages.findLastIndex(({ id }) => id === lastId));
+      const lastId = await earlier.once(
+        `last ${runId}`,
+        async () => (await earlier.read(runId, "/transcript?scope=branch&messages=1")).messages?.at(-1)?.id,
+      );
+      end = Math.max(
+        end,
+        messages.findLastIndex(({ id }) => id === lastId),
+      );
     }
     if (end < 0 && hasSummary(messages)) break; // it covers this run and the older ones
     if (end < 0 || end >= newest) continue;
     runs.unshift({ made, calls, end });
-    const names = verdicts.files.filter(({ at }) => at <= end).map(({ name }) => name).join();
+    const names = verdicts.files
+      .filter(({ at }) => at <= end)
+      .map(({ name }) => name)
+      .join();
     if (!names || (works && calls.some((call) => call.names?.join() === names))) break;
   }
   for (const { made, calls, end } of runs) verdicts.judge(made, calls, end);
@@ -125,17 +151,20 @@ const callsOf = (earlier, runId) => earlier.once(`calls ${runId}`, () => readCal
 
 /** @param {EarlierRecords} earlier @param {string} runId */
 async function readCalls(earlier, runId) {
-  const calls = [], others = [];
+  const calls = [],
+    others = [];
   let hasFailed = false;
   for await (const record of earlier.of(runId)) {
     hasFailed ||= "failure" in record;
     if (/(^|\/)model[#:][^/]*$/.test(record.step)) calls.push(callOf(record));
-    else if (record.failure ?? record.cause) others.push({ ...callOf({ error: "", cause: record.failure ?? record.cause }), isOther: true });
+    else if (record.failure ?? record.cause)
+      others.push({ ...callOf({ error: "", cause: record.failure ?? record.cause }), isOther: true });
   }
   // A model that has answered keeps its attachments, unless another one has failed the run with them.
   const served = calls.filter(({ isAnswered }) => isAnswered && !hasFailed).map(({ models }) => models[0]);
   for (const call of calls) call.models = call.models.filter((model, at) => at === 0 || !served.includes(model));
-  if (calls.every(({ isAnswered }) => isAnswered)) calls.push(...others.filter(({ status, blames }) => refusals.includes(status) && blames === "attachment"));
+  if (calls.every(({ isAnswered }) => isAnswered))
+    calls.push(...others.filter(({ status, blames }) => refusals.includes(status) && blames === "attachment"));
   return calls.filter(({ isAnswered, blames }) => isAnswered || blames);
 }
 
@@ -147,7 +176,8 @@ async function readCalls(earlier, runId) {
  */
 export function withNotes(prompt, messages, rejected) {
   if (rejected.size === 0) return prompt;
-  const known = messages.flatMap(attachmentsOf), samples = known.map(sampleOf);
+  const known = messages.flatMap(attachmentsOf),
+    samples = known.map(sampleOf);
   /** @type {Map<Json, Json | undefined>} */
   const originals = new Map();
   for (const part of prompt.flatMap(attachmentsOf).reverse()) {
@@ -156,18 +186,29 @@ export function withNotes(prompt, messages, rejected) {
     originals.set(part, known[at]);
   }
   for (const message of messages) {
-    const missing = attachmentsOf(message).filter((part) => samples[known.indexOf(part)]), bad = missing.find((part) => rejected.has(part));
-    const converted = bad ? attachmentsOf(copyOf(message, messages, prompt)).filter((part) => !originals.get(part)) : [];
+    const missing = attachmentsOf(message).filter((part) => samples[known.indexOf(part)]),
+      bad = missing.find((part) => rejected.has(part));
+    const converted = bad
+      ? attachmentsOf(copyOf(message, messages, prompt)).filter((part) => !originals.get(part))
+      : [];
     converted.forEach((part, at) => originals.set(part, converted.length === missing.length ? missing[at] : bad));
   }
   const noted = (/** @type {Json} */ part) => (rejected.has(originals.get(part) ?? {}) ? { ...leftOut } : part);
-  return prompt.map((message) => (message.role === "user" && Array.isArray(message.content) ? { ...message, content: message.content.map(noted) } : message));
+  return prompt.map((message) =>
+    message.role === "user" && Array.isArray(message.content)
+      ? { ...message, content: message.content.map(noted) }
+      : message,
+  );
 }
 
 /** copyOf finds a message in a host's prompt by its text, or else by its place. @param {Json} message @param {...Json[]} lists */
 function copyOf(message, ...lists) {
   const [known, asked] = lists.map((list) => list.filter(({ role }) => role === "user"));
-  const [alike, copies] = [known, asked].map((list) => list.filter((one) => partsOf(one).map(textOf).join("") === partsOf(message).map(textOf).join("")));
-  const copy = copies.at(alike.indexOf(message) - alike.length) ?? (asked.length === known.length && asked[known.indexOf(message)]);
+  const [alike, copies] = [known, asked].map((list) =>
+    list.filter((one) => partsOf(one).map(textOf).join("") === partsOf(message).map(textOf).join("")),
+  );
+  const copy =
+    copies.at(alike.indexOf(message) - alike.length) ??
+    (asked.length === known.length && asked[known.indexOf(message)]);
   return copy && copy !== asked.at(-1) ? copy : {};
 }

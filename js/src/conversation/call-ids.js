@@ -11,7 +11,10 @@ export const asSent = (id) => id.replace(/(--r?\d+)+$/, "");
  * signature of Gemini into an id, so the call must keep the original for later prompts.
  * @param {unknown} id
  */
-export const shortIdOf = (id) => (typeof id === "string" && new TextEncoder().encode(id).length > mostBytes ? digest(id).then((hash) => `call_${hash}`) : undefined);
+export const shortIdOf = (id) =>
+  typeof id === "string" && new TextEncoder().encode(id).length > mostBytes
+    ? digest(id).then((hash) => `call_${hash}`)
+    : undefined;
 
 /**
  * openCallIds returns the ids of the calls without a result, also as their events have them. A new call with such an id would
@@ -22,7 +25,9 @@ export const shortIdOf = (id) => (typeof id === "string" && new TextEncoder().en
  */
 export function openCallIds(messages, settled = []) {
   const answered = new Set([...messages.map(({ toolCallId }) => toolCallId), ...settled]);
-  return messages.flatMap(({ toolCalls }) => toolCalls ?? []).flatMap(({ id }) => (answered.has(id) ? [] : [id, asSent(id)]));
+  return messages
+    .flatMap(({ toolCalls }) => toolCalls ?? [])
+    .flatMap(({ id }) => (answered.has(id) ? [] : [id, asSent(id)]));
 }
 
 /**
@@ -45,7 +50,9 @@ export function numberedCalls() {
     ofCall(id, original) {
       if (unanswered.has(id)) return newest.get(id);
       unanswered.add(id);
-      const sent = asSent(id), use = (uses.get(sent) ?? 0) + 1, numbered = use > 1 ? `${sent}--${use}` : sent;
+      const sent = asSent(id),
+        use = (uses.get(sent) ?? 0) + 1,
+        numbered = use > 1 ? `${sent}--${use}` : sent;
       uses.set(sent, use);
       newest.set(id, typeof original === "string" ? numbered.replace(/^call_\w{32}/, () => original) : numbered);
       return newest.get(id);

@@ -28,14 +28,17 @@ export class EarlierRecords {
 
   /** runIds returns the earlier runs, the oldest first. @returns {Promise<string[]>} */
   async runIds() {
-    const runIds = branchRuns.get(this.#hold) ?? (await this.read(this.#hold.runId, "/transcript?scope=branch&at=0&messages=0")).runIds ?? [];
+    const runIds =
+      branchRuns.get(this.#hold) ??
+      (await this.read(this.#hold.runId, "/transcript?scope=branch&at=0&messages=0")).runIds ??
+      [];
     branchRuns.set(this.#hold, runIds);
     return runIds.filter((/** @type {string} */ runId) => runId !== this.#hold.runId);
   }
 
   /** of yields the contents of a run's records. @param {string} runId @returns {AsyncGenerator<Json>} */
   async *of(runId) {
-    for (let page = { next: 0, tail: 1, records: /** @type {Json[]} */ ([]) }; page.next < page.tail; ) {
+    for (let page = { next: 0, tail: 1, records: /** @type {Json[]} */ ([]) }; page.next < page.tail;) {
       page = await this.read(runId, `/records?from=${page.next}`);
       for (const { event } of page.records ?? []) yield event.event ?? {};
     }
@@ -61,7 +64,8 @@ export class EarlierRecords {
    * @param {string} path with a query
    */
   read(runId, path) {
-    return this.#nodes.json(runPath(runId, `${path}&consistency=linearizable`), { signal: this.#hold.signal, patienceMs: Infinity })
+    return this.#nodes
+      .json(runPath(runId, `${path}&consistency=linearizable`), { signal: this.#hold.signal, patienceMs: Infinity })
       .catch((error) => {
         if (hasCode(error, "forbidden")) warnOnce(mayNotReadSteps);
         return hasCode(error, "forbidden", "run_not_found", "run_deleted") ? {} : Promise.reject(error);
@@ -75,6 +79,8 @@ export class EarlierRecords {
  * @param {Set<unknown>} runIds
  */
 export function writerOf(id, runIds) {
-  const starts = [0, ...[...id.matchAll(/-/g)].map(({ index }) => index + 1)], ends = [...id.matchAll(/(?=-\d+-\d+)/g)].reverse();
-  for (const start of starts) for (const { index } of ends) if (runIds.has(id.slice(start, index))) return id.slice(start, index);
+  const starts = [0, ...[...id.matchAll(/-/g)].map(({ index }) => index + 1)],
+    ends = [...id.matchAll(/(?=-\d+-\d+)/g)].reverse();
+  for (const start of starts)
+    for (const { index } of ends) if (runIds.has(id.slice(start, index))) return id.slice(start, index);
 }

@@ -56,10 +56,13 @@ import { asSent, findCall } from "./call-ids.js";
 export const followsKey = "runlog.follows";
 
 export const isUser = (/** @type {Json} */ { role }) => role === "user";
-export const lastTurnOf = (/** @type {Json[]} */ messages) => (messages.some(isUser) ? messages.slice(messages.findLastIndex(isUser)) : []);
+export const lastTurnOf = (/** @type {Json[]} */ messages) =>
+  messages.some(isUser) ? messages.slice(messages.findLastIndex(isUser)) : [];
 export const queuedIn = (/** @type {Thread} */ { queued = [] }) => queued.flatMap(({ messages }) => messages);
-export const has = (/** @type {Json[]} */ messages, /** @type {unknown} */ id) => messages.some((message) => message.id === id);
-const textOf = (/** @type {Json} */ { content }) => (Array.isArray(content) ? content.map(({ text }) => text ?? "").join("") : content);
+export const has = (/** @type {Json[]} */ messages, /** @type {unknown} */ id) =>
+  messages.some((message) => message.id === id);
+const textOf = (/** @type {Json} */ { content }) =>
+  Array.isArray(content) ? content.map(({ text }) => text ?? "").join("") : content;
 
 /**
  * planOf returns the parent of a list's run, its new messages, and what to cancel.
@@ -70,15 +73,26 @@ const textOf = (/** @type {Json} */ { content }) => (Array.isArray(content) ? co
  * @returns {Plan<V>}
  */
 export function planOf(list, known, rules) {
-  const { thread, newest } = known, queued = queuedIn(thread);
+  const { thread, newest } = known,
+    queued = queuedIn(thread);
   const waits = (/** @type {Json} */ { id }) => has(queued, id) && !has(newest.branch.messages, id); // a run can take it between two reads
-  const { parent, kept } = list.said.some(({ id }) => has(queued, id)) ? { parent: newest, kept: newest.logged } : cutOf(list, known, rules);
+  const { parent, kept } = list.said.some(({ id }) => has(queued, id))
+    ? { parent: newest, kept: newest.logged }
+    : cutOf(list, known, rules);
   const before = kept.filter((message) => !waits(message));
   const added = list.said.filter((message) => !waits(message) && !has(before, message.id));
-  const results = list.resultsFor(parent).flatMap(({ caller, result }) => (before.includes(caller) && mayAnswer(result, parent, known, rules) ? [result] : []));
-  const isDismissed = (/** @type {Json} */ asked) => rules.dismissesInterrupts || list.resume?.some(({ interruptId }) => interruptId === asked.interruptId);
+  const results = list
+    .resultsFor(parent)
+    .flatMap(({ caller, result }) =>
+      before.includes(caller) && mayAnswer(result, parent, known, rules) ? [result] : [],
+    );
+  const isDismissed = (/** @type {Json} */ asked) =>
+    rules.dismissesInterrupts || list.resume?.some(({ interruptId }) => interruptId === asked.interruptId);
   return {
-    parent, before, results, added,
+    parent,
+    before,
+    results,
+    added,
     replaces: parent !== newest || newest.logged.some((message, i) => message !== before[i]),
     dismissed: [...new Set([...newest.branch.interrupts, ...parent.branch.interrupts])].filter(isDismissed),
     repeats: results.length === 0 ? runWithResult(list, known) : undefined,
@@ -93,12 +107,17 @@ export function planOf(list, known, rules) {
  * @returns {{ repeats?: string, unqueued: Queued[] }}
  */
 function inQueue(list, known) {
-  const { queued = [] } = known.thread, lastId = list.said.at(-1)?.id;
-  const own = queuedIn(known.thread).find(({ id }) => id === lastId), change = own && list.compare(own);
-  const editedId = own?.id ?? firstTakenBack(list, known), at = queued.findIndex(({ messages }) => has(messages, editedId));
+  const { queued = [] } = known.thread,
+    lastId = list.said.at(-1)?.id;
+  const own = queuedIn(known.thread).find(({ id }) => id === lastId),
+    change = own && list.compare(own);
+  const editedId = own?.id ?? firstTakenBack(list, known),
+    at = queued.findIndex(({ messages }) => has(messages, editedId));
   if (lastId === undefined || editedId === undefined || at < 0) return { unqueued: [] };
   if (change === "same") return { repeats: queued[at].runId, unqueued: [] };
-  return { unqueued: change === "resent" ? [queued[at]] : queued.slice(at).filter(({ messages }) => messages.length > 0) };
+  return {
+    unqueued: change === "resent" ? [queued[at]] : queued.slice(at).filter(({ messages }) => messages.length > 0),
+  };
 }
 
 /**
@@ -109,8 +128,10 @@ function inQueue(list, known) {
  * @returns {string | undefined}
  */
 function firstTakenBack({ earlier, said, shownRunId }, { thread, newest }) {
-  const messages = [...newest.branch.messages, ...queuedIn(thread)], posted = [...earlier, ...said];
-  let first, sought = thread.queued?.find(({ runId }) => runId === shownRunId)?.messages.findLast(isUser)?.id;
+  const messages = [...newest.branch.messages, ...queuedIn(thread)],
+    posted = [...earlier, ...said];
+  let first,
+    sought = thread.queued?.find(({ runId }) => runId === shownRunId)?.messages.findLast(isUser)?.id;
   for (const { id, metadata } of messages.reverse()) {
     if (sought !== undefined && id === sought && !has(posted, id)) [first, sought] = [id, metadata?.[followsKey]];
   }
@@ -128,7 +149,7 @@ function cutOf(list, known, rules) {
   const { newest, edited = newest.logged, isDeleted } = known;
   const { parent = newest, end } = (list.said.length > 0 && returnOf(list, known, rules)) || {};
   const oldChat = () => (newest.logged.length === 0 && !isDeleted ? list.oldChat?.() : undefined);
-  const messages = end === undefined ? oldChat() ?? edited : parent.logged.slice(0, end);
+  const messages = end === undefined ? (oldChat() ?? edited) : parent.logged.slice(0, end);
   return { parent, kept: messages.slice(0, editIn(messages, list)) };
 }
 
@@ -142,7 +163,8 @@ function editIn(messages, { said, resume }) {
   for (const message of said) {
     const at = messages.findIndex(({ id }) => id === message.id);
     if (at < 0) continue;
-    const regenerates = message === said.at(-1) && (!resume?.length || messages.slice(at).some(({ role }) => role === "assistant"));
+    const regenerates =
+      message === said.at(-1) && (!resume?.length || messages.slice(at).some(({ role }) => role === "assistant"));
     if (regenerates || textOf(message) !== textOf(messages[at])) return at;
   }
   return undefined;
@@ -157,7 +179,8 @@ function editIn(messages, { said, resume }) {
  * @returns {{ parent?: V, end?: number } | undefined}
  */
 function returnOf(list, known, { removesTurns }) {
-  const { newest, followed } = known, { said, earlier } = list;
+  const { newest, followed } = known,
+    { said, earlier } = list;
   if (removesTurns === "never") return undefined;
   if (removesTurns === "always") return followed && { parent: followed, end: list.endIn(followed.logged) };
 
@@ -166,7 +189,8 @@ function returnOf(list, known, { removesTurns }) {
   if (!shown?.logged.some(isUser) || isPlacedById || hasMissedReply(list, shown, known)) return undefined;
   const question = earlier.findLast(isUser);
   if (!question) return { end: Math.max(0, newest.logged.findIndex(isUser)) };
-  const parent = followed && list.endIn(shown.logged) === undefined ? followed : shown, end = turnIn(parent.logged, question)?.end;
+  const parent = followed && list.endIn(shown.logged) === undefined ? followed : shown,
+    end = turnIn(parent.logged, question)?.end;
   const continues = end === parent.logged.length && (parent === shown || parent === newest);
   return end === undefined || continues ? undefined : { parent, end };
 }
@@ -181,7 +205,8 @@ function returnOf(list, known, { removesTurns }) {
 function hasMissedReply({ said }, shown, { thread, newest }) {
   const [question, ...reply] = lastTurnOf(shown.logged);
   if (!has(said.slice(0, -1), question.id) && newest.logged.findLast(isUser)?.id !== said.at(-2)?.id) return false;
-  const isRemoved = shown === newest && !thread.activeRun && reply.some(({ role, content }) => role === "assistant" && content);
+  const isRemoved =
+    shown === newest && !thread.activeRun && reply.some(({ role, content }) => role === "assistant" && content);
   return !isRemoved || reply.some(({ toolCalls }) => toolCalls?.length);
 }
 
@@ -192,7 +217,8 @@ function hasMissedReply({ said }, shown, { thread, newest }) {
  */
 export function turnIn(messages, question) {
   const start = messages.findIndex(({ id }) => id === question.id) + 1;
-  const next = messages.findIndex((message, i) => i >= start && isUser(message)), end = next < 0 ? messages.length : next;
+  const next = messages.findIndex((message, i) => i >= start && isUser(message)),
+    end = next < 0 ? messages.length : next;
   return start === 0 ? undefined : { reply: messages.slice(start, end), end };
 }
 
@@ -210,7 +236,12 @@ function mayAnswer({ toolCallId }, parent, { thread, newest, calls = [] }, { ans
   const beside = parent.branch.interrupts.filter(({ runId }) => runId === call.runId);
   const ids = calls.filter(({ runId }) => runId === call.runId).map((logged) => logged.toolCallId);
   const open = parent.branch.interrupts.filter(({ status }) => status === "pending"); // a later run can ask about the call, too
-  if ([...beside, ...open].some(({ interrupt }) => interrupt?.toolCallId && findCall(ids, interrupt.toolCallId) === toolCallId)) return false;
+  if (
+    [...beside, ...open].some(
+      ({ interrupt }) => interrupt?.toolCallId && findCall(ids, interrupt.toolCallId) === toolCallId,
+    )
+  )
+    return false;
   if (call.status === "pending") return true;
   // A run that ends with interrupts names no other pending calls. TanStack AI has none: it holds its own tools back for an approval.
   return beside.length > 0 && beside.every(({ interrupt }) => interrupt?.metadata?.kind !== "approval");
@@ -222,9 +253,20 @@ function mayAnswer({ toolCallId }, parent, { thread, newest, calls = [] }, { ans
  * @param {List} list
  * @param {Known} known
  */
-function runWithResult({ said, earlier, resume, shownRunId }, { thread: { runs: [run] }, newest }) {
+function runWithResult(
+  { said, earlier, resume, shownRunId },
+  {
+    thread: {
+      runs: [run],
+    },
+    newest,
+  },
+) {
   const { toolCallId } = earlier.at(-1) ?? {};
-  if (said.length > 0 || resume?.length || !toolCallId || !shownRunId || !run || run.runId === shownRunId) return undefined;
-  const turn = lastTurnOf(newest.logged), isLogged = has(earlier, turn[0]?.id) && turn.some((message) => asSent(message.toolCallId ?? "") === asSent(toolCallId));
+  if (said.length > 0 || resume?.length || !toolCallId || !shownRunId || !run || run.runId === shownRunId)
+    return undefined;
+  const turn = lastTurnOf(newest.logged),
+    isLogged =
+      has(earlier, turn[0]?.id) && turn.some((message) => asSent(message.toolCallId ?? "") === asSent(toolCallId));
   return isLogged && ["running", "waiting", "completed"].includes(run.status) ? run.runId : undefined;
 }

@@ -27,7 +27,8 @@ export function needsOf(option, needs) {
  * @param {"write" | undefined} needs
  * @returns {T}
  */
-export const restricted = (interrupt, needs) => (needs ? { ...interrupt, metadata: { ...interrupt.metadata, [needsKey]: needs } } : interrupt);
+export const restricted = (interrupt, needs) =>
+  needs ? { ...interrupt, metadata: { ...interrupt.metadata, [needsKey]: needs } } : interrupt;
 
 /** @param {any} interrupt */
 export const isRestricted = (interrupt) => interrupt?.metadata?.[needsKey] !== undefined;
@@ -65,14 +66,19 @@ export const refuses = (payload) => payload === false || [false, null, 0, "", "f
  * @param {Asked} asked
  * @param {string} runId
  */
-export const isApprovedBy = ({ byRunId, status, response }, runId) => byRunId === runId && status === "resolved" && approves(response);
+export const isApprovedBy = ({ byRunId, status, response }, runId) =>
+  byRunId === runId && status === "resolved" && approves(response);
 
 /** @param {string} interruptId */
-export const outdatedApproval = (interruptId) => new RunlogError("interrupt_outdated", [
-  "The approved call cannot run, because the conversation has gone on without it.",
-  `Cancel the interrupt ${interruptId}.`,
-  "If its run is an independent job, approve it again with that run as parentRunId.",
-].join(" "));
+export const outdatedApproval = (interruptId) =>
+  new RunlogError(
+    "interrupt_outdated",
+    [
+      "The approved call cannot run, because the conversation has gone on without it.",
+      `Cancel the interrupt ${interruptId}.`,
+      "If its run is an independent job, approve it again with that run as parentRunId.",
+    ].join(" "),
+  );
 
 /**
  * closesOtherBranch reports whether a decision denies or cancels the interrupt of a turn that the user has replaced.
@@ -89,9 +95,14 @@ export const closesOtherBranch = (interrupts, { interruptId, status, payload }) 
  * @param {Array<Record<string, any>>} resume
  */
 export function onlyClosesOlder({ messages, interrupts }, runId, resume) {
-  const newest = interrupts.at(-1), answered = interrupts.filter(({ byRunId }) => byRunId === runId);
-  const closesOlder = (/** @type {Asked} */ asked) => asked.runId !== newest?.runId && (asked.status === "cancelled" || refuses(asked.response));
+  const newest = interrupts.at(-1),
+    answered = interrupts.filter(({ byRunId }) => byRunId === runId);
+  const closesOlder = (/** @type {Asked} */ asked) =>
+    asked.runId !== newest?.runId && (asked.status === "cancelled" || refuses(asked.response));
   const lastTurn = messages.slice(messages.findLastIndex(({ role }) => role === "user") + 1);
-  const decides = answered.length > 0 || (resume.length > 0 && resume.every((decision) => closesOtherBranch(interrupts, decision)));
-  return decides && answered.every(closesOlder) && openCallIds(lastTurn).some((id) => id === newest?.interrupt.toolCallId);
+  const decides =
+    answered.length > 0 || (resume.length > 0 && resume.every((decision) => closesOtherBranch(interrupts, decision)));
+  return (
+    decides && answered.every(closesOlder) && openCallIds(lastTurn).some((id) => id === newest?.interrupt.toolCallId)
+  );
 }

@@ -12,27 +12,52 @@ export const mostNames = 32;
 
 export const refusals = [400, 413, 415, 422];
 
-const mostUnlikelyFailures = 3, answersBeforeLastTry = 2;
+const mostUnlikelyFailures = 3,
+  answersBeforeLastTry = 2;
 
 /** What an error blames. The first match counts. @type {Array<[string, RegExp]>} */
 const blamed = [
   ["", /api.?key (not|exp)|credit balance|schema for|\btools[.[]\d|tool_result\.|_tokens is/i],
   ["unknown", /timeout while|timed out/i],
-  ["attachment", /(?<![\w/-])(invalid_|input_)?(image|file|pdf|document|audio|video|media|mime|base64|download|vision|multimodal|provided url)(s|ing|_?(url|data|id|type))?(?![\w-])/i],
+  [
+    "attachment",
+    /(?<![\w/-])(invalid_|input_)?(image|file|pdf|document|audio|video|media|mime|base64|download|vision|multimodal|provided url)(s|ing|_?(url|data|id|type))?(?![\w-])/i,
+  ],
   ["size", /too (long|large)|context.(length|window)|token count|payload size/i],
-  ["setting", /key|billing|quota|usage|model|tool|function|schema|parameter|temperature|top_|_tokens|thinking|location/i],
+  [
+    "setting",
+    /key|billing|quota|usage|model|tool|function|schema|parameter|temperature|top_|_tokens|thinking|location/i,
+  ],
 ];
 
 /** @param {Json} record */
 export function callOf(record) {
-  const { name, message, members, status = members?.statusCode } = record.cause ?? {}, text = String(message).slice(0, 2000);
-  const isDownload = name === "AI_DownloadError", mark = isDownload ? {} : [record.value ?? record].flat()[0];
+  const { name, message, members, status = members?.statusCode } = record.cause ?? {},
+    text = String(message).slice(0, 2000);
+  const isDownload = name === "AI_DownloadError",
+    mark = isDownload ? {} : [record.value ?? record].flat()[0];
   let blames = blamed.find(([, words]) => words.test(text))?.[0] ?? (status === 413 ? "size" : "unknown");
-  if (isDownload) blames = [400, 401, 403, 404, 410].includes(status) || /not allowed|exceed/.test(text) ? "attachment" : "setting";
-  else if (!(status ? refusals.includes(status) || ([403, 404].includes(status) && blames === "attachment") : /unsupported|not support|only .{1,80} supported/i.test(text))) blames = "";
-  const names = /** @type {string[] | undefined} */ (mark?.textOnly ? [] : Array.isArray(mark?.attachments) ? mark.attachments : undefined);
+  if (isDownload)
+    blames = [400, 401, 403, 404, 410].includes(status) || /not allowed|exceed/.test(text) ? "attachment" : "setting";
+  else if (
+    !(status
+      ? refusals.includes(status) || ([403, 404].includes(status) && blames === "attachment")
+      : /unsupported|not support|only .{1,80} supported/i.test(text))
+  )
+    blames = "";
+  const names = /** @type {string[] | undefined} */ (
+    mark?.textOnly ? [] : Array.isArray(mark?.attachments) ? mark.attachments : undefined
+  );
   const models = /** @type {string[]} */ (mark?.promptFor ?? []);
-  return { names, models, status, blames, text, reason: text.replace(/\b\w*\d\w*/g, ""), isAnswered: record.error === undefined && !record.interrupted };
+  return {
+    names,
+    models,
+    status,
+    blames,
+    text,
+    reason: text.replace(/\b\w*\d\w*/g, ""),
+    isAnswered: record.error === undefined && !record.interrupted,
+  };
 }
 
 export class Verdicts {
@@ -49,21 +74,31 @@ export class Verdicts {
 
   /** @param {Call[]} all of the next run @param {Call[]} calls those that count for the model @param {number} end the place of its last message */
   judge(all, calls, end) {
-    const turn = this.#messages.findLastIndex(({ role }, at) => at <= end && role === "user"), files = this.files.filter(({ at }) => at <= end);
-    const sent = files.filter(({ rejection }) => !rejection || rejection.turn === turn), has = matcherOf(all, sent);
+    const turn = this.#messages.findLastIndex(({ role }, at) => at <= end && role === "user"),
+      files = this.files.filter(({ at }) => at <= end);
+    const sent = files.filter(({ rejection }) => !rejection || rejection.turn === turn),
+      has = matcherOf(all, sent);
     /** @type {Array<[File, Call]>} */
     const failed = [];
     for (const file of sent) {
-      const hasReply = this.#hasReply(file.at, end), own = calls.filter((call) => has(call, file) && !(call.isOther && hasReply));
-      const refusal = own.slice(hasReply ? -1 : 0).findLast(({ blames }) => blames), isAnswered = own.some((call) => call.isAnswered);
+      const hasReply = this.#hasReply(file.at, end),
+        own = calls.filter((call) => has(call, file) && !(call.isOther && hasReply));
+      const refusal = own.slice(hasReply ? -1 : 0).findLast(({ blames }) => blames),
+        isAnswered = own.some((call) => call.isAnswered);
       file.isReadable ||= all.some((call) => call.isAnswered && has(call, file));
       file.isAnswered ||= isAnswered;
       if (refusal && !(isAnswered && file.isAccepted && refusal.blames !== "attachment")) failed.push([file, refusal]);
-      else if (isAnswered) Object.assign(file, { isAccepted: true, isLastTry: false, rejection: undefined, failures: 0 });
+      else if (isAnswered)
+        Object.assign(file, { isAccepted: true, isLastTry: false, rejection: undefined, failures: 0 });
     }
     const suspects = this.#suspects(failed);
-    this.#review(calls, files.filter((file) => !sent.includes(file)), suspects);
-    for (const [file, call] of suspects) this.#blame(file, call, turn, Boolean(file.isAnswered) && this.#hasReply(file.at, end));
+    this.#review(
+      calls,
+      files.filter((file) => !sent.includes(file)),
+      suspects,
+    );
+    for (const [file, call] of suspects)
+      this.#blame(file, call, turn, Boolean(file.isAnswered) && this.#hasReply(file.at, end));
   }
 
   /** @param {Array<[File, Call]>} failed */
@@ -81,7 +116,8 @@ export class Verdicts {
 
   /** @param {File} file @param {Call} call @param {number} turn @param {boolean} hasWorked */
   #blame(file, call, turn, hasWorked) {
-    const { blames, reason } = call, isUnrelated = this.#unrelated.includes(reason);
+    const { blames, reason } = call,
+      isUnrelated = this.#unrelated.includes(reason);
     const isSure = !isUnrelated && (blames === "attachment" || (blames === "size" && !hasWorked));
     const isUnlikely = !isSure && (isUnrelated || blames === "setting" || file.isAccepted);
     const allowed = isUnlikely ? mostUnlikelyFailures : hasWorked && !isQuoted(file, call) ? 1 : 0;
@@ -90,14 +126,17 @@ export class Verdicts {
 
   /** @param {Call[]} calls @param {File[]} leftOut @param {Array<[File, Call]>} suspects */
   #review(calls, leftOut, suspects) {
-    const hasAnswer = calls.some(({ isAnswered }) => isAnswered), reasons = calls.filter(({ blames }) => blames).map(({ reason }) => reason);
+    const hasAnswer = calls.some(({ isAnswered }) => isAnswered),
+      reasons = calls.filter(({ blames }) => blames).map(({ reason }) => reason);
     if (calls.length > 0 && suspects.length === 0) this.#unrelated = hasAnswer ? [] : reasons;
     for (const file of leftOut) {
       const { rejection } = file;
       if (rejection && !reasons.includes(rejection.reason)) {
-        if (hasAnswer && ++rejection.answers === answersBeforeLastTry && !rejection.isFinal) Object.assign(file, { rejection: undefined, isLastTry: true });
+        if (hasAnswer && ++rejection.answers === answersBeforeLastTry && !rejection.isFinal)
+          Object.assign(file, { rejection: undefined, isLastTry: true });
       } else if (rejection?.answers === 0) {
-        if (this.#unrelated.length > 0 && suspects.length === 0) Object.assign(file, { rejection: undefined, isLastTry: false, failures: 0 });
+        if (this.#unrelated.length > 0 && suspects.length === 0)
+          Object.assign(file, { rejection: undefined, isLastTry: false, failures: 0 });
         else if (suspects.every(([file, call]) => file.isAnswered && !isQuoted(file, call))) rejection.isFinal = false;
       }
     }
@@ -111,20 +150,31 @@ export class Verdicts {
 }
 
 /** @param {File} file */
-const linkOf = ({ part: { source } }) => String((source?.type !== "data" && source?.value) || "").replace(/^.*\bfiles\/(?=\w{10})/, "");
+const linkOf = ({ part: { source } }) =>
+  String((source?.type !== "data" && source?.value) || "").replace(/^.*\bfiles\/(?=\w{10})/, "");
 
 /** @param {File} file @param {Call} call */
-const isQuoted = (file, { text }) => linkOf(file) && text.split(linkOf(file)).slice(1).some((rest) => !/^\w/.test(rest));
+const isQuoted = (file, { text }) =>
+  linkOf(file) &&
+  text
+    .split(linkOf(file))
+    .slice(1)
+    .some((rest) => !/^\w/.test(rest));
 
 /**
  * matcherOf tells whether a call had an attachment. Unknown names stand for the last missing ones.
  * @param {Call[]} calls @param {File[]} files
  */
 function matcherOf(calls, files) {
-  const lists = calls.map(({ names = [] }) => names), named = new Set(lists.flat());
+  const lists = calls.map(({ names = [] }) => names),
+    named = new Set(lists.flat());
   const longest = lists.reduce((a, b) => (b.length > a.length ? b : a), []);
   const unknown = longest.filter((name) => !files.some((file) => file.name === name));
   const found = new Map(files.toReversed().map((file) => [file, named.has(file.name) ? file.name : unknown.pop()]));
   return (/** @type {Call} */ { names, isAnswered }, /** @type {File} */ file) =>
-    (!names ? !isAnswered || named.size === 0 : found.get(file) ? names.includes(String(found.get(file))) : names.length >= mostNames);
+    !names
+      ? !isAnswered || named.size === 0
+      : found.get(file)
+        ? names.includes(String(found.get(file)))
+        : names.length >= mostNames;
 }

@@ -73,11 +73,17 @@ export class Cancels {
     for (const [runId, { until }] of this.#known) if (until < performance.now()) this.#known.delete(runId);
     try {
       const { runs } = await this.#nodes.json("/v1/cancels", {
-        method: "POST", json: { holder: this.#holder, known: [...this.#known.keys()], waitMs }, signal, patienceMs: Infinity, heldMs: waitMs, polls: true,
+        method: "POST",
+        json: { holder: this.#holder, known: [...this.#known.keys()], waitMs },
+        signal,
+        patienceMs: Infinity,
+        heldMs: waitMs,
+        polls: true,
         repeat: isRepeated,
       });
       for (const { runId, epoch } of runs) this.#known.set(runId, { epoch, until: performance.now() + knownMs });
-      for (const hold of this.#holds.keys()) if (this.#known.get(hold.runId)?.epoch === hold.epoch) hold.stop(cancelled(hold.runId));
+      for (const hold of this.#holds.keys())
+        if (this.#known.get(hold.runId)?.epoch === hold.epoch) hold.stop(cancelled(hold.runId));
       return runs.length > 0 ? 0 : delayMs;
     } catch {
       return signal.aborted ? delayMs : afterRejectionMs;

@@ -95,7 +95,16 @@ export class Claims {
     const key = crypto.randomUUID();
     this.#hasClaimed = true;
     try {
-      const runs = await this.#unlessHurried(key, max, this.#send(key, max, waitMs, { signal, patienceMs: Infinity, attemptMs: Math.max(waitMs, 5000) + 2000, polls: true }));
+      const runs = await this.#unlessHurried(
+        key,
+        max,
+        this.#send(key, max, waitMs, {
+          signal,
+          patienceMs: Infinity,
+          attemptMs: Math.max(waitMs, 5000) + 2000,
+          polls: true,
+        }),
+      );
       this.portion = Math.min(Math.max(fewRuns, Math.floor(runs.length * 1.5)), maxRuns);
       return runs;
     } catch (error) {
@@ -109,7 +118,13 @@ export class Claims {
   /** leave says that this host is gone, so that the next ready run wakes another one at once. If it fails, that takes a lease. */
   async leave() {
     if (!this.#hasClaimed) return;
-    const init = { method: "POST", json: { ...this.#wanted, max: 0 }, signal: this.#abandon.signal, patienceMs: leaveMs, attemptMs: leaveMs };
+    const init = {
+      method: "POST",
+      json: { ...this.#wanted, max: 0 },
+      signal: this.#abandon.signal,
+      patienceMs: leaveMs,
+      attemptMs: leaveMs,
+    };
     await this.#nodes.json(`/v1/claims?instance=${this.#instance}&leaves=true`, init).catch(() => {});
   }
 
@@ -155,10 +170,21 @@ export class Claims {
    * @returns {Promise<Claimed[]>}
    */
   async #send(key, max, waitMs, init, confirmed = nothingConfirmed) {
-    const sentAt = performance.now(), short = this.#aboveChars ? `&summarized=true&aboveChars=${this.#aboveChars}` : "";
+    const sentAt = performance.now(),
+      short = this.#aboveChars ? `&summarized=true&aboveChars=${this.#aboveChars}` : "";
     const path = `/v1/claims?instance=${this.#instance}&confirmed=${confirmed}&messageBytes=${messageBytes}${short}`;
-    const { runs, expired, confirmation, waitedMs = 0, stayMs, ...reading } = await this.#nodes.json(path, {
-      ...init, method: "POST", headers: { "Idempotency-Key": key }, json: { ...this.#wanted, max, waitMs },
+    const {
+      runs,
+      expired,
+      confirmation,
+      waitedMs = 0,
+      stayMs,
+      ...reading
+    } = await this.#nodes.json(path, {
+      ...init,
+      method: "POST",
+      headers: { "Idempotency-Key": key },
+      json: { ...this.#wanted, max, waitMs },
     });
     if (confirmation) {
       const own = expired.filter(this.#isOwn);
@@ -178,7 +204,13 @@ export class Claims {
   async #renew(leases, signal) {
     try {
       for (const { runId, epoch } of leases) {
-        await this.#nodes.json(`${runPath(runId)}/lease`, { method: "PUT", headers: { "Run-Epoch": String(epoch) }, json: {}, signal, patienceMs: 2000 });
+        await this.#nodes.json(`${runPath(runId)}/lease`, {
+          method: "PUT",
+          headers: { "Run-Epoch": String(epoch) },
+          json: {},
+          signal,
+          patienceMs: 2000,
+        });
       }
       return true;
     } catch {

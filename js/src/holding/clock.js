@@ -56,7 +56,11 @@ export class Clock {
   /** fromWall converts a time of the host's present wall clock. @param {number} time */
   fromWall(time) {
     const setBack = this.#origin + performance.now() - Date.now();
-    return time + this.#skipped + (Math.abs(setBack) > (this.canSkip ? toleranceInTestsMs : toleranceMs) ? Math.floor(setBack) : 0);
+    return (
+      time +
+      this.#skipped +
+      (Math.abs(setBack) > (this.canSkip ? toleranceInTestsMs : toleranceMs) ? Math.floor(setBack) : 0)
+    );
   }
 
   /** after returns the time at which a duration from now has surely passed. `now` rounds down. @param {number} ms */
@@ -92,6 +96,8 @@ export class Clock {
   expiry(expiresAt) {
     const ms = this.#ahead === undefined ? this.#skipped : this.fromWall(this.#ahead);
     const converted = new Date(Date.parse(expiresAt ?? "") + ms);
-    return (ms > latencyMs || this.#skipped > 0) && !Number.isNaN(converted.getTime()) ? converted.toISOString() : expiresAt;
+    return (ms > latencyMs || this.#skipped > 0) && !Number.isNaN(converted.getTime())
+      ? converted.toISOString()
+      : expiresAt;
   }
 }

@@ -29,7 +29,7 @@ export async function avoidSilentNodes(nodes, signal) {
  */
 export async function endsInTime(requests, leftMs, unreleased) {
   if (await settlesWithin(requests, leftMs)) return true;
-  for (let before = Infinity; unreleased() < before; ) {
+  for (let before = Infinity; unreleased() < before;) {
     before = unreleased();
     if (await settlesWithin(requests, lastRequestsMs)) return true;
   }

@@ -169,8 +169,13 @@ export class Hold {
    * @param {Promise<unknown>} returned
    */
   async awaitFunctions(returned) {
-    const { signal } = this.#mayEnd, end = () => this.#mayEnd.abort();
-    const waits = () => readRun(this.#nodes, this.runId, { signal, patienceMs: Infinity, urgent: true }).then((run) => run.cancelWaits, () => false);
+    const { signal } = this.#mayEnd,
+      end = () => this.#mayEnd.abort();
+    const waits = () =>
+      readRun(this.#nodes, this.runId, { signal, patienceMs: Infinity, urgent: true }).then(
+        (run) => run.cancelWaits,
+        () => false,
+      );
     returned.then(end, end);
     this.awaitsFunctions = true;
     await this.#storeLast(); // the cluster may end the run before this host does
@@ -184,9 +189,14 @@ export class Hold {
    */
   async awaitFunctionsBefore(status, returned) {
     const over = new AbortController();
-    const waited = readRun(this.#nodes, this.runId, { signal: over.signal, patienceMs: Infinity, urgent: true }).then((run) => run.endWaits?.includes(status) && returned);
+    const waited = readRun(this.#nodes, this.runId, { signal: over.signal, patienceMs: Infinity, urgent: true }).then(
+      (run) => run.endWaits?.includes(status) && returned,
+    );
     this.awaitsFunctions = this.signal.aborted;
-    await settlesWithin(unlessAborted(Promise.race([returned, waited]), this.awaitsFunctions ? this.#mayEnd.signal : this.signal), endWithinMs);
+    await settlesWithin(
+      unlessAborted(Promise.race([returned, waited]), this.awaitsFunctions ? this.#mayEnd.signal : this.signal),
+      endWithinMs,
+    );
     over.abort();
   }
 
@@ -230,7 +240,13 @@ export class Hold {
     this.over = true;
     const init = { headers: { "Run-Epoch": String(this.epoch) }, ...this.lastRequest };
     // If this request fails, the lease expires, and the cluster counts a takeover.
-    if (this.wake) return void (await this.#nodes.json(runPath(this.runId, "/wait"), { ...init, method: "POST", json: this.wake, patienceMs: Math.max(this.leaseMs, 5000) }));
+    if (this.wake)
+      return void (await this.#nodes.json(runPath(this.runId, "/wait"), {
+        ...init,
+        method: "POST",
+        json: this.wake,
+        patienceMs: Math.max(this.leaseMs, 5000),
+      }));
     await this.#storeLast();
     await this.#nodes.json(runPath(this.runId, `/lease?takeoverMs=${takeoverMs}`), { ...init, method: "DELETE" });
   }
@@ -245,7 +261,10 @@ export class Hold {
    */
   async giveBack(message) {
     this.over = true; // a renewal would find the lease lost, and end the request
-    this.over = await this.request("/give-back", { json: { instance: this.claim?.instance, message } }).then(() => true, fallback(false, "upgrade_pending"));
+    this.over = await this.request("/give-back", { json: { instance: this.claim?.instance, message } }).then(
+      () => true,
+      fallback(false, "upgrade_pending"),
+    );
     return this.over;
   }
 
@@ -257,9 +276,20 @@ export class Hold {
   async request(below, { signal = this.signal, ...init } = {}) {
     try {
       const headers = { "Run-Epoch": String(this.epoch) };
-      return await this.#nodes.json(runPath(this.runId, below), { method: "POST", headers, signal, patienceMs: Infinity, repeat: isRepeated, ...init });
+      return await this.#nodes.json(runPath(this.runId, below), {
+        method: "POST",
+        headers,
+        signal,
+        patienceMs: Infinity,
+        repeat: isRepeated,
+        ...init,
+      });
     } catch (error) {
-      if (hasCode(error, "not_found", "upgrade_pending")) throw new RunlogError("upgrade_pending", "inbox and call need a cluster with level 8. Upgrade all nodes of runlog");
+      if (hasCode(error, "not_found", "upgrade_pending"))
+        throw new RunlogError(
+          "upgrade_pending",
+          "inbox and call need a cluster with level 8. Upgrade all nodes of runlog",
+        );
       if (error instanceof RunlogError && error.code !== "not_ready" && !isRefusedEvent(error)) this.stop(error);
       throw error;
     }
@@ -272,8 +302,20 @@ export class Hold {
    */
   async appendLast(events) {
     if (events.length === 0) return;
-    const { runId, epoch } = this, headers = headersOf({ runId, runEpoch: epoch, producerId: `${producer}-release`, producerEpoch: epoch, producerSeq: 0 });
-    await this.#nodes.json(runPath(runId, "/events"), { method: "POST", headers, body: `[${events.join(",")}]`, ...this.lastRequest });
+    const { runId, epoch } = this,
+      headers = headersOf({
+        runId,
+        runEpoch: epoch,
+        producerId: `${producer}-release`,
+        producerEpoch: epoch,
+        producerSeq: 0,
+      });
+    await this.#nodes.json(runPath(runId, "/events"), {
+      method: "POST",
+      headers,
+      body: `[${events.join(",")}]`,
+      ...this.lastRequest,
+    });
   }
 
   /**
@@ -283,7 +325,8 @@ export class Hold {
    */
   #inOrder(work) {
     this.#requests++;
-    const done = this.#last.then(work), over = () => this.#requests--;
+    const done = this.#last.then(work),
+      over = () => this.#requests--;
     this.#last = done.then(over, over);
     return done;
   }
@@ -349,7 +392,12 @@ export class Hold {
       this.tail = tail;
     };
     try {
-      const answer = await this.#appends.send(head, `[${batch.join(",")}]`, { signal, patienceMs, extraMs, onFence: advance });
+      const answer = await this.#appends.send(head, `[${batch.join(",")}]`, {
+        signal,
+        patienceMs,
+        extraMs,
+        onFence: advance,
+      });
       if (answer.cancelRequested) this.stop(cancelled(runId));
       this.confirm(sentAt);
       advance(answer.tail);
@@ -368,10 +416,12 @@ export const isRepeated = (failure) => isTransient(failure) && failure.code !== 
  * @param {unknown} error
  * @returns {error is RunlogError}
  */
-export const isRefusedEvent = (error) => !(error instanceof CallInDoubt) && hasCode(error, "invalid_event", "too_large", "interrupt_not_pending");
+export const isRefusedEvent = (error) =>
+  !(error instanceof CallInDoubt) && hasCode(error, "invalid_event", "too_large", "interrupt_not_pending");
 
 /** @param {string} runId */
-export const cancelled = (runId) => new RunlogError("cancelled", `somebody requested the end of run ${runId}, or it has timed out`);
+export const cancelled = (runId) =>
+  new RunlogError("cancelled", `somebody requested the end of run ${runId}, or it has timed out`);
 
 /** @param {unknown} cause the reason of the caller's signal */
 export const givenUp = (cause) => new RunlogError("released", "the caller gave the run up", { cause });
@@ -382,7 +432,10 @@ export const givenUp = (cause) => new RunlogError("released", "the caller gave t
  * @param {number} times
  */
 export const outlasted = (what, times) =>
-  new RunlogError("too_many_takeovers", `${what} was cut off ${times} times in a row. It takes longer than one invocation of the handler.`);
+  new RunlogError(
+    "too_many_takeovers",
+    `${what} was cut off ${times} times in a row. It takes longer than one invocation of the handler.`,
+  );
 
 /** A cluster that forgets ids adds a multiple of this to the epochs of new runs. */
 export const epochsPerCycle = 1e9;

@@ -12,7 +12,7 @@ import { Upkeep, needsLease } from "./upkeep.js";
  * bundlers make them. They must know of each other, or one of them waits forever for a run that another one has.
  * @type {Set<Hold>}
  */
-const held = (/** @type {any} */ (globalThis)[Symbol.for("@runlog/client/1/held")] ??= new Set());
+const held = /** @type {any} */ ((globalThis)[Symbol.for("@runlog/client/1/held")] ??= new Set());
 
 /**
  * @typedef {RecordOptions & { retries?: boolean }} Wanted `retries`: the caller can continue a failed run
@@ -23,7 +23,8 @@ const held = (/** @type {any} */ (globalThis)[Symbol.for("@runlog/client/1/held"
 const acquiringMs = 90_000;
 
 /** May a run that this process has be used for something else as well? */
-const free = (/** @type {Hold} */ hold, /** @type {Use} */ use) => hold.use === "idle" || (hold.use === "claimed" && use === "written");
+const free = (/** @type {Hold} */ hold, /** @type {Use} */ use) =>
+  hold.use === "idle" || (hold.use === "claimed" && use === "written");
 
 /** Leases acquires and renews the leases of one client. */
 export class Leases {
@@ -70,7 +71,11 @@ export class Leases {
     if (this.#shared) return this.#shared;
     for (const hold of this.kept) dropIfOrphan(hold);
     /** @type {Upkeep} */
-    const upkeep = new Upkeep(this.#nodes, { holder: this.holder, holds: () => this.all.filter((hold) => this.#upkeeps.get(hold) === upkeep), drop });
+    const upkeep = new Upkeep(this.#nodes, {
+      holder: this.holder,
+      holds: () => this.all.filter((hold) => this.#upkeeps.get(hold) === upkeep),
+      drop,
+    });
     if (!isBoundToRequests()) this.#shared = upkeep;
     return upkeep;
   }
@@ -88,7 +93,9 @@ export class Leases {
    * @param {import("./claims.js").Lease} lease
    */
   worksUnder({ runId, epoch }) {
-    return this.all.some((hold) => hold.runId === runId && hold.epoch === epoch && needsLease(hold) && !this.isOrphan(hold));
+    return this.all.some(
+      (hold) => hold.runId === runId && hold.epoch === epoch && needsLease(hold) && !this.isOrphan(hold),
+    );
   }
 
   /**
@@ -98,14 +105,37 @@ export class Leases {
    * @param {Upkeep} upkeep
    */
   adopt({ runId, threadId, epoch, tail, askedAt, retryOf, firstRunId, createdBy, scheduledAt, ...run }, seat, upkeep) {
-    const { holder } = this, { leaseMs } = this.#defaults;
+    const { holder } = this,
+      { leaseMs } = this.#defaults;
     const older = holdOf(runId, holder);
     older?.stop(new RunlogError("fenced", `this process has got run ${runId} again, after its lease had expired`));
     if (older) drop(older);
     const takeoverMs = Math.max(run.takeoverMs, this.#defaults.takeoverMs);
     const blank = !retryOf && run.records?.length === 0 && run.earlier?.length === 0;
-    const claim = { seat, blank, limited: Boolean(run.limit), callerRunId: run.callerRunId, clock: run.clock, instance: run.instance, stayMs: run.stayMs };
-    const facts = { runId, threadId, holder, epoch, tail, leaseMs, takeoverMs, askedAt, retryOf, firstRunId, createdBy, scheduledAt, claim };
+    const claim = {
+      seat,
+      blank,
+      limited: Boolean(run.limit),
+      callerRunId: run.callerRunId,
+      clock: run.clock,
+      instance: run.instance,
+      stayMs: run.stayMs,
+    };
+    const facts = {
+      runId,
+      threadId,
+      holder,
+      epoch,
+      tail,
+      leaseMs,
+      takeoverMs,
+      askedAt,
+      retryOf,
+      firstRunId,
+      createdBy,
+      scheduledAt,
+      claim,
+    };
     return this.#keep(new Hold(this.#nodes, upkeep.appends, facts), "written", upkeep);
   }
 
@@ -124,9 +154,11 @@ export class Leases {
    * @returns {Promise<Hold>}
    */
   async acquire(wanted, use = "written") {
-    const { runId } = wanted, upkeep = this.upkeep();
+    const { runId } = wanted,
+      upkeep = this.upkeep();
     if (runId === undefined) return this.#keep(await this.#create(wanted, upkeep), use, upkeep); // the cluster chooses the id
-    for (let other; (other = this.#acquiring.get(runId)) && Date.now() < other.until; ) await settlesWithin(other.over, other.until - Date.now());
+    for (let other; (other = this.#acquiring.get(runId)) && Date.now() < other.until;)
+      await settlesWithin(other.over, other.until - Date.now());
     const hold = this.#acquire({ ...wanted, runId }, use, upkeep);
     const until = isBoundToRequests() ? Date.now() + (wanted.waitMs ?? 0) + acquiringMs : Infinity;
     this.#acquiring.set(runId, { over: hold.catch(() => {}).then(() => this.#acquiring.delete(runId)), until });
@@ -170,10 +202,15 @@ export class Leases {
     const askedAt = performance.now();
     try {
       const run = await this.#nodes.json("/v1/runs", {
-        method: "POST", signal, urgent: true, headers: { "Idempotency-Key": crypto.randomUUID() },
+        method: "POST",
+        signal,
+        urgent: true,
+        headers: { "Idempotency-Key": crypto.randomUUID() },
         json: { runId, threadId, holder, leaseMs, takeoverMs, onBusy, parentRunId, metadata, retries, started: false },
       });
-      const { createdBy } = run.firstRunId ? await this.#nodes.json(runPath(run.firstRunId), { signal, urgent: true }) : run;
+      const { createdBy } = run.firstRunId
+        ? await this.#nodes.json(runPath(run.firstRunId), { signal, urgent: true })
+        : run;
       const hold = new Hold(this.#nodes, upkeep.appends, { ...run, createdBy, holder, leaseMs, takeoverMs, askedAt });
       // Without a claim, records do not relate their times to the log. So the clock of each such host includes all skips.
       if (run.skippedMs !== undefined) (hold.clock = new Clock({ skippedMs: 0 })).skipTo(run.skippedMs);
@@ -194,7 +231,7 @@ export class Leases {
    * @param {AbortSignal | undefined} signal
    */
   async #wait(runId, ms, here, use, signal) {
-    for (const end = Date.now() + ms; Date.now() < end; ) {
+    for (const end = Date.now() + ms; Date.now() < end;) {
       await pause(Math.min(100, end - Date.now()), signal);
       signal?.throwIfAborted();
       if (here) {
@@ -253,12 +290,14 @@ const keeperOf = (hold) => /** @type {Partial<Leases> | undefined} */ (hold.keep
  */
 export function holdOf(runId, holder) {
   for (const hold of held) {
-    if (hold.runId === runId && !hold.over && (holder === undefined || hold.holder === holder) && !dropIfOrphan(hold)) return hold;
+    if (hold.runId === runId && !hold.over && (holder === undefined || hold.holder === holder) && !dropIfOrphan(hold))
+      return hold;
   }
   return undefined;
 }
 
 /** @param {Hold} hold */
-const heldHere = ({ runId, holder }) => new RunlogError("lease_held", `this process already records run ${runId}`, {
-  problem: { code: "lease_held", status: 409, holder },
-});
+const heldHere = ({ runId, holder }) =>
+  new RunlogError("lease_held", `this process already records run ${runId}`, {
+    problem: { code: "lease_held", status: 409, holder },
+  });

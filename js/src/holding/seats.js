@@ -43,16 +43,20 @@ export class Seats {
         this.giveBack(1);
       },
       /** @param {AbortSignal} signal */
-      take: (signal) => unlessAborted(new Promise((resolve) => {
-        signal.throwIfAborted();
-        admit = () => {
-          this.free--;
-          resolve((seated = true));
-        };
-        if (this.free > 0) return admit();
-        this.#returning.add(admit);
-        this.#events.onLack();
-      }), signal),
+      take: (signal) =>
+        unlessAborted(
+          new Promise((resolve) => {
+            signal.throwIfAborted();
+            admit = () => {
+              this.free--;
+              resolve((seated = true));
+            };
+            if (this.free > 0) return admit();
+            this.#returning.add(admit);
+            this.#events.onLack();
+          }),
+          signal,
+        ),
     };
   }
 }

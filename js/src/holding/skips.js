@@ -37,11 +37,19 @@ export class Skips {
 
   /** @param {AbortSignal} signal */
   async #follow(signal) {
-    for (let round = 0; !signal.aborted; ) {
-      const waiting = [...this.#holds].filter(({ waits }) => waits?.rests).map(({ runId, epoch }) => ({ runId, epoch }));
+    for (let round = 0; !signal.aborted;) {
+      const waiting = [...this.#holds]
+        .filter(({ waits }) => waits?.rests)
+        .map(({ runId, epoch }) => ({ runId, epoch }));
       try {
         // A repetition must not name the runs of this moment.
-        const init = { method: "POST", json: { round, waiting, waitMs }, signal, once: true, attemptMs: waitMs + 10_000 };
+        const init = {
+          method: "POST",
+          json: { round, waiting, waitMs },
+          signal,
+          once: true,
+          attemptMs: waitMs + 10_000,
+        };
         ({ round, skippedMs: this.#skippedMs } = await this.#nodes.json("/v1/test/clock", init));
       } catch {
         await pause(500, signal);

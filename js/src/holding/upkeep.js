@@ -15,8 +15,11 @@ export const needsLease = (hold) => !hold.signal.aborted || hold.awaitsFunctions
  * @param {number} leaseMs
  */
 function warnOfDelay(lateMs, leaseMs) {
-  warnOnce(`a blocked event loop or a paused process has delayed a renewal by ${lateMs} ms. After ${leaseMs} ms without one, another host can take the runs over, ` +
-    "and repeats their open steps. Use asynchronous calls, move the work to a worker thread or a child process, or raise leaseMs", "a late renewal");
+  warnOnce(
+    `a blocked event loop or a paused process has delayed a renewal by ${lateMs} ms. After ${leaseMs} ms without one, another host can take the runs over, ` +
+      "and repeats their open steps. Use asynchronous calls, move the work to a worker thread or a child process, or raise leaseMs",
+    "a late renewal",
+  );
 }
 
 /** Upkeep has the timers and requests that runs share: for their renewals, their appends, their cancels and the clock of a test. */
@@ -106,14 +109,17 @@ export class Upkeep {
     const sentAt = performance.now();
     try {
       const { runs } = await this.#nodes.json("/v1/leases", {
-        method: "PUT", patienceMs: 4 * ms, attemptMs: Math.max(500, ms),
+        method: "PUT",
+        patienceMs: 4 * ms,
+        attemptMs: Math.max(500, ms),
         json: { holder: this.#keeper.holder, runs: holds.map(({ runId, epoch }) => ({ runId, epoch })) },
       });
       for (const [i, run] of runs.entries()) {
         if (run.ok) holds[i].confirm?.(sentAt); // the hold can be from an older copy of this package
         if (run.cancelRequested) holds[i].stop(cancelled(run.runId));
         if (run.code === "run_ended" && holds[i].writes) continue; // the append may have ended the run. Its answer tells
-        if (!run.ok) holds[i].stop(new RunlogError(run.code, `this process no longer has run ${run.runId}: ${run.code}`));
+        if (!run.ok)
+          holds[i].stop(new RunlogError(run.code, `this process no longer has run ${run.runId}: ${run.code}`));
         if (holds[i].signal.aborted && holds[i].use === "idle") this.#keeper.drop(holds[i]);
       }
     } catch {} // the next renewal follows

@@ -49,12 +49,15 @@ export function* batches(events) {
  * @param {string[]} events
  */
 export function checkOneAppend(events) {
-  const tooLarge = (/** @type {string} */ what) => new RunlogError("too_large", `the events of a step must fit into one append, but ${what}`);
-  if (events.length > batchEvents) throw tooLarge(`there are ${events.length} of them, and the limit is ${batchEvents}`);
+  const tooLarge = (/** @type {string} */ what) =>
+    new RunlogError("too_large", `the events of a step must fit into one append, but ${what}`);
+  if (events.length > batchEvents)
+    throw tooLarge(`there are ${events.length} of them, and the limit is ${batchEvents}`);
   if (3 * events.reduce((chars, event) => chars + event.length, 0) <= besideBytes) return events;
   const [largest, ...others] = events.map((event) => new TextEncoder().encode(event).length).sort((a, b) => b - a);
   if (largest > eventBytes) throw tooLarge(`one has ${largest} bytes of JSON, and the limit is 16 MiB`);
-  if (others.reduce((sum, bytes) => sum + bytes, 0) > besideBytes) throw tooLarge("those beside the largest one have more than 1 MiB");
+  if (others.reduce((sum, bytes) => sum + bytes, 0) > besideBytes)
+    throw tooLarge("those beside the largest one have more than 1 MiB");
   return events;
 }
 

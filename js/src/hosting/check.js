@@ -38,12 +38,14 @@ const patienceMs = 30_000;
  */
 export async function check(log, agent, options) {
   if (typeof agent !== "function") throw wrong("the first argument of check", "a function", agent);
-  const { signal, declared, summarize } = options, max = options.max ?? Infinity;
+  const { signal, declared, summarize } = options,
+    max = options.max ?? Infinity;
   if (max !== Infinity) checkCount("max", max);
   checkSummarize(summarize);
   if (summarize) await log._level.need(lifetimesLevel, "summarize", signal);
   signal?.throwIfAborted();
-  const stop = sharedController(), unfollow = abortWith(signal, stop);
+  const stop = sharedController(),
+    unfollow = abortWith(signal, stop);
 
   let leftOut = 0;
   /** @type {RunInfo | undefined} */
@@ -55,7 +57,17 @@ export async function check(log, agent, options) {
     for await (const run of runs) {
       stop.signal.throwIfAborted();
       await new Promise((goOn) => {
-        verdicts.push(replay(log, summarizing(agent, summarize), run, { signal: stop.signal, declared }, () => void pause(laneMs).then(goOn)).catch((error) => stop.abort(error)).finally(() => goOn(undefined)));
+        verdicts.push(
+          replay(
+            log,
+            summarizing(agent, summarize),
+            run,
+            { signal: stop.signal, declared },
+            () => void pause(laneMs).then(goOn),
+          )
+            .catch((error) => stop.abort(error))
+            .finally(() => goOn(undefined)),
+        );
       });
     }
   };
@@ -67,7 +79,9 @@ export async function check(log, agent, options) {
   stop.signal.throwIfAborted();
   if (example && verdicts.length === 0) {
     const agentName = example.agent ? `the agent "${example.agent}"` : "no agent";
-    console.warn(`runlog: check has left out all ${leftOut} open runs. The oldest has ${agentName}. The options agent and prefix select the runs.`);
+    console.warn(
+      `runlog: check has left out all ${leftOut} open runs. The oldest has ${agentName}. The options agent and prefix select the runs.`,
+    );
   }
   const skipped = verdicts.length - found.length;
   return {
@@ -92,7 +106,9 @@ async function* openRuns(log, { agent, prefix, max, signal }, onLeftOut) {
   const start = log._tenant.inCluster(prefix ?? "");
   let count = 0;
   for await (const run of rowsOf(log._nodes, "runs", query, signal)) {
-    const matches = (run.agent || undefined) === (agent ?? undefined) && (run.runId.startsWith(start) || run.threadId.startsWith(start));
+    const matches =
+      (run.agent || undefined) === (agent ?? undefined) &&
+      (run.runId.startsWith(start) || run.threadId.startsWith(start));
     if (matches && count++ < max) yield run;
     else onLeftOut(run);
   }
@@ -120,15 +136,26 @@ async function replay(log, agent, run, { signal, declared }, onCall) {
     if (!steps.used) throw new RunlogError("released", "the run has no steps"); // an agent that returns events would begin its work
     const [input = {}, messages] = await Promise.all([readInput(nodes, hold), readMessages(nodes, hold)]);
     const inputs = await inputsOf(nodes, hold, input, declared);
-    const context = { takenOver: true, messages: await steps.completed(messages), callerRunId: tenant.inProgram(run.callerRunId), callerStatus: run.callerStatus };
+    const context = {
+      takenOver: true,
+      messages: await steps.completed(messages),
+      callerRunId: tenant.inProgram(run.callerRunId),
+      callerStatus: run.callerStatus,
+    };
     const end = performance.now() + patienceMs;
-    timer = setInterval(() => (steps.missing === undefined || performance.now() > end) && hold.stop(new RunlogError("released", "the check is over")), laneMs);
+    timer = setInterval(
+      () =>
+        (steps.missing === undefined || performance.now() > end) &&
+        hold.stop(new RunlogError("released", "the check is over")),
+      laneMs,
+    );
     called = steps;
     onCall();
     return Object.assign(inputs, context);
   });
   const { error } = await done.finally(() => clearInterval(timer));
-  if (!called) return error && !hasCode(error, "released", "run_not_found", "run_deleted") ? Promise.reject(error) : undefined;
+  if (!called)
+    return error && !hasCode(error, "released", "run_not_found", "run_deleted") ? Promise.reject(error) : undefined;
   const { missing, reordered } = called;
   const toolStillRuns = hasCode(error, "context_lost") && run.lease?.state === "held"; // it only seems cut off
   return {
@@ -156,7 +183,15 @@ class Reading extends Hold {
   constructor(nodes, run) {
     const seat = new Seats(1, { onFree() {}, onLack() {} }).seat();
     const claim = { seat, limited: false, blank: false, callerRunId: run.callerRunId, clock: new Clock() };
-    super(nodes, new Appends(nodes), { ...run, holder: "check", epoch: Math.max(run.epoch, 1) + 1, leaseMs: 0, takeoverMs: 0, askedAt: 0, claim });
+    super(nodes, new Appends(nodes), {
+      ...run,
+      holder: "check",
+      epoch: Math.max(run.epoch, 1) + 1,
+      leaseMs: 0,
+      takeoverMs: 0,
+      askedAt: 0,
+      claim,
+    });
     this.test = { earlierMs, onlyReads: true };
   }
 

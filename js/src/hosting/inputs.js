@@ -15,10 +15,13 @@ const whyUnknown = "the run that began this work is deleted, this credential may
  */
 export async function inputsOf(nodes, { runId, signal }, input, declared) {
   if (!(input.resume?.length > 0)) return { input, firstInput: input };
-  const { input: firstInput } = await nodes.json(runPath(runId, "/first-input"), { signal, patienceMs: Infinity }).catch(fallback({}, "not_found", "forbidden"));
+  const { input: firstInput } = await nodes
+    .json(runPath(runId, "/first-input"), { signal, patienceMs: Infinity })
+    .catch(fallback({}, "not_found", "forbidden"));
   if (firstInput) return { input: declared ? completed(input, firstInput) : input, firstInput };
   if (declared) console.warn(`runlog: the input of run ${runId} has only the members of the answer: ${whyUnknown}.`);
-  return Object.defineProperty({ input }, "firstInput", { // not enumerable, so that the context can be copied
+  return Object.defineProperty({ input }, "firstInput", {
+    // not enumerable, so that the context can be copied
     get() {
       throw new RunlogError("no_first_input", whyUnknown);
     },
@@ -30,4 +33,7 @@ export async function inputsOf(nodes, { runId, signal }, input, declared) {
  * @param {Json} answer
  * @param {Json} first
  */
-export const completed = (answer, first) => ({ ...structuredClone(Object.fromEntries(Object.entries(first).filter(([name]) => name !== "messages"))), ...answer });
+export const completed = (answer, first) => ({
+  ...structuredClone(Object.fromEntries(Object.entries(first).filter(([name]) => name !== "messages"))),
+  ...answer,
+});

@@ -24,7 +24,8 @@ export class Queue {
   async put(item) {
     this.#items.push(item);
     this.#wake();
-    if (this.#items.length >= this.#limit && !this.#closed) await new Promise((room) => (this.#room = () => room(undefined)));
+    if (this.#items.length >= this.#limit && !this.#closed)
+      await new Promise((room) => (this.#room = () => room(undefined)));
     return !this.#closed;
   }
 

@@ -33,7 +33,10 @@ export async function recordRun(nodes, hold, steps, agent, options) {
   const settled = unlessAborted(called, steps.halted); // an agent that catches all errors may never end
   const wantsResult = Boolean(hold.claim?.callerRunId || options.result);
   try {
-    const isValue = await settled.then((result) => (wantsResult ? !isSource(result) : steps.hasAgent && isResult(result)), () => false);
+    const isValue = await settled.then(
+      (result) => (wantsResult ? !isSource(result) : steps.hasAgent && isResult(result)),
+      () => false,
+    );
     hold.signal.throwIfAborted();
     if (isValue) void steps.ready(); // an agent may return before its first step
     if (steps.used) return await endSteps(hold, steps, settled, options.result);
@@ -43,7 +46,10 @@ export async function recordRun(nodes, hold, steps, agent, options) {
     return leave(nodes, hold, error, steps.used ? steps.functionsReturned() : called);
   }
   steps.forbid();
-  settled.then(() => (steps.remains.returnsEvents = true), () => {});
+  settled.then(
+    () => (steps.remains.returnsEvents = true),
+    () => {},
+  );
   return recordSource(nodes, hold, () => called, options);
 }
 
@@ -57,11 +63,20 @@ export async function recordRun(nodes, hold, steps, agent, options) {
  */
 async function endSteps(hold, steps, called, showsResult) {
   try {
-    const finished = await unlessAborted(steps.finish(await called.then(() => true, () => false)), hold.signal);
+    const finished = await unlessAborted(
+      steps.finish(
+        await called.then(
+          () => true,
+          () => false,
+        ),
+      ),
+      hold.signal,
+    );
     const result = await called;
     if (isSource(result)) throw new TypeError("an agent that uses steps cannot return events. Use `step.emit`");
     const isChild = Boolean(hold.claim?.callerRunId);
-    const answer = (isChild || showsResult) && statusOf(finished) === "completed" ? await steps.answerOf(result) : undefined;
+    const answer =
+      (isChild || showsResult) && statusOf(finished) === "completed" ? await steps.answerOf(result) : undefined;
     const returned = isChild && !showsResult && answer !== undefined ? [stepRecord({ returned: answer })] : []; // a caller also finds `result`
     const events = checkOneAppend([...returned, showsResult ? { ...finished, result: answer } : finished].map(write));
     if (steps.hasFunctions) await awaitFunctions(hold, steps, statusOf(finished));
@@ -108,18 +123,22 @@ async function recordSource(nodes, hold, source, { tenant, input, onTakeover = "
   const read = async () => {
     try {
       iterator = iterate(await source());
-      if (onTakeover === "replay" && hold.leases - 1 > maxCutOffs) { // each invocation starts the agent again
+      if (onTakeover === "replay" && hold.leases - 1 > maxCutOffs) {
+        // each invocation starts the agent again
         Promise.resolve(iterator.return?.()).catch(() => {});
         throw outlasted("The agent", hold.leases - 1);
       }
       const begun = hold.takenOver && onTakeover === "continue";
       let events = oneRun(iterator, hold, { tenant, input, begun });
-      if (begun && hold.tail > 1) events = afterEarlierHosts(events, nodes, hold, tenant.received({ runId: hold.runId }).runId);
+      if (begun && hold.tail > 1)
+        events = afterEarlierHosts(events, nodes, hold, tenant.received({ runId: hold.runId }).runId);
       for await (const event of events) {
         if (last === undefined && onTakeover === "replay") hold.replay();
         last = event;
         if (event.type === "TOOL_CALL_RESULT" && onTakeover === "replay" && hold.served) {
-          warnOnce("an agent that returns events has run a tool. After a crash, the next host runs all its tools again. Use steps, or `invoke` of an adapter.");
+          warnOnce(
+            "an agent that returns events has run a tool. After a crash, the next host runs all its tools again. Use steps, or `invoke` of an adapter.",
+          );
         }
         if (!(await queue.put(write(event)))) break;
       }
@@ -133,7 +152,7 @@ async function recordSource(nodes, hold, source, { tenant, input, onTakeover = "
   const reading = read(); // an agent that does not listen to the signal may never end
 
   try {
-    for (let events; (events = await queue.take()).length > 0; ) await hold.append(events);
+    for (let events; (events = await queue.take()).length > 0;) await hold.append(events);
     await hold.flush();
     if (thrown && hold.served && last === undefined) {
       if (hasCode(thrown.error, "unreachable", "unavailable", "overloaded")) throw thrown.error; // the cluster was the cause, so another host tries
@@ -144,7 +163,8 @@ async function recordSource(nodes, hold, source, { tenant, input, onTakeover = "
   } catch (error) {
     queue.fail(error);
     Promise.resolve(iterator?.return?.()).catch(() => {});
-    if (!hold.signal.aborted && isRefusedEvent(error)) return fail(hold, error).catch((e) => leave(nodes, hold, e, reading));
+    if (!hold.signal.aborted && isRefusedEvent(error))
+      return fail(hold, error).catch((e) => leave(nodes, hold, e, reading));
     return leave(nodes, hold, error, reading);
   } finally {
     unfollow();
@@ -173,9 +193,19 @@ function statusOf(end) {
 async function fail(hold, error, end, withCause = hold.served) {
   const { runId, threadId } = hold;
   const code = error?.code;
-  const events = [end ?? { type: "RUN_ERROR", message: String(error?.message || error || "the agent failed"), ...(typeof code === "string" && { code }) }];
+  const events = [
+    end ?? {
+      type: "RUN_ERROR",
+      message: String(error?.message || error || "the agent failed"),
+      ...(typeof code === "string" && { code }),
+    },
+  ];
   if (hold.tail === 0) events.unshift({ type: "RUN_STARTED", threadId, runId });
-  if (!withCause || hold.replays || !(await appendUnlessRefused(hold, events.toSpliced(-1, 0, stepRecord(agentFailureOf(error)))))) {
+  if (
+    !withCause ||
+    hold.replays ||
+    !(await appendUnlessRefused(hold, events.toSpliced(-1, 0, stepRecord(agentFailureOf(error)))))
+  ) {
     await hold.append(events.map(write));
     await hold.flush();
   }
@@ -187,7 +217,11 @@ async function fail(hold, error, end, withCause = hold.served) {
  * @param {Hold} hold
  * @param {object[]} events
  */
-const appendUnlessRefused = (hold, events) => hold.appendWhole(events.map(write)).then(() => true, (error) => (isRefusedEvent(error) ? false : Promise.reject(error)));
+const appendUnlessRefused = (hold, events) =>
+  hold.appendWhole(events.map(write)).then(
+    () => true,
+    (error) => (isRefusedEvent(error) ? false : Promise.reject(error)),
+  );
 
 /**
  * leave stops the work on a run that did not end as its source did.
@@ -201,18 +235,32 @@ async function leave(nodes, hold, error, returned) {
   if (hasCode(error, "cancelled")) {
     await hold.awaitFunctions?.(returned); // the hold can be from an older copy of this package
     await hold.release(0).catch(() => {}); // the cluster closes what is open
-    const run = await ended(nodes, hold), { status, tail } = run; // the agent's own end may have been on its way
-    return timeoutIn(run) ?? { status: status === "completed" || status === "waiting" || status === "failed" ? status : "cancelled", tail };
+    const run = await ended(nodes, hold),
+      { status, tail } = run; // the agent's own end may have been on its way
+    return (
+      timeoutIn(run) ?? {
+        status: status === "completed" || status === "waiting" || status === "failed" ? status : "cancelled",
+        tail,
+      }
+    );
   }
   if (hasCode(error, "fenced", "epoch_required")) return { status: "fenced", tail: hold.tail, error };
   if (hasCode(error, "run_ended", "run_deleted")) {
-    const run = await ended(nodes, hold), { status, tail } = run;
+    const run = await ended(nodes, hold),
+      { status, tail } = run;
     return timeoutIn(run) ?? (status === "cancelled" ? { status, tail } : { status: "ended", tail, error });
   }
-  if (error instanceof CallInDoubt) { // another host would repeat the steps that are in progress
+  if (error instanceof CallInDoubt) {
+    // another host would repeat the steps that are in progress
     await hold.awaitFunctionsBefore?.("failed", returned);
     const end = write({ type: "RUN_ERROR", message: error.message, code: error.code });
-    if (await hold.appendLast([end]).then(() => true, () => false)) return { status: "failed", tail: await tailOf(nodes, hold), error };
+    if (
+      await hold.appendLast([end]).then(
+        () => true,
+        () => false,
+      )
+    )
+      return { status: "failed", tail: await tailOf(nodes, hold), error };
   }
   await (hold.served && !hasCode(error, "released") ? abandon(hold, error) : hold.release()).catch(() => {});
   return { status: "released", tail: await tailOf(nodes, hold), ...(!hasCode(error, "released") && { error }) };
@@ -223,7 +271,10 @@ async function leave(nodes, hold, error, returned) {
  * @param {Awaited<ReturnType<typeof ended>>} run
  * @returns {Outcome | undefined}
  */
-const timeoutIn = ({ error, tail }) => (error?.code === "run_timeout" ? { status: "failed", tail, error: new RunlogError(error.code, error.message) } : undefined);
+const timeoutIn = ({ error, tail }) =>
+  error?.code === "run_timeout"
+    ? { status: "failed", tail, error: new RunlogError(error.code, error.message) }
+    : undefined;
 
 /**
  * abandon gives up a run of `serve` after an error. A release would bring the run and the error back at once, without an end.
@@ -233,7 +284,10 @@ const timeoutIn = ({ error, tail }) => (error?.code === "run_timeout" ? { status
  */
 async function abandon(hold, error) {
   hold.over = true;
-  if (hasCode(error, "diverged")) await hold.appendLast([write({ type: "RUN_ERROR", message: "The answer was interrupted. Please ask again.", code: "diverged" })]);
+  if (hasCode(error, "diverged"))
+    await hold.appendLast([
+      write({ type: "RUN_ERROR", message: "The answer was interrupted. Please ask again.", code: "diverged" }),
+    ]);
 }
 
 /**
@@ -248,7 +302,10 @@ async function tailOf(nodes, hold) {
 }
 
 /** lastLook returns a run after the end of the work, if the cluster gives it. @param {Nodes} nodes @param {Hold} hold */
-const lastLook = (nodes, hold) => readRun(nodes, hold.runId, hold.lastRequest).catch((error) => (error instanceof RunlogError ? undefined : Promise.reject(error)));
+const lastLook = (nodes, hold) =>
+  readRun(nodes, hold.runId, hold.lastRequest).catch((error) =>
+    error instanceof RunlogError ? undefined : Promise.reject(error),
+  );
 
 /**
  * ended waits for the end that the cluster writes.

@@ -108,7 +108,8 @@ export class Serving {
   /** whileFull tells the cluster that this host is alive, until a place is free. */
   async #whileFull() {
     const { signal } = (this.#full = new AbortController());
-    for (await pause(fullMs, signal); !signal.aborted; await pause(emptyMs, signal)) await this.#claims.next(0, waitMs, signal);
+    for (await pause(fullMs, signal); !signal.aborted; await pause(emptyMs, signal))
+      await this.#claims.next(0, waitMs, signal);
     this.#full = undefined;
   }
 
@@ -125,11 +126,16 @@ export class Serving {
       seat.leave();
       return drop(hold);
     }
-    this.#runs.set(hold, this.#answer(hold, run).catch((error) => console.error(`runlog: run ${run.runId} failed:`, error)).finally(() => {
-      this.#runs.delete(hold);
-      this.#lastWork = performance.now();
-      seat.leave();
-    }));
+    this.#runs.set(
+      hold,
+      this.#answer(hold, run)
+        .catch((error) => console.error(`runlog: run ${run.runId} failed:`, error))
+        .finally(() => {
+          this.#runs.delete(hold);
+          this.#lastWork = performance.now();
+          seat.leave();
+        }),
+    );
   }
 
   /**
@@ -139,20 +145,36 @@ export class Serving {
    */
   async #answer(hold, run) {
     const { onTakeover, onEnd, result, declared, summarize } = this.#options;
-    const nodes = this.#log._nodes, agent = summarizing(this.#agent, summarize, run.messages), { tail } = hold;
+    const nodes = this.#log._nodes,
+      agent = summarizing(this.#agent, summarize, run.messages),
+      { tail } = hold;
     const input = run.input ?? (await readInput(nodes, hold).catch((error) => hold.stop(error))) ?? {};
     const { runId, threadId, done } = this.#log._start(hold, agent, { input, onTakeover, result }, async (steps) => {
       const messages = summarize ? [] : await steps.completed(await readMessages(nodes, hold, run));
-      const { metadata = {} } = run.metadata ? run : await readRun(nodes, run.runId, { signal: hold.signal, patienceMs: Infinity });
+      const { metadata = {} } = run.metadata
+        ? run
+        : await readRun(nodes, run.runId, { signal: hold.signal, patienceMs: Infinity });
       const inputs = await inputsOf(nodes, hold, input, declared);
       hold.signal.throwIfAborted();
-      return Object.assign(inputs, { takenOver: tail > 1, messages, metadata, agent: run.agent, callerRunId: this.#log._tenant.inProgram(run.callerRunId), callerStatus: run.callerStatus });
+      return Object.assign(inputs, {
+        takenOver: tail > 1,
+        messages,
+        metadata,
+        agent: run.agent,
+        callerRunId: this.#log._tenant.inProgram(run.callerRunId),
+        callerStatus: run.callerStatus,
+      });
     });
     const outcome = await done;
-    (async () => onEnd?.({ runId, threadId, ...outcome }))().catch((error) => console.error("runlog: onEnd failed:", error));
+    (async () => onEnd?.({ runId, threadId, ...outcome }))().catch((error) =>
+      console.error("runlog: onEnd failed:", error),
+    );
     // The log may not have the text of this error, so nobody would see it.
     if (!onEnd && outcome.error && (outcome.status === "released" || outcome.status === "failed")) {
-      console.error(`runlog: ${hasCode(outcome.error, "steps_diverged") && outcome.status === "released" ? `this host gives run ${runId} back` : `run ${runId} failed`}:`, outcome.error);
+      console.error(
+        `runlog: ${hasCode(outcome.error, "steps_diverged") && outcome.status === "released" ? `this host gives run ${runId} back` : `run ${runId} failed`}:`,
+        outcome.error,
+      );
     }
   }
 }

@@ -11,7 +11,8 @@ export function checkSummarize(options) {
   if (typeof options !== "object") throw wrong("summarize", "an object with aboveChars and write", options);
   const { aboveChars, keepChars = 0, write } = checkOptions("summarize", options);
   checkCount("summarize.aboveChars", aboveChars);
-  if (!Number.isInteger(keepChars) || keepChars < 0 || keepChars >= aboveChars) throw wrong("summarize.keepChars", "a whole number from 0 that is below aboveChars", keepChars);
+  if (!Number.isInteger(keepChars) || keepChars < 0 || keepChars >= aboveChars)
+    throw wrong("summarize.keepChars", "a whole number from 0 that is below aboveChars", keepChars);
   if (typeof write !== "function") throw wrong("summarize.write", "a function", write);
 }
 
@@ -27,7 +28,10 @@ export function summarizing(agent, options, claimed) {
   return async (run) => {
     run.messages = await run[stepsMember].summarize(options, claimed);
     const result = await agent(run);
-    if (isSource(result)) throw new TypeError("runlog: summarize needs an agent with steps, but this one returns events. Use `invoke` of an adapter");
+    if (isSource(result))
+      throw new TypeError(
+        "runlog: summarize needs an agent with steps, but this one returns events. Use `invoke` of an adapter",
+      );
     return result;
   };
 }

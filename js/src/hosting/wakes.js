@@ -33,7 +33,13 @@ export async function respond(work) {
   try {
     return Response.json({ runs: await work() });
   } catch (error) {
-    const { status, message } = error instanceof Refusal ? error : { status: 503, message: `the host cannot work: ${error instanceof RunlogError ? error.code : "see its log"}` };
+    const { status, message } =
+      error instanceof Refusal
+        ? error
+        : {
+            status: 503,
+            message: `the host cannot work: ${error instanceof RunlogError ? error.code : "see its log"}`,
+          };
     if (status !== 405) console.error("runlog: a wake is refused:", error instanceof Refusal ? message : error);
     return Response.json({ error: message }, { status, headers: status === 405 ? { Allow: "POST" } : {} });
   }
@@ -66,11 +72,22 @@ export class Wakes {
    */
   async take(request, served, signal) {
     if (request.method !== "POST") throw new Refusal(405, "a wake is a POST request");
-    const { t = "", kid, ed25519 } = Object.fromEntries((request.headers.get("Webhook-Signature") ?? "").split(",").map((part) => part.trim().split("=")));
-    if (!/^\d{1,12}$/.test(t) || !kid || !/^[\w-]{86}$/.test(ed25519)) throw new Refusal(401, "the request has no valid header Webhook-Signature");
-    if (Math.abs(Date.now() - t * 1000) > toleranceMs) throw new Refusal(401, "the signature is more than five minutes from the time of this host");
-    const body = await textOf(request), signed = `${t}.${body}`;
-    const key = await crypto.subtle.importKey("raw", bytesOf(await this.#keyOf(kid, signal)), "Ed25519", false, ["verify"]);
+    const {
+      t = "",
+      kid,
+      ed25519,
+    } = Object.fromEntries(
+      (request.headers.get("Webhook-Signature") ?? "").split(",").map((part) => part.trim().split("=")),
+    );
+    if (!/^\d{1,12}$/.test(t) || !kid || !/^[\w-]{86}$/.test(ed25519))
+      throw new Refusal(401, "the request has no valid header Webhook-Signature");
+    if (Math.abs(Date.now() - t * 1000) > toleranceMs)
+      throw new Refusal(401, "the signature is more than five minutes from the time of this host");
+    const body = await textOf(request),
+      signed = `${t}.${body}`;
+    const key = await crypto.subtle.importKey("raw", bytesOf(await this.#keyOf(kid, signal)), "Ed25519", false, [
+      "verify",
+    ]);
     if (!(await crypto.subtle.verify("Ed25519", key, bytesOf(ed25519), new TextEncoder().encode(signed)))) {
       throw new Refusal(401, "the signature does not fit the body. Give the handler the body as it has arrived");
     }
@@ -88,7 +105,11 @@ export class Wakes {
   async #keyOf(kid, signal) {
     const find = () => this.#keys.find((key) => key.kid === kid)?.x;
     if (!find() && performance.now() > this.#readAt + rereadMs) {
-      ({ keys: this.#keys } = await this.#nodes.json("/v1/stream/__ds/jwks.json", { signal, attemptMs: 3000, patienceMs: 10_000 }));
+      ({ keys: this.#keys } = await this.#nodes.json("/v1/stream/__ds/jwks.json", {
+        signal,
+        attemptMs: 3000,
+        patienceMs: 10_000,
+      }));
       this.#readAt = performance.now();
     }
     return find() ?? Promise.reject(new Refusal(401, "the signature is not from the cluster of this client"));
@@ -104,16 +125,22 @@ function checkRuns(ready, { agent, prefix }) {
   if (!ready) throw new Refusal(400, "the subscription watches streams. Give it the member `ready`");
   const wanted = ready.prefix ?? "";
   if (ready.agent === agent && (wanted.startsWith(prefix) || prefix.startsWith(wanted))) return;
-  throw new Refusal(400, `the subscription is for ${JSON.stringify(ready)}, but the handler serves ${JSON.stringify({ agent, prefix })}`);
+  throw new Refusal(
+    400,
+    `the subscription is for ${JSON.stringify(ready)}, but the handler serves ${JSON.stringify({ agent, prefix })}`,
+  );
 }
 
 /** @param {Request} request */
 async function textOf(request) {
-  if (request.bodyUsed) throw new Refusal(400, "the body was read before. Give the handler the request as it has arrived, or a clone");
-  const reader = request.body?.getReader(), decoder = new TextDecoder();
+  if (request.bodyUsed)
+    throw new Refusal(400, "the body was read before. Give the handler the request as it has arrived, or a clone");
+  const reader = request.body?.getReader(),
+    decoder = new TextDecoder();
   let text = "";
-  for (let part; reader && !(part = await reader.read()).done; ) {
-    if ((text += decoder.decode(part.value, { stream: true })).length > maxBytes) throw new Refusal(413, "the request is too large for a wake");
+  for (let part; reader && !(part = await reader.read()).done;) {
+    if ((text += decoder.decode(part.value, { stream: true })).length > maxBytes)
+      throw new Refusal(413, "the request is too large for a wake");
   }
   return text + decoder.decode();
 }

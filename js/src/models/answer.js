@@ -70,14 +70,18 @@ import { done, framesOf } from "./sse.js";
  */
 
 /** @param {Response} response */
-export const keptHeaders = ({ headers }) => Object.fromEntries([...headers].filter(([name]) => name === "x-request-id" || name === "request-id"));
+export const keptHeaders = ({ headers }) =>
+  Object.fromEntries([...headers].filter(([name]) => name === "x-request-id" || name === "request-id"));
 
 /**
  * isEventStream is true for all but JSON if the request asks for a stream, because some servers do not name the type.
  * @param {ModelRequest} request
  * @param {Response} response
  */
-export const isEventStream = ({ streams }, { headers }) => (streams ? !/\bjson\b/i.test(headers.get("content-type") ?? "") : /event-stream/i.test(headers.get("content-type") ?? ""));
+export const isEventStream = ({ streams }, { headers }) =>
+  streams
+    ? !/\bjson\b/i.test(headers.get("content-type") ?? "")
+    : /event-stream/i.test(headers.get("content-type") ?? "");
 
 /**
  * readAnswer reads a response with the status 200. It throws unless that is a whole answer.
@@ -98,26 +102,38 @@ export async function readAnswer(request, response, step, speaker, taken = new S
   if (isObject(whole)) {
     if (!isUnfinished(request, whole)) countTokens(step, request, whole);
     if (!request.retrieves) throwErrorIn(whole); // the program expects a response that has failed in the background
-    if (!format.isAnswer(whole) && whole.usage) throw unanswered(`runlog cannot read this answer in the format ${format.name}`, 502, false);
+    if (!format.isAnswer(whole) && whole.usage)
+      throw unanswered(`runlog cannot read this answer in the format ${format.name}`, 502, false);
     if (!format.isAnswer(whole)) throw new Error("the body is not the answer of a model");
     answer.body = whole;
     if (!isUnfinished(request, whole)) for (const piece of format.piecesOf(whole)) speaker?.say(piece);
   } else {
-    answer.frames = await joined(request, Array.isArray(whole) ? whole : framesOf(/** @type {any} */ (response.body)), sent, step, speaker);
+    answer.frames = await joined(
+      request,
+      Array.isArray(whole) ? whole : framesOf(/** @type {any} */ (response.body)),
+      sent,
+      step,
+      speaker,
+    );
   }
   const newId = (/** @type {number} */ at) => `call_${step.key.slice(0, 16)}_${at}`;
-  const hasNewIds = idsIn(answer.body ?? answer.frames).length > 0 && replaceRepeatedIds(request, answer, newId, await earlierCalls());
+  const hasNewIds =
+    idsIn(answer.body ?? answer.frames).length > 0 && replaceRepeatedIds(request, answer, newId, await earlierCalls());
   const body = bodyOf(request, answer);
 
-  const ids = format.callsOf(body).map(({ id }) => id), short = await Promise.all(ids.map((id) => shortIdOf(id) ?? id));
-  const callIds = short.map((id, at) => (typeof id === "string" && id !== "" && short.indexOf(id) === at && !taken.has(id) ? id : newId(at)));
+  const ids = format.callsOf(body).map(({ id }) => id),
+    short = await Promise.all(ids.map((id) => shortIdOf(id) ?? id));
+  const callIds = short.map((id, at) =>
+    typeof id === "string" && id !== "" && short.indexOf(id) === at && !taken.has(id) ? id : newId(at),
+  );
   for (const id of callIds) taken.add(id);
   if (callIds.some((id, at) => id !== ids[at])) answer.callIds = callIds;
 
   const echoed = format.echoes?.filter((name) => (request.body[name] ?? null) !== null && name in body) ?? [];
   if (echoed.length > 0) answer.echoed = echoed;
   setEchoes([body, ...sent.frames.map((frame) => frame.response)], echoed, {});
-  if (!answer.frames || hasNewIds || canonical(sent.frames) === canonical(streamOf(request, answer.frames))) return answer;
+  if (!answer.frames || hasNewIds || canonical(sent.frames) === canonical(streamOf(request, answer.frames)))
+    return answer;
   return { ...answer, sent: await packed(sent.frames, answer.frames) };
 }
 
@@ -127,7 +143,8 @@ export async function readAnswer(request, response, step, speaker, taken = new S
  * @param {Json} values
  */
 function setEchoes(responses, names, values) {
-  for (const response of objectsIn(responses)) for (const name of names) if (name in response) response[name] = values[name] ?? null;
+  for (const response of objectsIn(responses))
+    for (const name of names) if (name in response) response[name] = values[name] ?? null;
 }
 
 /**
@@ -141,7 +158,10 @@ function setEchoes(responses, names, values) {
  */
 function replaceRepeatedIds({ body }, answer, newId, earlier) {
   if (body.previous_response_id || body.conversation || body.thread || body.n > 1) return false;
-  const used = new Set([...idsIn(body.messages ?? body.input).map(([call, name]) => call[name]), ...earlier.map(({ id }) => asSent(id))]);
+  const used = new Set([
+    ...idsIn(body.messages ?? body.input).map(([call, name]) => call[name]),
+    ...earlier.map(({ id }) => asSent(id)),
+  ]);
   let hasChanged = false;
   for (const [at, [call, name]] of idsIn(answer.body ?? answer.frames).entries()) {
     if (call[name] && used.has(call[name])) [call[name], hasChanged] = [newId(at), true];
@@ -156,7 +176,9 @@ function idsIn(value) {
   if (value.type === "tool_use") return [[value, "id"]];
   if (value.type === "function_call" || value.type === "custom_tool_call") return [[value, "call_id"]];
   if (value.tool_calls) return objectsIn(value.tool_calls).map((call) => [call, "id"]);
-  return ["choices", "message", "delta", "response", "output", "content", "content_block"].flatMap((name) => idsIn(value[name]));
+  return ["choices", "message", "delta", "response", "output", "content", "content_block"].flatMap((name) =>
+    idsIn(value[name]),
+  );
 }
 
 /**
@@ -192,9 +214,16 @@ async function joined(request, frames, sent, step, speaker) {
  */
 function countTokens(step, { format, model: asked }, body) {
   for (const { model, ...counts } of format.usageOf(body)) {
-    const valid = Object.fromEntries(Object.entries(counts).filter(([, count]) => Number.isSafeInteger(count) && Number(count) >= 0));
+    const valid = Object.fromEntries(
+      Object.entries(counts).filter(([, count]) => Number.isSafeInteger(count) && Number(count) >= 0),
+    );
     const totalTokens = Number(valid.totalTokens) || sum(valid.inputTokens, valid.outputTokens);
-    step.usage({ provider: format.provider, model: [model, asked].find((name) => typeof name === "string" && name !== ""), ...valid, totalTokens });
+    step.usage({
+      provider: format.provider,
+      model: [model, asked].find((name) => typeof name === "string" && name !== ""),
+      ...valid,
+      totalTokens,
+    });
   }
 }
 
@@ -209,8 +238,15 @@ export const bodyOf = ({ format }, { body, frames = [] }) => body ?? format.body
  * @param {Pick<ModelRequest, "format">} request
  * @param {Answer} answer
  */
-export const callsIn = (request, answer) => request.format.callsOf(bodyOf(request, answer)).map(({ id, name, args }, at) =>
-  ({ id: answer.callIds?.[at] ?? String(id), sentId: id, name: String(name || "unnamed"), args: (typeof args === "string" ? args : JSON.stringify(args)) || "{}" }));
+export const callsIn = (request, answer) =>
+  request.format
+    .callsOf(bodyOf(request, answer))
+    .map(({ id, name, args }, at) => ({
+      id: answer.callIds?.[at] ?? String(id),
+      sentId: id,
+      name: String(name || "unnamed"),
+      args: (typeof args === "string" ? args : JSON.stringify(args)) || "{}",
+    }));
 
 /**
  * rebuilt returns the body that the library gets.
@@ -220,9 +256,12 @@ export const callsIn = (request, answer) => request.format.callsOf(bodyOf(reques
  */
 export async function rebuilt(request, stored) {
   const { body, frames, sent, echoed = [] } = stored.echoed ? structuredClone(stored) : stored;
-  const stream = frames && (sent && "DecompressionStream" in globalThis ? await unpacked(sent, frames) : streamOf(request, frames));
+  const stream =
+    frames && (sent && "DecompressionStream" in globalThis ? await unpacked(sent, frames) : streamOf(request, frames));
   setEchoes(stream?.map(({ response }) => response) ?? [body], echoed, request.body);
-  return stream && !request.isList ? { events: request.format.eventsOf(stream) } : { json: JSON.stringify(stream ?? body) };
+  return stream && !request.isList
+    ? { events: request.format.eventsOf(stream) }
+    : { json: JSON.stringify(stream ?? body) };
 }
 
 /** @type {(request: ModelRequest, frames: Json[]) => Json[]} */

@@ -6,7 +6,11 @@ import { namedEvent } from "./sse.js";
 /** @import { Format, Json, Piece } from "../types.js" */
 
 /** The deltas that continue a text, with the member that has it. */
-const texts = new Map([["text_delta", "text"], ["thinking_delta", "thinking"], ["input_json_delta", "partial_json"]]);
+const texts = new Map([
+  ["text_delta", "text"],
+  ["thinking_delta", "thinking"],
+  ["input_json_delta", "partial_json"],
+]);
 
 /** @type {Format} */
 export const anthropic = {
@@ -35,25 +39,41 @@ export const anthropic = {
     const usage = emptyObject();
     for (const frame of frames) overlay(usage, frame.message?.usage ?? frame.usage ?? {});
     const message = frames[0]?.message; // it has the content if code at the provider calls a tool
-    return { ...message, content: [...objectsIn(message?.content), ...frames.filter(({ type }) => !type).map(blockOf)], usage };
+    return {
+      ...message,
+      content: [...objectsIn(message?.content), ...frames.filter(({ type }) => !type).map(blockOf)],
+      usage,
+    };
   },
   isAnswer: ({ content }) => Array.isArray(content),
   piecesOf: ({ content }) => objectsIn(content).flatMap(piecesIn),
-  callsOf: ({ content }) => objectsIn(content).filter(({ type }) => type === "tool_use").map(({ id, name, input, json }) => ({ id, name, args: json || JSON.stringify(input) })),
+  callsOf: ({ content }) =>
+    objectsIn(content)
+      .filter(({ type }) => type === "tool_use")
+      .map(({ id, name, input, json }) => ({ id, name, args: json || JSON.stringify(input) })),
   // Compaction and advisors are only in the iterations.
-  usageOf: ({ model, usage }) => objectsIn(usage?.iterations?.length > 0 ? usage.iterations : [usage ?? {}]).map((used, at, { length }) => ({
-    model: used.model ?? model, inputTokens: sum(used.input_tokens, used.cache_read_input_tokens, used.cache_creation_input_tokens), outputTokens: used.output_tokens,
-    reasoningTokens: at === length - 1 ? usage?.output_tokens_details?.thinking_tokens : undefined,
-    cachedInputTokens: used.cache_read_input_tokens, cacheWriteInputTokens: used.cache_creation_input_tokens,
-  })),
+  usageOf: ({ model, usage }) =>
+    objectsIn(usage?.iterations?.length > 0 ? usage.iterations : [usage ?? {}]).map((used, at, { length }) => ({
+      model: used.model ?? model,
+      inputTokens: sum(used.input_tokens, used.cache_read_input_tokens, used.cache_creation_input_tokens),
+      outputTokens: used.output_tokens,
+      reasoningTokens: at === length - 1 ? usage?.output_tokens_details?.thinking_tokens : undefined,
+      cachedInputTokens: used.cache_read_input_tokens,
+      cacheWriteInputTokens: used.cache_creation_input_tokens,
+    })),
 };
 
 /** @param {Json} message @returns {import("./format.js").Input[]} */
 function inputsIn({ role, content }) {
   const blocksOf = (/** @type {string} */ type) => objectsIn(content).filter((block) => block.type === type);
-  if (role === "assistant") return [{ calls: blocksOf("tool_use").map(({ id, name, input }) => ({ id, name, args: input })) }];
+  if (role === "assistant")
+    return [{ calls: blocksOf("tool_use").map(({ id, name, input }) => ({ id, name, args: input })) }];
   if (role !== "user") return [];
-  const results = blocksOf("tool_result").map((block) => ({ id: block.tool_use_id, content: block.content, failed: block.is_error }));
+  const results = blocksOf("tool_result").map((block) => ({
+    id: block.tool_use_id,
+    content: block.content,
+    failed: block.is_error,
+  }));
   return results.length > 0 ? results : [{ asks: textIn(content) }];
 }
 
@@ -61,7 +81,8 @@ function inputsIn({ role, content }) {
 function blockOf({ content_block, deltas }) {
   const block = { ...content_block };
   for (const { type, ...delta } of objectsIn(deltas)) {
-    const member = texts.get(type), name = member === "partial_json" ? "json" : member;
+    const member = texts.get(type),
+      name = member === "partial_json" ? "json" : member;
     if (member && name) block[name] = (block[name] ?? "") + delta[member];
     else if (delta.citation) block.citations = [...objectsIn(block.citations), delta.citation];
     else for (const [other, value] of Object.entries(delta)) if (value !== null) block[other] = value;
@@ -79,7 +100,9 @@ function piecesIn({ type, text, thinking, signature, data }, index) {
   if (type === "text" || type === "text_delta") return [{ kind: "TEXT", text }];
   if (isBuiltInBlock({ type })) return [{ kind: "TOOL" }];
   if (type === "redacted_thinking") return [{ kind: "REASONING", block: index, redacted: data }];
-  return ["thinking", "thinking_delta", "signature_delta"].includes(type) ? [{ kind: "REASONING", block: index, text: thinking, signature }] : [];
+  return ["thinking", "thinking_delta", "signature_delta"].includes(type)
+    ? [{ kind: "REASONING", block: index, text: thinking, signature }]
+    : [];
 }
 
 class EventJoiner {
@@ -91,7 +114,8 @@ class EventJoiner {
 
   /** @param {Json} event */
   add(event) {
-    const { type, ...members } = event, { index } = members;
+    const { type, ...members } = event,
+      { index } = members;
     if (type === "content_block_delta") return this.#addDelta(index, event.delta);
     if (type === "content_block_start") {
       this.#deltas.set(index, []);
@@ -108,7 +132,9 @@ class EventJoiner {
    * @param {Json} delta
    */
   #addDelta(index, delta) {
-    const deltas = this.#deltas.get(index), last = deltas?.at(-1), member = texts.get(delta.type);
+    const deltas = this.#deltas.get(index),
+      last = deltas?.at(-1),
+      member = texts.get(delta.type);
     if (!deltas) throw new Error(`the block ${index} has no start`);
     if (member && last && last.type === delta.type) last[member] += delta[member];
     else deltas.push({ ...delta });

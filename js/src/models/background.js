@@ -12,14 +12,16 @@ import { responses } from "./responses.js";
 export const backgroundsOf = perObject(() => /** @type {Map<string, Background>} */ (new Map()));
 
 /** isUnfinished takes the body of an answer without a stream. @type {(request: ModelRequest, body?: Json) => boolean} */
-export const isUnfinished = (request, body) => Boolean(request.body.background) && ["queued", "in_progress"].includes(body?.status);
+export const isUnfinished = (request, body) =>
+  Boolean(request.body.background) && ["queued", "in_progress"].includes(body?.status);
 
 /**
  * isPlainPoll reports whether a retrieval becomes a step only if it finds the end. Each attempt of a step around it would otherwise get
  * the stored "in_progress" again.
  * @type {(scope: import("../types.js").Scope, request: ModelRequest) => boolean}
  */
-export const isPlainPoll = ({ outer }, { retrieves, streams }) => Boolean(outer && retrieves && !retrieves.hasEnded && !streams);
+export const isPlainPoll = ({ outer }, { retrieves, streams }) =>
+  Boolean(outer && retrieves && !retrieves.hasEnded && !streams);
 
 /**
  * readRetrieval returns the request, if a call of `fetch` retrieves a response that this run has begun in the background.
@@ -29,11 +31,28 @@ export const isPlainPoll = ({ outer }, { retrieves, streams }) => Boolean(outer 
  * @returns {ModelRequest | undefined}
  */
 export function readRetrieval(steps, input, init) {
-  const { url } = addressOf(input), id = /\/responses\/([^/]+)\/?$/.exec(url?.pathname ?? "")?.[1];
+  const { url } = addressOf(input),
+    id = /\/responses\/([^/]+)\/?$/.exec(url?.pathname ?? "")?.[1];
   if (!url || !id || (init?.method ?? input.method ?? "GET").toUpperCase() !== "GET") return undefined;
-  const retrieves = [...earlierAnswers(steps).map(({ background }) => background), ...backgroundsOf(steps).values()].findLast((one) => one && [one.id, encodeURIComponent(one.id)].includes(id));
+  const retrieves = [
+    ...earlierAnswers(steps).map(({ background }) => background),
+    ...backgroundsOf(steps).values(),
+  ].findLast((one) => one && [one.id, encodeURIComponent(one.id)].includes(id));
   if (!retrieves) return undefined;
   backgroundsOf(steps).set(retrieves.id, retrieves);
-  const { model } = retrieves, streams = url.searchParams.get("stream") === "true", headers = new Headers(init?.headers ?? input.headers);
-  return { format: responses, url, body: { model, previous_response_id: id, background: true }, model, text: id, streams, isList: false, headers, signal: init?.signal ?? input.signal, retrieves };
+  const { model } = retrieves,
+    streams = url.searchParams.get("stream") === "true",
+    headers = new Headers(init?.headers ?? input.headers);
+  return {
+    format: responses,
+    url,
+    body: { model, previous_response_id: id, background: true },
+    model,
+    text: id,
+    streams,
+    isList: false,
+    headers,
+    signal: init?.signal ?? input.signal,
+    retrieves,
+  };
 }

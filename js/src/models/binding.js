@@ -19,7 +19,8 @@ const named = new WeakSet();
 
 /** marksOf returns none for the step of a tool outside runs. @param {string} what @param {any} owner */
 export function marksOf(what, owner) {
-  if (owner?.[markMember] === undefined) throw wrong(what, "the run that the agent gets, or the step that its function gets", typeof owner);
+  if (owner?.[markMember] === undefined)
+    throw wrong(what, "the run that the agent gets, or the step that its function gets", typeof owner);
   return owner[markMember] ? [owner[markMember]] : [];
 }
 
@@ -32,15 +33,19 @@ export function bound(marks, fn) {
 /** @type {<F extends (...args: any[]) => any>(fn: F, owner?: unknown) => F} */
 export function bindToRun(fn, owner) {
   if (typeof fn !== "function") throw wrong("the first argument of bindToRun", "a function", typeof fn);
-  if (/Generator/.test(fn.constructor.name)) throw new TypeError("runlog: bindToRun cannot bind a generator. Bind the function that reads it");
-  if (arguments.length > 1 && typeof owner !== "number") return bound(marksOf("the second argument of bindToRun", owner), fn); // `map` passes a number
+  if (/Generator/.test(fn.constructor.name))
+    throw new TypeError("runlog: bindToRun cannot bind a generator. Bind the function that reads it");
+  if (arguments.length > 1 && typeof owner !== "number")
+    return bound(marksOf("the second argument of bindToRun", owner), fn); // `map` passes a number
   if (!callerOf()) throw new TypeError("runlog: give bindToRun the run, or call it inside the agent");
   return bound(currentMarks(), fn);
 }
 
 /** callerOf returns nothing outside runs, and in an agent that returns events. @returns {Caller | "ended" | undefined} */
 export function callerOf() {
-  const mark = currentMarks().at(-1), steps = mark?.run.steps.deref(), scope = scopeAt(mark);
+  const mark = currentMarks().at(-1),
+    steps = mark?.run.steps.deref(),
+    scope = scopeAt(mark);
   if (mark && !mark.run.returnsEvents) return steps && scope ? { steps, scope } : "ended";
 }
 
@@ -53,7 +58,12 @@ export function warnIfUnbound(caller) {
   if (caller) named.delete(caller.steps.remains);
   for (const other of workingAgents.keys()) {
     if (other === caller?.steps || named.has(other.remains)) continue;
-    if (!caller) return warnOnce(`a model or a durable tool was called outside all runs, although an agent works in this process. That call is no step. ${advice}`);
-    return warnOnce(`several runs are open, and durableFetch or a durable tool takes its run from the async context. Behind a shared queue, one user can get the answer of another. ${advice}`);
+    if (!caller)
+      return warnOnce(
+        `a model or a durable tool was called outside all runs, although an agent works in this process. That call is no step. ${advice}`,
+      );
+    return warnOnce(
+      `several runs are open, and durableFetch or a durable tool takes its run from the async context. Behind a shared queue, one user can get the answer of another. ${advice}`,
+    );
   }
 }

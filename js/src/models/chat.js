@@ -5,7 +5,20 @@ import { dataEvent, done } from "./sse.js";
 /** @import { Format, Json, Piece } from "../types.js" */
 
 /** The members of a delta that come in pieces, and those that some servers repeat in each chunk. */
-const texts = new Set(["content", "refusal", "reasoning", "reasoning_content", "reasoning_text", "arguments", "input", "data", "transcript", "text", "summary", "thinking"]);
+const texts = new Set([
+  "content",
+  "refusal",
+  "reasoning",
+  "reasoning_content",
+  "reasoning_text",
+  "arguments",
+  "input",
+  "data",
+  "transcript",
+  "text",
+  "summary",
+  "thinking",
+]);
 const labels = new Set(["role", "id", "type", "name", "format", "channel"]);
 /** The types of the items of a list that continue the item before them. */
 const continued = new Set(["reasoning.text", "reasoning.summary", "text", "thinking"]);
@@ -19,7 +32,8 @@ export const chat = {
   inputsOf: ({ messages }) => objectsIn(messages).flatMap(inputsIn),
   joiner: () => new ChunkJoiner(),
   deltas: {
-    grows: /^\.choices\.(logprobs\.\w+|delta\.(content((\.thinking)?\.text)?|refusal|reasoning(_content|_text|_details\.(text|summary))?|tool_calls\.(function\.arguments|custom\.input)))$/,
+    grows:
+      /^\.choices\.(logprobs\.\w+|delta\.(content((\.thinking)?\.text)?|refusal|reasoning(_content|_text|_details\.(text|summary))?|tool_calls\.(function\.arguments|custom\.input)))$/,
     counts: /^\.(obfuscation|p|created|usage)$/,
     lanes: /^\.choices(\.delta\.tool_calls)?\.index$/,
     says: /^\.choices\.(?!\w*(finish_reason|filter_results))/,
@@ -30,8 +44,13 @@ export const chat = {
     // A program that has not asked for the chunk with the usage does not expect one without choices.
     const isApart = Boolean(request.stream_options?.include_usage);
     for (const [at, { index, delta, logprobs, ...end }] of choices.entries()) {
-      for (const [n, part] of deltasOf(delta).entries()) yield { ...head, choices: [{ index, delta: part, logprobs: n === 0 ? logprobs : null, finish_reason: null }] };
-      yield { ...head, choices: [{ index, delta: {}, ...end }], usage: usage && (isApart || at < choices.length - 1) ? undefined : usage };
+      for (const [n, part] of deltasOf(delta).entries())
+        yield { ...head, choices: [{ index, delta: part, logprobs: n === 0 ? logprobs : null, finish_reason: null }] };
+      yield {
+        ...head,
+        choices: [{ index, delta: {}, ...end }],
+        usage: usage && (isApart || at < choices.length - 1) ? undefined : usage,
+      };
     }
     if (usage && isApart) yield { ...head, choices: [], usage };
   },
@@ -41,18 +60,29 @@ export const chat = {
   piecesOf: ({ choices }) => piecesIn(choices[0]?.message),
   callsOf: ({ choices }) => objectsIn(choices[0]?.message?.tool_calls).map(callOf),
   usageOf: ({ model, usage, x_groq }) => {
-    const used = usage ?? x_groq?.usage ?? {}, { completion_tokens: output, total_tokens: total, prompt_tokens_details: details } = used;
+    const used = usage ?? x_groq?.usage ?? {},
+      { completion_tokens: output, total_tokens: total, prompt_tokens_details: details } = used;
     const input = used.prompt_audio_seconds ? total - output : used.prompt_tokens; // Mistral counts audio only in the total
-    return [{
-      model, inputTokens: input, outputTokens: outputOf(input, output, total), totalTokens: total, reasoningTokens: used.completion_tokens_details?.reasoning_tokens,
-      cachedInputTokens: details?.cached_tokens ?? used.prompt_cache_hit_tokens ?? used.cached_tokens ?? used.num_cached_tokens, cacheWriteInputTokens: details?.cache_write_tokens,
-    }];
+    return [
+      {
+        model,
+        inputTokens: input,
+        outputTokens: outputOf(input, output, total),
+        totalTokens: total,
+        reasoningTokens: used.completion_tokens_details?.reasoning_tokens,
+        cachedInputTokens:
+          details?.cached_tokens ?? used.prompt_cache_hit_tokens ?? used.cached_tokens ?? used.num_cached_tokens,
+        cacheWriteInputTokens: details?.cache_write_tokens,
+      },
+    ];
   },
 };
 
 /** Snowflake sends an empty `custom` beside each `function`. @param {Json} call */
 const callOf = ({ id, type, function: called, custom }) =>
-  (custom && (type === "custom" || !called) ? { id, name: custom.name, args: JSON.stringify(custom.input) } : { id, name: called?.name, args: called?.arguments });
+  custom && (type === "custom" || !called)
+    ? { id, name: custom.name, args: JSON.stringify(custom.input) }
+    : { id, name: called?.name, args: called?.arguments };
 
 /** @param {Json} message @returns {import("./format.js").Input[]} */
 function inputsIn({ role, content, tool_calls, tool_call_id }) {
@@ -64,13 +94,22 @@ function inputsIn({ role, content, tool_calls, tool_call_id }) {
 /** deltasOf splits a joined delta, because programs expect one kind of content in a chunk, and at most one call. @param {Json} delta */
 function deltasOf({ content, tool_calls, ...rest }) {
   const thinks = content && Object.keys(rest).some((name) => name.startsWith("reasoning") && rest[name]);
-  return [...(thinks ? [rest, { content }] : [{ ...rest, content }]), ...objectsIn(tool_calls).map((call) => ({ tool_calls: [call] }))];
+  return [
+    ...(thinks ? [rest, { content }] : [{ ...rest, content }]),
+    ...objectsIn(tool_calls).map((call) => ({ tool_calls: [call] })),
+  ];
 }
 
 /** @param {Json | undefined} message or a delta @returns {Piece[]} */
 function piecesIn(message) {
-  const { reasoning_content, reasoning, reasoning_text, reasoning_details, executed_tools, content, refusal, audio } = message ?? {};
-  const details = objectsIn(reasoning_details).map(({ text, summary }) => textIn(text ?? summary)).join(""), thinking = objectsIn(content).map((part) => textIn(part.thinking)).join("");
+  const { reasoning_content, reasoning, reasoning_text, reasoning_details, executed_tools, content, refusal, audio } =
+    message ?? {};
+  const details = objectsIn(reasoning_details)
+      .map(({ text, summary }) => textIn(text ?? summary))
+      .join(""),
+    thinking = objectsIn(content)
+      .map((part) => textIn(part.thinking))
+      .join("");
   return [
     { kind: "REASONING", text: reasoning_content || reasoning || reasoning_text || details || thinking },
     ...objectsIn(executed_tools).map(({ index }) => /** @type {Piece} */ ({ kind: "TOOL", block: index })),
@@ -102,8 +141,15 @@ class ChunkJoiner {
   }
 
   get frames() {
-    const choices = [...this.#choices].sort(([a], [b]) => a - b).map(([, { choice, delta, calls }]) =>
-      ({ ...choice, delta: { ...delta, tool_calls: calls.length > 0 ? calls.map((call, index) => ({ ...call, index })) : undefined } }));
+    const choices = [...this.#choices]
+      .sort(([a], [b]) => a - b)
+      .map(([, { choice, delta, calls }]) => ({
+        ...choice,
+        delta: {
+          ...delta,
+          tool_calls: calls.length > 0 ? calls.map((call, index) => ({ ...call, index })) : undefined,
+        },
+      }));
     return [{ ...this.#head, choices }];
   }
 
@@ -112,9 +158,15 @@ class ChunkJoiner {
    * @type {import("./format.js").Joiner["isComplete"]}
    */
   isComplete(request, isDone) {
-    const isCut = [...this.#choices.values()].some(({ calls }) => calls.some((call) => parsed(textIn(call.function?.arguments) || "{}") === undefined));
+    const isCut = [...this.#choices.values()].some(({ calls }) =>
+      calls.some((call) => parsed(textIn(call.function?.arguments) || "{}") === undefined),
+    );
     const hasEnd = isDone && !isCut && Boolean(this.#head.usage || !request.stream_options?.include_usage);
-    return this.#choices.size > 0 && (hasEnd || [...this.#choices.values()].every(({ choice, delta }) => choice.finish_reason || delta.audio?.expires_at));
+    return (
+      this.#choices.size > 0 &&
+      (hasEnd ||
+        [...this.#choices.values()].every(({ choice, delta }) => choice.finish_reason || delta.audio?.expires_at))
+    );
   }
 }
 
@@ -138,7 +190,8 @@ function join(into, delta) {
   for (const [name, value] of Object.entries(delta)) {
     const before = into[name];
     if (value === null || value === undefined) into[name] = before === undefined ? value : before;
-    else if (Array.isArray(value) || (typeof value === "string" && Array.isArray(before))) into[name] = joinLists(listOf(before), listOf(value));
+    else if (Array.isArray(value) || (typeof value === "string" && Array.isArray(before)))
+      into[name] = joinLists(listOf(before), listOf(value));
     else if (isObject(value)) join((into[name] = isObject(before) ? before : emptyObject()), value);
     else if (typeof value !== "string" || typeof before !== "string") into[name] = value;
     else if (labels.has(name)) into[name] = value || before;
@@ -148,7 +201,8 @@ function join(into, delta) {
 }
 
 /** Mistral sends the content as a list while it thinks, and as a text afterwards. @param {unknown} value @returns {any[]} */
-const listOf = (value) => (Array.isArray(value) ? value : typeof value === "string" && value !== "" ? [{ type: "text", text: value }] : []);
+const listOf = (value) =>
+  Array.isArray(value) ? value : typeof value === "string" && value !== "" ? [{ type: "text", text: value }] : [];
 
 /**
  * @param {any[]} list

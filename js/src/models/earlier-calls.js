@@ -47,23 +47,37 @@ export async function conversationOf(steps) {
 
 /** @param {Steps} steps @returns {Promise<EarlierCall[]>} */
 async function readCalls(steps) {
-  const messages = await conversationOf(steps), begun = steps.earlier.callIds;
+  const messages = await conversationOf(steps),
+    begun = steps.earlier.callIds;
   const isDenial = new Map(messages.map(({ toolCallId, metadata }) => [toolCallId, metadata?.denied === true]));
-  const made = messages.filter(({ role }) => role === "assistant").reverse().map(({ toolCalls }) => objectsIn(toolCalls));
+  const made = messages
+    .filter(({ role }) => role === "assistant")
+    .reverse()
+    .map(({ toolCalls }) => objectsIn(toolCalls));
   const open = made.flat().filter(({ id }) => begun.has(id) || (isDenial.get(id) ?? true));
   if (open.length === 0) return [];
-  const { interrupts, resume } = await steps.history(), answers = objectsIn(resume), asked = await statesOf(interrupts, answers, made.flat());
+  const { interrupts, resume } = await steps.history(),
+    answers = objectsIn(resume),
+    asked = await statesOf(interrupts, answers, made.flat());
   for (const { begin = "" } of steps.past.records) {
-    for (const { id } of open) if (`/${begin}`.endsWith(`/tool:${escaped(id)}#1`)) steps.toolPlaces.set(id, begin.slice(0, begin.lastIndexOf("/") + 1));
+    for (const { id } of open)
+      if (`/${begin}`.endsWith(`/tool:${escaped(id)}#1`))
+        steps.toolPlaces.set(id, begin.slice(0, begin.lastIndexOf("/") + 1));
   }
   for (const one of asked) {
     if (one.call && one.state === "denied" && wasMisread(steps, one.call.id, one.payload)) one.state = "approved";
   }
   return open.map((call) => ({
-    id: call.id, name: call.function?.name, args: parsed(call.function?.arguments),
+    id: call.id,
+    name: call.function?.name,
+    args: parsed(call.function?.arguments),
     question: states.find((state) => asked.some((one) => one.call === call && one.state === state)),
-    payloads: asked.filter((one) => one.call === call && ["approved", "denied"].includes(one.state)).map(({ payload }) => payload),
-    hasBegun: begun.has(call.id), isDue: answers.length > 0 || made[0].includes(call), hasDenial: isDenial.get(call.id) ?? false,
+    payloads: asked
+      .filter((one) => one.call === call && ["approved", "denied"].includes(one.state))
+      .map(({ payload }) => payload),
+    hasBegun: begun.has(call.id),
+    isDue: answers.length > 0 || made[0].includes(call),
+    hasDenial: isDenial.get(call.id) ?? false,
   }));
 }
 
@@ -75,7 +89,8 @@ async function readCalls(steps) {
  * @param {any} payload
  */
 function wasMisread({ past }, id, payload) {
-  const hasBegun = (/** @type {string} */ kind) => past.records.some(({ begin }) => `/${begin}`.endsWith(`/${kind}:${escaped(id)}#1`));
+  const hasBegun = (/** @type {string} */ kind) =>
+    past.records.some(({ begin }) => `/${begin}`.endsWith(`/${kind}:${escaped(id)}#1`));
   return payload !== false && payload.approved !== false && hasBegun("tool") && !hasBegun("denial");
 }
 
@@ -100,11 +115,18 @@ export async function unansweredQuestionAbout(steps, id) {
  */
 function statesOf(interrupts, answers, calls) {
   const newest = new Map(interrupts.map((asked) => [asked.interruptId, asked]));
-  return Promise.all(interrupts.map(async (asked) => {
-    const { toolCallId } = asked.interrupt, id = (await shortIdOf(toolCallId)) ?? toolCallId;
-    const answer = answers.find(({ interruptId }) => newest.get(interruptId) === asked);
-    return { call: calls.find((call) => call.id === id || asSent(call.id) === id), state: stateOf(asked.status, answer), payload: answer?.payload };
-  }));
+  return Promise.all(
+    interrupts.map(async (asked) => {
+      const { toolCallId } = asked.interrupt,
+        id = (await shortIdOf(toolCallId)) ?? toolCallId;
+      const answer = answers.find(({ interruptId }) => newest.get(interruptId) === asked);
+      return {
+        call: calls.find((call) => call.id === id || asSent(call.id) === id),
+        state: stateOf(asked.status, answer),
+        payload: answer?.payload,
+      };
+    }),
+  );
 }
 
 /**
@@ -127,12 +149,19 @@ function stateOf(status, answer) {
 export async function settleCalls(steps, scope) {
   const calls = await earlierCallsOf(steps);
   const isStored = (/** @type {string} */ name) => scope.past.attemptsOf(`${scope.prefix}${escaped(name)}#1`) > 0;
-  for (const call of calls.filter(({ question, hasBegun }) => (question === "denied" || question === "cancelled") && !hasBegun)) {
+  for (const call of calls.filter(
+    ({ question, hasBegun }) => (question === "denied" || question === "cancelled") && !hasBegun,
+  )) {
     if (isStored("history:results") && !isStored(`denial:${call.id}`)) continue; // an older host has seen no refusal in the answer
-    const events = call.hasDenial || steps.toolPlaces.has(call.id) ? [] : [resultEvent(call.id, { status: "denied" }, { denied: true })];
-    await scope.step(`denial:${call.id}`, (attempt) => attempt.emit(...events))
+    const events =
+      call.hasDenial || steps.toolPlaces.has(call.id)
+        ? []
+        : [resultEvent(call.id, { status: "denied" }, { denied: true })];
+    await scope
+      .step(`denial:${call.id}`, (attempt) => attempt.emit(...events))
       .catch((error) => error instanceof StepFailed || Promise.reject(error)); // the log refuses it only if the call has a result
     call.hasDenial = true;
   }
-  if (calls.some(({ isDue, hasBegun }) => isDue || hasBegun)) return scope.step("history:results", () => steps.position());
+  if (calls.some(({ isDue, hasBegun }) => isDue || hasBegun))
+    return scope.step("history:results", () => steps.position());
 }

@@ -13,10 +13,13 @@ import { earlierAnswers } from "./names.js";
 /** @typedef {{ at: number, messageId?: string, callId?: string }} Place the number of an extra, and its ids in the conversation */
 
 /** What the append of a record takes of the extras. */
-const roomChars = 100_000, roomEvents = 300;
+const roomChars = 100_000,
+  roomEvents = 300;
 
 /** The built-in tools whose results a request can bring. It maps the ids of the provider to those of the conversation. */
-const openCallsOf = perObject((/** @type {Steps} */ steps) => new Map(earlierAnswers(steps).flatMap(({ openCalls = [] }) => openCalls)));
+const openCallsOf = perObject(
+  (/** @type {Steps} */ steps) => new Map(earlierAnswers(steps).flatMap(({ openCalls = [] }) => openCalls)),
+);
 
 /**
  * emitExtras adds the extras of an answer to its attempt. It returns what the answer must store for `finishExtras`.
@@ -27,10 +30,14 @@ const openCallsOf = perObject((/** @type {Steps} */ steps) => new Map(earlierAns
  * @returns {Pick<Answer, "late" | "openCalls">}
  */
 export function emitExtras({ steps, attempt, speaker }, request, body, callIds) {
-  const late = [], openCalls = /** @type {Array<[unknown, string]>} */ ([]), taken = new Set(callIds);
-  let chars = 0, count = 0;
+  const late = [],
+    openCalls = /** @type {Array<[unknown, string]>} */ ([]),
+    taken = new Set(callIds);
+  let chars = 0,
+    count = 0;
   for (const [at, extra] of extrasOf(request, body).entries()) {
-    const { activity, id, name } = extra, place = /** @type {Place} */ ({ at });
+    const { activity, id, name } = extra,
+      place = /** @type {Place} */ ({ at });
     if (name) {
       const isFree = typeof id === "string" && /^[!-~]{1,200}$/.test(id) && !taken.has(id) && !steps.hasCall(id);
       taken.add((place.callId = isFree ? id : `call_${attempt.step.key.slice(0, 16)}_${callIds.length + at}`));
@@ -43,7 +50,10 @@ export function emitExtras({ steps, attempt, speaker }, request, body, callIds) 
     if (chars > roomChars || count > roomEvents || !place.messageId) late.push(place);
     else attempt.emit(...events);
   }
-  return { ...(late.length > 0 && { late: { runId: steps.runId, places: late } }), ...(openCalls.length > 0 && { openCalls }) };
+  return {
+    ...(late.length > 0 && { late: { runId: steps.runId, places: late } }),
+    ...(openCalls.length > 0 && { openCalls }),
+  };
 }
 
 /**
@@ -56,7 +66,8 @@ export async function finishExtras(steps, request, answer) {
   for (const [sentId, id] of answer.openCalls ?? []) openCallsOf(steps).set(sentId, id);
   if (answer.late?.runId !== steps.runId) return;
   const extras = extrasOf(request, bodyOf(request, answer));
-  for (const place of answer.late.places) await steps.storeOnce(`${answer.messageId} ${place.at}`, eventsOf(extras[place.at], place));
+  for (const place of answer.late.places)
+    await steps.storeOnce(`${answer.messageId} ${place.at}`, eventsOf(extras[place.at], place));
 }
 
 /**
@@ -68,11 +79,13 @@ export async function finishExtras(steps, request, answer) {
 export async function builtInResults(steps, { input, previous_response_id, conversation }) {
   const items = objectsIn(input).filter(({ type }) => /(?<!(function|custom_tool)_call)_(output|response)$/.test(type));
   const earlier = items.length > 0 && (previous_response_id || conversation) ? await earlierCallsOf(steps) : [];
-  return [...new Map(items.map((item) => [item.call_id ?? item.approval_request_id, item]))].flatMap(([sentId, item]) => {
-    const id = openCallsOf(steps).get(sentId) ?? earlier.find((call) => call.id === sentId)?.id;
-    openCallsOf(steps).delete(sentId);
-    return id && !steps.toolPlaces.has(id) ? resultEvent(id, JSON.stringify(item), { providerTool: true }) : [];
-  });
+  return [...new Map(items.map((item) => [item.call_id ?? item.approval_request_id, item]))].flatMap(
+    ([sentId, item]) => {
+      const id = openCallsOf(steps).get(sentId) ?? earlier.find((call) => call.id === sentId)?.id;
+      openCallsOf(steps).delete(sentId);
+      return id && !steps.toolPlaces.has(id) ? resultEvent(id, JSON.stringify(item), { providerTool: true }) : [];
+    },
+  );
 }
 
 /**
@@ -82,9 +95,17 @@ export async function builtInResults(steps, { input, previous_response_id, conve
 function eventsOf({ activity, id, name, args, result, failed }, { messageId = "", callId = "" }) {
   if (activity) return [{ type: "ACTIVITY_SNAPSHOT", messageId, activityType: activity.type, content: activity }];
   const metadata = { providerTool: true, providerCallId: id && id !== callId ? id : undefined };
-  const call = name ? callEvents({ parentMessageId: messageId, toolCallId: callId, toolCallName: name, args: args ?? {}, metadata }) : [];
+  const call = name
+    ? callEvents({ parentMessageId: messageId, toolCallId: callId, toolCallName: name, args: args ?? {}, metadata })
+    : [];
   if (result === undefined) return call;
-  return [...call, resultEvent(callId, typeof result === "string" ? result : JSON.stringify(result, readable), { providerTool: true, failed: failed || undefined })];
+  return [
+    ...call,
+    resultEvent(callId, typeof result === "string" ? result : JSON.stringify(result, readable), {
+      providerTool: true,
+      failed: failed || undefined,
+    }),
+  ];
 }
 
 /** readable leaves out what only the provider can read. The record has it. @this {Json} @param {string} name @param {unknown} value */

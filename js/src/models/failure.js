@@ -18,13 +18,15 @@ import { dataEvent, namedEvent } from "./sse.js";
 
 // The library gets an HTTP error, gets an error in the stream that it reads, or has aborted the request.
 const refusedCode = "model_refused";
-export const brokeOffCode = "model_broke_off", abortedCode = "model_aborted";
+export const brokeOffCode = "model_broke_off",
+  abortedCode = "model_aborted";
 
 /** A provider that asks for a longer delay gets the next attempt after this time. */
 const longestDelayMs = 86_400_000;
 
 /** The types and codes of errors inside an answer that another attempt would only repeat. */
-const lasting = /invalid|authentication|permission|not_found|too_large|billing|insufficient_quota|context_length|content_filter|policy|image/;
+const lasting =
+  /invalid|authentication|permission|not_found|too_large|billing|insufficient_quota|context_length|content_filter|policy|image/;
 
 /** ModelError fails an attempt. Its members are in the record, so each host gives the library the same answer. */
 export class ModelError extends Error {
@@ -53,8 +55,10 @@ const isTransient = (status) => status === 408 || status === 409 || status === 4
  * @param {Response} response
  */
 export async function refusalOf(response) {
-  const { status, headers } = response, body = await response.text().catch(() => "");
-  const error = [parsed(body)].flat()[0]?.error, advice = headers.get("x-should-retry");
+  const { status, headers } = response,
+    body = await response.text().catch(() => "");
+  const error = [parsed(body)].flat()[0]?.error,
+    advice = headers.get("x-should-retry");
   return new ModelError(body, {
     status: status >= 400 && status <= 599 ? status : 502,
     transient: advice === "true" || (advice !== "false" && isTransient(status) && error?.code !== "insufficient_quota"),
@@ -68,8 +72,14 @@ export async function refusalOf(response) {
  * @param {Json | undefined} error Gemini has the delay in its details
  */
 function delayOf(headers, error) {
-  const after = headers.get("retry-after") ?? "", detail = objectsIn(error?.details).find(({ retryDelay }) => retryDelay);
-  const delays = [parseFloat(headers.get("retry-after-ms") ?? ""), 1000 * Number(after || NaN), /[a-z]/i.test(after) ? Date.parse(after) - Date.now() : NaN, 1000 * parseFloat(detail?.retryDelay)];
+  const after = headers.get("retry-after") ?? "",
+    detail = objectsIn(error?.details).find(({ retryDelay }) => retryDelay);
+  const delays = [
+    parseFloat(headers.get("retry-after-ms") ?? ""),
+    1000 * Number(after || NaN),
+    /[a-z]/i.test(after) ? Date.parse(after) - Date.now() : NaN,
+    1000 * parseFloat(detail?.retryDelay),
+  ];
   const ms = delays.find(Number.isFinite);
   return ms === undefined ? undefined : Math.ceil(Math.min(Math.max(ms, 0), longestDelayMs));
 }
@@ -81,11 +91,24 @@ function delayOf(headers, error) {
 export function throwErrorIn(frame) {
   const [choice] = objectsIn(frame.choices);
   const hasFailed = frame.type === "response.failed" || frame.status === "failed" || choice?.finish_reason === "error";
-  const found = frame.error || frame.response?.error || choice?.error || (frame.type === "error" && frame) || (hasFailed && "the provider reports that the answer has failed");
+  const found =
+    frame.error ||
+    frame.response?.error ||
+    choice?.error ||
+    (frame.type === "error" && frame) ||
+    (hasFailed && "the provider reports that the answer has failed");
   if (!found) return;
   const error = typeof found === "object" ? found : { message: String(found) };
-  const status = /^[45]\d\d$/.test(error.code) ? Number(error.code) : lasting.test(`${error.type} ${error.code}`) ? 400 : 502;
-  throw new ModelError(JSON.stringify({ error }), { status, transient: isTransient(status), retryAfterMs: delayOf(new Headers(), error) });
+  const status = /^[45]\d\d$/.test(error.code)
+    ? Number(error.code)
+    : lasting.test(`${error.type} ${error.code}`)
+      ? 400
+      : 502;
+  throw new ModelError(JSON.stringify({ error }), {
+    status,
+    transient: isTransient(status),
+    retryAfterMs: delayOf(new Headers(), error),
+  });
 }
 
 /**
@@ -94,7 +117,8 @@ export function throwErrorIn(frame) {
  * @param {number} [status]
  * @param {boolean} [transient]
  */
-export const unanswered = (message, status = 502, transient = true) => new ModelError(JSON.stringify({ error: { type: "api_error", code: status, message } }), { status, transient });
+export const unanswered = (message, status = 502, transient = true) =>
+  new ModelError(JSON.stringify({ error: { type: "api_error", code: status, message } }), { status, transient });
 
 /**
  * understood returns what a reader makes of JSON that has arrived whole. If the reader fails, the step makes no further attempt.
@@ -106,12 +130,15 @@ export function understood(read) {
   try {
     return read();
   } catch (error) {
-    throw error instanceof TypeError ? unanswered(`runlog cannot read this answer: ${error.message}`, 502, false) : error;
+    throw error instanceof TypeError
+      ? unanswered(`runlog cannot read this answer: ${error.message}`, 502, false)
+      : error;
   }
 }
 
 /** OpenAI and Anthropic have different names for this header. @param {Failure} failure */
-export const requestIdHeaders = ({ requestId }) => (requestId ? { "x-request-id": requestId, "request-id": requestId } : undefined);
+export const requestIdHeaders = ({ requestId }) =>
+  requestId ? { "x-request-id": requestId, "request-id": requestId } : undefined;
 
 /**
  * refusalFor returns the answer that the library gets for a failure.
@@ -119,7 +146,11 @@ export const requestIdHeaders = ({ requestId }) => (requestId ? { "x-request-id"
  */
 export function refusalFor(failure) {
   const { message, status = 502, retryAfterMs } = failure;
-  const headers = new Headers({ ...requestIdHeaders(failure), "content-type": parsed(message) === undefined ? "text/plain" : "application/json", "x-should-retry": "false" });
+  const headers = new Headers({
+    ...requestIdHeaders(failure),
+    "content-type": parsed(message) === undefined ? "text/plain" : "application/json",
+    "x-should-retry": "false",
+  });
   if (retryAfterMs !== undefined) headers.set("retry-after", String(Math.ceil(retryAfterMs / 1000)));
   return new Response(message, { status, headers });
 }
@@ -128,7 +159,14 @@ export function refusalFor(failure) {
  * mistake returns the answer to a request that is not sent. A library would take an exception for a broken connection.
  * @param {string} text
  */
-export const mistake = (text) => refusalFor({ status: 400, message: JSON.stringify({ message: `runlog: ${text}`, error: { type: "runlog_error", message: `runlog: ${text}` } }) });
+export const mistake = (text) =>
+  refusalFor({
+    status: 400,
+    message: JSON.stringify({
+      message: `runlog: ${text}`,
+      error: { type: "runlog_error", message: `runlog: ${text}` },
+    }),
+  });
 
 /**
  * tooLate returns the answer to a job of a queue whose run or step has ended. After an exception, the library would try again for
@@ -159,5 +197,7 @@ export function failRun(scope, code, message) {
 export function errorEventFor({ message, status = 502 }, format) {
   const found = [parsed(message)].flat()[0]?.error;
   const error = { type: "api_error", code: String(status), message, ...(typeof found === "object" && found) };
-  return format === gemini ? dataEvent({ error: { ...error, code: status } }) : namedEvent({ type: "error", sequence_number: 0, error });
+  return format === gemini
+    ? dataEvent({ error: { ...error, code: status } })
+    : namedEvent({ type: "error", sequence_number: 0, error });
 }

@@ -42,10 +42,18 @@ import { isObject } from "../json.js";
 export const objectsIn = (list) => (Array.isArray(list) ? list.filter(isObject) : []);
 
 /** textIn returns a text, or the texts of a list of parts. @param {unknown} content */
-export const textIn = (content) => (typeof content === "string" ? content : objectsIn(content).map(({ text }) => (typeof text === "string" ? text : "")).join(""));
+export const textIn = (content) =>
+  typeof content === "string"
+    ? content
+    : objectsIn(content)
+        .map(({ text }) => (typeof text === "string" ? text : ""))
+        .join("");
 
 /** sum adds the counts that a provider has reported. @param {...unknown} counts */
-export const sum = (...counts) => (counts.some(Number.isFinite) ? counts.reduce((/** @type {number} */ total, count) => total + (Number(count) || 0), 0) : undefined);
+export const sum = (...counts) =>
+  counts.some(Number.isFinite)
+    ? counts.reduce((/** @type {number} */ total, count) => total + (Number(count) || 0), 0)
+    : undefined;
 
 /**
  * outputOf returns the tokens of an answer. Some servers count reasoning only in the total.
@@ -53,7 +61,8 @@ export const sum = (...counts) => (counts.some(Number.isFinite) ? counts.reduce(
  * @param {number | undefined} output
  * @param {number | undefined} total
  */
-export const outputOf = (input, output, total) => (Number(total) > (sum(input, output) ?? Infinity) ? Number(total) - (input ?? 0) : output);
+export const outputOf = (input, output, total) =>
+  Number(total) > (sum(input, output) ?? Infinity) ? Number(total) - (input ?? 0) : output;
 
 /** emptyObject returns an object for members with any name, also `__proto__`. @returns {Json} */
 export const emptyObject = () => Object.create(null);

@@ -12,7 +12,8 @@ import { Cache } from "../platform/cache.js";
 const variable = /[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}|[0-9a-z]+/gi;
 
 /** A time of day, also with its ISO date, or the seconds or milliseconds since 1970. */
-const time = /\d{4}-\d\d-\d\d[T ](?=\d\d:)|\d\d?(?::\d\d){1,2}(?:\.\d+)?|(?<![\d.])[12]\d{9}(?:\d{3})?(?:\.\d+)?(?!\d)/g;
+const time =
+  /\d{4}-\d\d-\d\d[T ](?=\d\d:)|\d\d?(?::\d\d){1,2}(?:\.\d+)?|(?<![\d.])[12]\d{9}(?:\d{3})?(?:\.\d+)?(?!\d)/g;
 
 const blockChars = 8192;
 /**
@@ -47,7 +48,8 @@ function searchOnce(block) {
 
 /** @param {string} block @returns {Forms} */
 function search(block) {
-  const whole = escaped(block), timeless = block.replace(time, "");
+  const whole = escaped(block),
+    timeless = block.replace(time, "");
   const shape = escaped(block.replace(variable, (word) => (/\d/.test(word) ? "" : word)));
   return { shape, timeless: timeless === block ? whole : escaped(timeless), whole };
 }

@@ -12,13 +12,22 @@ export const frameworks = {
 function forAgents(items) {
   const names = new Map(items.filter(({ name }) => name).map(({ call_id, name }) => [call_id, name]));
   return items.map((item) => {
-    const { type, id, role, content, call_id: callId, summary, ...rest } = item, status = "completed";
-    if (role === "assistant") return { type: "message", id, role, status, ...rest, content: [content].flat().map(answerPartOf) };
+    const { type, id, role, content, call_id: callId, summary, ...rest } = item,
+      status = "completed";
+    if (role === "assistant")
+      return { type: "message", id, role, status, ...rest, content: [content].flat().map(answerPartOf) };
     if (role === "user") return { role, content: typeof content === "string" ? content : content.map(questionPartOf) };
     if (role) return { role: "system", content };
     if (type === "function_call") return { type, id, callId, ...rest };
-    if (type === "function_call_output") return { type: "function_call_result", callId, name: names.get(callId), status, ...rest };
-    if (type === "reasoning") return { type, id, content: objectsIn(summary).map(({ text }) => ({ type: "input_text", text })), providerData: { ...rest, content } };
+    if (type === "function_call_output")
+      return { type: "function_call_result", callId, name: names.get(callId), status, ...rest };
+    if (type === "reasoning")
+      return {
+        type,
+        id,
+        content: objectsIn(summary).map(({ text }) => ({ type: "input_text", text })),
+        providerData: { ...rest, content },
+      };
     return type === "compaction" ? item : { type: "unknown", id, providerData: item };
   });
 }
@@ -33,16 +42,36 @@ function answerPartOf(part) {
 /** @param {Json} part */
 function questionPartOf({ image_url, file_data, file_url, file_id, ...part }) {
   if (part.type === "input_image") return { ...part, image: image_url ?? { id: file_id } };
-  return part.type === "input_file" ? { ...part, file: file_data ?? (file_url ? { url: file_url } : { id: file_id }) } : part;
+  return part.type === "input_file"
+    ? { ...part, file: file_data ?? (file_url ? { url: file_url } : { id: file_id }) }
+    : part;
 }
 
 /** forMastra converts messages of Chat Completions to those of the AI SDK. @param {Json[]} messages */
 function forMastra(messages) {
-  const names = new Map(messages.flatMap(({ tool_calls }) => objectsIn(tool_calls)).map((call) => [call.id, call.function.name]));
+  const names = new Map(
+    messages.flatMap(({ tool_calls }) => objectsIn(tool_calls)).map((call) => [call.id, call.function.name]),
+  );
   return messages.map(({ role, content, tool_calls, tool_call_id: toolCallId }) => {
     if (role === "system" || role === "developer") return { role: "system", content };
-    if (role === "tool") return { role, content: [{ type: "tool-result", toolCallId, toolName: names.get(toolCallId), output: { type: "text", value: content } }] };
-    const calls = objectsIn(tool_calls).map(({ id, function: called }) => ({ type: "tool-call", toolCallId: id, toolName: called.name, input: JSON.parse(called.arguments || "{}") }));
+    if (role === "tool")
+      return {
+        role,
+        content: [
+          {
+            type: "tool-result",
+            toolCallId,
+            toolName: names.get(toolCallId),
+            output: { type: "text", value: content },
+          },
+        ],
+      };
+    const calls = objectsIn(tool_calls).map(({ id, function: called }) => ({
+      type: "tool-call",
+      toolCallId: id,
+      toolName: called.name,
+      input: JSON.parse(called.arguments || "{}"),
+    }));
     return { role, content: [...[content || []].flat().map(mastraPartOf), ...calls] };
   });
 }
@@ -53,5 +82,7 @@ function mastraPartOf(part) {
   const { text = "", image_url, file, input_audio } = part;
   if (image_url) return { type: "image", image: image_url.url, mediaType: /^data:([^;,]+)/.exec(image_url.url)?.[1] };
   if (input_audio) return { type: "file", data: input_audio.data, mediaType: `audio/${input_audio.format}` };
-  return file ? { type: "file", data: file.file_data ?? file.file_id, filename: file.filename, mediaType: "application/pdf" } : { type: "text", text };
+  return file
+    ? { type: "file", data: file.file_data ?? file.file_id, filename: file.filename, mediaType: "application/pdf" }
+    : { type: "text", text };
 }

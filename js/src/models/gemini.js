@@ -15,54 +15,92 @@ export const gemini = {
   accepts: (request) => "contents" in request,
   inputsOf: ({ contents }) => objectsIn([contents].flat()).flatMap(inputsIn),
   joiner: () => new ChunkJoiner(),
-  deltas: { grows: /^\.candidates\.content\.parts\.text$/, counts: /^\.(usageMetadata|createTime)$/, lanes: /^\.candidates\.index$/, says: /^\.candidates\.(?!safetyRatings)/ },
+  deltas: {
+    grows: /^\.candidates\.content\.parts\.text$/,
+    counts: /^\.(usageMetadata|createTime)$/,
+    lanes: /^\.candidates\.index$/,
+    says: /^\.candidates\.(?!safetyRatings)/,
+  },
   eventsOf: (stream) => stream.map(dataEvent),
   streamOf: ([response]) => chunksOf(response),
   bodyOf: ([response]) => response,
   isAnswer: (body) => "candidates" in body || "promptFeedback" in body || "usageMetadata" in body,
   piecesOf: ({ candidates }) => partsOf(candidates?.[0]).map(pieceOf),
   // Records of e089cd4c can have calls in pieces. These are not in the conversation.
-  callsOf: ({ candidates }) => partsOf(candidates?.[0]).flatMap(({ functionCall: call }) =>
-    (call?.name && !call.willContinue && !call.partialArgs ? [{ id: call.id, name: call.name, args: JSON.stringify(call.args ?? {}) }] : [])),
+  callsOf: ({ candidates }) =>
+    partsOf(candidates?.[0]).flatMap(({ functionCall: call }) =>
+      call?.name && !call.willContinue && !call.partialArgs
+        ? [{ id: call.id, name: call.name, args: JSON.stringify(call.args ?? {}) }]
+        : [],
+    ),
   usageOf({ modelVersion, usageMetadata: usage }) {
-    const input = sum(usage?.promptTokenCount, usage?.toolUsePromptTokenCount), total = usage?.totalTokenCount;
-    return [{
-      model: modelVersion, inputTokens: input, outputTokens: total ? total - (input ?? 0) : sum(usage?.candidatesTokenCount, usage?.thoughtsTokenCount), totalTokens: total,
-      reasoningTokens: usage?.thoughtsTokenCount, cachedInputTokens: usage?.cachedContentTokenCount,
-    }];
+    const input = sum(usage?.promptTokenCount, usage?.toolUsePromptTokenCount),
+      total = usage?.totalTokenCount;
+    return [
+      {
+        model: modelVersion,
+        inputTokens: input,
+        outputTokens: total ? total - (input ?? 0) : sum(usage?.candidatesTokenCount, usage?.thoughtsTokenCount),
+        totalTokens: total,
+        reasoningTokens: usage?.thoughtsTokenCount,
+        cachedInputTokens: usage?.cachedContentTokenCount,
+      },
+    ];
   },
 };
 
 /** @param {Json} content @returns {import("./format.js").Input[]} */
 function inputsIn({ role, parts }) {
-  if (role === "model") return [{ calls: objectsIn(parts).flatMap((part) => part.functionCall ?? part.function_call ?? []) }];
-  const results = objectsIn(parts).flatMap((part) => part.functionResponse ?? part.function_response ?? []).map(resultOf);
+  if (role === "model")
+    return [{ calls: objectsIn(parts).flatMap((part) => part.functionCall ?? part.function_call ?? []) }];
+  const results = objectsIn(parts)
+    .flatMap((part) => part.functionResponse ?? part.function_response ?? [])
+    .map(resultOf);
   return results.length > 0 ? results : [{ asks: textIn([parts].flat()) }];
 }
 
 /** By Google's convention, a response has its value in `output` or `result`, and a failure in `error`. @param {Json} result */
 function resultOf({ id, name, response, parts }) {
-  const value = (Object.keys(response ?? {}).length === 1 ? (response.output ?? response.result) : undefined) ?? response ?? null;
-  return { id, name, content: [typeof value === "string" ? value : JSON.stringify(value), ...objectsIn(parts)], failed: Boolean(response?.error) };
+  const value =
+    (Object.keys(response ?? {}).length === 1 ? (response.output ?? response.result) : undefined) ?? response ?? null;
+  return {
+    id,
+    name,
+    content: [typeof value === "string" ? value : JSON.stringify(value), ...objectsIn(parts)],
+    failed: Boolean(response?.error),
+  };
 }
 
 /** @param {Json | undefined} candidate */
 const partsOf = (candidate) => objectsIn(candidate?.content?.parts);
 
 /** @param {Json} part @returns {Piece} */
-const pieceOf = (part) => ({ kind: isBuiltInPart(part) ? "TOOL" : part.thought ? "REASONING" : "TEXT", text: part.text });
+const pieceOf = (part) => ({
+  kind: isBuiltInPart(part) ? "TOOL" : part.thought ? "REASONING" : "TEXT",
+  text: part.text,
+});
 
 /** chunksOf gives each part before the calls a chunk of its own, because Google's SDK can hide a chunk that has a call. @param {Json} response */
 function chunksOf(response) {
   if (response.candidates?.length !== 1 || partsOf(response.candidates[0]).length < 2) return [response];
-  const [candidate] = response.candidates, { content, index } = candidate, parts = partsOf(candidate);
+  const [candidate] = response.candidates,
+    { content, index } = candidate,
+    parts = partsOf(candidate);
   const last = parts.findIndex((part, at) => part.functionCall || at === parts.length - 1);
-  const early = parts.slice(0, last).map((part) => ({ ...response, candidates: [{ content: { ...content, parts: [part] }, index }], usageMetadata: undefined }));
+  const early = parts
+    .slice(0, last)
+    .map((part) => ({
+      ...response,
+      candidates: [{ content: { ...content, parts: [part] }, index }],
+      usageMetadata: undefined,
+    }));
   return [...early, { ...response, candidates: [{ ...candidate, content: { ...content, parts: parts.slice(last) } }] }];
 }
 
 /** A part with a signature must stay as it is. @param {Json | undefined} part @returns {part is Json} */
-const isPlainText = (part) => typeof part?.text === "string" && Object.keys(part).every((name) => name === "text" || name === "thought" || part[name] === null);
+const isPlainText = (part) =>
+  typeof part?.text === "string" &&
+  Object.keys(part).every((name) => name === "text" || name === "thought" || part[name] === null);
 
 class ChunkJoiner {
   #head = emptyObject();
@@ -73,7 +111,11 @@ class ChunkJoiner {
   add({ candidates, ...head }) {
     overlay(this.#head, head);
     return objectsIn(candidates).flatMap((next) => {
-      const index = next.index ?? 0, { candidate, parts } = this.#candidates.get(index) ?? { candidate: emptyObject(), parts: /** @type {Json[]} */ ([]) };
+      const index = next.index ?? 0,
+        { candidate, parts } = this.#candidates.get(index) ?? {
+          candidate: emptyObject(),
+          parts: /** @type {Json[]} */ ([]),
+        };
       this.#candidates.set(index, { candidate, parts });
       for (const part of partsOf(next)) {
         const last = parts.at(-1);
@@ -81,8 +123,14 @@ class ChunkJoiner {
         else if (part.functionCall) addCall(parts, part);
         else parts.push({ ...part });
       }
-      const longer = continued.filter((name) => candidate[name] && next[name]).map((name) => [name, withLists(candidate[name], next[name])]);
-      overlay(candidate, { ...next, ...Object.fromEntries(longer), ...(next.content && { content: { ...candidate.content, ...next.content, ...(parts.length > 0 && { parts }) } }) });
+      const longer = continued
+        .filter((name) => candidate[name] && next[name])
+        .map((name) => [name, withLists(candidate[name], next[name])]);
+      overlay(candidate, {
+        ...next,
+        ...Object.fromEntries(longer),
+        ...(next.content && { content: { ...candidate.content, ...next.content, ...(parts.length > 0 && { parts }) } }),
+      });
       return index === 0 ? partsOf(next).map(pieceOf) : [];
     });
   }
@@ -94,7 +142,10 @@ class ChunkJoiner {
 
   isComplete() {
     const all = [...this.#candidates.values()];
-    return Boolean(this.#head.promptFeedback?.blockReason) || (all.length > 0 && all.every(({ candidate }) => candidate.finishReason));
+    return (
+      Boolean(this.#head.promptFeedback?.blockReason) ||
+      (all.length > 0 && all.every(({ candidate }) => candidate.finishReason))
+    );
   }
 }
 
@@ -106,10 +157,17 @@ class ChunkJoiner {
 function addCall(parts, { functionCall: { partialArgs, ...given }, ...rest }) {
   delete given.willContinue;
   if (given.name) parts.push({ functionCall: given });
-  const { functionCall: call } = Object.assign(parts.findLast(({ functionCall }) => functionCall) ?? { functionCall: {} }, rest);
+  const { functionCall: call } = Object.assign(
+    parts.findLast(({ functionCall }) => functionCall) ?? { functionCall: {} },
+    rest,
+  );
   for (const { jsonPath, stringValue, numberValue, boolValue } of objectsIn(partialArgs)) {
-    const path = [...jsonPath.matchAll(/\.([^.[]+)|\[(\d+)]|\[['"](.*?)['"]]/g)].map(([, name, index, quoted]) => name ?? quoted ?? Number(index));
-    call.args = withValue(call.args, path, (before) => (typeof stringValue === "string" ? (before ?? "") + stringValue : (numberValue ?? boolValue ?? before ?? null)));
+    const path = [...jsonPath.matchAll(/\.([^.[]+)|\[(\d+)]|\[['"](.*?)['"]]/g)].map(
+      ([, name, index, quoted]) => name ?? quoted ?? Number(index),
+    );
+    call.args = withValue(call.args, path, (before) =>
+      typeof stringValue === "string" ? (before ?? "") + stringValue : (numberValue ?? boolValue ?? before ?? null),
+    );
   }
 }
 
@@ -117,7 +175,9 @@ function addCall(parts, { functionCall: { partialArgs, ...given }, ...rest }) {
 function withValue(holder, [key, ...rest], change) {
   if (key === undefined) return change(holder);
   const value = withValue(holder && Object.hasOwn(holder, key) ? holder[key] : undefined, rest, change);
-  return typeof key === "number" ? [...(holder ?? []).slice(0, key), value, ...(holder ?? []).slice(key + 1)] : { ...holder, [key]: value };
+  return typeof key === "number"
+    ? [...(holder ?? []).slice(0, key), value, ...(holder ?? []).slice(key + 1)]
+    : { ...holder, [key]: value };
 }
 
 /**
@@ -127,5 +187,10 @@ function withValue(holder, [key, ...rest], change) {
  */
 const withLists = (before, next) => ({
   ...before,
-  ...Object.fromEntries(Object.entries(next).map(([name, value]) => [name, Array.isArray(before[name]) ? before[name].concat(value) : value])),
+  ...Object.fromEntries(
+    Object.entries(next).map(([name, value]) => [
+      name,
+      Array.isArray(before[name]) ? before[name].concat(value) : value,
+    ]),
+  ),
 });

@@ -13,28 +13,46 @@ import { expectThinking, hasThinking, isAsSigned, withoutThinking } from "./thin
 /** @import { Json, Steps } from "../types.js" */
 
 /** The limits of the cluster's export. */
-const minChars = 1000, mostChars = 10_000_000;
+const minChars = 1000,
+  mostChars = 10_000_000;
 
 /** The members of a request for the messages and the instructions. @type {Record<string, string[]>} */
-const members = { openai: ["messages"], responses: ["input"], anthropic: ["messages", "system"], gemini: ["contents", "systemInstruction"] };
+const members = {
+  openai: ["messages"],
+  responses: ["input"],
+  anthropic: ["messages", "system"],
+  gemini: ["contents", "systemInstruction"],
+};
 
 /** @type {typeof import("../../models.js").historyFor} */
 export async function historyFor(run, api, options) {
-  if (Object.hasOwn(frameworks, api)) return frameworks[api].convert(await historyFor(run, /** @type {any} */ (frameworks[api].api), options));
-  const scope = scopeOf(run), { maxChars = mostChars, thinking, model } = checkOptions("historyFor", options);
-  if (!Object.hasOwn(members, api)) throw wrong("the second argument of historyFor", '"openai", "responses", "anthropic", "gemini", "openai-agents" or "mastra"', api);
-  if (!Number.isInteger(maxChars) || maxChars < minChars || maxChars > mostChars) throw wrong("maxChars", `a whole number from ${minChars} to ${mostChars}`, maxChars);
-  if (model !== undefined && (typeof model !== "string" || model === "")) throw wrong("model", "the name of a model", model);
+  if (Object.hasOwn(frameworks, api))
+    return frameworks[api].convert(await historyFor(run, /** @type {any} */ (frameworks[api].api), options));
+  const scope = scopeOf(run),
+    { maxChars = mostChars, thinking, model } = checkOptions("historyFor", options);
+  if (!Object.hasOwn(members, api))
+    throw wrong(
+      "the second argument of historyFor",
+      '"openai", "responses", "anthropic", "gemini", "openai-agents" or "mastra"',
+      api,
+    );
+  if (!Number.isInteger(maxChars) || maxChars < minChars || maxChars > mostChars)
+    throw wrong("maxChars", `a whole number from ${minChars} to ${mostChars}`, maxChars);
+  if (model !== undefined && (typeof model !== "string" || model === ""))
+    throw wrong("model", "the name of a model", model);
   const withThinking = flagOf("thinking", thinking ?? true) ?? false;
   await scope.ready();
-  const steps = /** @type {Steps} */ (/** @type {any} */ (run)[stepsMember]), end = await settleCalls(steps, scope);
-  const conversation = await steps.keep(() => conversationOf(steps)), query = { format: api, maxChars, model, resultsHead: end?.runId, resultsAt: end?.at };
+  const steps = /** @type {Steps} */ (/** @type {any} */ (run)[stepsMember]),
+    end = await settleCalls(steps, scope);
+  const conversation = await steps.keep(() => conversationOf(steps)),
+    query = { format: api, maxChars, model, resultsHead: end?.runId, resultsAt: end?.at };
   const prompt = await steps.keep(() => asBegun(steps, query, conversation));
   if (prompt.omitted > 0 && prompt.messages.every(({ role }) => role === "system" || role === "developer")) {
     throw wrong("maxChars", "large enough for the newest message", maxChars);
   }
   if (api === "anthropic" && hasThinking(prompt.messages)) {
-    if (withThinking && (await isAsSigned(prompt.messages, conversation))) expectThinking(steps, prompt.messages, conversation);
+    if (withThinking && (await isAsSigned(prompt.messages, conversation)))
+      expectThinking(steps, prompt.messages, conversation);
     else prompt.messages = withoutThinking(prompt.messages);
   }
   const [list, instructions] = members[api];
@@ -50,7 +68,8 @@ export async function historyFor(run, api, options) {
  */
 async function asBegun(steps, query, conversation) {
   const prompt = await withoutRejected(steps, query, conversation);
-  const canDiffer = query.format === "responses" && steps.past.records.length > 0 && prompt.messages.flatMap(filesOf).length > 0;
+  const canDiffer =
+    query.format === "responses" && steps.past.records.length > 0 && prompt.messages.flatMap(filesOf).length > 0;
   if (!canDiffer || (await wasAsked(steps, responses, { input: prompt.messages }))) return prompt;
   const older = await withoutRejected(steps, { ...query, allFiles: false }, conversation);
   return (await wasAsked(steps, responses, { input: older.messages })) ? older : prompt;
@@ -68,12 +87,18 @@ async function withoutRejected(steps, query, conversation) {
   const shown = conversation.map((message) => (prompt.pictures.includes(message.id) ? asAttachment(message) : message));
   const rejected = await steps.rejected(shown, query.model);
   if (rejected.size === 0) return prompt;
-  const places = shown.flatMap(({ id, content }) => [content].flat().flatMap((part, at) => (rejected.has(part) ? [placeOf(id, at)] : [])));
+  const places = shown.flatMap(({ id, content }) =>
+    [content].flat().flatMap((part, at) => (rejected.has(part) ? [placeOf(id, at)] : [])),
+  );
   return steps.prompt({ ...query, leftOut: (await Promise.all(places)).join() }, conversation);
 }
 
 /** asAttachment returns the activity with a model's picture as the prompt shows it. @param {Json} activity @returns {Json} */
-const asAttachment = ({ id, content }) => ({ id, role: "user", content: [{ type: "image", source: { type: "data", value: content?.url } }] });
+const asAttachment = ({ id, content }) => ({
+  id,
+  role: "user",
+  content: [{ type: "image", source: { type: "data", value: content?.url } }],
+});
 
 /** placeOf names a part of a message for the node. @param {string | undefined} id @param {number} at */
 const placeOf = async (id, at) => `${(await digest(id ?? "")).slice(0, 8)}.${at}`;

@@ -10,7 +10,17 @@ import { anthropic } from "./anthropic.js";
 import { backgroundsOf, isUnfinished } from "./background.js";
 import { earlierCallsOf } from "./earlier-calls.js";
 import { builtInResults, emitExtras, finishExtras } from "./extra-events.js";
-import { ModelError, abortedCode, brokeOffCode, errorEventFor, refusalFor, refusalOf, requestIdHeaders, tooLate, unanswered } from "./failure.js";
+import {
+  ModelError,
+  abortedCode,
+  brokeOffCode,
+  errorEventFor,
+  refusalFor,
+  refusalOf,
+  requestIdHeaders,
+  tooLate,
+  unanswered,
+} from "./failure.js";
 import { digestsOf, namesIn } from "./names.js";
 import { pairingOf, positionOf } from "./pairing.js";
 import { withoutKeys } from "./request.js";
@@ -77,20 +87,39 @@ export class ModelCall {
     const unfollow = abortWith(shared(this.#request.signal), this.#unwanted);
     return new Promise((respond, reject) => {
       this.#respond = respond;
-      this.#step().then((answer) => this.#deliver(this.#own ?? answer), (error) => this.#fail(error))
-        .catch((error) => (this.#stream ? this.#stream.error(error) : reject(error))).finally(unfollow);
+      this.#step()
+        .then(
+          (answer) => this.#deliver(this.#own ?? answer),
+          (error) => this.#fail(error),
+        )
+        .catch((error) => (this.#stream ? this.#stream.error(error) : reject(error)))
+        .finally(unfollow);
     });
   }
 
   /** @returns {Promise<Answer>} */
   async #step() {
-    const scope = this.#scope, { format, body, streams } = this.#request, { attempts, delayMs } = this.#settings;
+    const scope = this.#scope,
+      { format, body, streams } = this.#request,
+      { attempts, delayMs } = this.#settings;
     const results = resultsIn(format.inputsOf(body));
-    closeCalls(scope, results.map(({ id }) => id));
-    const [own, position, setup] = await Promise.all([digestsOf(this.#request), positionOf(results), format === anthropic ? setupIn(scope, body) : undefined, scope.ready()]);
+    closeCalls(
+      scope,
+      results.map(({ id }) => id),
+    );
+    const [own, position, setup] = await Promise.all([
+      digestsOf(this.#request),
+      positionOf(results),
+      format === anthropic ? setupIn(scope, body) : undefined,
+      scope.ready(),
+    ]);
     this.#setup = setup;
     this.#position = position;
-    const retry = { attempts, delayMs, when: (/** @type {unknown} */ error) => error instanceof ModelError && error.transient };
+    const retry = {
+      attempts,
+      delayMs,
+      when: (/** @type {unknown} */ error) => error instanceof ModelError && error.transient,
+    };
     await this.#storeResults(results);
     const letGo = scope.keepRun();
     return namesIn(scope).start(own, (name) => {
@@ -98,37 +127,66 @@ export class ModelCall {
       this.#tookMs = scope.past.recordOf(scope.nextName(name))?.tookMs ?? 0;
       letGo();
       return new Promise((resolve, reject) => {
-        const onAbandoned = () => this.#isJob && reject(new Error("runlog: the step or the agent around this request has ended"));
-        scope.step(name, (attempt) => this.#ask(attempt), { retry, streams, recall: withTexts, hurriesWith: this.#unwanted.signal, onAbandoned }).then(resolve, reject);
+        const onAbandoned = () =>
+          this.#isJob && reject(new Error("runlog: the step or the agent around this request has ended"));
+        scope
+          .step(name, (attempt) => this.#ask(attempt), {
+            retry,
+            streams,
+            recall: withTexts,
+            hurriesWith: this.#unwanted.signal,
+            onAbandoned,
+          })
+          .then(resolve, reject);
       });
     });
   }
 
   /** @param {import("./results.js").SentResult[]} results of the request */
   async #storeResults(results) {
-    const scope = this.#scope, pairing = pairingOf(this.#steps);
+    const scope = this.#scope,
+      pairing = pairingOf(this.#steps);
     if (results.length === 0 || scope.isStopped || this.#steps.isClosed) return;
     if (isInTool(scope)) return; // a tool that passes the conversation on must make up results for the open calls
-    const storing = pairing.storeResults(scope, results, { position: this.#position, isSilent: this.#isSilent }).finally(scope.keepRun());
+    const storing = pairing
+      .storeResults(scope, results, { position: this.#position, isSilent: this.#isSilent })
+      .finally(scope.keepRun());
     void this.#steps.track(storing); // the agent need not await its request
     closeCalls(scope, await storing);
   }
 
   /** @param {Attempt} attempt */
   async #ask(attempt) {
-    const request = this.#request, { timeoutMs } = this.#settings, stop = new AbortController();
+    const request = this.#request,
+      { timeoutMs } = this.#settings,
+      stop = new AbortController();
     const unfollow = [attempt.step.signal, this.#unwanted.signal].map((signal) => abortWith(signal, stop));
-    const timer = timeoutMs && setTimeout(() => stop.abort(unanswered(`the model has not answered within ${timeoutMs} ms`, 504)), Math.min(timeoutMs, longestTimerMs));
+    const timer =
+      timeoutMs &&
+      setTimeout(
+        () => stop.abort(unanswered(`the model has not answered within ${timeoutMs} ms`, 504)),
+        Math.min(timeoutMs, longestTimerMs),
+      );
     for (const result of await builtInResults(this.#steps, request.body)) this.#steps.stream(result); // the log drops one that it has
-    if (!request.retrieves) attempt.mark = await markOf(request.body.messages ?? request.body.input ?? request.body.contents, request.model, this.#steps.expectedModels);
+    if (!request.retrieves)
+      attempt.mark = await markOf(
+        request.body.messages ?? request.body.input ?? request.body.contents,
+        request.model,
+        this.#steps.expectedModels,
+      );
     try {
-      if (this.#settings.storeInstructions && !request.retrieves) await attempt.storeInstructions({ model: request.model, ...request.body });
+      if (this.#settings.storeInstructions && !request.retrieves)
+        await attempt.storeInstructions({ model: request.model, ...request.body });
       stop.signal.throwIfAborted();
       const response = await this.#send(stop.signal);
       if (!response.ok) throw await refusalOf(response);
       if (isEventStream(request, response)) this.#open(keptHeaders(response));
-      const answer = await (request.retrieves ? this.#retrieve(attempt, response, request.retrieves) : this.#read(attempt, response));
-      this.#own = JSON.parse(JSON.stringify({ ...answer, headers: this.#head ?? answer.headers, signedWith: this.#setup, ...attempt.mark }));
+      const answer = await (request.retrieves
+        ? this.#retrieve(attempt, response, request.retrieves)
+        : this.#read(attempt, response));
+      this.#own = JSON.parse(
+        JSON.stringify({ ...answer, headers: this.#head ?? answer.headers, signedWith: this.#setup, ...attempt.mark }),
+      );
       return attempt.fitted(/** @type {Answer} */ (this.#own));
     } catch (error) {
       throw this.#failureFor(stop.signal.aborted ? stop.signal.reason : error);
@@ -140,20 +198,42 @@ export class ModelCall {
 
   /** read puts an answer into the conversation. @param {Attempt} attempt @param {Response} response */
   async #read(attempt, response) {
-    const request = this.#request, steps = this.#steps, { model } = request, speaker = this.#isSilent ? undefined : new Speaker(attempt);
-    const answer = await readAnswer(request, response, attempt.step, speaker, speaker && pairingOf(steps).unanswered, () => earlierCallsOf(steps));
+    const request = this.#request,
+      steps = this.#steps,
+      { model } = request,
+      speaker = this.#isSilent ? undefined : new Speaker(attempt);
+    const answer = await readAnswer(
+      request,
+      response,
+      attempt.step,
+      speaker,
+      speaker && pairingOf(steps).unanswered,
+      () => earlierCallsOf(steps),
+    );
     if (this.#stream && !answer.frames) throw new Error("the answer is no stream, unlike that of an earlier attempt");
-    const body = bodyOf(request, answer), calls = callsIn(request, answer);
+    const body = bodyOf(request, answer),
+      calls = callsIn(request, answer);
     if (isUnfinished(request, answer.body)) {
       const background = { id: body.id, model, isSilent: this.#isSilent };
       backgroundsOf(steps).set(body.id, background);
       return { ...answer, background };
     }
     if (!speaker) return answer;
-    const extras = emitExtras({ steps, attempt, speaker }, request, body, calls.map(({ id }) => id));
+    const extras = emitExtras(
+      { steps, attempt, speaker },
+      request,
+      body,
+      calls.map(({ id }) => id),
+    );
     speaker.call(calls);
     if (request.format === anthropic) speaker.sign(await signedIn(this.#scope, request.body, body));
-    return { ...answer, ...extras, model, messageId: attempt.id, askedAt: calls.length > 0 ? this.#position : undefined };
+    return {
+      ...answer,
+      ...extras,
+      model,
+      messageId: attempt.id,
+      askedAt: calls.length > 0 ? this.#position : undefined,
+    };
   }
 
   /**
@@ -163,8 +243,10 @@ export class ModelCall {
    * @param {import("./background.js").Background} background
    */
   async #retrieve(attempt, response, background) {
-    const goesOn = !isEventStream(this.#request, response) && isUnfinished(this.#request, await response.clone().json());
-    if (goesOn || background.hasEnded) return readAnswer(this.#request, response, { key: attempt.step.key, usage: () => {} });
+    const goesOn =
+      !isEventStream(this.#request, response) && isUnfinished(this.#request, await response.clone().json());
+    if (goesOn || background.hasEnded)
+      return readAnswer(this.#request, response, { key: attempt.step.key, usage: () => {} });
     background.hasEnded = true;
     try {
       return { ...(await this.#read(attempt, response)), background };
@@ -177,10 +259,16 @@ export class ModelCall {
   /** failureFor returns what the record keeps of an error. @param {any} error */
   #failureFor(error) {
     if (this.#unwanted.signal.aborted) {
-      return Object.assign(new ModelError("the library has aborted the request", { status: this.#stream && 200, transient: false }), { code: abortedCode });
+      return Object.assign(
+        new ModelError("the library has aborted the request", { status: this.#stream && 200, transient: false }),
+        { code: abortedCode },
+      );
     }
-    const reasons = [error, error?.cause?.errors?.[0] ?? error?.cause].flatMap((link) => (link ? [link.message || textOf(link)] : []));
-    const failure = error instanceof ModelError ? error : unanswered(`no whole answer from the model: ${reasons.join(": ")}`);
+    const reasons = [error, error?.cause?.errors?.[0] ?? error?.cause].flatMap((link) =>
+      link ? [link.message || textOf(link)] : [],
+    );
+    const failure =
+      error instanceof ModelError ? error : unanswered(`no whole answer from the model: ${reasons.join(": ")}`);
     failure.message = withoutKeys(failure.message, this.#request);
     return Object.assign(failure, this.#head && { code: brokeOffCode, requestId: Object.values(this.#head)[0] });
   }
@@ -188,10 +276,16 @@ export class ModelCall {
   /** @param {Answer} answer */
   async #deliver(answer) {
     const isNews = answer.background ? answer.background.hasEnded : !this.#request.retrieves;
-    const calls = (isNews ? callsIn(this.#request, answer) : []).map((call) => ({ ...call, args: parsed(call.args), isSilent: this.#isSilent }));
-    if (isNews) pairingOf(this.#steps).expect(this.#request, answer, { askedAt: this.#position, isReplayed: !this.#own });
+    const calls = (isNews ? callsIn(this.#request, answer) : []).map((call) => ({
+      ...call,
+      args: parsed(call.args),
+      isSilent: this.#isSilent,
+    }));
+    if (isNews)
+      pairingOf(this.#steps).expect(this.#request, answer, { askedAt: this.#position, isReplayed: !this.#own });
     const body = await this.#prepare(answer, calls).finally(this.#scope.keepRun());
-    if (this.#setup) continueThread(this.#scope, this.#request.body, bodyOf(this.#request, answer), answer.signedWith ?? this.#setup);
+    if (this.#setup)
+      continueThread(this.#scope, this.#request.body, bodyOf(this.#request, answer), answer.signedWith ?? this.#setup);
     if (answer.signedWith !== this.#setup) expectStale(this.#steps, bodyOf(this.#request, answer));
     if ("events" in body) return this.#write(body.events, answer.headers);
     this.#respond(new Response(body.json, { headers: { ...answer.headers, "content-type": "application/json" } }));
@@ -208,13 +302,18 @@ export class ModelCall {
   /** fail gives the library the failure as it is stored. Other errors say that the run has stopped. @param {unknown} error */
   async #fail(error) {
     if (!(error instanceof StepFailed)) {
-      if (this.#isJob && !this.#stream && (this.#scope.isStopped || this.#scope.ended)) return this.#respond(await tooLate(this.#scope));
+      if (this.#isJob && !this.#stream && (this.#scope.isStopped || this.#scope.ended))
+        return this.#respond(await tooLate(this.#scope));
       throw error;
     }
     const cause = /** @type {Cause} */ (error.cause);
-    const failure = cause.name === "ModelError" ? cause : Object.assign(unanswered(error.message, 500), this.#request.streams && { code: brokeOffCode });
+    const failure =
+      cause.name === "ModelError"
+        ? cause
+        : Object.assign(unanswered(error.message, 500), this.#request.streams && { code: brokeOffCode });
     if (failure.code === abortedCode) return this.#abortAsBefore(failure.status === 200);
-    if (failure.code === brokeOffCode) return this.#write([errorEventFor(failure, this.#request.format)], requestIdHeaders(failure));
+    if (failure.code === brokeOffCode)
+      return this.#write([errorEventFor(failure, this.#request.format)], requestIdHeaders(failure));
     this.#respond(refusalFor(failure));
   }
 
@@ -224,13 +323,16 @@ export class ModelCall {
    * @param {boolean} hadHead
    */
   async #abortAsBefore(hadHead) {
-    const scope = this.#scope, { signal } = this.#unwanted;
+    const scope = this.#scope,
+      { signal } = this.#unwanted;
     if (hadHead) this.#open();
     if (hadHead || scope.past.attemptsOf(scope.nextName(this.#name)) === 0) {
       const unfollow = abortWith(scope.signal, this.#unwanted);
       await pause(this.#tookMs + abortGraceMs, signal).finally(unfollow);
     }
-    throw signal.aborted ? signal.reason : new DOMException("The request was aborted on an earlier host.", "AbortError");
+    throw signal.aborted
+      ? signal.reason
+      : new DOMException("The request was aborted on an earlier host.", "AbortError");
   }
 
   /** open gives the library the head of a stream. @param {Record<string, string>} [headers] */

@@ -23,7 +23,10 @@ import { formsOf } from "./forms.js";
  * 3. the request without its times
  * 4. the whole request
  */
-const byQuestion = 1, byWords = 2, byAllButTimes = 3, exactly = 4;
+const byQuestion = 1,
+  byWords = 2,
+  byAllButTimes = 3,
+  exactly = 4;
 
 /** How long the first changed request of a scope leaves a stored answer to a parallel call that fits it better. */
 const patienceMs = 500;
@@ -38,8 +41,15 @@ const shortWith = async (parts, form) => (await digest(`${JSON.stringify(parts).
 
 /** questionOf returns the first digest. @param {Pick<ModelRequest, "format" | "body" | "streams">} request */
 function questionOf({ format, body, streams }) {
-  const inputs = format.inputsOf(body).filter((input) => !("calls" in input)), asked = inputs.findLastIndex((input) => "asks" in input);
-  return short(format.name, streams, inputs[asked], inputs.length - 1 - asked, body.previous_response_id ?? body.thread?.previous_message_id);
+  const inputs = format.inputsOf(body).filter((input) => !("calls" in input)),
+    asked = inputs.findLastIndex((input) => "asks" in input);
+  return short(
+    format.name,
+    streams,
+    inputs[asked],
+    inputs.length - 1 - asked,
+    body.previous_response_id ?? body.thread?.previous_message_id,
+  );
 }
 
 /**
@@ -50,12 +60,15 @@ function questionOf({ format, body, streams }) {
  */
 export async function wasAsked({ past }, format, body) {
   const questions = await Promise.all([true, false].map((streams) => questionOf({ format, body, streams })));
-  return past.records.some(({ begin, step }) => questions.some((question) => `/${step ?? begin}`.includes(`/model:${question}:`)));
+  return past.records.some(({ begin, step }) =>
+    questions.some((question) => `/${step ?? begin}`.includes(`/model:${question}:`)),
+  );
 }
 
 /** @param {ModelRequest} request @returns {Promise<Digests>} */
 export function digestsOf({ format, url, body, text, streams }) {
-  const { shape, timeless, whole } = formsOf(text), exact = shortWith([url.host], whole);
+  const { shape, timeless, whole } = formsOf(text),
+    exact = shortWith([url.host], whole);
   return Promise.all([
     questionOf({ format, body, streams }),
     shortWith([url.pathname, body.model], shape),
@@ -77,7 +90,8 @@ const fit = (a, b) => [...a, "end"].findIndex((one, at) => one !== b[at]);
  * earlierAnswers returns the answers that earlier hosts have stored, also inside steps that this host skips.
  * @type {(steps: import("../types.js").Steps) => import("./answer.js").Answer[]}
  */
-export const earlierAnswers = ({ past }) => past.records.filter(({ step = "", value }) => isModelCall(step) && value).map(({ value }) => unwrapped(value));
+export const earlierAnswers = ({ past }) =>
+  past.records.filter(({ step = "", value }) => isModelCall(step) && value).map(({ value }) => unwrapped(value));
 
 /** namesIn returns the names of a scope that is ready. */
 export const namesIn = perObject((/** @type {Scope} */ scope) => new Names(scope));
@@ -111,7 +125,14 @@ class Names {
       if (!isModelCall(numbered)) continue;
       const [name, number] = numbered.slice(scope.prefix.length).split("#");
       const [, question, shape, timeless, whole = timeless] = name.split(":");
-      const call = calls.get(numbered) ?? { name, step: numbered, digests: [question, shape, timeless, whole], number: Number(number), began: place, ended: Infinity };
+      const call = calls.get(numbered) ?? {
+        name,
+        step: numbered,
+        digests: [question, shape, timeless, whole],
+        number: Number(number),
+        began: place,
+        ended: Infinity,
+      };
       calls.set(numbered, step === undefined ? call : { ...call, ended: place, retried });
     }
     this.#recorded = [...calls.values()];
@@ -129,7 +150,9 @@ class Names {
     if (best === exactly) return step(nameOf(own));
     if (best > 0) {
       this.#undecided.add(own);
-      await (this.#hasChanged ? pause(momentMs) : (this.#patience ??= pause(patienceMs).then(() => void (this.#patience = undefined))));
+      await (this.#hasChanged
+        ? pause(momentMs)
+        : (this.#patience ??= pause(patienceMs).then(() => void (this.#patience = undefined))));
       for (let turn = byAllButTimes; turn > this.#candidates(own).best; turn--) await pause(momentMs); // those that fit better choose first
       this.#undecided.delete(own);
     }
@@ -138,12 +161,19 @@ class Names {
 
   /** @param {Digests} own */
   #closestTo(own) {
-    const { best, calls: [first, ...others] } = this.#candidates(own);
+    const {
+      best,
+      calls: [first, ...others],
+    } = this.#candidates(own);
     this.#checkLent(own, best);
     if (!first) return nameOf(own);
     // A call without an outcome is sent again, so it gives nobody a wrong answer.
-    const wasParallel = others.some(({ name, began, ended }) => name !== first.name && began < first.ended && Math.min(ended, first.ended) < Infinity);
-    const isParallel = first.ended < Infinity && [...this.#undecided].some((other) => fit(other, own) >= best && fit(other, own) < exactly);
+    const wasParallel = others.some(
+      ({ name, began, ended }) => name !== first.name && began < first.ended && Math.min(ended, first.ended) < Infinity,
+    );
+    const isParallel =
+      first.ended < Infinity &&
+      [...this.#undecided].some((other) => fit(other, own) >= best && fit(other, own) < exactly);
     if (wasParallel || isParallel) {
       if (this.#spare.has(first.step)) return nameOf(own);
       throw this.#diverge(own);
@@ -161,17 +191,26 @@ class Names {
    */
   #checkLent(own, best) {
     for (const { taker, owner } of this.#lent) {
-      const right = fit(taker, owner), likeness = fit(own, taker), isRival = best <= right && likeness >= right;
+      const right = fit(taker, owner),
+        likeness = fit(own, taker),
+        isRival = best <= right && likeness >= right;
       if (fit(own, owner) > right || (isRival && likeness < byAllButTimes)) throw this.#diverge(own);
       if (isRival && likeness === byAllButTimes) {
-        warnOnce("several requests to a model differ only in their times, so a new host has given them the stored answers in their order. If that order can change, put each into a step with its own name");
+        warnOnce(
+          "several requests to a model differ only in their times, so a new host has given them the stored answers in their order. If that order can change, put each into a step with its own name",
+        );
       }
     }
   }
 
   /** candidates returns the calls that fit a request best, among those that this host has not made yet. @param {Digests} own */
   #candidates(own) {
-    const open = this.#recorded.filter((call) => call.digests[0] === own[0] && call.number > this.#scope.countOf(call.name) && fit(own, call.digests) >= this.#leastFit(call));
+    const open = this.#recorded.filter(
+      (call) =>
+        call.digests[0] === own[0] &&
+        call.number > this.#scope.countOf(call.name) &&
+        fit(own, call.digests) >= this.#leastFit(call),
+    );
     const best = open.reduce((most, { digests }) => Math.max(most, fit(own, digests)), 0);
     return { best, calls: open.filter(({ digests }) => fit(own, digests) === best) };
   }
@@ -185,7 +224,11 @@ class Names {
 
   /** @param {Digests} own */
   #diverge(own) {
-    return failRun(this.#scope, "steps_diverged", "Several calls of a model have the same last user message, and their prompts have changed since an earlier host sent them. " +
-      `This host cannot tell which answer belongs to ${this.#scope.prefix}${nameOf(own)}. Put each call or branch into a step with its own name.`);
+    return failRun(
+      this.#scope,
+      "steps_diverged",
+      "Several calls of a model have the same last user message, and their prompts have changed since an earlier host sent them. " +
+        `This host cannot tell which answer belongs to ${this.#scope.prefix}${nameOf(own)}. Put each call or branch into a step with its own name.`,
+    );
   }
 }

@@ -38,7 +38,8 @@ const madeUp = "It may have taken effect all the same: check before making it ag
 export const durableNames = new Set();
 
 /** positionOf returns a digest of how far a request with these results has come. @param {SentResult[]} results */
-export const positionOf = async (results) => (results.length > 0 ? (await digest(canonical([results.length, results.at(-1)?.result]))).slice(0, 8) : undefined);
+export const positionOf = async (results) =>
+  results.length > 0 ? (await digest(canonical([results.length, results.at(-1)?.result]))).slice(0, 8) : undefined;
 
 /** @param {Known[]} calls @param {(call: Known) => boolean} isBetter */
 const preferring = (calls, isBetter) => (calls.some(isBetter) ? calls.filter(isBetter) : calls);
@@ -112,13 +113,21 @@ class Pairing {
    */
   #callsIn(request, answer, isReplayed) {
     const { messageId: reply, askedAt } = answer;
-    return callsIn(request, answer).map(({ id, sentId, name, args }) =>
-      ({ id, sentId, name, key: keyOf({ name, args }), reply, askedAt, hasResult: isReplayed && reply !== undefined && !this.#leftOpen.has(id) }));
+    return callsIn(request, answer).map(({ id, sentId, name, args }) => ({
+      id,
+      sentId,
+      name,
+      key: keyOf({ name, args }),
+      reply,
+      askedAt,
+      hasResult: isReplayed && reply !== undefined && !this.#leftOpen.has(id),
+    }));
   }
 
   /** add returns the call as it was first added. @param {Known} call */
   #add(call) {
-    const identity = canonical([call.reply, call.id, call.key]), known = this.#calls.get(identity) ?? call;
+    const identity = canonical([call.reply, call.id, call.key]),
+      known = this.#calls.get(identity) ?? call;
     this.#calls.set(identity, known);
     return known;
   }
@@ -131,7 +140,8 @@ class Pairing {
   /** addSkipped adds the calls from the steps that this host has skipped. During a replay, some still lie ahead. */
   #addSkipped() {
     this.#hasSkipped = true;
-    const calls = earlierAnswers(this.#steps).filter(({ background }) => !background || background.hasEnded)
+    const calls = earlierAnswers(this.#steps)
+      .filter(({ background }) => !background || background.hasEnded)
       .flatMap((answer) => this.#callsIn({ format: formatNamed(answer.format) }, answer, true));
     const newest = new Map(calls.filter(({ reply }) => reply !== undefined).map((call) => [call.id, call]));
     for (const call of calls) {
@@ -144,7 +154,8 @@ class Pairing {
   async #addEarlier() {
     const calls = await earlierCallsOf(this.#steps);
     if (calls.length === 0 || ((await this.#steps.history()).resume ?? []).length === 0) return;
-    for (const earlier of calls) this.#add({ id: earlier.id, name: earlier.name, key: keyOf(earlier), reply: "", earlier });
+    for (const earlier of calls)
+      this.#add({ id: earlier.id, name: earlier.name, key: keyOf(earlier), reply: "", earlier });
   }
 
   /**
@@ -154,8 +165,10 @@ class Pairing {
    * @param {Sender} sender
    */
   #callOf({ id, call: shown, isNewest }, loggedId, { position, isSilent }) {
-    const key = shown && keyOf(shown), all = [...this.#calls.values()];
-    const hasId = (/** @type {Known} */ call) => id !== undefined && (call.earlier ? [call.id, asSent(call.id)].includes(String(loggedId)) : call.sentId === id);
+    const key = shown && keyOf(shown),
+      all = [...this.#calls.values()];
+    const hasId = (/** @type {Known} */ call) =>
+      id !== undefined && (call.earlier ? [call.id, asSent(call.id)].includes(String(loggedId)) : call.sentId === id);
     if (!isNewest) {
       const [call, other] = all.filter((one) => hasId(one) && (key === undefined || key === one.key));
       return other || call?.isPaired ? undefined : call;
@@ -175,7 +188,8 @@ class Pairing {
    * @param {SentResult} sent
    */
   async #pair(call, { id: sentId, result }) {
-    const { id, name, earlier } = call, content = contentOf(result);
+    const { id, name, earlier } = call,
+      content = contentOf(result);
     if (earlier && (await this.#isFromHistory([id, sentId], content))) return false;
     call.isPaired = true;
     if (call.reply === undefined || this.#hasOpenQuestion(call) || this.#hasStep(call)) return false;
@@ -184,10 +198,13 @@ class Pairing {
     const events = call.hasResult ? [] : [{ ...resultEvent(id, "", metadata), content }];
     call.hasResult = true;
     const outcome = await this.#steps.storeOnce(resultKey(call), events);
-    if (outcome === "too_large") warnOnce("the result of a tool is too large for the conversation, so its call has none");
+    if (outcome === "too_large")
+      warnOnce("the result of a tool is too large for the conversation, so its call has none");
     const isDeclined = isDenied || durableNames.has(name);
     if ((outcome === "stored" || outcome === "too_large") && !isDeclined) {
-      warnOnce(`the tool ${name} is not durable. Outside a step, it runs again after a crash. Wrap it in durableTool or run.tool`);
+      warnOnce(
+        `the tool ${name} is not durable. Outside a step, it runs again after a crash. Wrap it in durableTool or run.tool`,
+      );
     }
     return true;
   }
@@ -198,13 +215,18 @@ class Pairing {
    * @param {unknown} content
    */
   async #isFromHistory(ids, content) {
-    const known = (await conversationOf(this.#steps)).filter(({ toolCallId }) => toolCallId && ids.includes(toolCallId));
+    const known = (await conversationOf(this.#steps)).filter(
+      ({ toolCallId }) => toolCallId && ids.includes(toolCallId),
+    );
     return String(content).includes(madeUp) || known.some((message) => message.content === content);
   }
 
   /** @param {Known} call */
   #hasOpenQuestion({ id, sentId, earlier }) {
-    return ["pending", "expired", "closed"].includes(earlier?.question ?? "") || [id, sentId ?? id].some((one) => this.#steps.asksAbout(one));
+    return (
+      ["pending", "expired", "closed"].includes(earlier?.question ?? "") ||
+      [id, sentId ?? id].some((one) => this.#steps.asksAbout(one))
+    );
   }
 
   /** hasStep reports whether the step of a tool gives the result, on any host. @param {Known} call */

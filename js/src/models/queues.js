@@ -24,15 +24,26 @@ function loadLangChainsQueue({ createRequire }) {
  * The cache of `require` has each copy, also after an `import`, but not the one in a bundle.
  */
 export function followQueues() {
-  const loader = process?.getBuiltinModule?.("node:module"), modules = loader?._cache ?? {};
+  const loader = process?.getBuiltinModule?.("node:module"),
+    modules = loader?._cache ?? {};
   if (loader && !hasLooked) loadLangChainsQueue(loader);
   for (const path of Object.keys(modules)) {
-    const queue = /[\\/]p-queue[\\/]dist[\\/]index\.js$/.test(path) ? modules[path]?.exports?.default?.prototype : undefined, add = queue?.add;
+    const queue = /[\\/]p-queue[\\/]dist[\\/]index\.js$/.test(path)
+        ? modules[path]?.exports?.default?.prototype
+        : undefined,
+      add = queue?.add;
     if (typeof add !== "function" || extended.has(queue)) continue;
     extended.add(queue);
-    if (workingAgents.size > 0) warnOnce("p-queue was imported while an agent worked, so its first jobs can be in another run. If runs share a queue, such as LangChain's maxConcurrency, import it before the agents begin");
-    Reflect.set(queue, "add", /** @this {unknown} */ function (/** @type {() => unknown} */ job, /** @type {unknown[]} */ ...options) {
-      return add.call(this, fixedTo({ marks: currentMarks(), job: isBound() ? "bound" : "queued" }, job), ...options);
-    });
+    if (workingAgents.size > 0)
+      warnOnce(
+        "p-queue was imported while an agent worked, so its first jobs can be in another run. If runs share a queue, such as LangChain's maxConcurrency, import it before the agents begin",
+      );
+    Reflect.set(
+      queue,
+      "add",
+      /** @this {unknown} */ function (/** @type {() => unknown} */ job, /** @type {unknown[]} */ ...options) {
+        return add.call(this, fixedTo({ marks: currentMarks(), job: isBound() ? "bound" : "queued" }, job), ...options);
+      },
+    );
   }
 }

@@ -23,7 +23,8 @@ import { responses } from "./responses.js";
 const formats = [chat, responses, anthropic, gemini];
 
 /** formatNamed returns the format of a stored reply. @param {string} name */
-export const formatNamed = (name) => /** @type {import("./format.js").Format} */ (formats.find((format) => format.name === name));
+export const formatNamed = (name) =>
+  /** @type {import("./format.js").Format} */ (formats.find((format) => format.name === name));
 
 /** Bedrock has a format of its own, and its streams are binary. */
 const unreadPath = /\/model\/.+\/(converse|converse-stream|invoke-with-response-stream)$/;
@@ -33,8 +34,12 @@ const modelInPath = /\/(?:models?|tunedModels|endpoints|deployments)\/(?:arn[:%]
 
 /** addressOf returns the URL of a request, and the format that its path stands for. @param {any} input */
 export function addressOf(input) {
-  const address = String(input?.url ?? input), url = URL.canParse(address) ? new URL(address) : undefined;
-  return { url, format: url && formats.find(({ path }) => path.test(url.pathname.replace(/%3A/gi, ":").replace(/\/$/, ""))) };
+  const address = String(input?.url ?? input),
+    url = URL.canParse(address) ? new URL(address) : undefined;
+  return {
+    url,
+    format: url && formats.find(({ path }) => path.test(url.pathname.replace(/%3A/gi, ":").replace(/\/$/, ""))),
+  };
 }
 
 /**
@@ -44,20 +49,40 @@ export function addressOf(input) {
  * @returns {Promise<{ request?: ModelRequest, init?: RequestInit, isUnread?: boolean }>} `isUnread`: it asks a model in another format
  */
 export async function readRequest(input, init) {
-  const { url, format } = addressOf(input), given = init?.body ?? undefined;
+  const { url, format } = addressOf(input),
+    given = init?.body ?? undefined;
   if (!url || (init?.method ?? input.method)?.toUpperCase() !== "POST" || given instanceof FormData) return { init };
   if (!format) return { init, isUnread: unreadPath.test(url.pathname) };
 
-  const bytes = typeof given === "string" ? given : await (given === undefined && input.clone ? input.clone() : new Response(given)).arrayBuffer();
-  const text = typeof bytes === "string" ? bytes : new TextDecoder().decode(bytes), body = parsed(text);
+  const bytes =
+    typeof given === "string"
+      ? given
+      : await (given === undefined && input.clone ? input.clone() : new Response(given)).arrayBuffer();
+  const text = typeof bytes === "string" ? bytes : new TextDecoder().decode(bytes),
+    body = parsed(text);
   const again = given instanceof Blob || given instanceof URLSearchParams ? init : { ...init, body: bytes };
   if (!isObject(body)) return { init: again };
-  if (!format.accepts(body)) return { init: again, isUnread: url.pathname.endsWith("/invoke") && ("messages" in body || "prompt" in body) };
+  if (!format.accepts(body))
+    return { init: again, isUnread: url.pathname.endsWith("/invoke") && ("messages" in body || "prompt" in body) };
 
-  const isGeminiStream = /streamGenerateContent\/?$/.test(url.pathname), isList = isGeminiStream && url.searchParams.get("alt") !== "sse";
+  const isGeminiStream = /streamGenerateContent\/?$/.test(url.pathname),
+    isList = isGeminiStream && url.searchParams.get("alt") !== "sse";
   const streams = format === gemini ? isGeminiStream && !isList : body.stream === true;
   const model = body.model ?? modelInPath.exec(url.pathname)?.[1];
-  return { request: { format, url, body, model, text, streams, isList, headers: new Headers(init?.headers ?? input.headers), signal: init?.signal ?? input.signal }, init: again };
+  return {
+    request: {
+      format,
+      url,
+      body,
+      model,
+      text,
+      streams,
+      isList,
+      headers: new Headers(init?.headers ?? input.headers),
+      signal: init?.signal ?? input.signal,
+    },
+    init: again,
+  };
 }
 
 /**
@@ -67,10 +92,21 @@ export async function readRequest(input, init) {
  */
 export function withoutKeys(text, { url, headers, body }) {
   // The MCP servers that the provider calls have keys, too.
-  const settings = objectsIn([body.tools, body.mcp_servers].flat()).flatMap((server) => Object.entries({ ...server, ...server.headers })).filter(([, value]) => typeof value === "string");
-  const values = [...headers, ...url.searchParams, ...settings].filter(([name]) => /auth|key|token|secret|cookie|sig|credential|^code$/i.test(name)).map(([, value]) => value);
+  const settings = objectsIn([body.tools, body.mcp_servers].flat())
+    .flatMap((server) => Object.entries({ ...server, ...server.headers }))
+    .filter(([, value]) => typeof value === "string");
+  const values = [...headers, ...url.searchParams, ...settings]
+    .filter(([name]) => /auth|key|token|secret|cookie|sig|credential|^code$/i.test(name))
+    .map(([, value]) => value);
   // A shorter key is the placeholder for a local server, and could be a word of the text.
-  const keys = [...values.flatMap((value) => [value, ...value.split(/[\s;,]+/)]), url.username].filter((key) => key.length >= 8).concat(url.password || []);
-  const forms = keys.flatMap((key) => [key, encodeURIComponent(key), JSON.stringify(key).slice(1, -1), key.replaceAll("/", "\\/")]);
+  const keys = [...values.flatMap((value) => [value, ...value.split(/[\s;,]+/)]), url.username]
+    .filter((key) => key.length >= 8)
+    .concat(url.password || []);
+  const forms = keys.flatMap((key) => [
+    key,
+    encodeURIComponent(key),
+    JSON.stringify(key).slice(1, -1),
+    key.replaceAll("/", "\\/"),
+  ]);
   return forms.reduce((rest, form) => rest.replaceAll(form, "[redacted]"), text);
 }

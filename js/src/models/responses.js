@@ -26,9 +26,25 @@ export const responses = {
   path: /\/responses$/,
   accepts: (request) => "model" in request || "input" in request || "prompt" in request,
   inputsOf: ({ input }) => (typeof input === "string" ? [{ asks: input }] : objectsIn(input).flatMap(inputsIn)),
-  echoes: ["instructions", "tools", "tool_choice", "text", "prompt", "metadata", "user", "safety_identifier", "prompt_cache_key", "input"],
+  echoes: [
+    "instructions",
+    "tools",
+    "tool_choice",
+    "text",
+    "prompt",
+    "metadata",
+    "user",
+    "safety_identifier",
+    "prompt_cache_key",
+    "input",
+  ],
   joiner: () => new EventJoiner(),
-  deltas: { grows: /^\.(delta|logprobs)$/, counts: /^\.(obfuscation|sequence_number)$/, says: /^\.(?!item_id$|\w+_index$)/, types: /(text|refusal|arguments|input|code|command|diff)\.delta$/ },
+  deltas: {
+    grows: /^\.(delta|logprobs)$/,
+    counts: /^\.(obfuscation|sequence_number)$/,
+    says: /^\.(?!item_id$|\w+_index$)/,
+    types: /(text|refusal|arguments|input|code|command|diff)\.delta$/,
+  },
   eventsOf: (stream) => stream.map(namedEvent),
 
   *streamOf([last]) {
@@ -46,10 +62,17 @@ export const responses = {
   isAnswer: ({ output }) => Array.isArray(output),
   piecesOf: ({ output }) => objectsIn(output).flatMap(piecesIn),
   callsOf: ({ output }) => objectsIn(output).filter(isCall).map(callOf),
-  usageOf: ({ model, usage }) => [{
-    model, inputTokens: usage?.input_tokens, outputTokens: outputOf(usage?.input_tokens, usage?.output_tokens, usage?.total_tokens), totalTokens: usage?.total_tokens,
-    reasoningTokens: usage?.output_tokens_details?.reasoning_tokens, cachedInputTokens: usage?.input_tokens_details?.cached_tokens, cacheWriteInputTokens: usage?.input_tokens_details?.cache_write_tokens,
-  }],
+  usageOf: ({ model, usage }) => [
+    {
+      model,
+      inputTokens: usage?.input_tokens,
+      outputTokens: outputOf(usage?.input_tokens, usage?.output_tokens, usage?.total_tokens),
+      totalTokens: usage?.total_tokens,
+      reasoningTokens: usage?.output_tokens_details?.reasoning_tokens,
+      cachedInputTokens: usage?.input_tokens_details?.cached_tokens,
+      cacheWriteInputTokens: usage?.input_tokens_details?.cache_write_tokens,
+    },
+  ],
 };
 
 /** @param {Json} item */
@@ -73,7 +96,11 @@ function inputsIn(item) {
  * @param {number} [part] of a summary
  * @returns {Piece}
  */
-const pieceOf = (isReasoning, text, item, part) => ({ kind: isReasoning ? "REASONING" : "TEXT", text, block: `${item}.${part}` });
+const pieceOf = (isReasoning, text, item, part) => ({
+  kind: isReasoning ? "REASONING" : "TEXT",
+  text,
+  block: `${item}.${part}`,
+});
 
 /** @type {(item: Json, at: number) => Piece[]} */
 function piecesIn(item, at) {
@@ -95,7 +122,8 @@ class EventJoiner {
 
   /** @param {Json} event */
   add(event) {
-    const { type, item } = event, isDone = type === "response.output_item.done";
+    const { type, item } = event,
+      isDone = type === "response.output_item.done";
     const at = event.output_index ?? event.item_id ?? item?.id; // llama.cpp sends no index
     if (type === "response.completed" || type === "response.incomplete") return this.#end(event);
     if (isDone) this.#items.push(event);
@@ -111,10 +139,15 @@ class EventJoiner {
 
   /** Some servers do not repeat the output. Others stream only a part of it, with other indexes. @param {Json} event */
   #end({ response, ...event }) {
-    const output = response.output?.length > 0 ? response.output : this.#items.sort((a, b) => a.output_index - b.output_index).map(({ item }) => item);
+    const output =
+      response.output?.length > 0
+        ? response.output
+        : this.#items.sort((a, b) => a.output_index - b.output_index).map(({ item }) => item);
     this.frames = [{ ...event, response: { ...response, output }, sequence_number: undefined }];
     this.isOver = true;
-    return objectsIn(output).filter(({ type }) => ![...this.#shown.values()].includes(type)).flatMap(piecesIn);
+    return objectsIn(output)
+      .filter(({ type }) => ![...this.#shown.values()].includes(type))
+      .flatMap(piecesIn);
   }
 
   isComplete() {
@@ -129,12 +162,23 @@ class EventJoiner {
  */
 function* itemEvents(item, output_index) {
   const place = { item_id: item.id, output_index };
-  const [member, name] = inputs.get(item.type) ?? [], hasInput = typeof item[member] === "string";
-  const lists = ["summary", "content"].filter((list) => ["message", "reasoning"].includes(item.type) && Array.isArray(item[list]));
-  const empty = { ...(item.status && { status: "in_progress" }), ...(hasInput && { [member]: "" }), ...Object.fromEntries(lists.map((list) => [list, []])) };
+  const [member, name] = inputs.get(item.type) ?? [],
+    hasInput = typeof item[member] === "string";
+  const lists = ["summary", "content"].filter(
+    (list) => ["message", "reasoning"].includes(item.type) && Array.isArray(item[list]),
+  );
+  const empty = {
+    ...(item.status && { status: "in_progress" }),
+    ...(hasInput && { [member]: "" }),
+    ...Object.fromEntries(lists.map((list) => [list, []])),
+  };
   yield { type: "response.output_item.added", output_index, item: { ...item, ...empty } };
   for (const list of lists) {
-    for (const [at, part] of objectsIn(item[list]).entries()) yield* partEvents(list === "summary" ? "reasoning_summary_part" : "content_part", part, { ...place, [`${list}_index`]: at });
+    for (const [at, part] of objectsIn(item[list]).entries())
+      yield* partEvents(list === "summary" ? "reasoning_summary_part" : "content_part", part, {
+        ...place,
+        [`${list}_index`]: at,
+      });
   }
   if (hasInput) {
     yield { type: `response.${name}.delta`, ...place, delta: item[member] };
@@ -149,11 +193,17 @@ function* itemEvents(item, output_index) {
  * @param {Json} place
  */
 function* partEvents(kind, part, place) {
-  const [member, name] = parts.get(part.type) ?? [], { annotations, logprobs } = part;
-  yield { type: `response.${kind}.added`, ...place, part: name ? { ...part, [member]: "", annotations: annotations && [], logprobs: logprobs && [] } : part };
+  const [member, name] = parts.get(part.type) ?? [],
+    { annotations, logprobs } = part;
+  yield {
+    type: `response.${kind}.added`,
+    ...place,
+    part: name ? { ...part, [member]: "", annotations: annotations && [], logprobs: logprobs && [] } : part,
+  };
   if (name) {
     yield { type: `response.${name}.delta`, ...place, delta: part[member], logprobs };
-    for (const [annotation_index, annotation] of objectsIn(annotations).entries()) yield { type: "response.output_text.annotation.added", ...place, annotation_index, annotation };
+    for (const [annotation_index, annotation] of objectsIn(annotations).entries())
+      yield { type: "response.output_text.annotation.added", ...place, annotation_index, annotation };
     yield { type: `response.${name}.done`, ...place, [member]: part[member], logprobs };
   }
   yield { type: `response.${kind}.done`, ...place, part };

@@ -12,7 +12,8 @@ import { canonical, isObject, parsed } from "../json.js";
  */
 
 /** keyOf stands for the name and the arguments of a call. @param {{ name: unknown, args: unknown }} call */
-export const keyOf = ({ name, args }) => canonical([name, (typeof args === "string" ? (parsed(args) ?? args) : args) || {}]);
+export const keyOf = ({ name, args }) =>
+  canonical([name, (typeof args === "string" ? (parsed(args) ?? args) : args) || {}]);
 
 /**
  * resultsIn gives each result of a request its call. Results without ids have the order of their calls.
@@ -30,7 +31,9 @@ export function resultsIn(inputs) {
     const call = open.find(({ id, name }) => (id && input.id ? id === input.id : name === input.name));
     open = open.filter((other) => other !== call);
     const id = input.id || call?.id; // Google's SDK can leave it out of a result
-    return [{ result: input, id: typeof id === "string" && id !== "" ? id : undefined, call, isNewest: at > lastReply }];
+    return [
+      { result: input, id: typeof id === "string" && id !== "" ? id : undefined, call, isNewest: at > lastReply },
+    ];
   });
 }
 
@@ -49,15 +52,25 @@ function textOf(part) {
 /** fileIn reads a file in any of the four formats. @param {any} part @returns {Json | undefined} */
 function fileIn(part) {
   if (!isObject(part)) return undefined;
-  const { type, image_url, input_audio, source } = part, file = part.file ?? part;
+  const { type, image_url, input_audio, source } = part,
+    file = part.file ?? part;
   if (type === "image_url") return fileOf("image", { url: image_url?.url });
   if (type === "input_image") return fileOf("image", { url: image_url, id: part.file_id });
-  if (type === "input_audio") return fileOf("audio", { mimeType: `audio/${input_audio?.format}`, data: input_audio?.data });
-  if (type === "file" || type === "input_file") return fileOf("document", { url: file.file_data ?? file.file_url, id: file.file_id });
+  if (type === "input_audio")
+    return fileOf("audio", { mimeType: `audio/${input_audio?.format}`, data: input_audio?.data });
+  if (type === "file" || type === "input_file")
+    return fileOf("document", { url: file.file_data ?? file.file_url, id: file.file_id });
   if ((type === "image" || type === "document") && source?.type !== "text") {
-    return fileOf(type, { mimeType: source?.media_type, data: source?.data, url: source?.url, id: source?.file_id, provider: "anthropic" });
+    return fileOf(type, {
+      mimeType: source?.media_type,
+      data: source?.data,
+      url: source?.url,
+      id: source?.file_id,
+      provider: "anthropic",
+    });
   }
-  const media = part.inlineData ?? part.inline_data ?? part.fileData ?? part.file_data, mimeType = media?.mimeType ?? media?.mime_type;
+  const media = part.inlineData ?? part.inline_data ?? part.fileData ?? part.file_data,
+    mimeType = media?.mimeType ?? media?.mime_type;
   const kind = /^(image|audio|video)\//.exec(mimeType)?.[1] ?? "document";
   return fileOf(kind, { mimeType, data: media?.data, url: media?.fileUri ?? media?.file_uri });
 }
@@ -70,7 +83,8 @@ function fileIn(part) {
 function fileOf(type, { mimeType, data, url, id, provider = "openai" }) {
   const head = typeof url === "string" && /^data:([^;,]+)[^,]*;base64,/.exec(url);
   if (head) return fileOf(type, { mimeType: head[1], data: url.slice(head[0].length) });
-  if (typeof data === "string" && typeof mimeType === "string") return { type, source: { type: "data", value: data, mimeType } };
+  if (typeof data === "string" && typeof mimeType === "string")
+    return { type, source: { type: "data", value: data, mimeType } };
   if (typeof url === "string") return { type, source: { type: "url", value: url, mimeType: mimeType ?? undefined } };
   return typeof id === "string" ? { type, source: { type: "file", value: id, provider } } : undefined;
 }

@@ -23,7 +23,8 @@ const reference = "runlog.same";
 const shortChars = 300;
 
 /** A stream that adds more to its record, before or after the compression, is rebuilt from the joined answer. */
-const mostChars = 4_000_000, mostBytes = 300_000;
+const mostChars = 4_000_000,
+  mostBytes = 300_000;
 
 /** Sent collects the frames of one stream. */
 export class Sent {
@@ -40,7 +41,9 @@ export class Sent {
 
   /** @param {Json} given */
   add(given) {
-    const frame = JSON.parse(JSON.stringify(given)), delta = deltaIn(frame, this.#form), last = delta && this.#open.get(delta.lane);
+    const frame = JSON.parse(JSON.stringify(given)),
+      delta = deltaIn(frame, this.#form),
+      last = delta && this.#open.get(delta.lane);
     if (!last || last.kind !== delta.kind) {
       this.frames.push(frame);
       return void (delta ? this.#open.set(delta.lane, delta) : this.#open.clear());
@@ -60,30 +63,43 @@ export class Sent {
  */
 function deltaIn(frame, form) {
   if (form.types?.test(frame.type) === false) return undefined;
-  const slots = /** @type {Slot[]} */ ([]), kind = /** @type {unknown[]} */ ([]), grown = new Set();
+  const slots = /** @type {Slot[]} */ ([]),
+    kind = /** @type {unknown[]} */ ([]),
+    grown = new Set();
   let lane = "";
   /** @type {(holder: Json, outer: string) => boolean} */
-  const isKnown = (holder, outer) => Object.entries(holder).every(([name, value]) => {
-    const path = Array.isArray(holder) ? outer : `${outer}.${name}`, isEmpty = value === null || value.length === 0;
-    const grows = !isEmpty && !Array.isArray(holder) && form.grows.test(path) && (path.includes(".logprobs") ? Array.isArray(value) : typeof value === "string");
-    kind.push([name, grows]);
-    if (grows || form.counts?.test(path)) {
-      slots.push({ holder, name, grows });
-      return !grows || grown.size < grown.add(path).size;
-    }
-    if (Array.isArray(value) && form.grows.test(`${path}.text`)) joinParts(value);
-    if (!isEmpty && typeof value === "object") return isKnown(value, path);
-    kind.push(value);
-    if (form.lanes?.test(path)) lane += ` ${value}`;
-    return isEmpty || !form.says.test(path) || labels.test(path);
-  });
+  const isKnown = (holder, outer) =>
+    Object.entries(holder).every(([name, value]) => {
+      const path = Array.isArray(holder) ? outer : `${outer}.${name}`,
+        isEmpty = value === null || value.length === 0;
+      const grows =
+        !isEmpty &&
+        !Array.isArray(holder) &&
+        form.grows.test(path) &&
+        (path.includes(".logprobs") ? Array.isArray(value) : typeof value === "string");
+      kind.push([name, grows]);
+      if (grows || form.counts?.test(path)) {
+        slots.push({ holder, name, grows });
+        return !grows || grown.size < grown.add(path).size;
+      }
+      if (Array.isArray(value) && form.grows.test(`${path}.text`)) joinParts(value);
+      if (!isEmpty && typeof value === "object") return isKnown(value, path);
+      kind.push(value);
+      if (form.lanes?.test(path)) lane += ` ${value}`;
+      return isEmpty || !form.says.test(path) || labels.test(path);
+    });
   return isKnown(frame, "") && grown.size > 0 ? { kind: JSON.stringify(kind), lane, slots } : undefined;
 }
 
 /** joinParts joins the neighbours in a list that differ only in their `text`. One frame can have several deltas. @param {any[]} parts */
 function joinParts(parts) {
-  const kindOf = (/** @type {any} */ part) => typeof part?.text === "string" && Object.keys(part).every((name) => name === "text" || labels.test(`.${name}`)) && JSON.stringify({ ...part, text: "" });
-  for (let at = parts.length - 1; at > 0; at--) if (kindOf(parts[at]) && kindOf(parts[at]) === kindOf(parts[at - 1])) parts[at - 1].text += parts.splice(at, 1)[0].text;
+  const kindOf = (/** @type {any} */ part) =>
+    typeof part?.text === "string" &&
+    Object.keys(part).every((name) => name === "text" || labels.test(`.${name}`)) &&
+    JSON.stringify({ ...part, text: "" });
+  for (let at = parts.length - 1; at > 0; at--)
+    if (kindOf(parts[at]) && kindOf(parts[at]) === kindOf(parts[at - 1]))
+      parts[at - 1].text += parts.splice(at, 1)[0].text;
 }
 
 /**
@@ -96,7 +112,9 @@ export async function packed(sent, joined) {
   /** @type {Map<string, Array<string | number>>} */
   const paths = new Map();
   mapLong(joined, [], (json, path) => void paths.set(json, path));
-  const text = JSON.stringify(mapLong(sent, [], (json) => (paths.has(json) ? { [reference]: paths.get(json) } : undefined)));
+  const text = JSON.stringify(
+    mapLong(sent, [], (json) => (paths.has(json) ? { [reference]: paths.get(json) } : undefined)),
+  );
   if (text.length > mostChars) return undefined;
   const bytes = new Uint8Array(await through(new CompressionStream("deflate"), text).arrayBuffer());
   return bytes.length <= mostBytes ? toBase64(bytes) : undefined;
@@ -110,7 +128,12 @@ export async function packed(sent, joined) {
  */
 export async function unpacked(stored, joined) {
   const text = await through(new DecompressionStream("deflate"), fromBase64(stored)).text();
-  return JSON.parse(text, (_, value) => value?.[reference]?.reduce((/** @type {Json} */ holder, /** @type {string} */ key) => holder[key], joined) ?? value);
+  return JSON.parse(
+    text,
+    (_, value) =>
+      value?.[reference]?.reduce((/** @type {Json} */ holder, /** @type {string} */ key) => holder[key], joined) ??
+      value,
+  );
 }
 
 /** @type {(transform: any, content: any) => Response} */
@@ -126,6 +149,12 @@ const through = (transform, content) => new Response(new Response(content).body?
 function mapLong(value, path, replacement) {
   const json = JSON.stringify(value) ?? "";
   if (json.length <= shortChars) return value;
-  const inner = (/** @type {unknown} */ part, /** @type {string | number} */ key) => mapLong(part, [...path, key], replacement);
-  return replacement(json, path) ?? (isObject(value) ? Object.fromEntries(Object.entries(value).map(([name, part]) => [name, inner(part, name)])) : (value.map?.(inner) ?? value));
+  const inner = (/** @type {unknown} */ part, /** @type {string | number} */ key) =>
+    mapLong(part, [...path, key], replacement);
+  return (
+    replacement(json, path) ??
+    (isObject(value)
+      ? Object.fromEntries(Object.entries(value).map(([name, part]) => [name, inner(part, name)]))
+      : (value.map?.(inner) ?? value))
+  );
 }

@@ -29,9 +29,20 @@ export class Speaker {
     if (!delta && !signature && !redacted) return;
     if (this.#last?.kind !== kind || this.#last.block !== block) this.#last = { id: this.nextId(), kind, block };
     const { id } = this.#last;
-    this.#attempt.say(kind, id, delta, redacted ? { "ai-sdk": { providerMetadata: { anthropic: { redactedData: redacted } } } } : undefined);
+    this.#attempt.say(
+      kind,
+      id,
+      delta,
+      redacted ? { "ai-sdk": { providerMetadata: { anthropic: { redactedData: redacted } } } } : undefined,
+    );
     if (signature || redacted) this.#signed.set(signature || redacted, id);
-    if (signature) this.#attempt.emit({ type: "REASONING_ENCRYPTED_VALUE", subtype: "message", entityId: id, encryptedValue: signature });
+    if (signature)
+      this.#attempt.emit({
+        type: "REASONING_ENCRYPTED_VALUE",
+        subtype: "message",
+        entityId: id,
+        encryptedValue: signature,
+      });
   }
 
   /**
@@ -40,7 +51,8 @@ export class Speaker {
    */
   call(calls) {
     const parentMessageId = this.#parent();
-    for (const { id, name, args } of calls) this.#attempt.emit(...callEvents({ parentMessageId, toolCallId: id, toolCallName: name, args }));
+    for (const { id, name, args } of calls)
+      this.#attempt.emit(...callEvents({ parentMessageId, toolCallId: id, toolCallName: name, args }));
   }
 
   /** sign adds metadata to Anthropic's thinking. @param {Map<unknown, Record<string, string>>} metadata by signature */

@@ -27,24 +27,29 @@ export async function* framesOf(body) {
 
 /** eventsOf also yields JSON that stands outside events. Gemini ends a stream with an error in this way. @param {ReadableStream<Uint8Array>} body */
 async function* eventsOf(body) {
-  let name = "", data = /** @type {string[]} */ ([]), bare = /** @type {string[]} */ ([]);
+  let name = "",
+    data = /** @type {string[]} */ ([]),
+    bare = /** @type {string[]} */ ([]);
   for await (const line of linesOf(body)) {
     if (line === "") {
       if (data.length + bare.length > 0) yield { name, data: (data.length > 0 ? data : bare).join("\n") };
       [name, data, bare] = ["", [], []];
     } else if (line.startsWith("data:")) data.push(line.slice("data:".length));
     else if (line.startsWith("event:")) name = line.slice("event:".length).trim();
-    else if (line.startsWith("error:")) [name, data] = ["error", [line.slice("error:".length)]]; // older versions of llama.cpp
+    else if (line.startsWith("error:"))
+      [name, data] = ["error", [line.slice("error:".length)]]; // older versions of llama.cpp
     else if (bare.length > 0 || line.startsWith("{")) bare.push(line);
   }
 }
 
 /** linesOf ends with an empty line, because the SDKs accept a last event without one. @param {ReadableStream<Uint8Array>} body */
 async function* linesOf(body) {
-  const reader = body.getReader(), decoder = new TextDecoder();
-  let line = "", afterReturn = false;
+  const reader = body.getReader(),
+    decoder = new TextDecoder();
+  let line = "",
+    afterReturn = false;
   try {
-    for (let next; !(next = await reader.read()).done; ) {
+    for (let next; !(next = await reader.read()).done;) {
       const text = decoder.decode(next.value, { stream: true });
       if (text === "") continue;
       const [first, ...others] = (afterReturn && text[0] === "\n" ? text.slice(1) : text).split(/\r\n|\r|\n/);

@@ -16,17 +16,42 @@ const signedWithKey = "runlog.signedWith";
 const isThinking = ({ type }) => type === "thinking" || type === "redacted_thinking";
 
 /** blocksOf returns the blocks of all messages, each with its role. @param {unknown} messages @returns {Json[]} */
-const blocksOf = (messages) => objectsIn(messages).flatMap(({ role, content }) =>
-  (typeof content === "string" ? [{ type: "text", text: content }] : objectsIn(content)).map((block) => ({ ...block, role })));
+const blocksOf = (messages) =>
+  objectsIn(messages).flatMap(({ role, content }) =>
+    (typeof content === "string" ? [{ type: "text", text: content }] : objectsIn(content)).map((block) => ({
+      ...block,
+      role,
+    })),
+  );
 
 /**
  * continued adds a block to a digest. It leaves out what does not reach the model, such as `cache_control`.
  * @param {string} before
  * @param {Json} block
  */
-function continued(before, { role, type, text, source, id, name, input, tool_use_id, content, is_error, signature, data }) {
+function continued(
+  before,
+  { role, type, text, source, id, name, input, tool_use_id, content, is_error, signature, data },
+) {
   const attachments = objectsIn(content).flatMap((part) => part.source ?? []);
-  return digest(before + canonical([role, type, text, source, id, name, input, tool_use_id, textIn(content), attachments, Boolean(is_error), signature, data]));
+  return digest(
+    before +
+      canonical([
+        role,
+        type,
+        text,
+        source,
+        id,
+        name,
+        input,
+        tool_use_id,
+        textIn(content),
+        attachments,
+        Boolean(is_error),
+        signature,
+        data,
+      ]),
+  );
 }
 
 /**
@@ -48,14 +73,16 @@ async function digestOf(scope, { messages, thread }) {
 }
 
 /** setupOf returns the digest of the system prompt and the tools of a request. @param {Json} request */
-const setupOf = ({ system, tools }) => digest(canonical([textIn(system), objectsIn(tools).map((tool) => ({ ...tool, cache_control: undefined }))]));
+const setupOf = ({ system, tools }) =>
+  digest(canonical([textIn(system), objectsIn(tools).map((tool) => ({ ...tool, cache_control: undefined }))]));
 
 /**
  * setupIn returns the digest of the setup that the model gets. A request that continues a thread need not repeat it.
  * @param {object} scope
  * @param {Json} request
  */
-export const setupIn = (scope, request) => threadsIn(scope).get(request.thread?.previous_message_id)?.setup ?? setupOf(request);
+export const setupIn = (scope, request) =>
+  threadsIn(scope).get(request.thread?.previous_message_id)?.setup ?? setupOf(request);
 
 /**
  * signedIn returns the metadata for the thinking of an answer, by signature. It has the digests of what that is signed with.
@@ -64,10 +91,12 @@ export const setupIn = (scope, request) => threadsIn(scope).get(request.thread?.
  * @param {Json} answer
  */
 export async function signedIn(scope, request, { content }) {
-  const messages = [{ role: "assistant", content }], metadata = new Map();
+  const messages = [{ role: "assistant", content }],
+    metadata = new Map();
   if (!hasThinking(messages)) return metadata;
   const setup = await setupIn(scope, request);
-  for await (const [signature, before] of thinkingIn(messages, await digestOf(scope, request))) metadata.set(signature, { [signedAfterKey]: before, [signedWithKey]: setup });
+  for await (const [signature, before] of thinkingIn(messages, await digestOf(scope, request)))
+    metadata.set(signature, { [signedAfterKey]: before, [signedWithKey]: setup });
   return metadata;
 }
 
@@ -109,11 +138,12 @@ export const withoutThinking = (messages) => without(messages, isThinking);
  * @param {Json[]} messages
  * @param {(block: Json) => boolean} isUnwanted
  */
-const without = (messages, isUnwanted) => messages.flatMap((message) => {
-  if (!objectsIn(message?.content).some(isUnwanted)) return [message];
-  const content = objectsIn(message.content).filter((block) => !isUnwanted(block));
-  return content.length > 0 ? [{ ...message, content }] : [];
-});
+const without = (messages, isUnwanted) =>
+  messages.flatMap((message) => {
+    if (!objectsIn(message?.content).some(isUnwanted)) return [message];
+    const content = objectsIn(message.content).filter((block) => !isUnwanted(block));
+    return content.length > 0 ? [{ ...message, content }] : [];
+  });
 
 /**
  * bySignature returns one member of the metadata of all thinking in a conversation.
@@ -121,8 +151,13 @@ const without = (messages, isUnwanted) => messages.flatMap((message) => {
  * @param {string} key
  * @returns {Map<string, string | undefined>}
  */
-const bySignature = (conversation, key) => new Map(conversation.map(({ encryptedValue, metadata }) =>
-  [encryptedValue ?? metadata?.["ai-sdk"]?.providerMetadata?.anthropic?.redactedData, metadata?.[key]]));
+const bySignature = (conversation, key) =>
+  new Map(
+    conversation.map(({ encryptedValue, metadata }) => [
+      encryptedValue ?? metadata?.["ai-sdk"]?.providerMetadata?.anthropic?.redactedData,
+      metadata?.[key],
+    ]),
+  );
 
 /** For each run, the thinking of its history and of other setups, with the setups that it was signed with. @type {(steps: object) => Map<string, string | undefined>} */
 const setupsOf = perObject(() => new Map());
@@ -135,7 +170,8 @@ const setupsOf = perObject(() => new Map());
  */
 export function expectThinking(steps, exported, conversation) {
   const setups = bySignature(conversation, signedWithKey);
-  for (const { signature, data } of blocksOf(exported).filter(isThinking)) setupsOf(steps).set(signature ?? data, setups.get(signature ?? data));
+  for (const { signature, data } of blocksOf(exported).filter(isThinking))
+    setupsOf(steps).set(signature ?? data, setups.get(signature ?? data));
 }
 
 /**
@@ -144,7 +180,8 @@ export function expectThinking(steps, exported, conversation) {
  * @param {Json} answer
  */
 export function expectStale(steps, { content }) {
-  for (const { signature, data } of objectsIn(content).filter(isThinking)) setupsOf(steps).set(signature ?? data, "stale");
+  for (const { signature, data } of objectsIn(content).filter(isThinking))
+    setupsOf(steps).set(signature ?? data, "stale");
 }
 
 /**
@@ -156,9 +193,16 @@ export function expectStale(steps, { content }) {
 export async function withoutStaleThinking(steps, { body, headers: given }) {
   const setups = setupsOf(steps);
   if (setups.size === 0 || given.get("authorization")?.startsWith("AWS4-")) return { body }; // that signature covers the body
-  const isEarlier = (/** @type {Json} */ block) => isThinking(block) && setups.has(block.signature ?? block.data), setup = await setupOf(body);
-  if (blocksOf(body.messages).filter(isEarlier).every(({ signature, data }) => (setups.get(signature ?? data) ?? setup) === setup)) return { body };
-  const fresh = { ...body, messages: without(body.messages, isEarlier) }, headers = new Headers(given);
+  const isEarlier = (/** @type {Json} */ block) => isThinking(block) && setups.has(block.signature ?? block.data),
+    setup = await setupOf(body);
+  if (
+    blocksOf(body.messages)
+      .filter(isEarlier)
+      .every(({ signature, data }) => (setups.get(signature ?? data) ?? setup) === setup)
+  )
+    return { body };
+  const fresh = { ...body, messages: without(body.messages, isEarlier) },
+    headers = new Headers(given);
   headers.delete("content-length");
   return { body: fresh, changes: { headers, body: JSON.stringify(fresh) } };
 }
@@ -170,6 +214,7 @@ export async function withoutStaleThinking(steps, { body, headers: given }) {
  */
 export async function isAsSigned(exported, conversation) {
   const signed = bySignature(conversation, signedAfterKey);
-  for await (const [signature, before] of thinkingIn(exported, "")) if ((signed.get(signature) ?? before) !== before) return false;
+  for await (const [signature, before] of thinkingIn(exported, ""))
+    if ((signed.get(signature) ?? before) !== before) return false;
   return true;
 }

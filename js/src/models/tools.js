@@ -48,9 +48,13 @@ const callsOf = perObject(() => ({ expected: [], begun: new Set() }));
  * @param {Call[]} made
  */
 export async function expectCalls(scope, made) {
-  const calls = callsOf(scope), answer = { at: 0, calls: made }, own = made.map((call) => ({ ...call, answer }));
-  const isAhead = (/** @type {Expected} */ other) => durableNames.has(other.name) && performance.now() < other.answer.at + headStartMs
-    && own.some(({ name, args }) => name === other.name && canonical(args) === canonical(other.args));
+  const calls = callsOf(scope),
+    answer = { at: 0, calls: made },
+    own = made.map((call) => ({ ...call, answer }));
+  const isAhead = (/** @type {Expected} */ other) =>
+    durableNames.has(other.name) &&
+    performance.now() < other.answer.at + headStartMs &&
+    own.some(({ name, args }) => name === other.name && canonical(args) === canonical(other.args));
   while (calls.expected.some(isAhead) && !scope.isStopped) await pause(5);
   answer.at = performance.now();
   calls.expected.unshift(...own);
@@ -62,7 +66,8 @@ export async function expectCalls(scope, made) {
  * @param {Array<string | undefined>} ids
  */
 export function closeCalls(scope, ids) {
-  const calls = callsOf(scope), closed = new Set(ids);
+  const calls = callsOf(scope),
+    closed = new Set(ids);
   calls.expected = calls.expected.filter(({ id }) => !closed.has(id));
 }
 
@@ -75,17 +80,27 @@ export const durableTool = (/** @type {string} */ name, /** @type {Function} */ 
   stepOptionsOf("tool", options);
   durableNames.add(name);
   return async (/** @type {any} */ args, /** @type {any[]} */ ...context) => {
-    const caller = callerOf(), work = (/** @type {unknown} */ step) => fn(args, step, ...context);
+    const caller = callerOf(),
+      work = (/** @type {unknown} */ step) => fn(args, step, ...context);
     if (caller === "ended") throw new RunlogError("run_ended", endedText);
     warnIfUnbound(caller);
-    if (!caller) return work({ key: crypto.randomUUID(), attempt: 1, signal: new AbortController().signal, [markMember]: null });
-    const runner = caller.scope.forUsers(), id = context.map(idIn).find((found) => typeof found === "string");
+    if (!caller)
+      return work({ key: crypto.randomUUID(), attempt: 1, signal: new AbortController().signal, [markMember]: null });
+    const runner = caller.scope.forUsers(),
+      id = context.map(idIn).find((found) => typeof found === "string");
     const use = { name, args, id, ownStep: `call:${name}:${(await digest(canonical(args))).slice(0, 8)}` };
-    const isOwn = id === undefined || caller.steps.hasCall(id) || callsOf(caller.scope).expected.some(({ sentId }) => sentId === id);
-    const choice = (isOwn ? undefined : await takeEarlierById(caller, id, use)) ?? takeCall(caller, use) ?? (await takeEarlierByArguments(caller, use)) ?? { step: use.ownStep };
+    const isOwn =
+      id === undefined ||
+      caller.steps.hasCall(id) ||
+      callsOf(caller.scope).expected.some(({ sentId }) => sentId === id);
+    const choice = (isOwn ? undefined : await takeEarlierById(caller, id, use)) ??
+      takeCall(caller, use) ??
+      (await takeEarlierByArguments(caller, use)) ?? { step: use.ownStep };
     if ("step" in choice) return runner.step(choice.step, work, options).catch(asToolResult);
     const settings = choice.isRefused ? { ...options, repeat: false } : options; // it has begun, and must not run again
-    return runner.tool(choice.callId, work, settings).finally(() => pairingOf(caller.steps).unanswered.delete(choice.callId));
+    return runner
+      .tool(choice.callId, work, settings)
+      .finally(() => pairingOf(caller.steps).unanswered.delete(choice.callId));
   };
 };
 
@@ -96,8 +111,14 @@ const isRecorded = (scope, step) => scope.past.attemptsOf(scope.nextName(step)) 
 const stepOf = ({ id, isSilent }) => `${isSilent ? "call" : "tool"}:${id}`;
 
 /** idIn finds the id of the call in what a library passes beside the arguments. @param {any} context */
-const idIn = (context) => context?.toolCallId ?? context?.agent?.toolCallId ?? context?.toolCall?.callId ?? context?.toolCall?.id
-  ?? context?.toolUse?.toolUseId ?? context?.toolUse?.id ?? context?.toolUseBlock?.id;
+const idIn = (context) =>
+  context?.toolCallId ??
+  context?.agent?.toolCallId ??
+  context?.toolCall?.callId ??
+  context?.toolCall?.id ??
+  context?.toolUse?.toolUseId ??
+  context?.toolUse?.id ??
+  context?.toolUseBlock?.id;
 
 /**
  * takeCall chooses among the calls of this run.
@@ -106,18 +127,29 @@ const idIn = (context) => context?.toolCallId ?? context?.agent?.toolCallId ?? c
  * @returns {Choice | undefined}
  */
 function takeCall({ steps, scope }, { name, args, id, ownStep }) {
-  const calls = callsOf(scope), named = calls.expected.filter((call) => call.name === name);
+  const calls = callsOf(scope),
+    named = calls.expected.filter((call) => call.name === name);
   const withId = calls.expected.filter(({ sentId }) => id !== undefined && sentId === id);
   const isElsewhere = id !== undefined && withId.length === 0 && steps.hasCall(id); // in another step, or taken
   if (isElsewhere && pairingOf(steps).isAnswered(id) && !isRecorded(scope, `tool:${id}`)) return { step: ownStep };
-  if (isElsewhere && !calls.begun.has(id) && !isInTool(scope)) withId.push({ id, name, args, isSilent: false, answer: { at: 0, calls: [] } });
-  const best = withId.length === 1 ? withId : bestFor(args, named.filter((call) => withId.length === 0 || withId.includes(call)));
+  if (isElsewhere && !calls.begun.has(id) && !isInTool(scope))
+    withId.push({ id, name, args, isSilent: false, answer: { at: 0, calls: [] } });
+  const best =
+    withId.length === 1
+      ? withId
+      : bestFor(
+          args,
+          named.filter((call) => withId.length === 0 || withId.includes(call)),
+        );
   if (best.length === 0) return undefined;
-  const call = best.find((one) => isRecorded(scope, stepOf(one))) ?? best.find(({ mayHaveRun }) => !mayHaveRun) ?? best[0];
+  const call =
+    best.find((one) => isRecorded(scope, stepOf(one))) ?? best.find(({ mayHaveRun }) => !mayHaveRun) ?? best[0];
   if (steps.asksAbout(call.sentId || call.id)) throw notApproved(call.id, "pending");
 
-  const step = `${ownStep}:unsure`, isSure = withId.length === 1 || (!isElsewhere && showsCall(args, best));
-  const wasSure = isRecorded(scope, stepOf(call)), wasUnsure = isRecorded(scope, step); // the choice of an earlier host stays
+  const step = `${ownStep}:unsure`,
+    isSure = withId.length === 1 || (!isElsewhere && showsCall(args, best));
+  const wasSure = isRecorded(scope, stepOf(call)),
+    wasUnsure = isRecorded(scope, step); // the choice of an earlier host stays
   if (!wasSure && !wasUnsure && isRecorded(scope, ownStep)) return undefined; // an older host has misread the name of the call
   if (wasSure === wasUnsure ? !isSure : wasUnsure) {
     warnOnce(`the arguments of the tool ${name} do not show its call. Pass { toolCallId } after them`);
@@ -135,19 +167,28 @@ function takeCall({ steps, scope }, { name, args, id, ownStep }) {
  * @param {Expected[]} best
  */
 function showsCall(given, [{ name, args, answer }, ...others]) {
-  const rivals = bestFor(given, answer.calls.filter((call) => call.name === name));
-  return others.every((call) => call.answer === answer) && rivals.every((call) => canonical(call.args) === canonical(args));
+  const rivals = bestFor(
+    given,
+    answer.calls.filter((call) => call.name === name),
+  );
+  return (
+    others.every((call) => call.answer === answer) && rivals.every((call) => canonical(call.args) === canonical(args))
+  );
 }
 
 /** earlierCallsFor returns the calls of earlier runs that a tool can answer. @param {Caller} caller */
-const earlierCallsFor = async ({ steps, scope }) => (isInTool(scope) || scope.isStopped || steps.isClosed ? [] : earlierCallsOf(steps));
+const earlierCallsFor = async ({ steps, scope }) =>
+  isInTool(scope) || scope.isStopped || steps.isClosed ? [] : earlierCallsOf(steps);
 
 /**
  * isFree reports whether no tool has taken an earlier call, also in a scope that this host has skipped.
  * @param {Caller} caller
  * @param {EarlierCall} call
  */
-const isFree = ({ steps, scope }, { id }) => (steps.toolPlaces.get(id) ?? scope.prefix) === scope.prefix && !callsOf(scope).begun.has(id) && scope.countOf(`tool:${id}`) === 0;
+const isFree = ({ steps, scope }, { id }) =>
+  (steps.toolPlaces.get(id) ?? scope.prefix) === scope.prefix &&
+  !callsOf(scope).begun.has(id) &&
+  scope.countOf(`tool:${id}`) === 0;
 
 /**
  * @param {Caller} caller
@@ -155,8 +196,14 @@ const isFree = ({ steps, scope }, { id }) => (steps.toolPlaces.get(id) ?? scope.
  * @param {Use} use
  */
 async function takeEarlierById(caller, sentId, { ownStep }) {
-  const calls = await earlierCallsFor(caller), id = (await shortIdOf(sentId)) ?? sentId, call = calls.find((one) => one.id === id || asSent(one.id) === id);
-  if (call && !isFree(caller, call)) throw new RunlogError("invalid_event", `This run has called the tool of ${call.id} already. To try again, use the option retry.`);
+  const calls = await earlierCallsFor(caller),
+    id = (await shortIdOf(sentId)) ?? sentId,
+    call = calls.find((one) => one.id === id || asSent(one.id) === id);
+  if (call && !isFree(caller, call))
+    throw new RunlogError(
+      "invalid_event",
+      `This run has called the tool of ${call.id} already. To try again, use the option retry.`,
+    );
   if (call) return takeEarlier(caller, call, ownStep);
   const state = !isInTool(caller.scope) && (await unansweredQuestionAbout(caller.steps, id));
   if (state) throw notApproved(id, state);
@@ -169,11 +216,26 @@ async function takeEarlierById(caller, sentId, { ownStep }) {
  */
 async function takeEarlierByArguments(caller, { name, args: given, ownStep }) {
   const calls = await earlierCallsFor(caller);
-  const [call, ...others] = likeliest(calls.filter((one) => one.name === name && isFree(caller, one)), given);
+  const [call, ...others] = likeliest(
+    calls.filter((one) => one.name === name && isFree(caller, one)),
+    given,
+  );
   if (others.some(({ hasBegun }) => hasBegun !== call.hasBegun)) {
-    throw failRun(caller.scope, "ambiguous_call", `Two calls of ${name} have the same arguments, and an earlier run has begun one. Pass { toolCallId } after the arguments.`);
+    throw failRun(
+      caller.scope,
+      "ambiguous_call",
+      `Two calls of ${name} have the same arguments, and an earlier run has begun one. Pass { toolCallId } after the arguments.`,
+    );
   }
-  return call && takeEarlier(caller, call, ownStep, others.some(({ args }) => canonical(args) !== canonical(call.args)));
+  return (
+    call &&
+    takeEarlier(
+      caller,
+      call,
+      ownStep,
+      others.some(({ args }) => canonical(args) !== canonical(call.args)),
+    )
+  );
 }
 
 /**
@@ -188,7 +250,10 @@ function takeEarlier({ steps, scope }, { id, hasBegun, payloads, question = "app
   if (isNew && (isRecorded(scope, ownStep) || steps.earlier.step(scope.nextName(ownStep)))) return undefined;
   if (!hasBegun && question !== "approved") throw notApproved(id, question);
   if (isNew && isTied) return undefined;
-  if (isNew && !payloads.every(approves)) warnOnce('a tool runs after an answer that is neither { approved: true } nor a refusal. To reject such answers, give run.interrupt the option expects: "approval"');
+  if (isNew && !payloads.every(approves))
+    warnOnce(
+      'a tool runs after an answer that is neither { approved: true } nor a refusal. To reject such answers, give run.interrupt the option expects: "approval"',
+    );
   steps.toolPlaces.set(id, scope.prefix);
   callsOf(scope).begun.add(id);
   return { callId: id, isRefused: payloads.some(refuses) };
@@ -198,7 +263,11 @@ function takeEarlier({ steps, scope }, { id, hasBegun, payloads, question = "app
  * @param {string} id of a call
  * @param {unknown} state
  */
-const notApproved = (id, state) => new RunlogError("not_approved", `The question about the call ${id} is ${state}. Call its tool only in the run that has the approval.`);
+const notApproved = (id, state) =>
+  new RunlogError(
+    "not_approved",
+    `The question about the call ${id} is ${state}. Call its tool only in the run that has the approval.`,
+  );
 
 /**
  * likeliest returns the earlier calls that fit equally well to the arguments of a tool.
@@ -210,11 +279,16 @@ function likeliest(calls, given) {
   const groups = [
     fitting.filter(({ question }) => question === "approved"),
     fitting.filter(({ question, isDue, hasBegun }) => !question && (isDue || hasBegun)),
-    fitting.filter(({ question, args }) => question && question !== "closed" && (valuesIn(args) > 0 || valuesIn(argumentsOf(given) ?? {}) === 0)),
+    fitting.filter(
+      ({ question, args }) =>
+        question && question !== "closed" && (valuesIn(args) > 0 || valuesIn(argumentsOf(given) ?? {}) === 0),
+    ),
   ];
   const best = bestFor(given, groups.find(({ length }) => length > 0) ?? []);
   if (best.length === 0 && calls.some(({ question }) => question === "approved")) {
-    warnOnce("a tool has other arguments than its approved call, so that call gets no result. To answer it, pass { toolCallId } after the arguments");
+    warnOnce(
+      "a tool has other arguments than its approved call, so that call gets no result. To answer it, pass { toolCallId } after the arguments",
+    );
   }
   return best;
 }
@@ -229,7 +303,8 @@ const argumentsOf = (given) => (typeof given === "string" ? (parsed(given) ?? gi
  * @param {T[]} calls
  */
 function bestFor(given, calls) {
-  const args = argumentsOf(given), scores = calls.map((call) => (canonical(call.args) === canonical(args) ? Infinity : agreement(call.args, args)));
+  const args = argumentsOf(given),
+    scores = calls.map((call) => (canonical(call.args) === canonical(args) ? Infinity : agreement(call.args, args)));
   return calls.filter((_, at) => scores[at] === Math.max(...scores));
 }
 
@@ -248,4 +323,5 @@ function agreement(a, b) {
 }
 
 /** asToolResult gives a step that was cut off the result that a tool has then. @param {unknown} error */
-const asToolResult = (error) => (error instanceof StepInterrupted ? interruptedResult(error.code) : Promise.reject(error));
+const asToolResult = (error) =>
+  error instanceof StepInterrupted ? interruptedResult(error.code) : Promise.reject(error);

@@ -9,9 +9,12 @@ const modelStep = /(^|\/)model(:[0-9a-f]{8})*#/;
 /** fetchUseOf says whether any durable fetch of a run was used. A program can have more of them than each run needs. */
 export const fetchUseOf = perObject((/** @type {Steps} */ steps) => {
   const use = { hasRequest: false };
-  steps.lastChecks?.push((pauses) => { // the run can be from an older copy of this package
-    if (use.hasRequest || pauses || steps.past.records.some(({ begin, step }) => modelStep.test(step ?? begin ?? ""))) return;
-    const cause = "If the run has called a model, its library has ignored that fetch, so the reply is neither stored nor in the chat";
+  steps.lastChecks?.push((pauses) => {
+    // the run can be from an older copy of this package
+    if (use.hasRequest || pauses || steps.past.records.some(({ begin, step }) => modelStep.test(step ?? begin ?? "")))
+      return;
+    const cause =
+      "If the run has called a model, its library has ignored that fetch, so the reply is neither stored nor in the chat";
     warnOnce(`run ${steps.runId} has ended, and fetchFor has had no model request. ${cause}`, "unused fetch");
   });
   return use;

@@ -8,7 +8,8 @@ import { checkOptions } from "./names.js";
  * @param {unknown} value
  */
 export function checkName(option, value) {
-  if (value !== undefined && (typeof value !== "string" || value === "")) throw wrong(option, "a string that is not empty", value);
+  if (value !== undefined && (typeof value !== "string" || value === ""))
+    throw wrong(option, "a string that is not empty", value);
 }
 
 /**
@@ -26,7 +27,8 @@ export function checkCount(option, value) {
  * @param {unknown} value
  */
 export function checkDuration(option, value) {
-  if (typeof value !== "number" || !(value >= 0)) throw wrong(option, "a number of milliseconds that is 0 or more", value);
+  if (typeof value !== "number" || !(value >= 0))
+    throw wrong(option, "a number of milliseconds that is 0 or more", value);
 }
 
 /** The longest timeout that the cluster and all packages take: 400 days. */
@@ -39,7 +41,8 @@ const longestTimeoutMs = 400 * 86_400_000;
  */
 export function timeoutOf(option, value) {
   if (value === undefined || value === null) return undefined;
-  if (typeof value !== "number" || !(value >= 1 && value <= longestTimeoutMs)) throw wrong(option, "a number of milliseconds from 1 to that of 400 days", value);
+  if (typeof value !== "number" || !(value >= 1 && value <= longestTimeoutMs))
+    throw wrong(option, "a number of milliseconds from 1 to that of 400 days", value);
   return Math.ceil(value);
 }
 
@@ -49,7 +52,8 @@ export function timeoutOf(option, value) {
  */
 export function retentionOf(value) {
   if (value === Infinity) return -1;
-  if (typeof value === "number" && !Number.isFinite(value)) throw wrong("retainMs", "a number of milliseconds, or Infinity for ever", value);
+  if (typeof value === "number" && !Number.isFinite(value))
+    throw wrong("retainMs", "a number of milliseconds, or Infinity for ever", value);
   return value;
 }
 
@@ -87,7 +91,8 @@ export function flagOf(option, value) {
  * @param {unknown} value
  */
 export function checkTakeover(value) {
-  if ((value ?? "replay") !== "replay" && value !== "continue") throw wrong("onTakeover", '"replay" or "continue"', value);
+  if ((value ?? "replay") !== "replay" && value !== "continue")
+    throw wrong("onTakeover", '"replay" or "continue"', value);
 }
 
 /**
@@ -95,7 +100,8 @@ export function checkTakeover(value) {
  * @param {Priority | null | undefined} priority
  */
 export function priorityOf(priority) {
-  if (!["high", "normal", "low"].includes(priority ?? "normal")) throw wrong("priority", '"high", "normal" or "low"', priority);
+  if (!["high", "normal", "low"].includes(priority ?? "normal"))
+    throw wrong("priority", '"high", "normal" or "low"', priority);
   return priority ?? undefined;
 }
 
@@ -106,6 +112,9 @@ export function priorityOf(priority) {
  * @param {unknown} value
  */
 export function wrong(option, expected, value) {
-  const shown = typeof value === "string" || Array.isArray(value) || value?.constructor === Object ? JSON.stringify(value) : String(value);
+  const shown =
+    typeof value === "string" || Array.isArray(value) || value?.constructor === Object
+      ? JSON.stringify(value)
+      : String(value);
   return new TypeError(`runlog: ${option} must be ${expected}, not ${shown}`);
 }

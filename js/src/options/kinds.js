@@ -9,8 +9,16 @@ const hasMembers = (value) => typeof value === "object" && !(Symbol.iterator in 
 const kinds = [
   [/^(?:lease|takeover|expiresIn)Ms$/, "a finite number", Number.isFinite],
   [/Ms$|^maxTakeovers$/, "a number", (value) => typeof value === "number" && !Number.isNaN(value)],
-  [/^(?:live|edits|result|summary|newBranch|paused|attach|allowUntrustedInstructions|allowUntrustedEdits)$/, "true or false", (value) => typeof value === "boolean"],
-  [/Id$|^(?:holder|tenant|prefix|threadPrefix|tool|reason|message|onBusy|zone|sub)$/, "a string", (value) => typeof value === "string"],
+  [
+    /^(?:live|edits|result|summary|newBranch|paused|attach|allowUntrustedInstructions|allowUntrustedEdits)$/,
+    "true or false",
+    (value) => typeof value === "boolean",
+  ],
+  [
+    /Id$|^(?:holder|tenant|prefix|threadPrefix|tool|reason|message|onBusy|zone|sub)$/,
+    "a string",
+    (value) => typeof value === "string",
+  ],
   [/^(?:fetch|onRetry|onEnd|onError|onQueue)$/, "a function", (value) => typeof value === "function"],
   [/^(?:input|metadata)$/, "a plain object", hasMembers],
   [/^headers$/, "a plain object or a function", (value) => hasMembers(value) || typeof value === "function"],

@@ -4,22 +4,95 @@ import { warnOfValues } from "./kinds.js";
 import { nearMiss, stem } from "./near-miss.js";
 
 const filter = /** @type {const} */ (["prefix", "agent", "metadata", "since", "until", "signal"]);
-const client = /** @type {const} */ (["holder", "leaseMs", "takeoverMs", "keepWaiting", "maxTakeovers", "fetch", "headers", "access", "tenant", "onRetry", "globalHooks"]);
-const ask = /** @type {const} */ (["key", "runId", "threadId", "onBusy", "agent", "startAt", "limit", "timeoutMs", "retainMs", "parentRunId", "newBranch", "metadata", "takeoverMs", "keepWaiting", "priority", "signal"]);
+const client = /** @type {const} */ ([
+  "holder",
+  "leaseMs",
+  "takeoverMs",
+  "keepWaiting",
+  "maxTakeovers",
+  "fetch",
+  "headers",
+  "access",
+  "tenant",
+  "onRetry",
+  "globalHooks",
+]);
+const ask = /** @type {const} */ ([
+  "key",
+  "runId",
+  "threadId",
+  "onBusy",
+  "agent",
+  "startAt",
+  "limit",
+  "timeoutMs",
+  "retainMs",
+  "parentRunId",
+  "newBranch",
+  "metadata",
+  "takeoverMs",
+  "keepWaiting",
+  "priority",
+  "signal",
+]);
 const step = /** @type {const} */ (["repeat", "retry", "timeoutMs"]);
 const modelCall = /** @type {const} */ (["fetch", "retry", "timeoutMs", "silent", "storeInstructions"]);
-const invoke = /** @type {const} */ (["noRepeat", "toolTimeoutMs", "allowUntrustedInstructions", "approvalsNeed", "storeInstructions"]);
+const invoke = /** @type {const} */ ([
+  "noRepeat",
+  "toolTimeoutMs",
+  "allowUntrustedInstructions",
+  "approvalsNeed",
+  "storeInstructions",
+]);
 const hiding = /** @type {const} */ (["sendReasoning", "sendSources", "onError", "redactToolErrors"]);
 
 /** The options of each function. A test compares them with the declarations. */
 export const optionNames = /** @type {const} */ ({
   runlog: client,
-  record: ["runId", "threadId", "input", "onTakeover", "result", "waitMs", "onBusy", "parentRunId", "metadata", "leaseMs", "takeoverMs", "signal"],
+  record: [
+    "runId",
+    "threadId",
+    "input",
+    "onTakeover",
+    "result",
+    "waitMs",
+    "onBusy",
+    "parentRunId",
+    "metadata",
+    "leaseMs",
+    "takeoverMs",
+    "signal",
+  ],
   ask,
-  submit: ["threadId", "key", "shownRunId", "parentRunId", "agent", "limit", "timeoutMs", "retainMs", "metadata", "takeoverMs", "keepWaiting", "priority", "signal"],
+  submit: [
+    "threadId",
+    "key",
+    "shownRunId",
+    "parentRunId",
+    "agent",
+    "limit",
+    "timeoutMs",
+    "retainMs",
+    "metadata",
+    "takeoverMs",
+    "keepWaiting",
+    "priority",
+    "signal",
+  ],
   retry: ["force", "from", "retryKept", "signal"],
   serve: ["prefix", "agent", "concurrency", "idleMs", "onTakeover", "result", "summarize", "onEnd", "signal"],
-  handler: ["workMs", "withinMs", "prefix", "agent", "concurrency", "idleMs", "onTakeover", "result", "summarize", "onEnd"],
+  handler: [
+    "workMs",
+    "withinMs",
+    "prefix",
+    "agent",
+    "concurrency",
+    "idleMs",
+    "onTakeover",
+    "result",
+    "summarize",
+    "onEnd",
+  ],
   check: ["agent", "prefix", "max", "summarize", "signal"],
   result: ["agent", "signal"],
   tail: ["after", "live", "signal"],
@@ -52,7 +125,16 @@ export const optionNames = /** @type {const} */ ({
   call: ["agent", "limit", "timeoutMs", "metadata"],
   defer: ["agent", "limit", "on"],
   interrupt: ["reason", "message", "toolCallId", "expiresAt", "needs", "expects"],
-  usage: ["provider", "model", "inputTokens", "outputTokens", "totalTokens", "reasoningTokens", "cachedInputTokens", "cacheWriteInputTokens"],
+  usage: [
+    "provider",
+    "model",
+    "inputTokens",
+    "outputTokens",
+    "totalTokens",
+    "reasoningTokens",
+    "cachedInputTokens",
+    "cacheWriteInputTokens",
+  ],
 
   "the retry of a step": ["attempts", "delayMs", "when"],
   summarize: ["aboveChars", "keepChars", "write"],
@@ -87,7 +169,8 @@ const foreignNames = {
   agent: "name agentName queue queueName taskQueue workflow workflowName",
   "repeat: false": "noRepeat once atMostOnce",
   repeat: "idempotent repeatable",
-  "retry: { attempts, delayMs }": "retries maxRetries attempts maxAttempts maximumAttempts retryPolicy retriesAllowed backoff delay",
+  "retry: { attempts, delayMs }":
+    "retries maxRetries attempts maxAttempts maximumAttempts retryPolicy retriesAllowed backoff delay",
   attempts: "maxAttempts maximumAttempts retries maxRetries limit max",
   delayMs: "backoff initialInterval initialDelay interval minTimeout",
   when: "retryIf shouldRetry retryOn",
@@ -122,7 +205,10 @@ const foreignNames = {
   outputTokens: "completionTokens",
 };
 
-const stepMistakes = { "step.key inside the function": "idempotencyKey key", "step.signal inside the function": "abortSignal" };
+const stepMistakes = {
+  "step.key inside the function": "idempotencyKey key",
+  "step.signal inside the function": "abortSignal",
+};
 const invokeMistakes = { "noRepeat: [names of tools]": "repeat", "toolTimeoutMs for the tools": "timeoutMs" };
 
 /** What is done in another way, or has another meaning in other functions. @type {Partial<Record<Taker, Record<string, string>>>} */
@@ -175,7 +261,8 @@ export function refuseMistakes(taker, options) {
   for (const name of unknownIn(taker, options)) {
     const advice = adviceFor(taker, name);
     // A program that also gives the right option has passed an object with further members.
-    if (advice && /** @type {any} */ (options)[optionIn(advice)] === undefined) throw new TypeError(`runlog: ${complaint(taker, name)}`);
+    if (advice && /** @type {any} */ (options)[optionIn(advice)] === undefined)
+      throw new TypeError(`runlog: ${complaint(taker, name)}`);
   }
 }
 
@@ -204,7 +291,9 @@ export function warnOfUnknown(taker, options) {
  */
 function unknownIn(taker, options) {
   const names = /** @type {readonly string[]} */ (optionNames[taker]);
-  return Object.keys(options).filter((name) => !names.includes(name) && options[name] !== undefined && !tolerated[taker]?.includes(name));
+  return Object.keys(options).filter(
+    (name) => !names.includes(name) && options[name] !== undefined && !tolerated[taker]?.includes(name),
+  );
 }
 
 /**
@@ -224,7 +313,10 @@ function complaint(taker, name) {
 function adviceFor(taker, name) {
   const names = /** @type {readonly string[]} */ (optionNames[taker]);
   const own = Object.entries(ownMistakes[taker] ?? {}).find(([, wrong]) => wrong.split(" ").includes(name));
-  const foreign = Object.entries(foreignNames).find(([advice, wrong]) => names.includes(optionIn(advice)) && wrong.split(" ").some((other) => stem(other) === stem(name)));
+  const foreign = Object.entries(foreignNames).find(
+    ([advice, wrong]) =>
+      names.includes(optionIn(advice)) && wrong.split(" ").some((other) => stem(other) === stem(name)),
+  );
   return (own ?? foreign)?.[0] ?? nearMiss(name, names);
 }
 

@@ -1,6 +1,7 @@
 // Finds the name that somebody has meant.
 
-const unit = /(?<=[a-z])(?:Ms|MS|Millis|Milliseconds|S|Secs?|Seconds|Minutes|Id|ID|[_-](?:ms|millis|milliseconds|s|secs?|seconds|minutes|id))$/;
+const unit =
+  /(?<=[a-z])(?:Ms|MS|Millis|Milliseconds|S|Secs?|Seconds|Minutes|Id|ID|[_-](?:ms|millis|milliseconds|s|secs?|seconds|minutes|id))$/;
 
 /** plain makes `thread_id` and `threadID` the same. @param {string} name */
 const plain = (name) => name.toLowerCase().replace(/[_-]/g, "");
@@ -15,10 +16,12 @@ export const stem = (name) => plain(name.replace(unit, ""));
  */
 export function nearMiss(given, names) {
   const typed = plain(given);
-  return names.find((name) => plain(name) === typed)
-    ?? names.find((name) => stem(name) === stem(given))
-    ?? names.find((name) => isSlip(1, plain(name), typed) || isSlip(1, stem(name), stem(given)))
-    ?? names.find((name) => isSlip(2, plain(name), typed));
+  return (
+    names.find((name) => plain(name) === typed) ??
+    names.find((name) => stem(name) === stem(given)) ??
+    names.find((name) => isSlip(1, plain(name), typed) || isSlip(1, stem(name), stem(given))) ??
+    names.find((name) => isSlip(2, plain(name), typed))
+  );
 }
 
 /** isSlip allows one slip for four letters, so that the name stays recognizable. @type {(slips: number, name: string, typed: string) => boolean} */
@@ -36,6 +39,7 @@ function isWithin(slips, a, b) {
   if (slips === 0 || Math.abs(a.length - b.length) > slips) return false;
   let at = 0;
   while (a[at] === b[at]) at++;
-  const after = (/** @type {number} */ i, /** @type {number} */ j) => isWithin(slips - 1, a.slice(at + i), b.slice(at + j));
+  const after = (/** @type {number} */ i, /** @type {number} */ j) =>
+    isWithin(slips - 1, a.slice(at + i), b.slice(at + j));
   return after(1, 0) || after(0, 1) || after(1, 1) || (a[at] === b[at + 1] && a[at + 1] === b[at] && after(2, 2));
 }

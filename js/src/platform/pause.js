@@ -41,7 +41,8 @@ export const longestTimerMs = 2 ** 31 - 1;
  * @param {number} ms
  */
 export async function settlesWithin(promise, ms) {
-  const settled = new AbortController(), end = () => settled.abort();
+  const settled = new AbortController(),
+    end = () => settled.abort();
   promise.then(end, end);
   await pause(Math.min(Math.max(ms, 0), longestTimerMs), settled.signal);
   return settled.signal.aborted;
@@ -82,7 +83,8 @@ const turnsInRound = 32;
  * @param {() => void} callback
  */
 export function quickTurns(callback) {
-  let spare = 0, isDue = false;
+  let spare = 0,
+    isDue = false;
   const fire = () => {
     spare--;
     if (!isDue) return;

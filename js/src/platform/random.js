@@ -13,7 +13,8 @@ let drawn = 0;
  * @param {number} length at least 10
  */
 function weakBytes(length) {
-  const bytes = Uint8Array.from({ length }, () => Math.random() * 256), view = new DataView(bytes.buffer);
+  const bytes = Uint8Array.from({ length }, () => Math.random() * 256),
+    view = new DataView(bytes.buffer);
   view.setUint32(0, view.getUint32(0) ^ Date.now());
   view.setUint16(4, drawn++);
   return bytes;
@@ -23,11 +24,13 @@ function weakBytes(length) {
  * randomHex returns random bytes in hex.
  * @param {number} length in bytes, at least 10
  */
-export const randomHex = (length) => hexOf(hasSecureRandom() ? crypto.getRandomValues(new Uint8Array(length)) : weakBytes(length));
+export const randomHex = (length) =>
+  hexOf(hasSecureRandom() ? crypto.getRandomValues(new Uint8Array(length)) : weakBytes(length));
 
 /** randomUUID returns a UUID of version 4. */
 export function randomUUID() {
   if (typeof globalThis.crypto?.randomUUID === "function") return crypto.randomUUID(); // it is much faster
-  const hex = randomHex(16), variant = "89ab"[parseInt(hex[16], 16) % 4];
+  const hex = randomHex(16),
+    variant = "89ab"[parseInt(hex[16], 16) % 4];
   return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-4${hex.slice(13, 16)}-${variant}${hex.slice(17, 20)}-${hex.slice(20)}`;
 }

@@ -52,4 +52,5 @@ const followerOf = perObject(childController);
  * @param {Signal} signal
  * @returns {Signal}
  */
-export const shared = (signal) => (!signal || signal.aborted ? signal : /** @type {Signal} */ (followerOf(signal).signal));
+export const shared = (signal) =>
+  !signal || signal.aborted ? signal : /** @type {Signal} */ (followerOf(signal).signal);

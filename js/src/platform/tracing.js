@@ -46,7 +46,8 @@ export class Spans {
       if (!traceId) return agent(run);
       this.#trace = { traceId, traceFlags: parseInt(flags, 16) & 1 };
       const result = this.#inside(this.#run.runId, () => agent(run));
-      if (result?.[Symbol.toStringTag] === "AsyncGenerator") { // its code runs in the context of its reader
+      if (result?.[Symbol.toStringTag] === "AsyncGenerator") {
+        // its code runs in the context of its reader
         const next = result.next.bind(result);
         result.next = () => this.#inside(this.#run.runId, next);
       }
@@ -73,7 +74,8 @@ export class Spans {
    * @param {() => any} work
    */
   #inside(name, work) {
-    const manager = contextManager(), span = new ExportedSpan({ ...this.#trace, spanId: spanId(name), isRemote: true });
+    const manager = contextManager(),
+      span = new ExportedSpan({ ...this.#trace, spanId: spanId(name), isRemote: true });
     return manager ? manager.with(manager.active().setValue(spanKey, span), work) : work();
   }
 }
@@ -94,15 +96,33 @@ class ExportedSpan {
     this.#context = context;
   }
 
-  spanContext() { return this.#context; }
-  isRecording() { return false; }
-  setAttribute() { return this; }
-  setAttributes() { return this; }
-  addEvent() { return this; }
-  addLink() { return this; }
-  addLinks() { return this; }
-  setStatus() { return this; }
-  updateName() { return this; }
+  spanContext() {
+    return this.#context;
+  }
+  isRecording() {
+    return false;
+  }
+  setAttribute() {
+    return this;
+  }
+  setAttributes() {
+    return this;
+  }
+  addEvent() {
+    return this;
+  }
+  addLink() {
+    return this;
+  }
+  addLinks() {
+    return this;
+  }
+  setStatus() {
+    return this;
+  }
+  updateName() {
+    return this;
+  }
   recordException() {}
   end() {}
 }

@@ -30,7 +30,9 @@ export class Earlier {
     this.callIds = new Set(this.#tools.map(({ toolCallId }) => toolCallId));
     this.#others = new Map(steps.filter(({ toolCallId }) => toolCallId === undefined).map((step) => [step.name, step]));
     this.results = steps.flatMap(({ result, toolCallId }) => (result ? [{ event: result, toolCallId }] : []));
-    this.finishedTools = this.#tools.flatMap(({ name, records }) => records.find(({ event }) => event.step === name)?.event ?? []);
+    this.finishedTools = this.#tools.flatMap(
+      ({ name, records }) => records.find(({ event }) => event.step === name)?.event ?? [],
+    );
   }
 
   /**
@@ -38,7 +40,9 @@ export class Earlier {
    * @param {string} id
    */
   takeTool(id) {
-    const tool = this.#tools.find(({ toolCallId }) => toolCallId === id) ?? this.#tools.find(({ originalId }) => originalId === id);
+    const tool =
+      this.#tools.find(({ toolCallId }) => toolCallId === id) ??
+      this.#tools.find(({ originalId }) => originalId === id);
     this.#tools = this.#tools.filter((other) => other !== tool);
     return tool;
   }

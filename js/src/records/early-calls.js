@@ -38,5 +38,6 @@ export class EarlyCalls {
 }
 
 /** @param {string} step */
-export const reorderedText = (step) => `The step ${step} is called earlier than its record says, so the steps with this name can get each other's results. ` +
+export const reorderedText = (step) =>
+  `The step ${step} is called earlier than its record says, so the steps with this name can get each other's results. ` +
   "Keep the old order for open runs, and name each step after its item.";

@@ -14,10 +14,14 @@ import { publicIn, refusalIn } from "./failure.js";
  * @param {Usage[]} usage
  */
 export function finishedEvent({ runId, threadId }, notes, usage) {
-  const interrupts = [...new Map(notes.flatMap(({ interrupt }) => (interrupt ? [[interrupt.id, interrupt]] : []))).values()];
+  const interrupts = [
+    ...new Map(notes.flatMap(({ interrupt }) => (interrupt ? [[interrupt.id, interrupt]] : []))).values(),
+  ];
   const metadata = Object.assign({}, ...notes.map((note) => note.metadata));
   return {
-    type: "RUN_FINISHED", threadId, runId,
+    type: "RUN_FINISHED",
+    threadId,
+    runId,
     ...(interrupts.length > 0 && { outcome: { type: "interrupt", interrupts } }),
     ...(usage.length > 0 && { usage }),
     ...(Object.keys(metadata).length > 0 && { metadata }),
@@ -50,7 +54,8 @@ export function sums(calls) {
     const key = JSON.stringify([provider, model]);
     const sum = models.get(key) ?? { provider, model };
     models.set(key, sum);
-    for (const [kind, count] of Object.entries(tokens)) if (Number.isFinite(count)) sum[kind] = (sum[kind] ?? 0) + count;
+    for (const [kind, count] of Object.entries(tokens))
+      if (Number.isFinite(count)) sum[kind] = (sum[kind] ?? 0) + count;
   }
   return [...models.values()];
 }

@@ -38,9 +38,17 @@ const builtIn = [TypeError, RangeError, SyntaxError, ReferenceError, URIError, E
 export function stepFailureOf(error) {
   const wrappers = new Set();
   let first = error;
-  for (; first instanceof StepFailed && first.cause !== undefined && !wrappers.has(first); first = first.cause) wrappers.add(first);
+  for (; first instanceof StepFailed && first.cause !== undefined && !wrappers.has(first); first = first.cause)
+    wrappers.add(first);
   const { code, runId } = [...wrappers].find((wrapper) => wrapper.code ?? wrapper.runId) ?? {};
-  return { error: textOf(error), stack: stackOf(error), cause: { ...causeOf(first), public: publicIn(error) }, code, runId, by: blamedFor(error) };
+  return {
+    error: textOf(error),
+    stack: stackOf(error),
+    cause: { ...causeOf(first), public: publicIn(error) },
+    code,
+    runId,
+    by: blamedFor(error),
+  };
 }
 
 /**
@@ -49,8 +57,12 @@ export function stepFailureOf(error) {
  */
 export function agentFailureOf(error) {
   const failed = wrappedIn(error).find((link) => link instanceof StepFailed);
-  const shown = { public: publicIn(error) }, cause = failed && { ...stepFailureOf(failed).cause, ...shown }; // a caller gets `cause` if there is one
-  return { failure: /** @type {Cause & { cause?: Cause }} */ ({ ...causeOf(error), ...shown, stack: stackOf(error), cause }), by: blamedFor(error) };
+  const shown = { public: publicIn(error) },
+    cause = failed && { ...stepFailureOf(failed).cause, ...shown }; // a caller gets `cause` if there is one
+  return {
+    failure: /** @type {Cause & { cause?: Cause }} */ ({ ...causeOf(error), ...shown, stack: stackOf(error), cause }),
+    by: blamedFor(error),
+  };
 }
 
 /**
@@ -60,7 +72,9 @@ export function agentFailureOf(error) {
  */
 export function publicIn(error) {
   try {
-    const found = wrappedIn(error).map((link) => link?.[publicText] ?? (link instanceof StepFailed ? Object(link.cause)[publicText] : undefined)).find(Boolean);
+    const found = wrappedIn(error)
+      .map((link) => link?.[publicText] ?? (link instanceof StepFailed ? Object(link.cause)[publicText] : undefined))
+      .find(Boolean);
     return found && { code: cut(found.code), message: cut(found.message) };
   } catch {
     return undefined; // a getter has thrown
@@ -85,8 +99,17 @@ export function errorOf(record, { name, call }) {
   const { interrupted, code, runId } = record;
   const what = code === timeoutCode ? "has timed out" : "was cut off";
   const explanation = interrupted ? `the step ${name} ${what}, and must not run again` : String(record.error);
-  const cause = standInFor(record.cause ?? { ...causeIn(explanation), ...(interrupted && code === timeoutCode && { name: "TimeoutError", code }) }, record.stack);
-  const error = new (interrupted ? StepInterrupted : StepFailed)(interrupted && call ? interruptedResult(code) : explanation, { cause, code, runId });
+  const cause = standInFor(
+    record.cause ?? {
+      ...causeIn(explanation),
+      ...(interrupted && code === timeoutCode && { name: "TimeoutError", code }),
+    },
+    record.stack,
+  );
+  const error = new (interrupted ? StepInterrupted : StepFailed)(
+    interrupted && call ? interruptedResult(code) : explanation,
+    { cause, code, runId },
+  );
   blame(cause, name);
   return blame(error, name);
 }
@@ -141,7 +164,13 @@ function wrappedIn(error) {
   try {
     for (const link of links) {
       if (steps.has(link)) continue;
-      const wrapped = [link?.cause, link?.error, link?.suppressed, link?.reason, ...(Array.isArray(link?.errors) ? link.errors : [])];
+      const wrapped = [
+        link?.cause,
+        link?.error,
+        link?.suppressed,
+        link?.reason,
+        ...(Array.isArray(link?.errors) ? link.errors : []),
+      ];
       for (const other of wrapped) if (typeof other === "object" && links.size < maxWrapped) links.add(other);
     }
   } catch {} // a getter has thrown
@@ -155,7 +184,9 @@ function wrappedIn(error) {
 function causeOf(error) {
   try {
     const { name, message, code, status } = error ?? {};
-    const members = Object.entries(typeof error === "object" ? (error ?? {}) : {}).filter(([member, value]) => !ownMembers.includes(member) && isShort(member) && isShort(value));
+    const members = Object.entries(typeof error === "object" ? (error ?? {}) : {}).filter(
+      ([member, value]) => !ownMembers.includes(member) && isShort(member) && isShort(value),
+    );
     return {
       name: cut(typeof name === "string" ? name : "Error"),
       message: cut(typeof message === "string" ? message : textOf(error)),
@@ -170,4 +201,5 @@ function causeOf(error) {
 }
 
 /** @param {unknown} value */
-const isShort = (value) => (typeof value === "string" ? value.length <= maxMemberChars : typeof value === "boolean" || Number.isFinite(value));
+const isShort = (value) =>
+  typeof value === "string" ? value.length <= maxMemberChars : typeof value === "boolean" || Number.isFinite(value);

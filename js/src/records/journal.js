@@ -103,7 +103,8 @@ export class Journal {
       await pause(Math.min(50 * tries, 2000), this.#hold.signal);
     }
     const withdrawals = this.#hold.tail > 1 || this.earlier.finishedTools.length > 0 ? await this.#readEvents() : [];
-    const isOwed = (/** @type {Json} */ { toolCallId }) => !this.results.has(toolCallId) && !this.#retriedResults.has(toolCallId);
+    const isOwed = (/** @type {Json} */ { toolCallId }) =>
+      !this.results.has(toolCallId) && !this.#retriedResults.has(toolCallId);
     return [...withdrawals, ...this.earlier.results.map(({ event }) => event).filter(isOwed)];
   }
 
@@ -118,8 +119,13 @@ export class Journal {
   async #isFirstAnswer() {
     const { runId, threadId, signal } = this.#hold;
     /** @type {Thread} */
-    const { runs, interrupts } = await this.#nodes.json(threadPath(threadId, "?messages=false&limit=2&consistency=linearizable"), { signal, patienceMs: Infinity });
-    return runs[0]?.runId === runId && interrupts.every((asked) => asked.byRunId !== runId || asked.runId === runs[1]?.runId);
+    const { runs, interrupts } = await this.#nodes.json(
+      threadPath(threadId, "?messages=false&limit=2&consistency=linearizable"),
+      { signal, patienceMs: Infinity },
+    );
+    return (
+      runs[0]?.runId === runId && interrupts.every((asked) => asked.byRunId !== runId || asked.runId === runs[1]?.runId)
+    );
   }
 
   /** @param {(failure: import("../error.js").RunlogError) => boolean} repeat */
@@ -128,7 +134,10 @@ export class Journal {
     const joined = !test?.onlyReads; // `tail` can lie between a begin and its outcome
     const pages = [];
     do {
-      const path = runPath(runId, `/records?${pages.length > 0 ? `from=${pages.at(-1).next}` : "from=0&earlier=true&retried=true"}&limit=10000&rows=true&joined=${joined}&consistency=linearizable`);
+      const path = runPath(
+        runId,
+        `/records?${pages.length > 0 ? `from=${pages.at(-1).next}` : "from=0&earlier=true&retried=true"}&limit=10000&rows=true&joined=${joined}&consistency=linearizable`,
+      );
       pages.push(/** @type {any} */ (await this.#nodes.json(path, { signal, repeat, patienceMs: Infinity })));
       if (pages.length === 1) this.answeredAt = performance.now();
     } while (pages.at(-1).next < pages.at(-1).tail);
@@ -156,7 +165,11 @@ export class Journal {
 
   /** @param {any[]} row */
   #take(row) {
-    const offset = row[0], epoch = row[1], record = row[3] ?? {}, joined = row.length > 4, time = joined ? row[2] - row[4] : row[2];
+    const offset = row[0],
+      epoch = row[1],
+      record = row[3] ?? {},
+      joined = row.length > 4,
+      time = joined ? row[2] - row[4] : row[2];
     if (this.#hold.test?.onlyReads && offset >= this.#hold.tail) return; // the run's host goes on, and the events are read up to `tail`
     this.addUsage(record.usage);
     if (record.told && typeof record.instructions === "string") this.told.add(record.digest);
@@ -166,7 +179,8 @@ export class Journal {
     else if (!this.past.add({ record, epoch, time, joined })) return;
     this.hasRecords = true;
     if (typeof record.step !== "string") return;
-    for (let back = record.result ? 1 : (record.emitted ?? 0); back > 0; back--) this.#referring.set(offset - back, record);
+    for (let back = record.result ? 1 : (record.emitted ?? 0); back > 0; back--)
+      this.#referring.set(offset - back, record);
     if (record.interrupted) return;
     this.#excused = epoch % epochsPerCycle;
     this.cutOffs = 0;
@@ -176,16 +190,21 @@ export class Journal {
     const { runId, signal, tail } = this.#hold;
     /** @type {Map<string, ReturnType<typeof withdrawal>>} */
     const open = new Map();
-    for (let from = 0; from < tail; ) {
-      const { events, next } = await this.#nodes.json(runPath(runId, `/events?from=${from}&limit=10000&records=false&minOffset=${tail}`), { signal, patienceMs: Infinity });
+    for (let from = 0; from < tail;) {
+      const { events, next } = await this.#nodes.json(
+        runPath(runId, `/events?from=${from}&limit=10000&records=false&minOffset=${tail}`),
+        { signal, patienceMs: Infinity },
+      );
       from = next ?? (events.at(-1)?.offset ?? from - 1) + 1; // an older node leaves nothing out
       for (const { offset, event } of events) {
         const record = this.#referring.get(offset);
         if (record) takeEvents(record, [event]);
         if (event.type === "RUN_STARTED") [this.answers, this.#knowsInput] = [event.input?.resume?.length > 0, true];
-        if (event.type === "TOOL_CALL_START") for (const ids of [this.calls, this.unanswered]) ids.add(event.toolCallId);
+        if (event.type === "TOOL_CALL_START")
+          for (const ids of [this.calls, this.unanswered]) ids.add(event.toolCallId);
         if (event.type === "TOOL_CALL_RESULT") this.unanswered.delete(event.toolCallId);
-        if (event.type === "TOOL_CALL_RESULT" && !this.calls.has(event.toolCallId)) this.results.set(event.toolCallId, event);
+        if (event.type === "TOOL_CALL_RESULT" && !this.calls.has(event.toolCallId))
+          this.results.set(event.toolCallId, event);
         const [, message, edge] = /^(?:(TEXT|REASONING)_MESSAGE|TOOL_CALL)_(START|END)$/.exec(event.type) ?? [];
         if (!edge) continue;
         const kind = /** @type {Kind | undefined} */ (message) ?? "CALL";

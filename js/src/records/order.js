@@ -101,7 +101,11 @@ export class Order {
       return {}; // it has its first `begin`
     }
     const ms = Math.round(performance.now() - this.#entered);
-    return { seen: isAlone ? undefined : this.#seen, ms: this.#entries.length > 0 && ms >= 1000 ? ms : undefined, dropped };
+    return {
+      seen: isAlone ? undefined : this.#seen,
+      ms: this.#entries.length > 0 && ms >= 1000 ? ms : undefined,
+      dropped,
+    };
   }
 
   /** Whether the earlier hosts came further than this one is. */
@@ -219,7 +223,8 @@ export class Order {
 
   /** @returns {Promise<void>} the end of the replay */
   #begin() {
-    const signals = [this.#path.signal, this.#scope.signal], advance = () => queueMicrotask(() => this.#advance());
+    const signals = [this.#path.signal, this.#scope.signal],
+      advance = () => queueMicrotask(() => this.#advance());
     for (const signal of signals) signal.addEventListener("abort", advance);
     return new Promise((resolve) => {
       this.#end = () => {
@@ -243,7 +248,9 @@ export class Order {
       if (!isCall) {
         this.#pausing = true;
         const isAlone = this.#open === 1 && step.called && step.at === this.#at - 1;
-        return isAlone && this.#entries.length > manyEntries ? (this.#quickTurn ??= quickTurns(this.#handOver))() : afterTurn(this.#handOver);
+        return isAlone && this.#entries.length > manyEntries
+          ? (this.#quickTurn ??= quickTurns(this.#handOver))()
+          : afterTurn(this.#handOver);
       }
       if (!step.called && !this.#isOptional(step)) return this.#expect(step);
       if (this.#limit) clearTimeout(this.#limit);
@@ -254,7 +261,8 @@ export class Order {
 
   #handOver = () => {
     if (!this.#scope.isStopped) {
-      const { step } = this.#entries[this.#at++], reached = this.#waiting.get(step);
+      const { step } = this.#entries[this.#at++],
+        reached = this.#waiting.get(step);
       this.#seen++;
       step.passed = true;
       this.#waiting.delete(step);
@@ -270,8 +278,17 @@ export class Order {
    */
   #expect({ name, ms }) {
     if (this.#limit || this.#waiting.size === 0) return;
-    const giveUp = () => this.#path.abort(new RunlogError("steps_diverged", `An earlier host has called the step ${name}, and this host does not. ${this.#advice}`));
-    this.#limit = setTimeout(giveUp, this.#test ? Math.min(ms, this.#test.earlierMs) + testGraceMs : Math.min(ms + graceMs, longestTimerMs));
+    const giveUp = () =>
+      this.#path.abort(
+        new RunlogError(
+          "steps_diverged",
+          `An earlier host has called the step ${name}, and this host does not. ${this.#advice}`,
+        ),
+      );
+    this.#limit = setTimeout(
+      giveUp,
+      this.#test ? Math.min(ms, this.#test.earlierMs) + testGraceMs : Math.min(ms + graceMs, longestTimerMs),
+    );
   }
 
   get #advice() {
@@ -293,11 +310,14 @@ function entriesOf(records, prefix) {
   const steps = new Map();
   /** @type {Entry[]} */
   const entries = [];
-  let results = 0, isSorted = true;
+  let results = 0,
+    isSorted = true;
   /** The time of each host's first record. So time without a host does not count. @type {Map<number, number>} */
   const starts = new Map();
   /** A model call that was once dropped has lost its place. A later host can have made it at any time. */
-  const unplaced = new Set(prefix ? records.flatMap(({ record }) => record.dropped ?? []).map((name) => prefix + name) : []);
+  const unplaced = new Set(
+    prefix ? records.flatMap(({ record }) => record.dropped ?? []).map((name) => prefix + name) : [],
+  );
   for (const { record, epoch, time } of records) {
     if (!starts.has(epoch)) starts.set(epoch, time);
     const name = /** @type {string} */ (record.step ?? record.begin);

@@ -56,14 +56,18 @@ export class Past {
     const name = nameIn(record);
     if (typeof name !== "string") return false;
     this.#all.push(stored);
-    if (record.cancelled === name) return this.#cancelled.add(name), true;
+    if (record.cancelled === name) return (this.#cancelled.add(name), true);
     let step = this.#steps.get(name);
-    if (!step) this.#steps.set(name, (step = { attempts: 0, failures: 0, isCutOff: false, wasCalled: false, last: undefined, finished: undefined }));
+    if (!step)
+      this.#steps.set(
+        name,
+        (step = { attempts: 0, failures: 0, isCutOff: false, wasCalled: false, last: undefined, finished: undefined }),
+      );
     step.last = record;
     step.isCutOff = false;
     if (record.retry === name) {
       if (!record.retried) step.failures++; // the retry of a run gives a step all its attempts again
-      return this.#resetInside(name), true;
+      return (this.#resetInside(name), true);
     }
     if (record.step === name) {
       step.finished = record;
@@ -74,7 +78,8 @@ export class Past {
     }
     if (stored.optional) return true;
     step.wasCalled = true;
-    const prefix = prefixOf(name), records = this.#scopes.get(prefix);
+    const prefix = prefixOf(name),
+      records = this.#scopes.get(prefix);
     if (records) records.push(stored);
     else this.#scopes.set(prefix, [stored]);
     return true;
@@ -88,13 +93,15 @@ export class Past {
   #resetInside(name) {
     if (!this.#scopes.has(`${name}/`)) return;
     const isInside = (/** @type {string} */ other) => other.startsWith(`${name}/`);
-    for (const names of [this.#scopes, this.#cancelled]) for (const other of names.keys()) if (isInside(other)) names.delete(other);
+    for (const names of [this.#scopes, this.#cancelled])
+      for (const other of names.keys()) if (isInside(other)) names.delete(other);
     for (const [other, step] of this.#steps) {
       if (!isInside(other)) continue;
       step.failures = 0;
       step.last = undefined;
       const { error, code } = step.finished ?? {};
-      if (typeof error === "string" && code !== unstoredCode && !other.startsWith("tool:", prefixOf(other).length)) step.finished = undefined;
+      if (typeof error === "string" && code !== unstoredCode && !other.startsWith("tool:", prefixOf(other).length))
+        step.finished = undefined;
     }
   }
 
@@ -153,7 +160,9 @@ export class Past {
    */
   recordsIn(prefix) {
     const records = this.#scopes.get(prefix) ?? [];
-    return this.#cancelled.size === 0 ? records : records.flatMap(apart).filter(({ record: { step } }) => step === undefined || !this.isCancelled(step));
+    return this.#cancelled.size === 0
+      ? records
+      : records.flatMap(apart).filter(({ record: { step } }) => step === undefined || !this.isCancelled(step));
   }
 
   /**
@@ -166,7 +175,8 @@ export class Past {
     const past = new Past();
     for (const { event, events = [] } of earlier.records) {
       const record = { ...event };
-      for (const kind of ["begin", "step", "cancelled", "retry"]) if (typeof record[kind] === "string") record[kind] = name + record[kind].slice(earlier.name.length);
+      for (const kind of ["begin", "step", "cancelled", "retry"])
+        if (typeof record[kind] === "string") record[kind] = name + record[kind].slice(earlier.name.length);
       takeEvents(record, events);
       past.add({ record, epoch: 0, time: 0 });
     }
@@ -202,7 +212,13 @@ const prefixOf = (name) => name.slice(0, name.lastIndexOf("/") + 1);
  */
 export function takeEvents(record, events) {
   for (const event of events) {
-    if (record.result) Object.assign(record, record.result === "json" ? { value: JSON.parse(event.content), types: event.metadata?.[typesKey] } : { value: event.content });
+    if (record.result)
+      Object.assign(
+        record,
+        record.result === "json"
+          ? { value: JSON.parse(event.content), types: event.metadata?.[typesKey] }
+          : { value: event.content },
+      );
     else (record.events ??= []).push(event);
   }
 }

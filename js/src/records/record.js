@@ -32,7 +32,11 @@ export async function storeValue(outbox, { name, call, recall, exact, notes, con
   }
   const result = resultEvent(call.id, value, call.metadata?.(value), exact);
   const isText = typeof value === "string";
-  await outbox.store(() => [...attempt.kept(), ...withEdit(call, result), write(stepRecord({ step: name, result: isText ? "text" : "json", notes, context, ...attempt.cost }))]);
+  await outbox.store(() => [
+    ...attempt.kept(),
+    ...withEdit(call, result),
+    write(stepRecord({ step: name, result: isText ? "text" : "json", notes, context, ...attempt.cost })),
+  ]);
   return isText ? value : decode(JSON.parse(result.content), result.metadata?.[typesKey]);
 }
 
@@ -65,7 +69,10 @@ export function storeError(outbox, { name, call, notes, context }, attempt, erro
  * @param {{ name: string, until: number, clock?: import("../holding/clock.js").Stamp, error: unknown }} failure
  */
 export function storeRetry(outbox, attempt, { name, until, clock, error }) {
-  return outbox.store(() => [...attempt.withdrawn(), write(stepRecord({ retry: name, until, clock, error: textOf(error), stack: stackOf(error), ...attempt.cost }))]);
+  return outbox.store(() => [
+    ...attempt.withdrawn(),
+    write(stepRecord({ retry: name, until, clock, error: textOf(error), stack: stackOf(error), ...attempt.cost })),
+  ]);
 }
 
 /**
@@ -77,7 +84,12 @@ export function storeRetry(outbox, attempt, { name, until, clock, error }) {
  */
 export function storeInterruption(outbox, { name, call, notes, context }, attempt, code) {
   const result = call && withEdit(call, resultEvent(call.id, interruptedResult(code), { interrupted: true }));
-  return storeFailure(outbox, { step: name, interrupted: true, code, notes, context, ...attempt?.cost }, result, attempt);
+  return storeFailure(
+    outbox,
+    { step: name, interrupted: true, code, notes, context, ...attempt?.cost },
+    result,
+    attempt,
+  );
 }
 
 /**
@@ -100,7 +112,17 @@ export async function storeCutOff(outbox, attempt) {
  * @returns {Promise<Finished>}
  */
 export async function storeCopy(outbox, begin, { step, value, types, error, cause, code, runId, interrupted, notes }) {
-  const record = { step, value, types, error, cause, code, runId, interrupted, notes: notes?.filter(({ usage }) => !usage) };
+  const record = {
+    step,
+    value,
+    types,
+    error,
+    cause,
+    code,
+    runId,
+    interrupted,
+    notes: notes?.filter(({ usage }) => !usage),
+  };
   const events = [outbox.beginEvent(step, begin), write(stepRecord(record))];
   await outbox.store(() => events);
   return record;
@@ -131,7 +153,8 @@ async function storeFailure(outbox, record, result, attempt) {
  */
 export function outcomeOf(record, subject) {
   if (record.interrupted || typeof record.error === "string") throw errorOf(record, subject);
-  const { value = null, types, events = [] } = record, { recall } = subject;
+  const { value = null, types, events = [] } = record,
+    { recall } = subject;
   const decoded = types ? decode(structuredClone(value), types) : value;
   return recall ? recall(decoded, events) : decoded;
 }

@@ -10,7 +10,11 @@ import { takeEvents } from "./past.js";
  */
 export function retriedRecords(retried) {
   return withoutGiveUp(retried).map(({ event, events, optional }) => {
-    const record = { ...event, retried: true, notes: event.notes?.filter((/** @type {import("./ending.js").Note} */ { usage }) => !usage) };
+    const record = {
+      ...event,
+      retried: true,
+      notes: event.notes?.filter((/** @type {import("./ending.js").Note} */ { usage }) => !usage),
+    };
     takeEvents(record, events ?? []);
     return { record, epoch: -1, time: 0, optional };
   });
@@ -22,15 +26,20 @@ export function retriedRecords(retried) {
  * @param {Retried[]} records
  */
 function withoutGiveUp(records) {
-  const at = records.findLastIndex(({ event }) => /(^|\/)model#\d+$/.test(event.step) && typeof event.value?.gaveUp === "string");
+  const at = records.findLastIndex(
+    ({ event }) => /(^|\/)model#\d+$/.test(event.step) && typeof event.value?.gaveUp === "string",
+  );
   if (at < 0) return records;
-  const hasFinished = (/** @type {Retried} */ { event }) => event.step !== undefined && event.error === undefined && !event.interrupted;
+  const hasFinished = (/** @type {Retried} */ { event }) =>
+    event.step !== undefined && event.error === undefined && !event.interrupted;
   const finished = records.slice(0, at).findLastIndex(hasFinished);
   const from = records.findIndex(({ event }, i) => i > finished && event.step !== undefined);
   const failed = records.slice(from, at + 1).flatMap(({ event }) => event.step ?? []);
   const again = records.findIndex(({ event }, i) => i > at && failed.includes(event.begin)); // here an earlier retry has begun
   const end = again < 0 ? records.length : again;
   if (records.slice(at + 1, end).some(hasFinished)) return records;
-  const begun = records.slice(from, end).flatMap((record) => (record.event.step === undefined ? { ...record, optional: true } : []));
+  const begun = records
+    .slice(from, end)
+    .flatMap((record) => (record.event.step === undefined ? { ...record, optional: true } : []));
   return [...records.slice(0, from), ...begun, ...records.slice(end)];
 }

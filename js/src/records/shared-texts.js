@@ -23,7 +23,9 @@ const recordBytes = 8000;
  */
 export function needsSharing(value, events) {
   if (!events.some(({ length }) => length > longText)) return false;
-  const sizes = [JSON.stringify(value), ...events].map((json, i) => new TextEncoder().encode(json).length + (i === 0 ? recordBytes : 0)).sort((a, b) => b - a);
+  const sizes = [JSON.stringify(value), ...events]
+    .map((json, i) => new TextEncoder().encode(json).length + (i === 0 ? recordBytes : 0))
+    .sort((a, b) => b - a);
   return sizes.slice(1).reduce((sum, size) => sum + size) > room;
 }
 
@@ -48,10 +50,13 @@ export const unwrapped = (value) => value?.[wrapper] ?? value;
  * @param {any} value
  * @param {any[]} events
  */
-export const withTexts = (value, events) => mapped(unwrapped(value), (part) => {
-  const text = Array.isArray(part?.[reference]) && part[reference].reduce((/** @type {any} */ holder, /** @type {string} */ key) => holder?.[key], events);
-  return typeof text === "string" && text;
-});
+export const withTexts = (value, events) =>
+  mapped(unwrapped(value), (part) => {
+    const text =
+      Array.isArray(part?.[reference]) &&
+      part[reference].reduce((/** @type {any} */ holder, /** @type {string} */ key) => holder?.[key], events);
+    return typeof text === "string" && text;
+  });
 
 /**
  * mapped copies plain data, and replaces the parts for which a function returns something.
@@ -65,5 +70,7 @@ function mapped(value, replacement, path = []) {
   if (replaced) return replaced;
   if (Array.isArray(value)) return value.map((part, i) => mapped(part, replacement, [...path, i]));
   if (!value || Object.getPrototypeOf(value) !== Object.prototype) return value;
-  return Object.fromEntries(Object.entries(value).map(([key, part]) => [key, mapped(part, replacement, [...path, key])]));
+  return Object.fromEntries(
+    Object.entries(value).map(([key, part]) => [key, mapped(part, replacement, [...path, key])]),
+  );
 }

@@ -9,9 +9,13 @@ const maxTools = 500;
 const nameChars = 128;
 
 /** The members of a request that are stored, without case and "_". Others can have messages, credentials, or ids of one call. */
-const settingNames = new Set(`model temperature topp topk seed n stop stopsequences maxtokens maxoutputtokens maxcompletiontokens
+const settingNames = new Set(
+  `model temperature topp topk seed n stop stopsequences maxtokens maxoutputtokens maxcompletiontokens
   presencepenalty frequencypenalty toolchoice toolconfig paralleltoolcalls responseformat text verbosity outputconfig reasoning
-  reasoningeffort thinking servicetier truncation generationconfig safetysettings provideroptions modeloptions`.split(/\s+/));
+  reasoningeffort thinking servicetier truncation generationconfig safetysettings provideroptions modeloptions`.split(
+    /\s+/,
+  ),
+);
 
 /** The members inside a setting that can have a credential. */
 const secretName = /auth|secret|password|credential|header|cookie|mcp|(?:key|token)$/i;
@@ -23,12 +27,28 @@ const secretName = /auth|secret|password|credential|header|cookie|mcp|(?:key|tok
  */
 export function toldIn(request) {
   const { instructions, system, systemInstruction, systemPrompts, messages, input, prompt, tools, functions } = request;
-  const inConversation = [messages, input, prompt].flatMap(listOf).filter((message) => message?.role === "system" || message?.role === "developer");
-  const text = textsIn([instructions, system, systemInstruction, request.system_instruction, systemPrompts, inConversation]).join("\n\n");
-  const settings = Object.entries(request).filter(([name, value]) => settingNames.has(name.replaceAll("_", "").toLowerCase()) && value !== undefined && value !== null);
+  const inConversation = [messages, input, prompt]
+    .flatMap(listOf)
+    .filter((message) => message?.role === "system" || message?.role === "developer");
+  const text = textsIn([
+    instructions,
+    system,
+    systemInstruction,
+    request.system_instruction,
+    systemPrompts,
+    inConversation,
+  ]).join("\n\n");
+  const settings = Object.entries(request).filter(
+    ([name, value]) =>
+      settingNames.has(name.replaceAll("_", "").toLowerCase()) && value !== undefined && value !== null,
+  );
   return {
     instructions: text.length > instructionChars ? `${text.slice(0, instructionChars)}…` : text,
-    tools: [tools, functions].flatMap(listOf).flatMap(namesOf).slice(0, maxTools).map((name) => String(name).slice(0, nameChars)),
+    tools: [tools, functions]
+      .flatMap(listOf)
+      .flatMap(namesOf)
+      .slice(0, maxTools)
+      .map((name) => String(name).slice(0, nameChars)),
     settings: Object.fromEntries(settings.map(([name, value]) => [name, storable(value)])),
   };
 }
@@ -46,7 +66,9 @@ function textsIn(value) {
 /** A tool of the provider has only a type, or one member. @param {any} tool @returns {unknown[]} */
 function namesOf(tool) {
   const declared = tool?.functionDeclarations ?? tool?.function_declarations;
-  return declared ? listOf(declared).flatMap(namesOf) : [tool?.function?.name ?? tool?.custom?.name ?? tool?.name ?? tool?.type ?? Object.keys(tool ?? {})].flat();
+  return declared
+    ? listOf(declared).flatMap(namesOf)
+    : [tool?.function?.name ?? tool?.custom?.name ?? tool?.name ?? tool?.type ?? Object.keys(tool ?? {})].flat();
 }
 
 /** @param {unknown} setting */

@@ -13,7 +13,8 @@
  */
 
 const runtime = /** @type {any} */ (globalThis);
-const AsyncLocalStorage = runtime.AsyncLocalStorage ?? runtime.process?.getBuiltinModule?.("node:async_hooks")?.AsyncLocalStorage;
+const AsyncLocalStorage =
+  runtime.AsyncLocalStorage ?? runtime.process?.getBuiltinModule?.("node:async_hooks")?.AsyncLocalStorage;
 
 /** Whether the runtime knows the current step also after an `await`. Browsers do not. */
 export const followsAwait = AsyncLocalStorage !== undefined;
@@ -51,7 +52,10 @@ export function followAgent() {
 }
 
 /** Older versions of Cloudflare Workers have no WeakRef. @param {Steps} steps @returns {Remains} */
-export const remainsOf = (steps) => ({ runId: steps.runId, steps: runtime.WeakRef ? new WeakRef(steps) : { deref: () => steps } });
+export const remainsOf = (steps) => ({
+  runId: steps.runId,
+  steps: runtime.WeakRef ? new WeakRef(steps) : { deref: () => steps },
+});
 
 export const currentMarks = () => storage.getStore()?.marks ?? [];
 
@@ -71,7 +75,8 @@ export const isJob = () => storage.getStore()?.job !== undefined;
 export const isBound = () => storage.getStore()?.job === "bound";
 
 /** enter calls a function in the scope of a mark. @type {<T>(mark: Mark, work: () => T) => T} */
-export const enter = (mark, work) => storage.run({ marks: [...currentMarks().filter(({ run }) => run !== mark.run && run.steps.deref()), mark] }, work);
+export const enter = (mark, work) =>
+  storage.run({ marks: [...currentMarks().filter(({ run }) => run !== mark.run && run.steps.deref()), mark] }, work);
 
 /**
  * fixedTo returns a function that has one context, wherever it is called.
@@ -79,6 +84,9 @@ export const enter = (mark, work) => storage.run({ marks: [...currentMarks().fil
  * @param {Current} current
  * @param {F} fn
  */
-export const fixedTo = (current, fn) => /** @type {F} */ (/** @this {unknown} */ function (...args) {
-  return storage.run(current, () => fn.apply(this, args));
-});
+export const fixedTo = (current, fn) =>
+  /** @type {F} */ (
+    /** @this {unknown} */ function (...args) {
+      return storage.run(current, () => fn.apply(this, args));
+    }
+  );

@@ -4,7 +4,8 @@ import { warnOnce } from "../warnings.js";
 /** @import { Hold, Nodes, Note, Task } from "../types.js" */
 
 /** @type {((callback: () => void) => void) | undefined} */
-const nextTick = /** @type {any} */ (globalThis).process?.versions?.node && /** @type {any} */ (globalThis).process.nextTick;
+const nextTick =
+  /** @type {any} */ (globalThis).process?.versions?.node && /** @type {any} */ (globalThis).process.nextTick;
 
 /**
  * SharedNames notices steps that share a name, although a new host may call them in another order. That host repeats the order of the
@@ -23,9 +24,14 @@ export class SharedNames {
    */
   watch({ name: numbered, streams }, outcome) {
     if (!nextTick) return;
-    const name = numbered.slice(0, numbered.lastIndexOf("#")), call = { burst: this.#enter() }, other = this.#open.get(name);
+    const name = numbered.slice(0, numbered.lastIndexOf("#")),
+      call = { burst: this.#enter() },
+      other = this.#open.get(name);
     if (other && other.burst !== call.burst && !call.burst.isOrdered && !streams) {
-      warnOnce(`branches without a fixed order share the step name ${name}, so they can get each other's results on a new host. Use different names, or put their timers and requests into steps.`, "a shared name");
+      warnOnce(
+        `branches without a fixed order share the step name ${name}, so they can get each other's results on a new host. Use different names, or put their timers and requests into steps.`,
+        "a shared name",
+      );
     }
     this.#open.set(name, call);
     const ended = () => {
@@ -55,12 +61,21 @@ export class SharedNames {
  * @param {Set<string>} made
  */
 export async function checkQuestions(nodes, hold, notes, made) {
-  const doubtful = notes.flatMap(({ interrupt }) => (interrupt?.toolCallId && !made.has(String(interrupt.toolCallId)) ? [interrupt] : []));
+  const doubtful = notes.flatMap(({ interrupt }) =>
+    interrupt?.toolCallId && !made.has(String(interrupt.toolCallId)) ? [interrupt] : [],
+  );
   if (doubtful.length === 0) return;
   const path = runPath(hold.runId, "/transcript?scope=branch&consistency=linearizable");
   /** @type {{ messages: Array<{ toolCalls?: Array<{ id: string }> }> } | undefined} */
   const branch = await nodes.json(path, { signal: hold.signal, patienceMs: 0 }).catch(() => undefined); // a warning is not worth a failure
-  const question = branch && doubtful.find(({ toolCallId }) => !branch.messages.some(({ toolCalls }) => toolCalls?.some(({ id }) => id === toolCallId)));
+  const question =
+    branch &&
+    doubtful.find(
+      ({ toolCallId }) => !branch.messages.some(({ toolCalls }) => toolCalls?.some(({ id }) => id === toolCallId)),
+    );
   if (!question) return;
-  warnOnce(`the question ${question.id} names the tool call ${question.toolCallId}, which was not made. The tool can have its effect twice if the question opens again. Call step.toolCall before you ask.`, "an unknown call");
+  warnOnce(
+    `the question ${question.id} names the tool call ${question.toolCallId}, which was not made. The tool can have its effect twice if the question opens again. Call step.toolCall before you ask.`,
+    "an unknown call",
+  );
 }

@@ -230,14 +230,25 @@ function then(origin, onValue, onError) {
   const link = links.get(this);
   const settlers = isSettler(onValue) && isSettler(onError) ? [onValue, onError] : undefined;
   isOwnRead = true;
-  if (settlers) plainThen.call(this, () => spent.add(onValue), () => spent.add(onError));
+  if (settlers)
+    plainThen.call(
+      this,
+      () => spent.add(onValue),
+      () => spent.add(onError),
+    );
   const next = plainThen.call(this, onValue, onError);
   isOwnRead = false;
   const combinator = settlers && (link || origin?.scope.races.hasInbox) ? combinatorIn(new Error()) : undefined;
   if (origin && (combinator === "race" || combinator === "any")) raced.add(origin);
   if (!link) return followed(next, origin);
   if (settlers && link.consumers.at(-1)?.next === undefined) link.consumers.pop(); // the runtime has just read the constructor
-  join(link, { next: linked(next, link.audience), settlers, combinator, listens: !settlers, onlyCatches: typeof onValue !== "function" });
+  join(link, {
+    next: linked(next, link.audience),
+    settlers,
+    combinator,
+    listens: !settlers,
+    onlyCatches: typeof onValue !== "function",
+  });
   return next;
 }
 
@@ -246,18 +257,22 @@ function then(origin, onValue, onError) {
  * @param {Error} error made in `then`
  */
 function combinatorIn({ stack = "" }) {
-  const [, caller = ""] = String(stack).replace(/^Error.*\n/, "").split("\n");
+  const [, caller = ""] = String(stack)
+    .replace(/^Error.*\n/, "")
+    .split("\n");
   return /^\s*(?:at )?(?:Function\.|Promise\.)?(race|any|allSettled|all)(?: \(|@)/.exec(caller)?.[1];
 }
 
 /** isSettler reports whether the runtime has made a function, to settle a promise. @param {unknown} fn */
-const isSettler = (fn) => typeof fn === "function" && fn.name === "" && Function.prototype.toString.call(fn).includes("[native code]");
+const isSettler = (fn) =>
+  typeof fn === "function" && fn.name === "" && Function.prototype.toString.call(fn).includes("[native code]");
 
 /** @param {Consumer} consumer */
 const isSpent = ({ settlers }) => settlers?.some((settler) => spent.has(settler)) ?? false;
 
 /** isRival reports whether a step was in a race, or is a wait that agents race against an inbox. @param {Task} task */
-const isRival = (task) => raced.has(task) || (task.awaited?.call ? !task.awaited.call.defer : task.awaited?.until !== undefined);
+const isRival = (task) =>
+  raced.has(task) || (task.awaited?.call ? !task.awaited.call.defer : task.awaited?.until !== undefined);
 
 /** stemOf returns what the names of a step in a loop have in common. @param {Task} task */
 const stemOf = ({ name }) => name.replace(/\d+/g, "");

@@ -20,7 +20,10 @@ export function containStrays(run) {
   run.isContained = true;
   if (installed) return;
   installed = true;
-  runtime.addEventListener?.("unhandledrejection", (/** @type {any} */ event) => isOwn(event.reason) && event.preventDefault());
+  runtime.addEventListener?.(
+    "unhandledrejection",
+    (/** @type {any} */ event) => isOwn(event.reason) && event.preventDefault(),
+  );
   const { process } = runtime;
   if (runtime.Bun) return void process.on("unhandledRejection", onRejectionInBun);
   const emit = process?.emit;
@@ -42,8 +45,13 @@ const containedMark = () => currentMarks().findLast(({ run }) => run.isContained
  * @param {unknown} error
  */
 function isOwn(error) {
-  const mark = containedMark(), scope = scopeAt(mark);
-  return hasCode(error, "released", "cancelled") || (mark !== undefined && error instanceof StepFailed) || (scope?.isStopped === true && error === scope.stopReason);
+  const mark = containedMark(),
+    scope = scopeAt(mark);
+  return (
+    hasCode(error, "released", "cancelled") ||
+    (mark !== undefined && error instanceof StepFailed) ||
+    (scope?.isStopped === true && error === scope.stopReason)
+  );
 }
 
 /**
@@ -57,7 +65,10 @@ function onRejection(error, promise, tell) {
     if (tell()) return true;
     const mark = containedMark();
     if (!mark) return false;
-    console.error(`runlog: nobody awaits a promise that has failed in the async context of ${scopeAt(mark) ?? `run ${mark.run.runId}`}:`, error);
+    console.error(
+      `runlog: nobody awaits a promise that has failed in the async context of ${scopeAt(mark) ?? `run ${mark.run.runId}`}:`,
+      error,
+    );
   }
   hidden.add(promise);
   return true;
@@ -77,11 +88,14 @@ function onRejectionInBun(error) {
  * @param {() => boolean} tell
  */
 function onException(error, tell) {
-  const mark = containedMark(), scope = scopeAt(mark);
+  const mark = containedMark(),
+    scope = scopeAt(mark);
   if (scope?.isStopped && error === scope.stopReason) return true;
   if (tell()) return true;
   if (!mark) return false;
   console.error(`runlog: a callback has thrown in the async context of ${scope ?? `run ${mark.run.runId}`}:`, error);
-  scope?.crash(new RunlogError("callback_failed", "A callback has thrown an exception. The console of the host shows it."));
+  scope?.crash(
+    new RunlogError("callback_failed", "A callback has thrown an exception. The console of the host shows it."),
+  );
   return true;
 }

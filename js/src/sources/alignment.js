@@ -206,7 +206,8 @@ export class Alignment {
     if (difference) throw diverged(stored, item, difference.field, hintOf(difference, stored.event.type));
     this.#checkBefore(stored, item);
     for (const key of stored.bounds) {
-      for (let own = false; !own && this.#texts.has(key); this.#shift(key)) own = this.#texts.get(key)?.[0].item === stored;
+      for (let own = false; !own && this.#texts.has(key); this.#shift(key))
+        own = this.#texts.get(key)?.[0].item === stored;
     }
     this.#strict.shift();
     this.#ahead -= stored.size;
@@ -282,7 +283,8 @@ export class Alignment {
       if (!this.#clear) return;
       const read = await this.#pull(item);
       if (!read) return this.#add(item);
-      if (read.kind === "delta" && read.text === "" && read.key === item.key && read.event.type === item.event.type) return;
+      if (read.kind === "delta" && read.text === "" && read.key === item.key && read.event.type === item.event.type)
+        return;
     }
   }
 
@@ -378,7 +380,8 @@ export class Alignment {
     let first;
     if (this.#pieces === 0) return first;
     for (const segments of this.#texts.values()) {
-      for (const { item, text } of segments) if (text !== undefined && (!first || item.offset < first.offset)) first = item;
+      for (const { item, text } of segments)
+        if (text !== undefined && (!first || item.offset < first.offset)) first = item;
     }
     return first;
   }
@@ -405,7 +408,12 @@ export class Alignment {
 
   /** @param {Item} item */
   #lost(item) {
-    return diverged(this.#first() ?? item, item, "delta", "one of the two goes on for over 8 MiB before the other comes to this event");
+    return diverged(
+      this.#first() ?? item,
+      item,
+      "delta",
+      "one of the two goes on for over 8 MiB before the other comes to this event",
+    );
   }
 }
 
@@ -417,5 +425,9 @@ export class Alignment {
  */
 function diverged({ offset, event }, sent, field, hint) {
   const problem = { status: 409, code: "diverged", offset, stored: event, replayed: sent.event, field, hint };
-  return new RunlogError("diverged", `the second execution differs from the event at offset ${offset} in its ${field}${hint ? `: ${hint}` : ""}`, { problem });
+  return new RunlogError(
+    "diverged",
+    `the second execution differs from the event at offset ${offset} in its ${field}${hint ? `: ${hint}` : ""}`,
+    { problem },
+  );
 }

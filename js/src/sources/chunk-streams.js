@@ -1,9 +1,17 @@
 /** @import { Item } from "./alignment.js" */
 
 /** Types that leave the chunk streams of their lane open. */
-const closesNothing = new Set(["RAW", "CUSTOM", "ACTIVITY_SNAPSHOT", "ACTIVITY_DELTA", "REASONING_ENCRYPTED_VALUE", "SUBAGENT_STARTED"]);
+const closesNothing = new Set([
+  "RAW",
+  "CUSTOM",
+  "ACTIVITY_SNAPSHOT",
+  "ACTIVITY_DELTA",
+  "REASONING_ENCRYPTED_VALUE",
+  "SUBAGENT_STARTED",
+]);
 export const closesAll = new Set(["RUN_STARTED", "RUN_FINISHED", "RUN_ERROR", "MESSAGES_SNAPSHOT"]);
-const known = /^(TEXT_MESSAGE|TOOL_CALL|REASONING(_MESSAGE)?|THINKING(_TEXT_MESSAGE)?|STATE|STEP|SUBAGENT)_(START|CONTENT|ARGS|END|RESULT|SNAPSHOT|DELTA|STARTED|FINISHED|ERROR)$/;
+const known =
+  /^(TEXT_MESSAGE|TOOL_CALL|REASONING(_MESSAGE)?|THINKING(_TEXT_MESSAGE)?|STATE|STEP|SUBAGENT)_(START|CONTENT|ARGS|END|RESULT|SNAPSHOT|DELTA|STARTED|FINISHED|ERROR)$/;
 
 /** The server keeps at most this many. */
 const mostOpen = 1024;
@@ -62,7 +70,9 @@ export class ChunkStreams {
   #find({ event: { type }, lane }, key, named) {
     const streams = this.open.filter((stream) => stream.type === type);
     if (named) return streams.find((stream) => stream.key === key);
-    return streams.find((stream) => stream.lane === lane) ?? (lane === "" && streams.length === 1 ? streams[0] : undefined);
+    return (
+      streams.find((stream) => stream.lane === lane) ?? (lane === "" && streams.length === 1 ? streams[0] : undefined)
+    );
   }
 
   /** @param {Item} item */

@@ -25,7 +25,13 @@ const success = { absent: { type: "success" } };
  * @type {Record<string, Record<string, Field>>}
  */
 const compared = {
-  RUN_STARTED: { threadId: run, runId: run, parentRunId: { may: true }, "input.messages": { absent: [], may: true }, "input.resume": { absent: [], may: true } },
+  RUN_STARTED: {
+    threadId: run,
+    runId: run,
+    parentRunId: { may: true },
+    "input.messages": { absent: [], may: true },
+    "input.resume": { absent: [], may: true },
+  },
   RUN_FINISHED: { threadId: run, runId: run, outcome: success, result: equal },
   RUN_ERROR: { message: equal, code: equal },
   STEP_STARTED: { stepName: equal, ...lane },
@@ -40,7 +46,14 @@ const compared = {
   STATE_SNAPSHOT: { snapshot: { null: true }, ...lane },
   STATE_DELTA: { delta: equal, ...lane },
   MESSAGES_SNAPSHOT: { messages: equal, ...metadata },
-  ACTIVITY_SNAPSHOT: { ...message, activityType: equal, content: equal, replace: { absent: true }, ...lane, ...metadata },
+  ACTIVITY_SNAPSHOT: {
+    ...message,
+    activityType: equal,
+    content: equal,
+    replace: { absent: true },
+    ...lane,
+    ...metadata,
+  },
   ACTIVITY_DELTA: { ...message, activityType: equal, patch: equal, ...lane, ...metadata },
   REASONING_START: { ...message, ...lane },
   REASONING_END: { ...message, ...lane },
@@ -50,7 +63,14 @@ const compared = {
   REASONING_ENCRYPTED_VALUE: { subtype: equal, entityId: id, encryptedValue: equal, ...lane },
   RAW: { event: { null: true }, source: equal, ...lane },
   CUSTOM: { name: equal, value: { null: true }, ...lane },
-  SUBAGENT_STARTED: { ...lane, name: equal, description: equal, parentSubagentRunId: id, parentToolCallId: id, parentMessageId: id },
+  SUBAGENT_STARTED: {
+    ...lane,
+    name: equal,
+    description: equal,
+    parentSubagentRunId: id,
+    parentToolCallId: id,
+    parentMessageId: id,
+  },
   SUBAGENT_FINISHED: { ...lane, result: equal, outcome: success },
   SUBAGENT_ERROR: { ...lane, message: equal, code: equal },
   THINKING_START: { title: equal },
@@ -74,11 +94,17 @@ export function differenceOf(stored, sent, ids, whole) {
   if (stored.type !== sent.type) return { field: "type", onlyIds: false };
   const fields = whole ? undefined : compared[stored.type];
   if (!fields) {
-    const field = Object.keys({ ...stored, ...sent }).find((name) => !ignored.has(name) && canonical(stored[name]) !== canonical(sent[name]));
+    const field = Object.keys({ ...stored, ...sent }).find(
+      (name) => !ignored.has(name) && canonical(stored[name]) !== canonical(sent[name]),
+    );
     return field === undefined ? undefined : { field, onlyIds: false };
   }
-  const differing = Object.keys(fields).filter((name) => !isSame(fields[name], valueOf(stored, name), valueOf(sent, name), ids[name]));
-  return differing.length === 0 ? undefined : { field: differing[0], onlyIds: differing.every((name) => fields[name].id) };
+  const differing = Object.keys(fields).filter(
+    (name) => !isSame(fields[name], valueOf(stored, name), valueOf(sent, name), ids[name]),
+  );
+  return differing.length === 0
+    ? undefined
+    : { field: differing[0], onlyIds: differing.every((name) => fields[name].id) };
 }
 
 /**
@@ -105,11 +131,13 @@ function valueOf(event, path) {
  * noticeOf identifies a CUSTOM or RAW event.
  * @param {any} event
  */
-export const noticeOf = (event) => canonical([event.type, ...Object.keys(compared[event.type]).map((name) => event[name])]);
+export const noticeOf = (event) =>
+  canonical([event.type, ...Object.keys(compared[event.type]).map((name) => event[name])]);
 
 /** @param {{ onlyIds: boolean, field: string }} difference @param {string} type */
 export function hintOf({ onlyIds, field }, type) {
   if (!onlyIds) return undefined;
-  if (type === "RUN_STARTED" || type === "RUN_FINISHED") return `only ${field} differs: use the ids of the run that you take over`;
+  if (type === "RUN_STARTED" || type === "RUN_FINISHED")
+    return `only ${field} differs: use the ids of the run that you take over`;
   return "only ids differ: derive ids from the run and their place in it, or save them, so that a second execution gives the same";
 }

@@ -23,7 +23,8 @@ export async function* afterEarlierHosts(events, nodes, hold, runId) {
   const renamed = new Map();
   for await (const event of events) {
     const { edge, key } = edgeOf(event);
-    if (edge === "START" && isNumbered(event.messageId)) renamed.set(event.messageId, `${event.messageId}-${hold.epoch}`);
+    if (edge === "START" && isNumbered(event.messageId))
+      renamed.set(event.messageId, `${event.messageId}-${hold.epoch}`);
     if (event?.type === "RUN_FINISHED" || (edge === "START" && (renamed.has(event.messageId) || open.has(key)))) {
       yield* open.values();
       open.clear();

@@ -31,7 +31,9 @@ export function isSource(value) {
  */
 export function isResult(value) {
   if (isSource(value)) return false;
-  return typeof value !== "object" || !value?.[Symbol.iterator] || [...value].some((item) => typeof item?.type !== "string");
+  return (
+    typeof value !== "object" || !value?.[Symbol.iterator] || [...value].some((item) => typeof item?.type !== "string")
+  );
 }
 
 /**

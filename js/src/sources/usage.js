@@ -8,10 +8,15 @@ import { sums } from "../records/ending.js";
  */
 export function countsOf(usage) {
   if (!isTanstack(usage)) return usage ?? [];
-  return [{
-    inputTokens: usage.promptTokens, outputTokens: usage.completionTokens, totalTokens: usage.totalTokens,
-    reasoningTokens: usage.completionTokensDetails?.reasoningTokens, cachedInputTokens: usage.promptTokensDetails?.cachedTokens,
-  }];
+  return [
+    {
+      inputTokens: usage.promptTokens,
+      outputTokens: usage.completionTokens,
+      totalTokens: usage.totalTokens,
+      reasoningTokens: usage.completionTokensDetails?.reasoningTokens,
+      cachedInputTokens: usage.promptTokensDetails?.cachedTokens,
+    },
+  ];
 }
 
 /** @param {any} usage */

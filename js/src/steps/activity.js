@@ -133,10 +133,12 @@ export class Activity {
     clearTimeout(this.#timer);
     if (this.#planned || (this.#waits.size === 0 && !this.#refused)) return;
     this.#planned = true;
-    void turn().then(() => this.#outbox.drained()).then(() => {
-      this.#planned = false;
-      if (!this.#hold.signal.aborted && this.#onlyWaits()) this.#decide();
-    });
+    void turn()
+      .then(() => this.#outbox.drained())
+      .then(() => {
+        this.#planned = false;
+        if (!this.#hold.signal.aborted && this.#onlyWaits()) this.#decide();
+      });
   }
 
   /** onlyWaits reports whether each function that runs has a wait inside it. */
@@ -144,7 +146,8 @@ export class Activity {
     if (this.replaying.size > 0) return false;
     if (this.#busy.size === 0) return this.#waits.size > 0 || this.#refused;
     const waiting = new Set();
-    for (const { scope } of this.#waits.keys()) for (let { outer } = scope; outer; outer = outer.parent.outer) waiting.add(outer.name);
+    for (const { scope } of this.#waits.keys())
+      for (let { outer } = scope; outer; outer = outer.parent.outer) waiting.add(outer.name);
     return (this.#waits.size > 0 || this.#refused) && [...this.#busy].every(({ name }) => waiting.has(name));
   }
 
@@ -153,16 +156,31 @@ export class Activity {
     const { claim } = this.#hold;
     const until = waits.reduce((first, wait) => Math.min(first, wait.until ?? Infinity), Infinity);
     const isLong = until - this.#hold.clock.now() > shortMs;
-    const { aborted: drains } = this.#draining, hasChildren = waits.some(({ call }) => call);
+    const { aborted: drains } = this.#draining,
+      hasChildren = waits.some(({ call }) => call);
     const onlyListens = [...this.#waits.keys()].every(({ awaited }) => awaited?.signal); // code outside steps may be about to abort
-    const stayMs = onlyListens ? shortMs : hasChildren && !drains && this.replayedSteps > fewSteps ? (claim?.stayMs ?? 0) : 0;
+    const stayMs = onlyListens
+      ? shortMs
+      : hasChildren && !drains && this.replayedSteps > fewSteps
+        ? (claim?.stayMs ?? 0)
+        : 0;
     const settlesInMs = Math.max(this.#resultAt + afterResultMs, this.#progressAt + stayMs) - performance.now();
-    const canSleep = claim !== undefined && this.#busy.size + this.#loops === 0 && !this.#refused && !waits.every(({ unheard }) => unheard);
+    const canSleep =
+      claim !== undefined &&
+      this.#busy.size + this.#loops === 0 &&
+      !this.#refused &&
+      !waits.every(({ unheard }) => unheard);
     if (canSleep && settlesInMs <= 0 && (isLong || drains)) {
-      if (onlyListens) warnOnce("a run is released because only an inbox with a signal is open. If the agent awaits a timer or a limiter, put that into a step");
+      if (onlyListens)
+        warnOnce(
+          "a run is released because only an inbox with a signal is open. If the agent awaits a timer or a limiter, put that into a step",
+        );
       const calls = waits.flatMap(({ call }) => call ?? []);
       return this.#release("the run waits", {
-        until: until === Infinity ? undefined : this.#hold.clock.toLog(Math.ceil(Math.min(until, this.#hold.clock.now() + longestMs))),
+        until:
+          until === Infinity
+            ? undefined
+            : this.#hold.clock.toLog(Math.ceil(Math.min(until, this.#hold.clock.now() + longestMs))),
         message: waits.some(({ message }) => message) || undefined,
         calls: calls.length > 0 ? calls : undefined,
       });

@@ -53,18 +53,38 @@ export class ApprovedCalls {
    */
   async find({ messages, interrupts }, run, { isRequest = () => true, isYes = approves }) {
     const lackedBy = (/** @type {Json[]} */ known) =>
-      run.resume.find(({ interruptId, status, payload }) => status === "resolved" && isYes(payload) && !known.some((asked) => asked.interruptId === interruptId));
-    const deleted = lackedBy(interrupts) && lackedBy((await readThread(this.#nodes, this.#hold.threadId, this.#init)).interrupts);
+      run.resume.find(
+        ({ interruptId, status, payload }) =>
+          status === "resolved" && isYes(payload) && !known.some((asked) => asked.interruptId === interruptId),
+      );
+    const deleted =
+      lackedBy(interrupts) && lackedBy((await readThread(this.#nodes, this.#hold.threadId, this.#init)).interrupts);
     if (deleted) throw this.#fail(outdatedApproval(deleted.interruptId));
     return interrupts.flatMap((asked) => {
-      const { interrupt, toolCall } = asked, { payload } = resolutionOf(asked, run) ?? {};
+      const { interrupt, toolCall } = asked,
+        { payload } = resolutionOf(asked, run) ?? {};
       if (!toolCall || !isRequest(interrupt) || refuses(payload)) return [];
-      const call = callIn(messages, interrupt.toolCallId), id = call?.id ?? interrupt.toolCallId;
+      const call = callIn(messages, interrupt.toolCallId),
+        id = call?.id ?? interrupt.toolCallId;
       const result = messages.findLast(({ toolCallId }) => toolCallId === id);
       if (result && !result.metadata?.denied) return [];
-      const logged = messages.flatMap(({ toolCalls }) => toolCalls ?? []).flatMap((made) => (made.id === id ? [made.function] : []));
-      if (isYes(payload)) return [{ ...toolCall, id, logged, interrupt, editedArgs: payload.editedArgs ?? undefined, isClosed: !call || result !== undefined }];
-      warnOnce('this adapter takes the payload of a decision for a denial, so its tool does not run. Send the payload {"approved": true} or {"approved": false}');
+      const logged = messages
+        .flatMap(({ toolCalls }) => toolCalls ?? [])
+        .flatMap((made) => (made.id === id ? [made.function] : []));
+      if (isYes(payload))
+        return [
+          {
+            ...toolCall,
+            id,
+            logged,
+            interrupt,
+            editedArgs: payload.editedArgs ?? undefined,
+            isClosed: !call || result !== undefined,
+          },
+        ];
+      warnOnce(
+        'this adapter takes the payload of a decision for a denial, so its tool does not run. Send the payload {"approved": true} or {"approved": false}',
+      );
       return [];
     });
   }
@@ -76,7 +96,9 @@ export class ApprovedCalls {
 
   /** historyOf is `run.history()` for an adapter. Only an own loop may go on after an outdated approval. @param {{ history(caller: ApprovedCalls): Promise<History> }} run */
   historyOf(run) {
-    return run.history(this).catch((error) => Promise.reject(hasCode(error, "interrupt_outdated") ? this.#fail(error) : error));
+    return run
+      .history(this)
+      .catch((error) => Promise.reject(hasCode(error, "interrupt_outdated") ? this.#fail(error) : error));
   }
 
   /** reject fails the run for a call that cannot run any more, and returns the error. @param {ApprovedCall} call */
@@ -102,8 +124,13 @@ export class ApprovedCalls {
    * @param {unknown[]} forms other inputs that stand for the call, such as the result of a schema
    */
   checkGiven(call, { name, input }, forms) {
-    const known = [call, ...call.logged], inputs = [...known.map((one) => inputIn(one.arguments)), ...forms];
-    if (known.some((one) => one.name === name) && inputs.some((one) => one !== undefined && canonical(one) === canonical(input))) return;
+    const known = [call, ...call.logged],
+      inputs = [...known.map((one) => inputIn(one.arguments)), ...forms];
+    if (
+      known.some((one) => one.name === name) &&
+      inputs.some((one) => one !== undefined && canonical(one) === canonical(input))
+    )
+      return;
     const advice = `Leave the call as it is, and change its input in the tool. Then approve the interrupt ${call.interrupt.id} again, or cancel it.`;
     throw this.rejectEdit(`The messages of invoke change the approved call of ${call.name}. ${advice}`);
   }
@@ -116,7 +143,10 @@ export class ApprovedCalls {
     const left = [...this.#expected.values()].filter(({ id }) => !this.settled.has(id) && !isTaken(id));
     if (left.length === 0) return;
     /** @type {History} */
-    const { messages } = await this.#nodes.json(runPath(this.#hold.runId, "/transcript?scope=branch&consistency=linearizable"), this.#init);
+    const { messages } = await this.#nodes.json(
+      runPath(this.#hold.runId, "/transcript?scope=branch&consistency=linearizable"),
+      this.#init,
+    );
     for (const { id, name, interrupt, isClosed } of left) {
       if (isClosed) throw outdatedApproval(interrupt.id);
       if (messages.some(({ toolCallId }) => toolCallId === id)) continue;

@@ -21,8 +21,12 @@ const endStatuses = ["completed", "waiting", "cancelled", "failed", "lost"];
  * @returns {(attempt: Attempt) => any}
  */
 export function workOf(method, what, name, fn) {
-  if (typeof name !== "string" || name === "" || typeof fn !== "function") throw new TypeError(`${method}: give ${what} and a function`);
-  if (/GeneratorFunction/.test(Object.prototype.toString.call(fn))) throw new TypeError(`${method}: a generator function would never run. Use \`step.text\` and \`step.emit\` instead of \`yield\``);
+  if (typeof name !== "string" || name === "" || typeof fn !== "function")
+    throw new TypeError(`${method}: give ${what} and a function`);
+  if (/GeneratorFunction/.test(Object.prototype.toString.call(fn)))
+    throw new TypeError(
+      `${method}: a generator function would never run. Use \`step.text\` and \`step.emit\` instead of \`yield\``,
+    );
   return (attempt) => fn(attempt.step);
 }
 
@@ -41,7 +45,8 @@ export function nameOf(method, name) {
  */
 export function stepOptionsOf(method, options) {
   const repeat = options?.repeat ?? true;
-  if (typeof repeat !== "boolean" || typeof (options ?? {}) !== "object") throw new TypeError("the options of a step must be an object with repeat (true or false), timeoutMs or retry");
+  if (typeof repeat !== "boolean" || typeof (options ?? {}) !== "object")
+    throw new TypeError("the options of a step must be an object with repeat (true or false), timeoutMs or retry");
   checkOptions(method, options);
   const timeoutMs = timeoutOf("timeoutMs", options?.timeoutMs);
   if ((options?.retry ?? undefined) === undefined) return { repeat, timeoutMs };
@@ -60,7 +65,8 @@ export function stepOptionsOf(method, options) {
 export function sleepOf(time, clock, extra) {
   warnOfOptions("sleep", extra, "Its time is in milliseconds, and a race ends it early");
   if (typeof time === "number") return { until: clock.after(timeLeftOf("the duration of sleep", time)) };
-  if (!(time instanceof Date) || Number.isNaN(time.getTime())) throw wrong("the second argument of sleep", "a number of milliseconds or a Date", time);
+  if (!(time instanceof Date) || Number.isNaN(time.getTime()))
+    throw wrong("the second argument of sleep", "a number of milliseconds or a Date", time);
   return { until: Math.max(clock.fromWall(time.getTime()), 0) };
 }
 
@@ -71,8 +77,10 @@ export function sleepOf(time, clock, extra) {
  */
 export function inboxOf(options, clock) {
   const given = optionsOf("inbox", "the second argument of inbox", options ?? {});
-  if (given.signal && typeof given.signal.addEventListener !== "function") throw wrong("signal", "an AbortSignal", given.signal);
-  const signal = shared(given.signal || undefined), waitMs = given.waitMs ?? (signal ? Infinity : 0);
+  if (given.signal && typeof given.signal.addEventListener !== "function")
+    throw wrong("signal", "an AbortSignal", given.signal);
+  const signal = shared(given.signal || undefined),
+    waitMs = given.waitMs ?? (signal ? Infinity : 0);
   if (waitMs === Infinity) return { inbox: true, signal, until: waitMs };
   const ms = timeLeftOf("waitMs", waitMs);
   return { inbox: true, signal, until: ms === 0 ? undefined : clock.after(ms) };
@@ -95,7 +103,8 @@ export function callOf(input, options) {
  */
 export function deferOf(input, options) {
   const misplaced = options === undefined && /** @type {any} */ (input)?.on;
-  if (Array.isArray(misplaced) && endStatuses.includes(misplaced[0])) throw new TypeError("defer: give the options as the third argument, after the input");
+  if (Array.isArray(misplaced) && endStatuses.includes(misplaced[0]))
+    throw new TypeError("defer: give the options as the third argument, after the input");
   const { on: given, ...others } = optionsOf("defer", "the third argument of defer", options ?? {});
   const on = given ?? undefined;
   const isList = Array.isArray(on) && on.length > 0 && on.every((status) => endStatuses.includes(status));
@@ -110,11 +119,15 @@ export function deferOf(input, options) {
  * @param {Json} options
  */
 function childOf(method, input, { agent, limit, metadata }) {
-  if (isDeclared(input)) throw new TypeError(`${method}: give the agent as an option, as in ${method}(name, input, { agent })`);
+  if (isDeclared(input))
+    throw new TypeError(`${method}: give the agent as an option, as in ${method}(name, input, { agent })`);
   const what = `the input of ${method}`;
-  if (typeof input === "function") throw new TypeError(`${method}: give an input, and serve the function as the child's agent`);
+  if (typeof input === "function")
+    throw new TypeError(`${method}: give an input, and serve the function as the child's agent`);
   return {
-    input: objectOf(what, plainJson(what, input ?? {})), agent: agentOf(agent), limit: limitOf(limit ?? undefined),
+    input: objectOf(what, plainJson(what, input ?? {})),
+    agent: agentOf(agent),
+    limit: limitOf(limit ?? undefined),
     metadata: (metadata ?? undefined) === undefined ? undefined : objectOf("metadata", plainJson("metadata", metadata)),
   };
 }
@@ -169,7 +182,8 @@ export function usageOf(usage) {
   const given = Object.entries(usage).filter(([, value]) => value !== undefined && value !== null);
   for (const [name, value] of given) {
     if (name === "provider" || name === "model") checkName(`usage.${name}`, value);
-    else if (!Number.isSafeInteger(value) || value < 0) throw wrong(`usage.${name}`, "a whole number that is 0 or more", value);
+    else if (!Number.isSafeInteger(value) || value < 0)
+      throw wrong(`usage.${name}`, "a whole number that is 0 or more", value);
   }
   warnOfUnknown("usage", usage); // the model has answered, so an error would lose its answer
   return Object.fromEntries(given);
@@ -182,6 +196,7 @@ const misreadDate = /^\s*(?:[\d.]+\s*$|\d{1,2}[.-]\s*\d{1,2}[.-])/;
 export function expiryOf(expiresAt) {
   if (expiresAt === undefined || expiresAt === null) return undefined;
   const date = typeof expiresAt === "string" && !misreadDate.test(expiresAt) ? new Date(expiresAt) : expiresAt;
-  if (!(date instanceof Date) || Number.isNaN(date.getTime())) throw wrong("expiresAt", "a Date, or a time in ISO 8601", expiresAt);
+  if (!(date instanceof Date) || Number.isNaN(date.getTime()))
+    throw wrong("expiresAt", "a Date, or a time in ISO 8601", expiresAt);
   return date.toISOString();
 }

@@ -45,10 +45,14 @@ export class Attempt {
     this.id = id;
     /** What the function of a user gets. @type {Step & Record<symbol, unknown>} */
     this.step = {
-      key, attempt, signal, [markMember]: scope.mark,
+      key,
+      attempt,
+      signal,
+      [markMember]: scope.mark,
       text: (delta) => void (delta !== "" && this.say("TEXT", id, delta)),
       reasoning: (delta) => void (delta !== "" && this.say("REASONING", `${id}-reasoning`, delta)),
-      toolCall: (toolCallId, toolCallName, args) => this.emit(...callEvents({ parentMessageId: id, toolCallId, toolCallName, args })),
+      toolCall: (toolCallId, toolCallName, args) =>
+        this.emit(...callEvents({ parentMessageId: id, toolCallId, toolCallName, args })),
       emit: (...events) => this.emit(...events),
       progress: (name, value) => this.#progress(name, value),
       usage: (tokens) => void this.usage.push(usageOf(tokens)),
@@ -69,10 +73,20 @@ export class Attempt {
     if (!this.#messages.has(messageId)) {
       const message = { kind, stored: false };
       this.#messages.set(messageId, message);
-      const start = { type: `${kind}_MESSAGE_START`, messageId, role: kind === "TEXT" ? "assistant" : "reasoning", metadata };
+      const start = {
+        type: `${kind}_MESSAGE_START`,
+        messageId,
+        role: kind === "TEXT" ? "assistant" : "reasoning",
+        metadata,
+      };
       this.#outbox.stream({ event: write(start), speaker: this, onStored: () => (message.stored = true) });
     }
-    if (delta !== "") this.#outbox.say(this, { type: kind === "TEXT" ? "TEXT_MESSAGE_CONTENT" : "REASONING_MESSAGE_CONTENT", messageId, delta });
+    if (delta !== "")
+      this.#outbox.say(this, {
+        type: kind === "TEXT" ? "TEXT_MESSAGE_CONTENT" : "REASONING_MESSAGE_CONTENT",
+        messageId,
+        delta,
+      });
   }
 
   /**
@@ -89,7 +103,8 @@ export class Attempt {
    * @param {Json} request
    */
   async storeInstructions(request) {
-    const told = toldIn(request), sum = await digest(JSON.stringify(told));
+    const told = toldIn(request),
+      sum = await digest(JSON.stringify(told));
     if (this.#over) return;
     const event = write(stepRecord({ told: this.#name, digest: sum, ...(!this.#told.has(sum) && told) }));
     this.#told.add(sum);
@@ -131,13 +146,19 @@ export class Attempt {
     if (!needsSharing(value, [...this.#ends(), ...this.#events])) return value;
     this.#events.push(...this.#ends()); // a new host gets only the emitted events
     for (const message of this.#messages.values()) message.isEnded = true;
-    return withReferences(value, this.#events.map((event) => JSON.parse(event)));
+    return withReferences(
+      value,
+      this.#events.map((event) => JSON.parse(event)),
+    );
   }
 
   /** close says that the function has ended. What it says later, for example from a timer, is dropped. */
   close() {
     this.#over = true;
-    this.cost = { tookMs: Math.round(performance.now() - this.#began), usage: this.usage.length > 0 ? sums(this.usage) : undefined };
+    this.cost = {
+      tookMs: Math.round(performance.now() - this.#began),
+      usage: this.usage.length > 0 ? sums(this.usage) : undefined,
+    };
   }
 
   /** kept returns the events that precede the record of a success. */
@@ -147,11 +168,15 @@ export class Attempt {
   }
 
   #ends() {
-    return [...this.#messages].flatMap(([messageId, { kind, metadata, isEnded }]) => (isEnded ? [] : write({ type: `${kind}_MESSAGE_END`, messageId, metadata })));
+    return [...this.#messages].flatMap(([messageId, { kind, metadata, isEnded }]) =>
+      isEnded ? [] : write({ type: `${kind}_MESSAGE_END`, messageId, metadata }),
+    );
   }
 
   /** withdrawn returns the events that precede the record of a failure. */
   withdrawn() {
-    return [...this.#messages].filter(([, { stored }]) => stored).map(([messageId, { kind }]) => write(withdrawal(kind, messageId)));
+    return [...this.#messages]
+      .filter(([, { stored }]) => stored)
+      .map(([messageId, { kind }]) => write(withdrawal(kind, messageId)));
   }
 }

@@ -43,8 +43,14 @@ export class Calls {
       const end = this.#unsent.findIndex(({ json }, i) => (chars += json.length) > maxChars || i === maxCalls);
       const batch = this.#unsent.splice(0, end < 0 ? maxCalls : Math.max(end, 1));
       try {
-        const lookUp = lookUpCalls((init) => this.#hold.request("/calls", init), batch.map(({ key }) => key));
-        const { calls } = await this.#hold.request("/calls", { body: `{"calls":[${batch.map(({ json }) => json).join(",")}]}`, lookUp });
+        const lookUp = lookUpCalls(
+          (init) => this.#hold.request("/calls", init),
+          batch.map(({ key }) => key),
+        );
+        const { calls } = await this.#hold.request("/calls", {
+          body: `{"calls":[${batch.map(({ json }) => json).join(",")}]}`,
+          lookUp,
+        });
         for (const [i, { resolve }] of batch.entries()) resolve(calls[i]);
       } catch (error) {
         for (const { reject } of batch) reject(error);

@@ -50,7 +50,10 @@ const maxChars = 100_000;
 export function textOf(error) {
   if (error instanceof StepFailed) return error.message;
   try {
-    return (typeof error === "object" && !(error instanceof Error) ? JSON.stringify(error) : String(error)).slice(0, maxChars);
+    return (typeof error === "object" && !(error instanceof Error) ? JSON.stringify(error) : String(error)).slice(
+      0,
+      maxChars,
+    );
   } catch {
     return "unknown error";
   }
@@ -79,8 +82,11 @@ export function stackOf(error) {
     for (const link of chain) {
       const hasStack = typeof link?.stack === "string";
       // In Firefox and Safari, a stack does not begin with the message.
-      stacks.push(hasStack && link.stack.includes(link.message) ? link.stack : hasStack ? `${link}\n${link.stack}` : textOf(link));
-      for (const cause of [thrownIn(link), ...(Array.isArray(link?.errors) ? link.errors : [])]) if (cause !== undefined && chain.size < 16) chain.add(cause);
+      stacks.push(
+        hasStack && link.stack.includes(link.message) ? link.stack : hasStack ? `${link}\n${link.stack}` : textOf(link),
+      );
+      for (const cause of [thrownIn(link), ...(Array.isArray(link?.errors) ? link.errors : [])])
+        if (cause !== undefined && chain.size < 16) chain.add(cause);
     }
   } catch {} // a getter has thrown
   const share = Math.floor(maxBytes / stacks.length) - causedBy.length; // a long message must not push the causes out

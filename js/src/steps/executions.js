@@ -53,9 +53,12 @@ export class Executions {
    * @returns {(() => Promise<Execution>) | undefined}
    */
   #recorded(id) {
-    const { past } = this.#steps, [tool, execute] = stepsOf(id).map((name) => `${escaped(name)}#1`), seen = new Set();
+    const { past } = this.#steps,
+      [tool, execute] = stepsOf(id).map((name) => `${escaped(name)}#1`),
+      seen = new Set();
     for (const { step: name = "" } of past.records) {
-      const prefix = name.slice(0, name.lastIndexOf("/") + 1), record = past.recordOf(name);
+      const prefix = name.slice(0, name.lastIndexOf("/") + 1),
+        record = past.recordOf(name);
       const isNewCall = this.#steps.hasCall(id) && seen.has(`${prefix}model#1`);
       seen.add(name);
       if (!record || isNewCall) continue;

@@ -42,7 +42,7 @@ export class Inbox {
    * @returns {Promise<unknown[] | undefined>}
    */
   async #take(task) {
-    for (let refused; ; ) {
+    for (let refused; ;) {
       const { inputs, events } = await this.#hold.request("/inbox", { json: {} });
       if (!inputs?.length) return [];
       try {
@@ -75,7 +75,11 @@ async function checkWanted(task) {
   if (task.scope.abandons(task)) throw new Abandoned();
   task.isDecided = task.audience?.wants() ?? !task.awaited?.signal?.aborted;
   if (task.isDecided) return;
-  if (task.audience) warnOnce(`the inbox ${task.name} holds a message back, because it seems to have lost a race. Give it a signal, which says how long it listens.`, "a lost inbox");
+  if (task.audience)
+    warnOnce(
+      `the inbox ${task.name} holds a message back, because it seems to have lost a race. Give it a signal, which says how long it listens.`,
+      "a lost inbox",
+    );
   throw new Unheard();
 }
 
@@ -88,12 +92,14 @@ async function checkWanted(task) {
  * @param {import("./waits.js").Waits} waits
  */
 export function endingWith(task, signal, outcome, waits) {
-  const { scope, name } = task, ready = scope.ready();
+  const { scope, name } = task,
+    ready = scope.ready();
   return new Promise((resolve, reject) => {
-    const abort = () => void ready.then(() => {
-      waits.wake(task);
-      if (!task.isDecided && !scope.past.recordOf(name)) reject(signal.reason);
-    }, reject);
+    const abort = () =>
+      void ready.then(() => {
+        waits.wake(task);
+        if (!task.isDecided && !scope.past.recordOf(name)) reject(signal.reason);
+      }, reject);
     void outcome.then(resolve, reject).finally(onAbort(signal, abort));
   });
 }

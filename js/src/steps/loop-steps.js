@@ -80,7 +80,8 @@ export class LoopSteps {
   async model(work, options) {
     this.approvedIds.clear();
     if (this.#earlier) throw this.#earlier.error;
-    const name = this.scope.nextName("model"), gaveUp = this.#storedError();
+    const name = this.scope.nextName("model"),
+      gaveUp = this.#storedError();
     const outcome = this.#track(this.scope.step("model", (attempt) => work((this.#asked = attempt)), options));
     if (!gaveUp) return outcome;
     await outcome.catch((error) => error instanceof StepFailed || Promise.reject(error));
@@ -125,7 +126,9 @@ export class LoopSteps {
    */
   #track(outcome) {
     /** @type {Promise<unknown>} */
-    const ended = outcome.catch((error) => (this.#hasTimedOut ||= error?.code === timeoutCode)).then(() => this.#running.delete(ended));
+    const ended = outcome
+      .catch((error) => (this.#hasTimedOut ||= error?.code === timeoutCode))
+      .then(() => this.#running.delete(ended));
     this.#running.add(ended);
     return outcome;
   }
@@ -160,10 +163,12 @@ export class LoopSteps {
     if (scope.order.isBehind && !this.#storedError()) return error; // an older version has gone on without that step
     const name = scope.nextName("model");
     const failure = new StepFailed(this.#mark + textOf(error), { cause: error });
-    await scope.step("model", (attempt) => {
-      attempt.mark = this.#asked?.mark;
-      return Promise.reject(failure);
-    }).catch((thrown) => thrown instanceof StepFailed || Promise.reject(thrown));
+    await scope
+      .step("model", (attempt) => {
+        attempt.mark = this.#asked?.mark;
+        return Promise.reject(failure);
+      })
+      .catch((thrown) => thrown instanceof StepFailed || Promise.reject(thrown));
     return blame(this.#earlier?.error ?? error, name);
   }
 }

@@ -106,7 +106,13 @@ export class Outbox {
   say(speaker, { type, messageId, delta }) {
     this.#streamDeferred();
     const last = this.#waiting?.findLast((live) => live.speaker === speaker || typeof live.event === "string")?.event;
-    if (typeof last === "object" && last.messageId === messageId && last.type === type && last.delta.length + delta.length <= deltaChars) last.delta += delta;
+    if (
+      typeof last === "object" &&
+      last.messageId === messageId &&
+      last.type === type &&
+      last.delta.length + delta.length <= deltaChars
+    )
+      last.delta += delta;
     else for (const part of partsOf(delta)) this.#enqueue({ event: { type, messageId, delta: part }, speaker });
   }
 
@@ -211,7 +217,10 @@ export class Outbox {
 
   /** @param {Live[]} lives */
   async #send(lives) {
-    let rest = lives.map((live) => ({ ...live, event: typeof live.event === "string" ? live.event : write(live.event) }));
+    let rest = lives.map((live) => ({
+      ...live,
+      event: typeof live.event === "string" ? live.event : write(live.event),
+    }));
     while ((rest = rest.filter(({ speaker }) => !speaker.refused)).length > 0) {
       const [batch] = batches(rest.map(({ event }) => event));
       try {
@@ -239,4 +248,5 @@ function partsOf(text) {
 }
 
 /** @param {string[]} events */
-const fitTogether = (events) => events.length <= sharedEvents && events.reduce((chars, event) => chars + event.length, 0) <= sharedChars;
+const fitTogether = (events) =>
+  events.length <= sharedEvents && events.reduce((chars, event) => chars + event.length, 0) <= sharedChars;

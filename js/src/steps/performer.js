@@ -52,7 +52,8 @@ export class Performer {
    * @param {object} called what the step's first `begin` says about the call
    */
   async perform(task, called) {
-    const { name, scope, awaited } = task, { admission, hold, place, runner, waiter } = this.#parts;
+    const { name, scope, awaited } = task,
+      { admission, hold, place, runner, waiter } = this.#parts;
     scope.throwIfStopped();
     const earlier = this.#earlierOf(task);
     await scope.order.replayed();
@@ -76,16 +77,20 @@ export class Performer {
    */
   replay(task, record, settle) {
     if (task.callId !== undefined) this.#parts.journal.earlier.takeTool(task.callId);
-    task.scope.order.stored(task.name, () => {
-      let value;
-      try {
-        task.scope.throwIfStopped();
-        value = this.#skip(task, record);
-      } catch (error) {
-        return settle(true, error);
-      }
-      settle(false, value);
-    }, record.turn);
+    task.scope.order.stored(
+      task.name,
+      () => {
+        let value;
+        try {
+          task.scope.throwIfStopped();
+          value = this.#skip(task, record);
+        } catch (error) {
+          return settle(true, error);
+        }
+        settle(false, value);
+      },
+      record.turn,
+    );
   }
 
   /**
@@ -136,7 +141,8 @@ export class Performer {
    * @param {EarlierStep | undefined} earlier
    */
   async #interrupt(task, { begin }, earlier) {
-    const { name, scope, call } = task, { outbox } = this.#parts;
+    const { name, scope, call } = task,
+      { outbox } = this.#parts;
     if (scope.past.attemptsOf(name) === 0) await outbox.storeBegin(name, begin); // an earlier run has begun it
     const record = await storeInterruption(outbox, { name, call: earlier?.answered ? undefined : call });
     await scope.order.live();
@@ -149,13 +155,21 @@ export class Performer {
    * @param {Finished} record
    */
   #skip(task, record) {
-    const { scope, watch } = task, { journal, path } = this.#parts;
+    const { scope, watch } = task,
+      { journal, path } = this.#parts;
     for (const note of record.notes ?? []) scope.note(note);
-    const lost = record.context && watch?.context.restore(watch.tool, record.context, (name) => (scope.past.recordOf(name) ?? journal.past.recordOf(name)) !== undefined);
+    const lost =
+      record.context &&
+      watch?.context.restore(
+        watch.tool,
+        record.context,
+        (name) => (scope.past.recordOf(name) ?? journal.past.recordOf(name)) !== undefined,
+      );
     if (lost) path.abort(lost);
     scope.throwIfStopped();
     const value = outcomeOf(record, task);
-    if (record.tookMs === undefined && !record.retried) for (const usage of task.usageOf?.(value) ?? []) scope.note({ usage });
+    if (record.tookMs === undefined && !record.retried)
+      for (const usage of task.usageOf?.(value) ?? []) scope.note({ usage });
     return value;
   }
 }

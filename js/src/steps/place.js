@@ -35,7 +35,8 @@ export class Place {
     if (!this.#left || !claim) return this.#last;
     this.#left = false;
     return this.#inOrder(async () => {
-      for (let ms = 50; claim.limited && !(await this.#takeInLimit()); ms = Math.min(2 * ms, 1000)) await pause(ms, signal);
+      for (let ms = 50; claim.limited && !(await this.#takeInLimit()); ms = Math.min(2 * ms, 1000))
+        await pause(ms, signal);
       await claim.seat.take(signal);
     });
   }

@@ -13,8 +13,10 @@ export class PublicError extends Error {
    * @param {ErrorOptions} [options]
    */
   constructor(code, message, options) {
-    if (typeof code !== "string" || code === "") throw wrong("the code of a PublicError", 'a string such as "chat_too_long"', code);
-    if (typeof message !== "string" || message === "") throw wrong("the message of a PublicError", "a text for the user", message);
+    if (typeof code !== "string" || code === "")
+      throw wrong("the code of a PublicError", 'a string such as "chat_too_long"', code);
+    if (typeof message !== "string" || message === "")
+      throw wrong("the message of a PublicError", "a text for the user", message);
     super(message, options);
     this.code = code;
     Object.defineProperty(this, publicText, { value: { code, message } }); // a library can add private details to `message`

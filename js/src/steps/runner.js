@@ -48,17 +48,30 @@ export class Runner {
    * @param {import("./performer.js").Start} start
    */
   async perform(task, { past, origin, begin, key: keyOf }) {
-    const { name, scope, watch } = task, { admission, hold: { clock }, journal, outbox } = this.#parts;
+    const { name, scope, watch } = task,
+      {
+        admission,
+        hold: { clock },
+        journal,
+        outbox,
+      } = this.#parts;
     const key = keyOf();
     let until = past.untilOf(name, clock);
-    for (let attempt = past.attemptsOf(name) + 1, failures = past.failuresOf(name); ; attempt++, failures++, begin = {}) {
+    for (
+      let attempt = past.attemptsOf(name) + 1, failures = past.failuresOf(name);
+      ;
+      attempt++, failures++, begin = {}
+    ) {
       if (until !== undefined) await this.#delay(task, until);
       const end = await admission.admit(task, async () => {
         const facts = { key: await key, number: attempt, failures };
         scope.throwIfStopped();
-        if (this.#mustWaitForBegin(task, attempt)) await outbox.storeBegin(name, task.repeat ? begin : { ...begin, once: true });
+        if (this.#mustWaitForBegin(task, attempt))
+          await outbox.storeBegin(name, task.repeat ? begin : { ...begin, once: true });
         else outbox.defer(outbox.beginEvent(name, begin));
-        return this.#attempt(this.#prepare(task, { parent: scope, name, past, origin, watch, isModelCall: task.streams }, facts));
+        return this.#attempt(
+          this.#prepare(task, { parent: scope, name, past, origin, watch, isModelCall: task.streams }, facts),
+        );
       });
       if (!end.retry) return end.value;
       until = end.retry.until;
@@ -72,7 +85,8 @@ export class Runner {
    * @param {number} until
    */
   async #delay(task, until) {
-    const { waits } = this.#parts, { hurriesWith } = task;
+    const { waits } = this.#parts,
+      { hurriesWith } = task;
     if (hurriesWith?.aborted) await waits.wait(task, { until }, { at: 0 });
     else await waits.wait(task, { until }).finally(onAbort(hurriesWith, () => waits.wake(task)));
   }
@@ -97,12 +111,25 @@ export class Runner {
    * @returns {Try}
    */
   #prepare(task, outer, { key, number, failures }) {
-    const { steps, hold: { runId, epoch }, journal, outbox } = this.#parts;
+    const {
+      steps,
+      hold: { runId, epoch },
+      journal,
+      outbox,
+    } = this.#parts;
     task.scope.throwIfStopped();
     const timeout = task.timeoutMs !== undefined || task.endsWith ? new Timeout(task) : undefined;
     const { signal } = timeout ?? task.scope;
     const inner = new Scope(steps, signal, outer);
-    const attempt = new Attempt(outbox, inner, { id: `${runId}-${epoch}-${++this.#attempts}`, name: task.name, calls: journal.calls, told: journal.told, key, attempt: number, signal });
+    const attempt = new Attempt(outbox, inner, {
+      id: `${runId}-${epoch}-${++this.#attempts}`,
+      name: task.name,
+      calls: journal.calls,
+      told: journal.told,
+      key,
+      attempt: number,
+      signal,
+    });
     return { task, attempt, inner, timeout, failures };
   }
 
@@ -127,7 +154,13 @@ export class Runner {
    * @param {Try} one
    */
   async #work(one) {
-    const { task: { name, repeat, call, work, watch }, attempt, inner, timeout } = one, { steps, hold, journal, place } = this.#parts;
+    const {
+        task: { name, repeat, call, work, watch },
+        attempt,
+        inner,
+        timeout,
+      } = one,
+      { steps, hold, journal, place } = this.#parts;
     watch?.context.begin(name, repeat);
     this.working++;
     this.unrecorded.add(attempt);
@@ -169,12 +202,18 @@ export class Runner {
    * @returns {Promise<End>}
    */
   async #fail(one, error) {
-    const { task, attempt, inner, timeout } = one, { outbox } = this.#parts;
+    const { task, attempt, inner, timeout } = one,
+      { outbox } = this.#parts;
     if (task.scope.signal.aborted || (task.scope.isStopped && inner.hasSteps)) return this.#cutOff(one);
     if (timeout?.failure) await inner.stepsEnded();
-    if (timeout?.failure && !task.repeat) return this.#throw(task, await storeInterruption(outbox, subjectOf(one), attempt, timeoutCode), error);
+    if (timeout?.failure && !task.repeat)
+      return this.#throw(task, await storeInterruption(outbox, subjectOf(one), attempt, timeoutCode), error);
     if (await mayRetry(one, error)) return this.#retry(one, error);
-    return this.#throw(task, await storeError(outbox, subjectOf(one), attempt, error, inner.ended === "returned" ? unstoredCode : undefined), error);
+    return this.#throw(
+      task,
+      await storeError(outbox, subjectOf(one), attempt, error, inner.ended === "returned" ? unstoredCode : undefined),
+      error,
+    );
   }
 
   /**
@@ -193,7 +232,10 @@ export class Runner {
    * @param {unknown} error
    */
   async #retry({ task, attempt, inner, timeout, failures }, error) {
-    const { hold: { clock }, outbox } = this.#parts;
+    const {
+      hold: { clock },
+      outbox,
+    } = this.#parts;
     const until = clock.after(delayOf(/** @type {import("./retry.js").Retry} */ (task.retry), failures + 1, error));
     timeout?.start(); // it also limits the steps that the attempt has left behind
     await inner.retract().finally(() => timeout?.stop());
@@ -215,7 +257,14 @@ export class Runner {
 }
 
 /** @param {Try} one */
-const subjectOf = ({ task: { name, call, recall, exact }, inner: { notes }, context }) => ({ name, call, recall, exact, context, notes: notes.length > 0 ? notes : undefined });
+const subjectOf = ({ task: { name, call, recall, exact }, inner: { notes }, context }) => ({
+  name,
+  call,
+  recall,
+  exact,
+  context,
+  notes: notes.length > 0 ? notes : undefined,
+});
 
 /**
  * mayRetry is false for a function that has returned. It has had its effect, even if its value cannot be stored. The step around
@@ -224,5 +273,8 @@ const subjectOf = ({ task: { name, call, recall, exact }, inner: { notes }, cont
  * @param {unknown} error
  */
 const mayRetry = ({ task: { retry }, inner, failures }, error) =>
-  retry !== undefined && inner.ended === "failed" && !(error instanceof StepFailed && error.code === unstoredCode)
-  && !inner.notes.some(({ interrupt }) => interrupt) && triesAgain(retry, failures + 1, error);
+  retry !== undefined &&
+  inner.ended === "failed" &&
+  !(error instanceof StepFailed && error.code === unstoredCode) &&
+  !inner.notes.some(({ interrupt }) => interrupt) &&
+  triesAgain(retry, failures + 1, error);

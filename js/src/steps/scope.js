@@ -19,7 +19,8 @@ export const markMember = Symbol.for("@runlog/client/1/mark");
  * @returns {Scope}
  */
 export function scopeOf(run) {
-  if (!run?.[stepsMember]) throw new TypeError("the first argument must be the context that `record` or `serve` gives to the agent");
+  if (!run?.[stepsMember])
+    throw new TypeError("the first argument must be the context that `record` or `serve` gives to the agent");
   return run[stepsMember].scope();
 }
 
@@ -168,7 +169,17 @@ export class Scope {
   tool(callId, work, { repeat = true, doubtful, watch = this.outer?.watch, metadata, edit, ...options } = {}) {
     this.#steps.toolPlaces.set(callId, this.prefix);
     const call = this.#steps.hasResultOfRequest(callId) ? undefined : { id: callId, metadata, edit };
-    const outcome = this.#steps.perform({ scope: this, name: this.#number(`tool:${callId}`, doubtful), doubtful, work, repeat, watch, callId, call, ...options });
+    const outcome = this.#steps.perform({
+      scope: this,
+      name: this.#number(`tool:${callId}`, doubtful),
+      doubtful,
+      work,
+      repeat,
+      watch,
+      callId,
+      call,
+      ...options,
+    });
     if (!this.#steps.hasCall(callId)) this.executions.keep(callId, async () => ({ output: await outcome }));
     return outcome;
   }
@@ -200,7 +211,8 @@ export class Scope {
   async retract() {
     this.ended = "retried";
     await this.stepsEnded();
-    for (let scope = this.outer?.parent; scope; scope = scope.outer?.parent) scope.notes = scope.notes.filter((note) => !this.notes.includes(note));
+    for (let scope = this.outer?.parent; scope; scope = scope.outer?.parent)
+      scope.notes = scope.notes.filter((note) => !this.notes.includes(note));
   }
 
   /** keepRun keeps the run on this host during the loop of a framework, until the returned function is called. */
@@ -293,7 +305,10 @@ export class Scope {
       const ended = () => signal.removeEventListener("abort", abort);
       this.crash = reject;
       const outcome = Promise.resolve(this.enter(work));
-      outcome.then((value) => (ended(), resolve(value)), (error) => (ended(), reject(error)));
+      outcome.then(
+        (value) => (ended(), resolve(value)),
+        (error) => (ended(), reject(error)),
+      );
       if (signal.aborted) abort();
       else signal.addEventListener("abort", abort, { once: true });
     });
@@ -306,15 +321,23 @@ export class Scope {
    */
   forUsers(doubtful) {
     return {
-      step: (name, fn, options) => this.step(name, workOf("step", "a name", name, fn), options === undefined && !doubtful ? undefined : { doubtful, ...stepOptionsOf("step", options) }),
+      step: (name, fn, options) =>
+        this.step(
+          name,
+          workOf("step", "a name", name, fn),
+          options === undefined && !doubtful ? undefined : { doubtful, ...stepOptionsOf("step", options) },
+        ),
       tool: (callId, fn, options) => {
-        const result = this.tool(callId, workOf("tool", "the id of a call", callId, fn), { doubtful, ...stepOptionsOf("tool", options) })
-          .catch((error) => (error instanceof StepInterrupted ? error.message : Promise.reject(error)));
+        const result = this.tool(callId, workOf("tool", "the id of a call", callId, fn), {
+          doubtful,
+          ...stepOptionsOf("tool", options),
+        }).catch((error) => (error instanceof StepInterrupted ? error.message : Promise.reject(error)));
         result.catch(() => {}); // the log has the failure of a tool that nobody awaits
         return result;
       },
       changed: (name) => this.changed(nameOf("changed", name)),
-      sleep: (name, time, ...extra) => this.wait(nameOf("sleep", name), sleepOf(time, this.#steps.clock, extra), doubtful),
+      sleep: (name, time, ...extra) =>
+        this.wait(nameOf("sleep", name), sleepOf(time, this.#steps.clock, extra), doubtful),
       inbox: (name, options) => this.wait(nameOf("inbox", name), inboxOf(options, this.#steps.clock), doubtful),
       call: (name, input, options) => this.wait(nameOf("call", name), callOf(input, options), doubtful),
       defer: (name, input, options) => this.wait(nameOf("defer", name), deferOf(input, options), doubtful),
@@ -329,7 +352,9 @@ export class Scope {
     const count = this.countOf(name) + 1;
     if (doubtful) (this.#doubtful ??= new Set()).add(name);
     if (count > 1 && this.#doubtful?.has(name)) {
-      throw new TypeError(`this runtime cannot tell whether the step ${name} is inside another step. Give it a name that is used once, or call \`step.step\` of the outer step`);
+      throw new TypeError(
+        `this runtime cannot tell whether the step ${name} is inside another step. Give it a name that is used once, or call \`step.step\` of the outer step`,
+      );
     }
     (this.#counts ??= new Map()).set(name, count);
     return `${this.prefix}${escaped(name)}#${count}`;

@@ -10,8 +10,18 @@ import { runPath } from "../cluster/nodes.js";
  * @returns {Promise<UsageSoFar>}
  */
 export async function spentSoFar(nodes, runId, own, signal) {
-  const { endedChildren } = await nodes.json(runPath(runId, "/usage?consistency=linearizable"), { signal, patienceMs: Infinity });
-  const sum = (/** @type {string} */ kind) => [...own, endedChildren].reduce((total, tokens) => total + (tokens[kind] ?? 0), 0);
-  const inputTokens = sum("inputTokens"), outputTokens = sum("outputTokens");
-  return { inputTokens, outputTokens, cachedInputTokens: sum("cachedInputTokens"), totalTokens: inputTokens + outputTokens };
+  const { endedChildren } = await nodes.json(runPath(runId, "/usage?consistency=linearizable"), {
+    signal,
+    patienceMs: Infinity,
+  });
+  const sum = (/** @type {string} */ kind) =>
+    [...own, endedChildren].reduce((total, tokens) => total + (tokens[kind] ?? 0), 0);
+  const inputTokens = sum("inputTokens"),
+    outputTokens = sum("outputTokens");
+  return {
+    inputTokens,
+    outputTokens,
+    cachedInputTokens: sum("cachedInputTokens"),
+    totalTokens: inputTokens + outputTokens,
+  };
 }

@@ -4,7 +4,14 @@ import { readRun } from "../cluster/nodes.js";
 import { readPrompt } from "../cluster/prompt.js";
 import { readRejected } from "../conversation/attachments.js";
 import { EarlierRecords } from "../conversation/earlier-records.js";
-import { decisionsIn, expecting, expectsApproval, isRestricted, needsOf, restricted } from "../conversation/questions.js";
+import {
+  decisionsIn,
+  expecting,
+  expectsApproval,
+  isRestricted,
+  needsOf,
+  restricted,
+} from "../conversation/questions.js";
 import { RunlogError, hasCode } from "../error.js";
 import { cancelledResult, resultEvent, stepRecord } from "../events.js";
 import { Clock } from "../holding/clock.js";
@@ -113,7 +120,8 @@ export class Steps {
     this.spans = new Spans(hold);
     this.earlierRecords = new EarlierRecords(nodes, hold);
     this.#root = new Scope(this, hold.signal);
-    const { input, draining, level, tenant } = options, path = this.#path;
+    const { input, draining, level, tenant } = options,
+      path = this.#path;
     this.#root.crash = (error) => path.abort(error);
     /** Aborts when no step of the run may begin. */
     this.halted = path.signal;
@@ -195,8 +203,13 @@ export class Steps {
 
   /** history returns the messages, the questions and the answers with which the run has begun, as the log has them. */
   history() {
-    return (this.#history ??= readQuestion(this.#nodes, this.#hold, { forAdapter: true }).then(async (history) =>
-      ({ ...history, resume: history.interrupts.length > 0 && this.#journal.mayAnswer ? (await readInput(this.#nodes, this.#hold))?.resume : [] })));
+    return (this.#history ??= readQuestion(this.#nodes, this.#hold, { forAdapter: true }).then(async (history) => ({
+      ...history,
+      resume:
+        history.interrupts.length > 0 && this.#journal.mayAnswer
+          ? (await readInput(this.#nodes, this.#hold))?.resume
+          : [],
+    })));
   }
 
   /** position returns the present end of the run's log. @returns {Promise<Position>} */
@@ -247,7 +260,8 @@ export class Steps {
       call: (name, input, options) => runner().call(name, input, options),
       defer: (name, input, options) => runner().defer(name, input, options),
       usage: (name, ...extra) => {
-        if (typeof name === "object") throw new TypeError("run.usage takes the name of a step. To count tokens, call step.usage inside a step");
+        if (typeof name === "object")
+          throw new TypeError("run.usage takes the name of a step. To count tokens, call step.usage inside a step");
         warnOfOptions("run.usage", extra);
         return runner().step(nameOf("usage", name), async ({ signal }) => {
           await this.#options.level.need(jobsLevel, "run.usage", signal, Infinity);
@@ -255,10 +269,18 @@ export class Steps {
         });
       },
       interrupt: (id, details) => {
-        const { reason = "input_required", message, toolCallId, expiresAt, needs, expects } = checkOptions("interrupt", details);
+        const {
+          reason = "input_required",
+          message,
+          toolCallId,
+          expiresAt,
+          needs,
+          expects,
+        } = checkOptions("interrupt", details);
         if (typeof id !== "string" || id === "") throw new TypeError("interrupt: give an id");
         if (this.#closed && !this.halted.aborted) throw new TypeError(this.#closed);
-        const scope = this.scope(), question = { id, reason, message, toolCallId, expiresAt: this.clock.expiry(expiryOf(expiresAt)) };
+        const scope = this.scope(),
+          question = { id, reason, message, toolCallId, expiresAt: this.clock.expiry(expiryOf(expiresAt)) };
         scope.note({ interrupt: expecting(restricted(question, needsOf("needs", needs)), expects) });
       },
     });
@@ -298,7 +320,9 @@ export class Steps {
     const hold = this.#hold;
     await this.ready();
     hold.view = { summarized: true };
-    const messages = await this.completed(await summarize({ steps: this, nodes: this.#nodes, hold, answers: this.#journal.answers }, options, claimed));
+    const messages = await this.completed(
+      await summarize({ steps: this, nodes: this.#nodes, hold, answers: this.#journal.answers }, options, claimed),
+    );
     this.halted.throwIfAborted();
     workingAgents.set(this, messages.slice());
     return messages;
@@ -315,7 +339,10 @@ export class Steps {
     if (!this.#closed && (this.used || journal.earlier.results.length > 0)) await this.ready();
     const owed = journal.earlier.results.map(({ event, toolCallId }) => ({ ...event, toolCallId }));
     // Commit 06136c83 has closed such calls by itself. Its model has read that they were interrupted.
-    const closed = [...journal.results.values()].filter(({ toolCallId, metadata }) => metadata?.interrupted && this.past.attemptsOf(`tool:${escaped(toolCallId)}#1`) === 0);
+    const closed = [...journal.results.values()].filter(
+      ({ toolCallId, metadata }) =>
+        metadata?.interrupted && this.past.attemptsOf(`tool:${escaped(toolCallId)}#1`) === 0,
+    );
     return withResults(messages, [...closed, ...owed]);
   }
 
@@ -334,9 +361,21 @@ export class Steps {
       return id !== undefined && ![...calls].some((made) => escaped(made) === id);
     };
     const { test } = this.#hold;
-    const onReplayed = scope.outer || test ? undefined : () => checkReplay(this.runId, past.size, performance.now() - this.#journal.answeredAt);
-    const warn = (/** @type {string} */ step) => warnOnce(`run ${this.runId}: ${reorderedText(step)}`, `reordered ${withoutNumber(step.slice(prefix.length))}`);
-    return new Order(past.recordsIn(prefix), { scope, path: this.#path, entered, mayOmit, test, onReplayed, onReordered: test?.onlyReads ? undefined : warn });
+    const onReplayed =
+      scope.outer || test
+        ? undefined
+        : () => checkReplay(this.runId, past.size, performance.now() - this.#journal.answeredAt);
+    const warn = (/** @type {string} */ step) =>
+      warnOnce(`run ${this.runId}: ${reorderedText(step)}`, `reordered ${withoutNumber(step.slice(prefix.length))}`);
+    return new Order(past.recordsIn(prefix), {
+      scope,
+      path: this.#path,
+      entered,
+      mayOmit,
+      test,
+      onReplayed,
+      onReordered: test?.onlyReads ? undefined : warn,
+    });
   }
 
   /** scope returns the scope of the caller. */
@@ -366,7 +405,8 @@ export class Steps {
   /** forbid says that the agent returns events. */
   forbid() {
     if (!this.#closed && !this.used) this.#unfollow?.();
-    this.#closed ??= "an agent that returns events cannot use steps. Make it an async function that calls `step.text` and `step.emit`";
+    this.#closed ??=
+      "an agent that returns events cannot use steps. Make it an async function that calls `step.text` and `step.emit`";
   }
 
   /**
@@ -386,7 +426,9 @@ export class Steps {
    */
   keep(work) {
     const scope = currentScope(this) ?? this.#root;
-    return scope.isStopped ? scope.refusals.refuse(scope.stopReason) : this.#activity.during({ name: "", repeat: true }, work);
+    return scope.isStopped
+      ? scope.refusals.refuse(scope.stopReason)
+      : this.#activity.during({ name: "", repeat: true }, work);
   }
 
   /** loop keeps the run on this host while the loop of a framework runs. It returns the function that says the end. */
@@ -400,7 +442,9 @@ export class Steps {
    */
   async answerOf(result) {
     const value = this.answers.has(result) ? await this.answers.get(result)?.() : result;
-    return value === undefined ? undefined : plainJson(this.#hold.claim?.callerRunId ? "the result of a child" : "the result of the agent", value);
+    return value === undefined
+      ? undefined
+      : plainJson(this.#hold.claim?.callerRunId ? "the result of a child" : "the result of the agent", value);
   }
 
   /**
@@ -420,18 +464,28 @@ export class Steps {
       this.#closed = "the run has ended, so no step can begin";
     }
     if (this.#hold.probe) await this.#hold.probe.ends();
-    if (returned && !this.#hold.test) await checkQuestions(this.#nodes, this.#hold, this.#root.notes, this.#journal.calls);
-    if (returned && !this.#hold.test?.onlyReads) await this.approved.check((id) => this.toolPlaces.has(id) || (this.asksAbout(id) && !this.hasCall(id)));
+    if (returned && !this.#hold.test)
+      await checkQuestions(this.#nodes, this.#hold, this.#root.notes, this.#journal.calls);
+    if (returned && !this.#hold.test?.onlyReads)
+      await this.approved.check((id) => this.toolPlaces.has(id) || (this.asksAbout(id) && !this.hasCall(id)));
     const asked = returned ? this.#root.notes.map(({ interrupt }) => interrupt) : [];
     if (returned && !this.#hold.test?.onlyReads) for (const check of this.lastChecks) check(asked.some(Boolean));
-    if (asked.some(expectsApproval)) await this.#options.level.need(lifetimesLevel, "a question that expects an approval", this.#hold.signal, Infinity);
-    if (asked.some(isRestricted)) await this.#options.level.need(retriesLevel, "a question that needs write", this.#hold.signal, Infinity); // an older node lets everybody answer
+    if (asked.some(expectsApproval))
+      await this.#options.level.need(
+        lifetimesLevel,
+        "a question that expects an approval",
+        this.#hold.signal,
+        Infinity,
+      );
+    if (asked.some(isRestricted))
+      await this.#options.level.need(retriesLevel, "a question that needs write", this.#hold.signal, Infinity); // an older node lets everybody answer
     return finishedEvent(this.#hold, this.#root.notes, this.usage);
   }
 
   /** giveBack leaves the run to the other hosts if this one cannot follow its records. It reports whether it has done so. */
   async giveBack() {
-    const hold = this.#hold, { reason } = this.halted;
+    const hold = this.#hold,
+      { reason } = this.halted;
     if (!hasCode(reason, "steps_diverged") || !hold.served || hold.test) return false;
     if (!(await this.#options.level.has(jobsLevel, hold.signal, Infinity))) return false;
     await hold.appendWhole([write(stepRecord({ released: true }))]);
@@ -465,7 +519,10 @@ export class Steps {
     const named = new Set([undefined]);
     const timer = setInterval(() => {
       const names = [...this.#running.values()].filter((name) => !named.has(name) && named.add(name));
-      if (names.length > 0) console.warn(`runlog: the agent of run ${this.runId} has ended, but the run still waits for the step ${names.join(", ")}. Give it a timeoutMs.`);
+      if (names.length > 0)
+        console.warn(
+          `runlog: the agent of run ${this.runId} has ended, but the run still waits for the step ${names.join(", ")}. Give it a timeoutMs.`,
+        );
     }, warnAfterMs);
     while (this.#hasRunning) {
       await Promise.all([...this.#running.keys(), this.#activity.replaying.zero()]);
@@ -480,16 +537,20 @@ export class Steps {
    * @returns {Promise<any>}
    */
   perform(task) {
-    const { scope, name, streams } = task, signal = task.awaited?.signal;
+    const { scope, name, streams } = task,
+      signal = task.awaited?.signal;
     const refusal = this.refusal(scope);
     if (refusal) return refusal;
     const stored = this.#isReady && !this.#hold.test ? scope.past.recordOf(name) : undefined;
     if (stored && !scope.past.isCancelled(name)) return this.#replay(task, stored);
     const late = scope.ended === "failed" || undefined;
     const performed = this.ready().then(() => {
-      const called = { late, ...scope.order.call(name, streams) }, record = scope.past.recordOf(name);
+      const called = { late, ...scope.order.call(name, streams) },
+        record = scope.past.recordOf(name);
       if (scope.past.isCancelled(name)) return signal ? abortedEarlier(task) : Promise.reject(new Abandoned());
-      return this.#activity.during(task, () => (record ? this.#recall(task, record) : this.#performer.perform(task, called)));
+      return this.#activity.during(task, () =>
+        record ? this.#recall(task, record) : this.#performer.perform(task, called),
+      );
     });
     const outcome = this.#hold.probe?.step(task, performed) ?? performed;
     this.#sharedNames.watch(task, outcome);
@@ -511,7 +572,9 @@ export class Steps {
    * @param {Finished} record
    */
   #recall(task, record) {
-    return new Promise((resolve, reject) => this.#performer.replay(task, record, (isFailure, outcome) => (isFailure ? reject : resolve)(outcome)));
+    return new Promise((resolve, reject) =>
+      this.#performer.replay(task, record, (isFailure, outcome) => (isFailure ? reject : resolve)(outcome)),
+    );
   }
 
   /**
@@ -524,14 +587,16 @@ export class Steps {
     task.scope.replaying.up();
     this.#activity.beginReplay();
     /** @type {Promise<unknown>} */
-    const outcome = new Promise((resolve, reject) => this.#performer.replay(task, record, (isFailure, value) => {
-      if (isFailure) outcome.catch(() => {}); // the log has the failure of a step that nobody awaits
-      this.#sharedNames.gotResult();
-      ended();
-      (isFailure ? reject : resolve)(value);
-      task.scope.replaying.down();
-      this.#activity.endReplay();
-    }));
+    const outcome = new Promise((resolve, reject) =>
+      this.#performer.replay(task, record, (isFailure, value) => {
+        if (isFailure) outcome.catch(() => {}); // the log has the failure of a step that nobody awaits
+        this.#sharedNames.gotResult();
+        ended();
+        (isFailure ? reject : resolve)(value);
+        task.scope.replaying.down();
+        this.#activity.endReplay();
+      }),
+    );
     const ended = task.scope.races.watch(task, outcome);
     return outcome;
   }
@@ -573,8 +638,12 @@ export class Steps {
     if (shown.has(key)) return "stored";
     if (events.length === 0 || this.#hold.test?.onlyReads) return undefined;
     shown.add(key);
-    const outcome = await this.#outbox.store(() => [...events, stepRecord({ shown: key })].map(write))
-      .then(() => "stored", (error) => (hasCode(error, "invalid_event", "too_large") ? error.code : Promise.reject(error)));
+    const outcome = await this.#outbox
+      .store(() => [...events, stepRecord({ shown: key })].map(write))
+      .then(
+        () => "stored",
+        (error) => (hasCode(error, "invalid_event", "too_large") ? error.code : Promise.reject(error)),
+      );
     for (const { type, toolCallId } of events) if (type === "TOOL_CALL_START") calls.add(toolCallId);
     return outcome;
   }
@@ -588,14 +657,21 @@ export class Steps {
     if (this.globalHooks) containStrays(this.remains);
     const hold = this.#hold;
     const { input, maxTakeovers, maxCutOffs = Infinity } = this.#options;
-    hold.onRelease = () => [...this.#outbox.takeUnsent(), ...[...this.#stoppedUsage(), ...this.#lastEvents()].map(write)];
-    if (hold.tail === 0) await hold.append([write({ type: "RUN_STARTED", threadId: hold.threadId, runId: hold.runId, input })]);
+    hold.onRelease = () => [
+      ...this.#outbox.takeUnsent(),
+      ...[...this.#stoppedUsage(), ...this.#lastEvents()].map(write),
+    ];
+    if (hold.tail === 0)
+      await hold.append([write({ type: "RUN_STARTED", threadId: hold.threadId, runId: hold.runId, input })]);
     const events = await this.#journal.read();
     if (events.length > 0) await hold.append(events.map(write));
     const { takeovers, cutOffs } = this.#journal;
     if (cutOffs > maxCutOffs) throw outlasted("A step", cutOffs);
     if (takeovers > maxTakeovers) {
-      throw new RunlogError("too_many_takeovers", `The run was taken over ${takeovers} times in a row, and no step finished. Its hosts died, or a blocked event loop kept them from renewing the lease.`);
+      throw new RunlogError(
+        "too_many_takeovers",
+        `The run was taken over ${takeovers} times in a row, and no step finished. Its hosts died, or a blocked event loop kept them from renewing the lease.`,
+      );
     }
     this.#activity.replayedSteps = this.past.size;
     this.#isReady = true;
@@ -613,7 +689,10 @@ export class Steps {
    */
   #lastEvents() {
     const { reason } = this.#hold.signal;
-    if (hasCode(reason, "cancelled")) return [...this.#runner.calls].map((id) => resultEvent(id, cancelledResult, { interrupted: true }));
-    return hasCode(reason, "released") && this.#journal.known ? [stepRecord({ released: true, cutOff: this.#hold.isCutOff || undefined })] : [];
+    if (hasCode(reason, "cancelled"))
+      return [...this.#runner.calls].map((id) => resultEvent(id, cancelledResult, { interrupted: true }));
+    return hasCode(reason, "released") && this.#journal.known
+      ? [stepRecord({ released: true, cutOff: this.#hold.isCutOff || undefined })]
+      : [];
   }
 }

@@ -15,8 +15,10 @@ export const isOfSummary = (name) => name.startsWith(prefix);
  * @param {Json[]} [claimed] the short conversation, if the claim had it. No summary is due then
  */
 export async function summarize({ steps, nodes, hold, answers }, { aboveChars, keepChars, write }, claimed) {
-  const scope = steps.scope(), begun = steps.past.records.flatMap(({ begin, step }) => begin ?? step ?? []);
-  const limits = { aboveChars, keepChars }, mayBegin = !answers && begun.every(isOfSummary);
+  const scope = steps.scope(),
+    begun = steps.past.records.flatMap(({ begin, step }) => begin ?? step ?? []);
+  const limits = { aboveChars, keepChars },
+    mayBegin = !answers && begun.every(isOfSummary);
   /** @type {import("../cluster/history.js").StoredSummary | undefined} */
   let newest;
   for (let n = 1; ; n++) {
@@ -24,16 +26,25 @@ export async function summarize({ steps, nodes, hold, answers }, { aboveChars, k
     let due;
     if (!begun.includes(prefix + n)) {
       if (claimed && !newest) return claimed;
-      const { messages, nextSummary } = await steps.keep(() => readSummarized(nodes, hold, newest, mayBegin ? limits : {}));
+      const { messages, nextSummary } = await steps.keep(() =>
+        readSummarized(nodes, hold, newest, mayBegin ? limits : {}),
+      );
       if (!nextSummary) return messages;
       due = nextSummary;
     }
     const work = async (/** @type {Attempt} */ { step }) => {
       due ??= (await readSummarized(nodes, hold, newest, limits)).nextSummary;
       if (!due) return null; // a host with a lower limit has begun this step
-      const text = await write(/** @type {any[]} */ (due.messages), step), messageId = crypto.randomUUID();
-      if (typeof text !== "string" || text.trim() === "") throw new TypeError("runlog: summarize.write must return a text that is not empty");
-      step.emit({ type: "ACTIVITY_SNAPSHOT", messageId, activityType: summaryType, content: { text, before: due.before } });
+      const text = await write(/** @type {any[]} */ (due.messages), step),
+        messageId = crypto.randomUUID();
+      if (typeof text !== "string" || text.trim() === "")
+        throw new TypeError("runlog: summarize.write must return a text that is not empty");
+      step.emit({
+        type: "ACTIVITY_SNAPSHOT",
+        messageId,
+        activityType: summaryType,
+        content: { text, before: due.before },
+      });
       return { runId: hold.runId, messageId };
     };
     newest = (await steps.perform({ scope, name: prefix + n, work, repeat: true })) ?? newest;

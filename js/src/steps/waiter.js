@@ -40,12 +40,18 @@ export class Waiter {
    * @returns {Promise<Finished>}
    */
   async perform(task, { inbox, call, ...awaited }, { begin, key }) {
-    const { name, scope } = task, { hold: { clock }, outbox, waits } = this.#parts;
+    const { name, scope } = task,
+      {
+        hold: { clock },
+        outbox,
+        waits,
+      } = this.#parts;
     const stored = scope.past.untilOf(name, clock);
     const until = stored ?? awaited.until;
     const time = until === Infinity ? undefined : until;
     const members = time === undefined ? begin : { ...begin, until: time, clock: clock.stamp };
-    const begun = scope.order.hasCall(name) && time === stored ? undefined : outbox.join(outbox.beginEvent(name, members));
+    const begun =
+      scope.order.hasCall(name) && time === stored ? undefined : outbox.join(outbox.beginEvent(name, members));
     try {
       if (call) return await this.#call(task, call, key(), begun);
       await begun;
@@ -67,7 +73,10 @@ export class Waiter {
   #needLevel({ defer, timeoutMs, metadata }) {
     const { hold, level } = this.#parts;
     if (metadata) return level.need(jobsLevel, "the metadata of a child", hold.signal, Infinity);
-    return (defer || timeoutMs !== undefined) && level.need(endingsLevel, defer ? "defer" : "timeoutMs of call", hold.signal, Infinity);
+    return (
+      (defer || timeoutMs !== undefined) &&
+      level.need(endingsLevel, defer ? "defer" : "timeoutMs of call", hold.signal, Infinity)
+    );
   }
 
   /**
@@ -77,15 +86,33 @@ export class Waiter {
    * @param {Promise<unknown> | undefined} begun resolves when the start record is in the log
    */
   async #call(task, call, keyed, begun) {
-    const { hold: { clock }, journal, tenant, waits } = this.#parts;
+    const {
+      hold: { clock },
+      journal,
+      tenant,
+      waits,
+    } = this.#parts;
     // A deferred child does nothing yet, and a new host has the same key. Only the run after a reopened interrupt takes it from the record.
     const needsBegin = !call.defer || journal.mayAnswer || task.name.length > longName;
-    const starting = Promise.all([keyed, needsBegin && begun, this.#needLevel(call)]).then(([key]) => (task.scope.throwIfStopped(), this.#calls.start(key, call)));
+    const starting = Promise.all([keyed, needsBegin && begun, this.#needLevel(call)]).then(
+      ([key]) => (task.scope.throwIfStopped(), this.#calls.start(key, call)),
+    );
     const [started] = await waits.look(Promise.all([starting, begun]));
-    if (call.defer) return this.#store(task, typeof started.error === "string" ? { error: started.error, cause: started.cause } : { value: null });
-    const { child = started } = await waits.wait(task, { call: started.key }, started.ended ? endOf(started, clock) : undefined);
+    if (call.defer)
+      return this.#store(
+        task,
+        typeof started.error === "string" ? { error: started.error, cause: started.cause } : { value: null },
+      );
+    const { child = started } = await waits.wait(
+      task,
+      { call: started.key },
+      started.ended ? endOf(started, clock) : undefined,
+    );
     const { value = null, error, cause, code, runId } = child;
-    return this.#store(task, typeof error === "string" ? { error, cause, code, runId: tenant.inProgram(runId) } : { value });
+    return this.#store(
+      task,
+      typeof error === "string" ? { error, cause, code, runId: tenant.inProgram(runId) } : { value },
+    );
   }
 
   /**
@@ -93,7 +120,9 @@ export class Waiter {
    * @param {number | undefined} until
    */
   async #read(task, until) {
-    const { outbox, waits } = this.#parts, { audience } = task, signal = task.awaited?.signal;
+    const { outbox, waits } = this.#parts,
+      { audience } = task,
+      signal = task.awaited?.signal;
     while (!signal?.aborted) {
       const inputs = await waits.look(this.#inbox.take(task));
       if (inputs?.length) {

@@ -156,7 +156,8 @@ export class Waits {
   #setTimer(until) {
     clearTimeout(this.#timer);
     this.#timerAt = until;
-    if (until < Infinity) this.#timer = setTimeout(() => this.readClock(), Math.min(until - this.#hold.clock.now(), rereadMs));
+    if (until < Infinity)
+      this.#timer = setTimeout(() => this.readClock(), Math.min(until - this.#hold.clock.now(), rereadMs));
   }
 
   #watchAgain() {
@@ -188,7 +189,11 @@ export class Waits {
    * @param {AbortSignal} [signal]
    */
   async #ask(watched, waitMs, signal) {
-    const json = { message: watched.some(({ wait }) => wait.message), calls: watched.map(({ wait }) => wait.call).filter(Boolean), waitMs };
+    const json = {
+      message: watched.some(({ wait }) => wait.message),
+      calls: watched.map(({ wait }) => wait.call).filter(Boolean),
+      waitMs,
+    };
     /** @type {{ message?: boolean, calls?: Child[] }} */
     const { message, calls } = await this.#hold.request("/wait", { json, signal, heldMs: waitMs, polls: true });
     const children = new Map(calls?.map((child) => [child.key, child]));

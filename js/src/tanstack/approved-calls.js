@@ -13,9 +13,12 @@ export const askedId = ({ toolCallId, metadata }) => metadata?.["tanstack:interr
  * @param {string} id
  */
 function locate(messages, id) {
-  const callOf = (/** @type {Json} */ { toolCalls, parts = toolCalls }) => parts?.find((/** @type {Json} */ part) => part.id === id);
-  const resultOf = (/** @type {Json} */ message) => (message.parts ?? [message]).find((/** @type {Json} */ { toolCallId }) => toolCallId === id);
-  const older = messages.slice(0, messages.findLastIndex(callOf)).findLastIndex(resultOf), newer = messages.slice(older + 1);
+  const callOf = (/** @type {Json} */ { toolCalls, parts = toolCalls }) =>
+    parts?.find((/** @type {Json} */ part) => part.id === id);
+  const resultOf = (/** @type {Json} */ message) =>
+    (message.parts ?? [message]).find((/** @type {Json} */ { toolCallId }) => toolCallId === id);
+  const older = messages.slice(0, messages.findLastIndex(callOf)).findLastIndex(resultOf),
+    newer = messages.slice(older + 1);
   return { callOf, older, first: newer.map(callOf).find(Boolean), result: newer.map(resultOf).findLast(Boolean) };
 }
 
@@ -39,12 +42,17 @@ export function checkGivenCall(approved, call, messages) {
  * @param {ApprovedCall} call
  */
 export function withCallAsShown(messages, { interrupt, name, arguments: args }) {
-  const id = askedId(interrupt), shown = { name, arguments: args };
+  const id = askedId(interrupt),
+    shown = { name, arguments: args };
   const { callOf, older, first } = locate(messages, id);
   return messages.flatMap((message, at) => {
     if (at <= older || !callOf(message)) return [message];
-    const [field, restored] = message.parts ? ["parts", { ...first, ...shown }] : ["toolCalls", { ...first, function: shown }];
-    const kept = message[field].flatMap((/** @type {Json} */ part) => (part === first ? [restored] : part.id === id ? [] : [part]));
+    const [field, restored] = message.parts
+      ? ["parts", { ...first, ...shown }]
+      : ["toolCalls", { ...first, function: shown }];
+    const kept = message[field].flatMap((/** @type {Json} */ part) =>
+      part === first ? [restored] : part.id === id ? [] : [part],
+    );
     return kept.length > 0 || message.content ? [{ ...message, [field]: kept }] : [];
   });
 }
@@ -60,7 +68,8 @@ export function withCallAsShown(messages, { interrupt, name, arguments: args }) 
 export function settling(approved, calls, resumed, given = []) {
   let open = resumed;
   const expect = (/** @type {Json[]} */ tools) => {
-    for (const call of calls) if (resumed.includes(call) || tools.some(({ name }) => name === call.name)) approved.expect(call);
+    for (const call of calls)
+      if (resumed.includes(call) || tools.some(({ name }) => name === call.name)) approved.expect(call);
   };
   expect(given);
   const settle = (/** @type {ApprovedCall[]} */ some) => some.forEach(({ id }) => approved.settled.add(id));
@@ -72,7 +81,8 @@ export function settling(approved, calls, resumed, given = []) {
       if (phase === "beforeModel") open = [];
     },
     /** @param {unknown} _ @param {{ results: Json[] }} phase */
-    onToolPhaseComplete: (_, { results }) => settle(open.filter(({ interrupt }) => results.some(({ toolCallId }) => toolCallId === askedId(interrupt)))),
+    onToolPhaseComplete: (_, { results }) =>
+      settle(open.filter(({ interrupt }) => results.some(({ toolCallId }) => toolCallId === askedId(interrupt)))),
     /** ended says that `chat` has ended without an error. Before the first model call, only middleware or an interrupt can cause that. */
     ended: () => settle(open),
   };

@@ -11,15 +11,28 @@ const original = "runlog.callId";
  * @param {string} suffix
  */
 export function callNamer(takenIds, messages, suffix) {
-  const provided = messages.flatMap(({ toolCalls }) => toolCalls ?? []).filter(({ metadata }) => metadata?.providerExecuted);
-  const taken = new Set([...takenIds, ...provided.flatMap(({ id }) => [id, asSent(id)])]), started = new Set();
+  const provided = messages
+    .flatMap(({ toolCalls }) => toolCalls ?? [])
+    .filter(({ metadata }) => metadata?.providerExecuted);
+  const taken = new Set([...takenIds, ...provided.flatMap(({ id }) => [id, asSent(id)])]),
+    started = new Set();
   let unnamed = 0;
   return async (/** @type {any} */ chunk) => {
-    const member = chunk.subtype === "tool-call" ? "entityId" : "toolCallId", sent = chunk[member], isStart = chunk.type === "TOOL_CALL_START";
-    if (!sent) return /^TOOL_CALL_(START|ARGS|END)$/.test(chunk.type) ? { ...chunk, toolCallId: `call-${suffix}-${isStart ? ++unnamed : unnamed}` } : chunk;
-    const short = await shortIdOf(sent), id = short ?? sent;
+    const member = chunk.subtype === "tool-call" ? "entityId" : "toolCallId",
+      sent = chunk[member],
+      isStart = chunk.type === "TOOL_CALL_START";
+    if (!sent)
+      return /^TOOL_CALL_(START|ARGS|END)$/.test(chunk.type)
+        ? { ...chunk, toolCallId: `call-${suffix}-${isStart ? ++unnamed : unnamed}` }
+        : chunk;
+    const short = await shortIdOf(sent),
+      id = short ?? sent;
     if (isStart) started.add(id);
-    return { ...chunk, [member]: taken.has(id) && started.has(id) ? `${id}-${suffix}` : id, ...(short && isStart && { metadata: { ...chunk.metadata, [original]: sent } }) };
+    return {
+      ...chunk,
+      [member]: taken.has(id) && started.has(id) ? `${id}-${suffix}` : id,
+      ...(short && isStart && { metadata: { ...chunk.metadata, [original]: sent } }),
+    };
   };
 }
 
@@ -27,13 +40,22 @@ export function callNamer(takenIds, messages, suffix) {
 export function withNumberedCalls(messages) {
   const { ofCall, ofResult } = numberedCalls();
   return messages.map((message) => {
-    if (!message.toolCalls) return message.toolCallId ? { ...message, toolCallId: ofResult(message.toolCallId) } : message;
+    if (!message.toolCalls)
+      return message.toolCallId ? { ...message, toolCallId: ofResult(message.toolCallId) } : message;
     const toolCalls = message.toolCalls.map((/** @type {any} */ call) => {
       const { [original]: long, ...others } = call.metadata ?? {};
-      return { ...call, id: ofCall(call.id, long), ...(long && { metadata: Object.keys(others).length > 0 ? others : undefined }) };
+      return {
+        ...call,
+        id: ofCall(call.id, long),
+        ...(long && { metadata: Object.keys(others).length > 0 ? others : undefined }),
+      };
     });
-    const ids = new Map(message.toolCalls.map((/** @type {any} */ { id }, /** @type {number} */ i) => [id, toolCalls[i].id]));
-    const blockOrder = message.blockOrder?.map((/** @type {any} */ block) => (ids.has(block?.id) ? { ...block, id: ids.get(block.id) } : block));
+    const ids = new Map(
+      message.toolCalls.map((/** @type {any} */ { id }, /** @type {number} */ i) => [id, toolCalls[i].id]),
+    );
+    const blockOrder = message.blockOrder?.map((/** @type {any} */ block) =>
+      ids.has(block?.id) ? { ...block, id: ids.get(block.id) } : block,
+    );
     return { ...message, toolCalls, ...(blockOrder && { blockOrder }) };
   });
 }

@@ -21,14 +21,17 @@ const partsKey = "runlog.parts";
  */
 export async function* tailChunks(log, runId, options) {
   const { signal } = checkOptions("tailChunks", options);
-  const copies = copiesOf(log._nodes), id = log._tenant.inCluster(runId);
+  const copies = copiesOf(log._nodes),
+    id = log._tenant.inCluster(runId);
   let threadId;
   for await (const { offset, event: stored } of copies.tail(id, { signal })) {
     const event = log._tenant.receivedEvent(stored);
     yield event.type === "TOOL_CALL_RESULT" ? resultOf(event) : event;
     if (!isWithdrawal(event) && !isTaken(event) && !isRetry(event)) continue;
     const path = runPath(id, `/transcript?scope=branch&at=${offset + 1}&minOffset=${offset + 1}`);
-    const { messages } = await copies.of((threadId ??= (await readRun(log._nodes, id, { signal })).threadId)).read(path, { signal }, "branch");
+    const { messages } = await copies
+      .of((threadId ??= (await readRun(log._nodes, id, { signal })).threadId))
+      .read(path, { signal }, "branch");
     yield { type: "MESSAGES_SNAPSHOT", messages: toChatMessages(messages, { allowUntrustedInstructions: true }) };
   }
 }
@@ -41,7 +44,10 @@ export function toChatMessages(messages, options) {
   const { allowUntrustedInstructions } = checkOptions("toChatMessages", options);
   const cutOff = new Set(messages.filter(({ metadata }) => metadata?.interrupted).map(({ toolCallId }) => toolCallId));
   return inOrderOfCalls(forModel(messages, allowUntrustedInstructions)).map((message) => {
-    if (message.role !== "tool") return message.toolCalls?.some((/** @type {any} */ { id }) => cutOff.has(id)) ? withJsonArguments(message) : message;
+    if (message.role !== "tool")
+      return message.toolCalls?.some((/** @type {any} */ { id }) => cutOff.has(id))
+        ? withJsonArguments(message)
+        : message;
     const result = withParts(resultOf(message));
     return result.metadata?.tanstack?.state === "output-error" ? { ...result, error: errorOf(result.content) } : result;
   });
@@ -60,7 +66,9 @@ function inOrderOfCalls(messages) {
     if (message.role === "tool" && last?.[0].role === "tool") last.push(message);
     else groups.push([message]);
   }
-  return groups.flatMap((group) => group.sort((a, b) => (places.get(a.toolCallId) ?? 0) - (places.get(b.toolCallId) ?? 0)));
+  return groups.flatMap((group) =>
+    group.sort((a, b) => (places.get(a.toolCallId) ?? 0) - (places.get(b.toolCallId) ?? 0)),
+  );
 }
 
 /**
@@ -68,8 +76,12 @@ function inOrderOfCalls(messages) {
  * @param {Json} message
  */
 export function withJsonArguments(message) {
-  const whole = (/** @type {string} */ text) => (parsed(text) === undefined ? JSON.stringify(text ? { incomplete: text } : {}) : text);
-  const toolCalls = message.toolCalls?.map((/** @type {any} */ call) => ({ ...call, function: { ...call.function, arguments: whole(call.function.arguments) } }));
+  const whole = (/** @type {string} */ text) =>
+    parsed(text) === undefined ? JSON.stringify(text ? { incomplete: text } : {}) : text;
+  const toolCalls = message.toolCalls?.map((/** @type {any} */ call) => ({
+    ...call,
+    function: { ...call.function, arguments: whole(call.function.arguments) },
+  }));
   return toolCalls ? { ...message, toolCalls } : message;
 }
 
@@ -86,7 +98,11 @@ function resultOf(result) {
   }
   if (metadata?.[typesKey]) return { ...result, content: asChatWrites(content, metadata[typesKey]) };
   if (!metadata?.failed || metadata.tanstack?.state) return result;
-  return { ...result, content: JSON.stringify({ error: content }), metadata: { ...metadata, tanstack: { state: "output-error" } } };
+  return {
+    ...result,
+    content: JSON.stringify({ error: content }),
+    metadata: { ...metadata, tanstack: { state: "output-error" } },
+  };
 }
 
 /**
@@ -95,7 +111,8 @@ function resultOf(result) {
  */
 function withParts(message) {
   const { content, metadata } = message;
-  if (typeof content !== "string" || !content.startsWith("[{") || metadata?.tanstack?.toolResultKind === "text") return message;
+  if (typeof content !== "string" || !content.startsWith("[{") || metadata?.tanstack?.toolResultKind === "text")
+    return message;
   const parts = parsed(content);
   return parts?.every(isPart) ? { ...message, content: parts } : message;
 }
@@ -107,14 +124,18 @@ function withParts(message) {
  */
 export function withPartsMark(content, metadata) {
   const parts = withParts({ content, metadata }).content;
-  return Array.isArray(parts) && parts.every(isPart) && parts.some(({ source }) => source) ? { ...metadata, [partsKey]: true } : metadata;
+  return Array.isArray(parts) && parts.every(isPart) && parts.some(({ source }) => source)
+    ? { ...metadata, [partsKey]: true }
+    : metadata;
 }
 
 /** @param {any} part */
 function isPart(part) {
   const { type, content, source } = part ?? {};
   if (type === "text") return typeof content === "string";
-  const hasSource = typeof source?.value === "string" && (source.type === "data" ? typeof source.mimeType === "string" : ["url", "file"].includes(source.type));
+  const hasSource =
+    typeof source?.value === "string" &&
+    (source.type === "data" ? typeof source.mimeType === "string" : ["url", "file"].includes(source.type));
   return hasSource && ["image", "audio", "video", "document"].includes(type);
 }
 

@@ -12,9 +12,11 @@ import { tailChunks, toChatMessages } from "./chunks.js";
  * @returns {RunlogConnection}
  */
 export function runlogConnection(log) {
-  if (typeof log?.submit !== "function") throw wrong("the argument of runlogConnection", "a client such as runlog(nodes)", log);
+  if (typeof log?.submit !== "function")
+    throw wrong("the argument of runlogConnection", "a client such as runlog(nodes)", log);
   const connection = new Connection(log);
-  return { // TanStack AI calls some of them without `this`
+  return {
+    // TanStack AI calls some of them without `this`
     connect: (...request) => connection.connect(...request),
     joinRun: (runId, signal) => connection.joinRun(runId, signal),
     hydrate: (threadId) => connection.hydrate(threadId),
@@ -40,10 +42,12 @@ class Connection {
   async *connect(messages, data, signal, context) {
     const asked = this.#submit(messages, data, context);
     this.#asked.set(context.runId, asked);
-    const { runId } = await asked, shown = { runId, stream: signal };
+    const { runId } = await asked,
+      shown = { runId, stream: signal };
     this.#shown.set(context.threadId, shown);
     try {
-      for await (const event of tailChunks(this.#log, runId, { signal })) yield event.type.startsWith("RUN_") ? renamed(event, runId, context.runId) : event;
+      for await (const event of tailChunks(this.#log, runId, { signal }))
+        yield event.type.startsWith("RUN_") ? renamed(event, runId, context.runId) : event;
     } finally {
       shown.stream = undefined;
     }
@@ -64,9 +68,12 @@ class Connection {
     const open = interrupts.filter(({ status }) => status === "pending");
     const pending = open.filter(({ runId }) => runId === open.at(-1)?.runId); // TanStack AI resumes the interrupts of one run
     return {
-      messages: modelMessagesToUIMessages(convertMessagesToModelMessages(/** @type {any[]} */ (toChatMessages(messages)))),
+      messages: modelMessagesToUIMessages(
+        convertMessagesToModelMessages(/** @type {any[]} */ (toChatMessages(messages))),
+      ),
       activeRun,
-      interrupts: pending.length > 0 ? { runId: pending[0].runId, pending: pending.map(({ interrupt }) => interrupt) } : null,
+      interrupts:
+        pending.length > 0 ? { runId: pending[0].runId, pending: pending.map(({ interrupt }) => interrupt) } : null,
     };
   }
 
@@ -82,11 +89,23 @@ class Connection {
    * @param {Json} context
    */
   async #submit(list, data, { threadId, runId, parentRunId: parent, resume, clientTools = [], forwardedProps }) {
-    const messages = uiMessagesToWire(list).filter(({ id }, i, { length }) => i === length - 1 || !this.#tooLarge.has(id));
+    const messages = uiMessagesToWire(list).filter(
+      ({ id }, i, { length }) => i === length - 1 || !this.#tooLarge.has(id),
+    );
     const parentRunId = parent && (await this.#idOf(parent));
     const input = {
-      threadId, runId, parentRunId, messages, state: {}, context: [], tools: clientTools, forwardedProps: { ...forwardedProps, ...data },
-      resume: resume?.map((/** @type {Json} */ decision) => ({ ...decision, metadata: { ...decision.metadata, ...askedBy(parentRunId) } })),
+      threadId,
+      runId,
+      parentRunId,
+      messages,
+      state: {},
+      context: [],
+      tools: clientTools,
+      forwardedProps: { ...forwardedProps, ...data },
+      resume: resume?.map((/** @type {Json} */ decision) => ({
+        ...decision,
+        metadata: { ...decision.metadata, ...askedBy(parentRunId) },
+      })),
     };
     const shown = this.#shown.get(threadId);
     const shownRunId = shown?.stream?.aborted === false ? undefined : shown?.runId; // only another view sends during a stream

@@ -36,7 +36,11 @@ export function interruptStore(nodes, prefix) {
   /** @param {string} interruptId */
   async function get(interruptId) {
     const threadId = await list("interrupt", interruptId).last();
-    return (threadId !== undefined && (await ofThread(threadId)).find((interrupt) => interrupt.interruptId === interruptId)) || null;
+    return (
+      (threadId !== undefined &&
+        (await ofThread(threadId)).find((interrupt) => interrupt.interruptId === interruptId)) ||
+      null
+    );
   }
 
   /**
@@ -52,7 +56,10 @@ export function interruptStore(nodes, prefix) {
   return {
     async create({ interruptId, ...created }) {
       const { runId, threadId } = created;
-      await Promise.all([list("interrupt", interruptId).create([threadId]), list("interrupts-of-run", runId).create([threadId])]);
+      await Promise.all([
+        list("interrupt", interruptId).create([threadId]),
+        list("interrupts-of-run", runId).create([threadId]),
+      ]);
       await changesOf(threadId).add({ interruptId, created });
     },
     resolve: (interruptId, response) => settle(interruptId, { status: "resolved", response }),

@@ -4,7 +4,14 @@ import { withNewestAnswers } from "../cluster/history.js";
 import { withNotes } from "../conversation/attachments.js";
 import { findCall, openCallIds } from "../conversation/call-ids.js";
 import { forModel } from "../conversation/instructions.js";
-import { closesOtherBranch, isApprovedBy, isRestricted, needsOf, onlyClosesOlder, restricted } from "../conversation/questions.js";
+import {
+  closesOtherBranch,
+  isApprovedBy,
+  isRestricted,
+  needsOf,
+  onlyClosesOlder,
+  restricted,
+} from "../conversation/questions.js";
 import { callEvents, resultEvent } from "../events.js";
 import { refuseMistakes } from "../options/names.js";
 import { withResults } from "../records/earlier.js";
@@ -25,11 +32,20 @@ import { withWaitingCallsClosed } from "./turns.js";
  * @param {Json} given
  */
 export async function invoke(run, chat, given) {
-  const { noRepeat = [], allowUntrustedInstructions, approvalsNeed, toolTimeoutMs, storeInstructions, ...options } = given;
+  const {
+    noRepeat = [],
+    allowUntrustedInstructions,
+    approvalsNeed,
+    toolTimeoutMs,
+    storeInstructions,
+    ...options
+  } = given;
   const scope = scopeOf(run); // from here on an error fails the run, so that no other host tries it
-  if (typeof chat !== "function" || !options.adapter) throw new TypeError("invoke: give the function chat of TanStack AI, and its options");
+  if (typeof chat !== "function" || !options.adapter)
+    throw new TypeError("invoke: give the function chat of TanStack AI, and its options");
   refuseMistakes("invoke of TanStack AI", given);
-  for (const name of ["outputSchema", "subagents"]) if (options[name]) throw new TypeError(`invoke: ${name} does not work with steps. Call chat inside of a step`);
+  for (const name of ["outputSchema", "subagents"])
+    if (options[name]) throw new TypeError(`invoke: ${name} does not work with steps. Call chat inside of a step`);
   const steps = new LoopSteps(scope, "TanStack AI", { toolTimeoutMs, storeInstructions });
   const loop = new Loop(steps, run.takenOver || run.retryOf !== undefined, options, noRepeat);
   await scope.ready();
@@ -40,31 +56,64 @@ export async function invoke(run, chat, given) {
   const approved = await approvedCallsOf(runSteps, history, run.runId, options);
   steps.approvedIds = new Set(approved.map(({ interrupt }) => askedId(interrupt)));
   const passed = options.messages ? [] : passedOver(history);
-  const decided = askedCalls(history.interrupts.filter((asked) => asked.byRunId === run.runId || passed.includes(asked)));
-  loop.model.takenIds = new Set([...askedCalls(history.interrupts).map(([asked]) => asked), ...openCallIds(history.messages)]);
-  history.messages = withResults(history.messages, await loop.deny(passed.map(({ interrupt }) => interrupt.toolCallId)));
+  const decided = askedCalls(
+    history.interrupts.filter((asked) => asked.byRunId === run.runId || passed.includes(asked)),
+  );
+  loop.model.takenIds = new Set([
+    ...askedCalls(history.interrupts).map(([asked]) => asked),
+    ...openCallIds(history.messages),
+  ]);
+  history.messages = withResults(
+    history.messages,
+    await loop.deny(passed.map(({ interrupt }) => interrupt.toolCallId)),
+  );
   const input = run.input ?? (history.interrupts.length > 0 && (await runSteps.input())); // `record` gives none
   const { resume: answers, parentRunId } = { ...input, ...options };
-  const isOpen = (/** @type {string} */ id) => !isSettled(history, id) && !passed.some(({ interruptId }) => interruptId === id);
-  const resume = answers?.filter((/** @type {any} */ answer) => isOpen(answer.interruptId) && (options.messages || !closesOtherBranch(history.interrupts, answer)));
+  const isOpen = (/** @type {string} */ id) =>
+    !isSettled(history, id) && !passed.some(({ interruptId }) => interruptId === id);
+  const resume = answers?.filter(
+    (/** @type {any} */ answer) =>
+      isOpen(answer.interruptId) && (options.messages || !closesOtherBranch(history.interrupts, answer)),
+  );
   // Without an answer, `chat` would ask the newest interrupt again, and so replace the one that an approver sees.
   if (!options.messages && resume?.length === 0 && onlyClosesOlder(history, run.runId, answers)) return "";
   const asked = history.interrupts.find(({ interruptId }) => interruptId === resume?.[0]?.interruptId);
-  const readable = withNotes(options.messages ?? withWaitingCallsClosed(history, resume ?? []), history.messages, await runSteps.rejected(history.messages, options.adapter.model));
-  const messages = options.messages ? forModel(readable, allowUntrustedInstructions) : toChatMessages(withAskedIds(readable, decided), { allowUntrustedInstructions });
-  const decisionOf = (/** @type {Json} */ { interrupt }) => resume?.find((/** @type {Json} */ { interruptId }) => interruptId === interrupt.id);
-  const resumed = approved.filter(decisionOf), { ended, ...settler } = settling(runSteps.approved, approved, resumed, options.tools);
+  const readable = withNotes(
+    options.messages ?? withWaitingCallsClosed(history, resume ?? []),
+    history.messages,
+    await runSteps.rejected(history.messages, options.adapter.model),
+  );
+  const messages = options.messages
+    ? forModel(readable, allowUntrustedInstructions)
+    : toChatMessages(withAskedIds(readable, decided), { allowUntrustedInstructions });
+  const decisionOf = (/** @type {Json} */ { interrupt }) =>
+    resume?.find((/** @type {Json} */ { interruptId }) => interruptId === interrupt.id);
+  const resumed = approved.filter(decisionOf),
+    { ended, ...settler } = settling(runSteps.approved, approved, resumed, options.tools);
   for (const call of resumed) {
     const { editedArgs = null } = decisionOf(call).payload ?? {}; // the program can pass its own `resume`
-    if (editedArgs !== null) loop.tools.edits.set(askedId(call.interrupt), editOf({ ...call, editedArgs }, history.messages));
+    if (editedArgs !== null)
+      loop.tools.edits.set(askedId(call.interrupt), editOf({ ...call, editedArgs }, history.messages));
   }
   const letGo = scope.keepRun();
   steps.endWith(options.abortController?.signal);
   try {
-    const text = await steps.run(() => loop.follow(() => chat({
-      ...options, ...loop.options, messages: asAnswered(approved.reduce(withCallAsShown, messages)), middleware: [...loop.options.middleware, settler],
-      stream: true, abortController: steps.controller, runId: run.runId, threadId: run.threadId, resume, parentRunId: parentRunId ?? asked?.runId,
-    })));
+    const text = await steps.run(() =>
+      loop.follow(() =>
+        chat({
+          ...options,
+          ...loop.options,
+          messages: asAnswered(approved.reduce(withCallAsShown, messages)),
+          middleware: [...loop.options.middleware, settler],
+          stream: true,
+          abortController: steps.controller,
+          runId: run.runId,
+          threadId: run.threadId,
+          resume,
+          parentRunId: parentRunId ?? asked?.runId,
+        }),
+      ),
+    );
     ended();
     return text;
   } finally {
@@ -80,10 +129,13 @@ export async function invoke(run, chat, given) {
  */
 function withIdsOfBranch({ messages, interrupts }) {
   const ids = messages.flatMap(({ toolCalls }) => toolCalls ?? []).map(({ id }) => id);
-  return { messages, interrupts: interrupts.map((asked) => {
-    const toolCallId = asked.interrupt.toolCallId && findCall(ids, asked.interrupt.toolCallId);
-    return toolCallId ? { ...asked, interrupt: { ...asked.interrupt, toolCallId } } : asked;
-  }) };
+  return {
+    messages,
+    interrupts: interrupts.map((asked) => {
+      const toolCallId = asked.interrupt.toolCallId && findCall(ids, asked.interrupt.toolCallId);
+      return toolCallId ? { ...asked, interrupt: { ...asked.interrupt, toolCallId } } : asked;
+    }),
+  };
 }
 
 /**
@@ -94,7 +146,11 @@ function withIdsOfBranch({ messages, interrupts }) {
  * @param {Json} options of `chat`. Its messages can have a call that the history has lost
  */
 async function approvedCallsOf(steps, history, runId, { messages }) {
-  const calls = await steps.approved.find(history, { runId, resume: await steps.decisions() }, { isRequest: ({ metadata }) => metadata?.kind === "approval" });
+  const calls = await steps.approved.find(
+    history,
+    { runId, resume: await steps.decisions() },
+    { isRequest: ({ metadata }) => metadata?.kind === "approval" },
+  );
   for (const call of calls) {
     if (call.isClosed && (!messages || isSettled(history, call.interrupt.id))) throw steps.approved.reject(call);
     if (messages && !steps.executions.has(askedId(call.interrupt))) checkGivenCall(steps.approved, call, messages);
@@ -133,7 +189,9 @@ function isSettled({ messages, interrupts }, id) {
  * @returns {Array<[string, string]>}
  */
 function askedCalls(interrupts) {
-  return interrupts.flatMap(({ interrupt }) => (interrupt.toolCallId ? [[askedId(interrupt), interrupt.toolCallId]] : []));
+  return interrupts.flatMap(({ interrupt }) =>
+    interrupt.toolCallId ? [[askedId(interrupt), interrupt.toolCallId]] : [],
+  );
 }
 
 /**
@@ -143,7 +201,13 @@ function askedCalls(interrupts) {
  */
 function editOf({ id, name, interrupt, editedArgs }, messages) {
   const caller = messages.findLast(({ toolCalls }) => toolCalls?.some((/** @type {any} */ call) => call.id === id));
-  return callEvents({ parentMessageId: caller?.id, toolCallId: askedId(interrupt), toolCallName: name, args: JSON.stringify(editedArgs), metadata: callIn(messages, id)?.metadata });
+  return callEvents({
+    parentMessageId: caller?.id,
+    toolCallId: askedId(interrupt),
+    toolCallName: name,
+    args: JSON.stringify(editedArgs),
+    metadata: callIn(messages, id)?.metadata,
+  });
 }
 
 /**
@@ -152,11 +216,18 @@ function editOf({ id, name, interrupt, editedArgs }, messages) {
  * @param {Array<[string, string]>} decided
  */
 function withAskedIds(messages, decided) {
-  const swaps = new Map(decided.flatMap(([asked, id]) => [[asked, id], [id, asked]]));
+  const swaps = new Map(
+    decided.flatMap(([asked, id]) => [
+      [asked, id],
+      [id, asked],
+    ]),
+  );
   return messages.map(({ toolCallId, toolCalls, ...message }) => ({
     ...message,
     ...(toolCallId !== undefined && { toolCallId: swaps.get(toolCallId) ?? toolCallId }),
-    ...(toolCalls && { toolCalls: toolCalls.map((/** @type {any} */ call) => ({ ...call, id: swaps.get(call.id) ?? call.id })) }),
+    ...(toolCalls && {
+      toolCalls: toolCalls.map((/** @type {any} */ call) => ({ ...call, id: swaps.get(call.id) ?? call.id })),
+    }),
   }));
 }
 
@@ -208,7 +279,8 @@ class Loop {
    */
   async deny(ids) {
     const results = ids.map((id) => resultEvent(id, { status: "denied" }, { denied: true }));
-    for (const result of results) await this.#steps.scope.step(`result:${result.toolCallId}`, (attempt) => attempt.emit(result));
+    for (const result of results)
+      await this.#steps.scope.step(`result:${result.toolCallId}`, (attempt) => attempt.emit(result));
     return results;
   }
 
@@ -241,7 +313,8 @@ class Loop {
       this.model.show(type === "TOOL_CALL_RESULT" ? resultOf(chunk) : chunk);
     } else if (type === "TOOL_CALL_RESULT") {
       const events = [...(this.tools.edits.get(toolCallId) ?? []), resultOf(chunk)];
-      if (!this.tools.answered.has(toolCallId)) await this.#steps.step(`result:${toolCallId}`, (attempt) => attempt.emit(...events));
+      if (!this.tools.answered.has(toolCallId))
+        await this.#steps.step(`result:${toolCallId}`, (attempt) => attempt.emit(...events));
     } else if (!type.startsWith("TOOL_CALL_") && !this.#repeats) {
       this.#steps.scope.stream(chunk);
     }
@@ -256,9 +329,14 @@ class Loop {
   #end() {
     if (this.#error) throw errorOf(this.#error);
     const { outcome, metadata } = this.#finished ?? {};
-    for (const interrupt of outcome?.interrupts ?? []) this.#steps.scope.note({ interrupt: interrupt.metadata?.kind === "approval" ? restricted(interrupt, this.#needs) : interrupt });
+    for (const interrupt of outcome?.interrupts ?? [])
+      this.#steps.scope.note({
+        interrupt: interrupt.metadata?.kind === "approval" ? restricted(interrupt, this.#needs) : interrupt,
+      });
     const { usage: _, ...tanstack } = metadata?.tanstack ?? {}; // it is only that of the last call
-    this.#steps.scope.note({ metadata: { ...metadata, tanstack, finishReason: tanstack.finishReason?.replace("_", "-") } });
+    this.#steps.scope.note({
+      metadata: { ...metadata, tanstack, finishReason: tanstack.finishReason?.replace("_", "-") },
+    });
     return this.#text;
   }
 }
@@ -269,6 +347,7 @@ class Loop {
  */
 function resultOf({ toolCallId, content, metadata }) {
   const { state, toolResultOutcome } = metadata?.tanstack ?? {};
-  const outcome = toolResultOutcome === "denied" ? { denied: true } : state === "output-error" ? { failed: true } : undefined;
+  const outcome =
+    toolResultOutcome === "denied" ? { denied: true } : state === "output-error" ? { failed: true } : undefined;
   return resultEvent(toolCallId, content, outcome ? { ...metadata, ...outcome } : withPartsMark(content, metadata));
 }

@@ -15,8 +15,10 @@ export class Layout {
 
   /** @param {Block} block */
   add(block) {
-    const last = this.#blocks.at(-1), { type, of, length } = block;
-    if (length === 0 || (type === "thinking" && this.#blocks.some((known) => known.of === of && known.type === type))) return;
+    const last = this.#blocks.at(-1),
+      { type, of, length } = block;
+    if (length === 0 || (type === "thinking" && this.#blocks.some((known) => known.of === of && known.type === type)))
+      return;
     if (length && last?.length && last.of === of) last.length += length;
     else this.#blocks.push(block);
   }
@@ -26,8 +28,11 @@ export class Layout {
    * @param {Json | undefined} tanstack what the adapter says at the end of the answer, such as the ids and phases of its texts
    */
   metadata(tanstack) {
-    const blocks = this.#blocks, speakers = new Set(blocks.filter(({ type }) => type !== "thinking").map(({ of }) => of));
-    const isUsual = speakers.size < 2 && blocks.every(({ type }, i) => usualOrder.indexOf(type) >= usualOrder.indexOf(blocks[i - 1]?.type));
+    const blocks = this.#blocks,
+      speakers = new Set(blocks.filter(({ type }) => type !== "thinking").map(({ of }) => of));
+    const isUsual =
+      speakers.size < 2 &&
+      blocks.every(({ type }, i) => usualOrder.indexOf(type) >= usualOrder.indexOf(blocks[i - 1]?.type));
     return isUsual && !tanstack ? undefined : { [member]: { blocks: isUsual ? undefined : blocks, tanstack } };
   }
 }
@@ -41,9 +46,15 @@ export function asAnswered(messages) {
   /** @type {Map<Json | undefined, Json[]>} */
   const replaced = new Map();
   for (const message of messages) {
-    const layout = message.role === "assistant" && !message.parts && (message.metadata?.[member] ?? message.toolCalls?.[0]?.metadata?.[member]);
+    const layout =
+      message.role === "assistant" &&
+      !message.parts &&
+      (message.metadata?.[member] ?? message.toolCalls?.[0]?.metadata?.[member]);
     if (!layout) continue;
-    const head = { ...message, metadata: { ...message.metadata, tanstack: { ...message.metadata?.tanstack, ...layout.tanstack } } };
+    const head = {
+      ...message,
+      metadata: { ...message.metadata, tanstack: { ...message.metadata?.tanstack, ...layout.tanstack } },
+    };
     if (!fits(layout.blocks, message, byId)) {
       replaced.set(message, [head]);
       continue;
@@ -61,12 +72,21 @@ export function asAnswered(messages) {
  * @param {Map<string, Json>} byId
  */
 function fits(blocks, owner, byId) {
-  return Array.isArray(blocks) && blocks.every((block) => usualOrder.includes(block?.type)) && blocks.some(({ of }) => of === owner.id) && blocks.every(({ type, of }) => {
-    const { role, content, toolCalls } = byId.get(of) ?? {}, own = blocks.filter((block) => block.of === of);
-    if (type === "thinking") return role === "reasoning";
-    return role === "assistant" && own.reduce((sum, { length = 0 }) => sum + length, 0) === (content?.length ?? 0)
-      && own.filter((block) => block.type === "tool-call").length === (toolCalls?.length ?? 0);
-  });
+  return (
+    Array.isArray(blocks) &&
+    blocks.every((block) => usualOrder.includes(block?.type)) &&
+    blocks.some(({ of }) => of === owner.id) &&
+    blocks.every(({ type, of }) => {
+      const { role, content, toolCalls } = byId.get(of) ?? {},
+        own = blocks.filter((block) => block.of === of);
+      if (type === "thinking") return role === "reasoning";
+      return (
+        role === "assistant" &&
+        own.reduce((sum, { length = 0 }) => sum + length, 0) === (content?.length ?? 0) &&
+        own.filter((block) => block.type === "tool-call").length === (toolCalls?.length ?? 0)
+      );
+    })
+  );
 }
 
 /**
@@ -77,7 +97,9 @@ function fits(blocks, owner, byId) {
  * @param {Map<string, Json>} byId
  */
 function segmentsOf(head, blocks, byId) {
-  const rests = new Map(blocks.map(({ of }) => [of, { text: byId.get(of)?.content ?? "", calls: [...(byId.get(of)?.toolCalls ?? [])] }]));
+  const rests = new Map(
+    blocks.map(({ of }) => [of, { text: byId.get(of)?.content ?? "", calls: [...(byId.get(of)?.toolCalls ?? [])] }]),
+  );
   const empty = () => /** @type {Json} */ ({ thoughts: [], content: null, toolCalls: undefined, blockOrder: [] });
   let last = empty();
   const segments = [last];
@@ -92,9 +114,13 @@ function segmentsOf(head, blocks, byId) {
       last.blockOrder.push({ type, id: rest.calls[0].id });
       (last.toolCalls ??= []).push(rest.calls.shift());
     } else if (rest.text || byId.get(of)?.encryptedValue) {
-      if (last.toolCalls?.some((/** @type {Json} */ call) => call.metadata?.providerExecuted)) segments.push((last = empty()));
+      if (last.toolCalls?.some((/** @type {Json} */ call) => call.metadata?.providerExecuted))
+        segments.push((last = empty()));
       last.blockOrder.push({ type, index: last.thoughts.push(byId.get(of)) - 1 });
     }
   }
-  return segments.flatMap(({ thoughts, ...segment }, i) => [...thoughts, { ...head, ...segment, id: i > 0 ? `${head.id}-segment-${i}` : head.id }]);
+  return segments.flatMap(({ thoughts, ...segment }, i) => [
+    ...thoughts,
+    { ...head, ...segment, id: i > 0 ? `${head.id}-segment-${i}` : head.id },
+  ]);
 }

@@ -20,7 +20,8 @@ export function lockStore(log, prefix) {
       try {
         return await work(hold.signal);
       } finally {
-        if (!hold.over && hold.use === "claimed") { // nobody has written the run
+        if (!hold.over && hold.use === "claimed") {
+          // nobody has written the run
           await hold.release().catch(() => {});
           drop(hold);
         }
@@ -82,7 +83,10 @@ class Lock {
       const asked = Date.now();
       try {
         const { epoch, expiresInMs = leaseMs } = await this.#nodes.json(this.#path, {
-          method: "POST", headers: { "Idempotency-Key": crypto.randomUUID() }, attemptMs: 25_000, patienceMs: Infinity,
+          method: "POST",
+          headers: { "Idempotency-Key": crypto.randomUUID() },
+          attemptMs: 25_000,
+          patienceMs: Infinity,
           json: { holder: this.#holder, leaseMs, waitMs: 10_000 },
         });
         this.#epoch = epoch;
@@ -103,7 +107,13 @@ class Lock {
     const asked = Date.now();
     const left = this.#until - asked;
     try {
-      await this.#nodes.json(this.#path, { method: "PUT", json: { leaseMs }, headers: this.#headers, patienceMs: left, attemptMs: Math.max(1, left / 3) });
+      await this.#nodes.json(this.#path, {
+        method: "PUT",
+        json: { leaseMs },
+        headers: this.#headers,
+        patienceMs: left,
+        attemptMs: Math.max(1, left / 3),
+      });
       this.#until = asked + leaseMs;
       if (this.#epoch !== 0) this.#plan();
     } catch (error) {

@@ -66,7 +66,10 @@ export function messageStore(log, prefix) {
     async saveThread(threadId, messages) {
       const texts = textsOf(messages);
       for (;;) {
-        const [{ saves, texts: before, next, base, total, replaces: replaced }, run] = await Promise.all([lastSaved(threadId), lastRun(log, threadId)]);
+        const [{ saves, texts: before, next, base, total, replaces: replaced }, run] = await Promise.all([
+          lastSaved(threadId),
+          lastRun(log, threadId),
+        ]);
         let keep = 0;
         while (keep < before.length && keep < texts.length && before[keep] === texts[keep]) keep++;
         const replaces = run && isReplaced(run, texts.length, before.length) ? run.runId : replaced;
@@ -76,7 +79,11 @@ export function messageStore(log, prefix) {
         const json = `${JSON.stringify(save).slice(0, -1)},"add":[${texts.slice(keep).join(",")}]}`;
         if (!(await saves.addJson(json, next))) continue; // another process has saved
         const chars = texts.reduce((sum, { length }) => sum + length, 0);
-        cache.set(threadId, { texts, replaces, next: next + 1, base: save.base, total: texts.length - keep + (keep === 0 ? 0 : total) }, chars);
+        cache.set(
+          threadId,
+          { texts, replaces, next: next + 1, base: save.base, total: texts.length - keep + (keep === 0 ? 0 : total) },
+          chars,
+        );
         return;
       }
     },

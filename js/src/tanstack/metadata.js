@@ -8,7 +8,8 @@ import { Values, nameOf } from "./values.js";
  * @returns {import("../../tanstack.js").RunlogPersistence["stores"]["metadata"]}
  */
 export function metadataStore(nodes, prefix) {
-  const at = (/** @type {string} */ namespace, /** @type {string} */ key) => new Values(nodes, nameOf(prefix, "metadata", namespace, key));
+  const at = (/** @type {string} */ namespace, /** @type {string} */ key) =>
+    new Values(nodes, nameOf(prefix, "metadata", namespace, key));
   return {
     async get(namespace, key) {
       return (await at(namespace, key).last())?.value ?? null;

@@ -48,7 +48,12 @@ export class ModelCalls {
   adapter(adapter) {
     const chatStream = (/** @type {any} */ options) => this.#call(adapter, options);
     return new Proxy(adapter, {
-      get: (_, name) => (name === "chatStream" ? chatStream : typeof adapter[name] === "function" ? adapter[name].bind(adapter) : adapter[name]),
+      get: (_, name) =>
+        name === "chatStream"
+          ? chatStream
+          : typeof adapter[name] === "function"
+            ? adapter[name].bind(adapter)
+            : adapter[name],
     });
   }
 
@@ -86,19 +91,29 @@ export class ModelCalls {
       try {
         return await new Promise((begun, failed) => {
           /** @type {Promise<any[]>} */
-          const stored = this.#steps.model((attempt) => new Promise((succeed, fail) => {
-            begun({
-              attempt,
-              end(chunks) {
-                succeed(attempt.fitted(chunks));
-                return stored;
-              },
-              fail(error) {
-                fail(error);
-                return stored.catch(() => {});
-              },
-            });
-          }), { streams: true, pulled: true, recall: withTexts, endsWith: signal, usageOf: (chunks) => usageOf(adapter, chunks.findLast(isEnd)) });
+          const stored = this.#steps.model(
+            (attempt) =>
+              new Promise((succeed, fail) => {
+                begun({
+                  attempt,
+                  end(chunks) {
+                    succeed(attempt.fitted(chunks));
+                    return stored;
+                  },
+                  fail(error) {
+                    fail(error);
+                    return stored.catch(() => {});
+                  },
+                });
+              }),
+            {
+              streams: true,
+              pulled: true,
+              recall: withTexts,
+              endsWith: signal,
+              usageOf: (chunks) => usageOf(adapter, chunks.findLast(isEnd)),
+            },
+          );
           stored.then(begun, failed);
         });
       } catch (error) {
@@ -124,7 +139,10 @@ export class ModelCalls {
     const named = callNamer(this.takenIds, options.messages, (await digest(attempt.id)).slice(0, 8)); // providers limit the length and the characters of an id
     try {
       if (this.#steps.storesInstructions) await attempt.storeInstructions(options);
-      for await (const sent of untilAborted(adapter.chatStream({ ...options, messages: withNumberedCalls(options.messages) }), attempt.step.signal)) {
+      for await (const sent of untilAborted(
+        adapter.chatStream({ ...options, messages: withNumberedCalls(options.messages) }),
+        attempt.step.signal,
+      )) {
         const chunk = await named(sent);
         if (isEnd(chunk) && chunk.usage) attempt.usage = usageOf(adapter, chunk);
         if (chunk.type === "RUN_ERROR") {
@@ -134,13 +152,19 @@ export class ModelCalls {
         keep(chunks, chunk);
         yield chunk;
       }
-      if (!failure && !chunks.some(isEnd)) { // the form in which TanStack's adapters for OpenAI report this
-        const error = new Error("the answer of the model ended before it was complete"), code = "incomplete-stream";
-        failure = { error, chunk: { type: "RUN_ERROR", runId: options.runId, threadId: options.threadId, message: error.message, code } };
+      if (!failure && !chunks.some(isEnd)) {
+        // the form in which TanStack's adapters for OpenAI report this
+        const error = new Error("the answer of the model ended before it was complete"),
+          code = "incomplete-stream";
+        failure = {
+          error,
+          chunk: { type: "RUN_ERROR", runId: options.runId, threadId: options.threadId, message: error.message, code },
+        };
       }
     } catch (error) {
       failure = { error };
-    } finally { // also if middleware has ended the answer early
+    } finally {
+      // also if middleware has ended the answer early
       this.#answer = undefined;
       if (!failure) answer.end(chunks.findLast(isEnd));
       Object.assign(chunks[0] ?? {}, attempt.mark);
@@ -159,7 +183,8 @@ export class ModelCalls {
  */
 export function errorOf(chunk) {
   const { message = chunk.error?.message, code = chunk.error?.code } = chunk;
-  const [, status] = /^([45]\d\d)$/.exec(code) ?? /^([45]\d\d) /.exec(message) ?? /"code": ?([45]\d\d)\b/.exec(message) ?? [];
+  const [, status] =
+    /^([45]\d\d)$/.exec(code) ?? /^([45]\d\d) /.exec(message) ?? /"code": ?([45]\d\d)\b/.exec(message) ?? [];
   return Object.assign(new Error(message), { code }, status && { status: Number(status) });
 }
 
@@ -171,7 +196,7 @@ export function errorOf(chunk) {
 async function* untilAborted(chunks, signal) {
   const iterator = iterate(chunks);
   try {
-    for (let next; !(next = await unlessAborted(Promise.resolve(iterator.next()), signal)).done; ) yield next.value;
+    for (let next; !(next = await unlessAborted(Promise.resolve(iterator.next()), signal)).done;) yield next.value;
   } finally {
     await unlessAborted(Promise.resolve(iterator.return?.()), signal);
   }
@@ -198,8 +223,12 @@ function usageOf({ provider, name, model }, end) {
 function keep(chunks, sent) {
   const { rawEvent: _, ...chunk } = sent;
   const last = chunks.at(-1);
-  const continues = typeof chunk.delta === "string" && last?.type === chunk.type && /_(CONTENT|ARGS)$/.test(chunk.type)
-    && last.messageId === chunk.messageId && last.toolCallId === chunk.toolCallId;
+  const continues =
+    typeof chunk.delta === "string" &&
+    last?.type === chunk.type &&
+    /_(CONTENT|ARGS)$/.test(chunk.type) &&
+    last.messageId === chunk.messageId &&
+    last.toolCallId === chunk.toolCallId;
   if (!continues) return void chunks.push(chunk);
   const { lengths = [last.delta.length] } = last;
   lengths.push(chunk.delta.length);
@@ -214,7 +243,11 @@ function keep(chunks, sent) {
 function asSent(stored) {
   const { lengths, textOnly: _, attachments: __, promptFor: ___, ...chunk } = stored;
   let end = 0;
-  return lengths?.map((/** @type {number} */ length) => ({ ...chunk, delta: chunk.delta.slice(end, (end += length)) })) ?? [chunk];
+  return (
+    lengths?.map((/** @type {number} */ length) => ({ ...chunk, delta: chunk.delta.slice(end, (end += length)) })) ?? [
+      chunk,
+    ]
+  );
 }
 
 /** Answer stores the chunks of one call of a model: texts at once, and all others with the result of the step. */
@@ -244,38 +277,55 @@ class Answer {
     if (kind) {
       const messageId = this.#own(chunk.messageId);
       if (kind === "TEXT") this.#parent = messageId;
-      this.#attempt.say(kind === "TEXT" ? kind : "REASONING", messageId, edge === "CONTENT" ? chunk.delta : "", metadata);
+      this.#attempt.say(
+        kind === "TEXT" ? kind : "REASONING",
+        messageId,
+        edge === "CONTENT" ? chunk.delta : "",
+        metadata,
+      );
       if (edge === "END" && metadata) this.#attempt.endWith(messageId, metadata);
       if (kind !== "TEXT") this.#layout.add({ type: "thinking", of: messageId });
       else if (edge === "CONTENT") this.#layout.add({ type: "text", of: messageId, length: chunk.delta.length });
-      if (kind === "TEXT" && (chunk.delta || this.#texts.has(messageId))) this.#texts.set(messageId, edge === "END" ? metadata : undefined);
+      if (kind === "TEXT" && (chunk.delta || this.#texts.has(messageId)))
+        this.#texts.set(messageId, edge === "END" ? metadata : undefined);
     } else if (type === "TOOL_CALL_START") {
       const parentMessageId = chunk.parentMessageId ? this.#own(chunk.parentMessageId) : this.#parent;
       if (call) return;
       this.#layout.add({ type: "tool-call", of: parentMessageId });
-      this.#calls.set(toolCallId, { parentMessageId, toolCallId, toolCallName: chunk.toolCallName, args: "", metadata });
+      this.#calls.set(toolCallId, {
+        parentMessageId,
+        toolCallId,
+        toolCallName: chunk.toolCallName,
+        args: "",
+        metadata,
+      });
     } else if (type === "TOOL_CALL_ARGS") {
       if (call) call.args += chunk.delta;
     } else if (type === "TOOL_CALL_END") {
       if (call) call.args = metadata?.tanstack?.args ?? call.args; // the adapter may have corrected them
     } else if (type === "REASONING_ENCRYPTED_VALUE") {
       this.#sign(chunk);
-    } else if (type !== "REASONING_START" && type !== "REASONING_END") { // they would follow the reasoning that they enclose
+    } else if (type !== "REASONING_START" && type !== "REASONING_END") {
+      // they would follow the reasoning that they enclose
       this.#others.push(chunk);
     }
   }
 
   /** sign keeps one copy of a signature. Adapters repeat it, and an append has room for only one large event. @param {any} chunk */
   #sign(chunk) {
-    const { type, subtype, encryptedValue } = chunk, entityId = subtype === "message" ? this.#own(chunk.entityId) : chunk.entityId;
+    const { type, subtype, encryptedValue } = chunk,
+      entityId = subtype === "message" ? this.#own(chunk.entityId) : chunk.entityId;
     this.#others = this.#others.filter((other) => other.type !== type || other.entityId !== entityId);
-    const isInCall = encryptedValue?.length > longText && this.#calls.get(entityId)?.metadata?.thoughtSignature === encryptedValue;
+    const isInCall =
+      encryptedValue?.length > longText && this.#calls.get(entityId)?.metadata?.thoughtSignature === encryptedValue;
     if (!isInCall) this.#others.push({ ...chunk, entityId });
   }
 
   /** @param {any} [finished] the last chunk of the adapter */
   end(finished) {
-    const layout = this.#layout.metadata(finished?.metadata?.tanstack), [text] = this.#texts, [call] = this.#calls.values();
+    const layout = this.#layout.metadata(finished?.metadata?.tanstack),
+      [text] = this.#texts,
+      [call] = this.#calls.values();
     if (layout && text) this.#attempt.endWith(text[0], { ...text[1], ...layout });
     else if (layout && call) call.metadata = { ...call.metadata, ...layout };
     this.#attempt.emit(...[...this.#calls.values()].flatMap(callEvents), ...this.#others);

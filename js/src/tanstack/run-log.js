@@ -21,7 +21,8 @@ const beginsWithinMs = 5000;
 export function runLog(log, run, { attach = false, offset }) {
   const request = typeof run === "string" ? undefined : run;
   const query = request && new URL(request.url).searchParams;
-  const runId = typeof run === "string" ? run : (run.headers.get("X-Run-Id") || query?.get("runId") || crypto.randomUUID());
+  const runId =
+    typeof run === "string" ? run : run.headers.get("X-Run-Id") || query?.get("runId") || crypto.randomUUID();
   const from = offset ?? (request?.headers.get("Last-Event-ID") || query?.get("offset")) ?? null;
   /** @type {any[]} */
   let notices = []; // of the transport, from before the run begins
@@ -34,7 +35,9 @@ export function runLog(log, run, { attach = false, offset }) {
     const known = here && writers.get(here);
     if (known) return known;
     const existing = await log.run(runId);
-    const hold = await log._leases.acquire(log._tenant.sent({ runId, threadId: existing?.threadId ?? threadId, waitMs: 30_000 }));
+    const hold = await log._leases.acquire(
+      log._tenant.sent({ runId, threadId: existing?.threadId ?? threadId, waitMs: 30_000 }),
+    );
     const opened = new Writer(log, hold);
     writers.set(hold, opened);
     return opened;
@@ -44,7 +47,8 @@ export function runLog(log, run, { attach = false, offset }) {
     resumeFrom: () => from,
 
     async append(chunks) {
-      if (!writer && chunks.every(isNotice)) { // the next chunks say to which thread the run belongs
+      if (!writer && chunks.every(isNotice)) {
+        // the next chunks say to which thread the run belongs
         notices.push(...chunks);
         return chunks.map((_, i) => `-1+${notices.length - chunks.length + i}`);
       }
@@ -65,7 +69,8 @@ export function runLog(log, run, { attach = false, offset }) {
       if (!Number.isSafeInteger(last)) throw new RunlogError("bad_request", `${after} is not an offset of this log`);
       for (;;) {
         try {
-          for await (const { offset, event } of log.tail(runId, { after: last, signal })) yield { offset: String(offset), chunk: event };
+          for await (const { offset, event } of log.tail(runId, { after: last, signal }))
+            yield { offset: String(offset), chunk: event };
           return;
         } catch (error) {
           if (signal?.aborted) return;
@@ -83,7 +88,8 @@ export function runLog(log, run, { attach = false, offset }) {
       const chunks = [];
       if (attach) return [];
       try {
-        for await (const { offset, event } of log.tail(runId, { live: false })) chunks.push({ offset: String(offset), chunk: event });
+        for await (const { offset, event } of log.tail(runId, { live: false }))
+          chunks.push({ offset: String(offset), chunk: event });
       } catch (error) {
         if (!hasCode(error, "run_not_found")) throw error;
       }
@@ -132,7 +138,8 @@ class Writer {
       const first = chunks.find((chunk) => !isNotice(chunk));
       const whole = first?.type === "RUN_STARTED";
       if (whole) this.#hold.replay();
-      if (whole || !this.#hold.takenOver) events.push({ type: "RUN_STARTED", ...(whole && this.#log._tenant.sent(first)), ...ids });
+      if (whole || !this.#hold.takenOver)
+        events.push({ type: "RUN_STARTED", ...(whole && this.#log._tenant.sent(first)), ...ids });
       events.push(...notices);
     }
     const places = chunks.map((chunk) => {

@@ -10,11 +10,18 @@ import { write } from "../holding/written.js";
  * must be replaced.
  * @param {Record<string, unknown>} fields
  */
-const stored = (fields) => Object.fromEntries(Object.entries(fields).map(([name, value]) => [name, value === undefined ? null : JSON.stringify(value)]));
+const stored = (fields) =>
+  Object.fromEntries(
+    Object.entries(fields).map(([name, value]) => [name, value === undefined ? null : JSON.stringify(value)]),
+  );
 
 /** What the end of a run in the log means for TanStack. */
 const endings = /** @type {Record<string, string>} */ ({
-  completed: "completed", cancelled: "aborted", failed: "failed", lost: "failed", waiting: "interrupted",
+  completed: "completed",
+  cancelled: "aborted",
+  failed: "failed",
+  lost: "failed",
+  waiting: "interrupted",
 });
 
 /**
@@ -59,7 +66,13 @@ export function runStore(log) {
   async function list(filter) {
     const records = [];
     const own = tenant.prefix && { prefix: tenant.prefix };
-    const query = new URLSearchParams({ ...tenant.sent(filter), ...own, order: "asc", limit: "1000", consistency: "linearizable" });
+    const query = new URLSearchParams({
+      ...tenant.sent(filter),
+      ...own,
+      order: "asc",
+      limit: "1000",
+      consistency: "linearizable",
+    });
     for await (const run of rowsOf(log._nodes, "runs", query)) records.push(recordOf(tenant.received(run)));
     return records.filter(Boolean).sort((a, b) => a.startedAt - b.startedAt);
   }
@@ -73,8 +86,10 @@ export function runStore(log) {
    */
   async function end(hold, { status, error }) {
     const { runId, threadId } = hold;
-    const last = status === "failed" ? { type: "RUN_ERROR", message: error?.message ?? "the run failed", code: error?.code }
-      : { type: "RUN_FINISHED", threadId, runId, ...(status === "aborted" && { outcome: { type: "cancelled" } }) };
+    const last =
+      status === "failed"
+        ? { type: "RUN_ERROR", message: error?.message ?? "the run failed", code: error?.code }
+        : { type: "RUN_FINISHED", threadId, runId, ...(status === "aborted" && { outcome: { type: "cancelled" } }) };
     try {
       await hold.append([...(hold.tail === 0 ? [{ type: "RUN_STARTED", threadId, runId }] : []), last].map(write));
     } catch {
@@ -88,8 +103,12 @@ export function runStore(log) {
       const tanstack = stored({ status, ...fields });
       let run = await log.run(runId);
       if (!run) {
-        try { // this host now has the lease, so the cluster ends the run if the host dies
-          await log._leases.acquire(tenant.sent({ runId, threadId, parentRunId: fields.parentRunId, metadata: { tanstack } }), "idle");
+        try {
+          // this host now has the lease, so the cluster ends the run if the host dies
+          await log._leases.acquire(
+            tenant.sent({ runId, threadId, parentRunId: fields.parentRunId, metadata: { tanstack } }),
+            "idle",
+          );
         } catch (error) {
           if (!hasCode(error, "run_exists", "lease_held", "run_ended")) throw error; // somebody else has just created it
         }
@@ -106,13 +125,15 @@ export function runStore(log) {
       if (fields.status && fields.status !== "running" && !run.ended) {
         const hold = holdOf(tenant.inCluster(runId), run.lease?.holder);
         if (hold && (hold.keeper === log._leases || hold.shared)) mine = hold;
-        if (!mine && run.lease?.state === "held") { // a host that has lost the run does not end it for the next one
+        if (!mine && run.lease?.state === "held") {
+          // a host that has lost the run does not end it for the next one
           const { status: _status, finishedAt: _finishedAt, error: _error, ...others } = fields;
           changes = others;
         }
       }
       const ends = mine?.use === "idle" ? mine : undefined;
-      if (Object.keys(changes).length > 0) await patch(runId, { tanstack: stored(changes), ...(ends && { tanstackEnded: true }) });
+      if (Object.keys(changes).length > 0)
+        await patch(runId, { tanstack: stored(changes), ...(ends && { tanstackEnded: true }) });
       if (ends) await end(ends, fields);
       if (fields.cancelRequested) await log.cancel(runId);
     },
@@ -120,7 +141,8 @@ export function runStore(log) {
     get: async (runId) => recordOf(await log.run(runId)),
     listByThread: (threadId) => list({ threadId }),
     listByParentRun: (parentRunId) => list({ parentRunId }),
-    listReclaimable: async ({ now, ttlMs }) => running(await list({ status: "running" })).filter(({ detachedSince }) => detachedSince <= now - ttlMs),
+    listReclaimable: async ({ now, ttlMs }) =>
+      running(await list({ status: "running" })).filter(({ detachedSince }) => detachedSince <= now - ttlMs),
     findActiveRun: async (threadId) => running(await list({ threadId, status: "running" })).at(-1) ?? null,
   };
 }

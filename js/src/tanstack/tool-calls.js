@@ -49,7 +49,8 @@ export class ToolCalls {
     const onConfig = (/** @type {any} */ { phase }, /** @type {any} */ config) => {
       const wrapped = wrap(config.tools);
       const [unknown] = this.#unknown;
-      if (phase === "beforeModel" && unknown !== undefined) throw new TypeError(`invoke: noRepeat names ${unknown}, which is no tool`);
+      if (phase === "beforeModel" && unknown !== undefined)
+        throw new TypeError(`invoke: noRepeat names ${unknown}, which is no tool`);
       if (phase !== "beforeModel") return { tools: wrapped };
       return { tools: wrapped, providerMessages: withResultsInTheirTurns(config.providerMessages ?? config.messages) };
     };
@@ -59,7 +60,11 @@ export class ToolCalls {
       middleware: [...middleware, { name: "runlog", onConfig }],
       ...(typeof repairToolInput === "function" && {
         repairToolInput: async (/** @type {any} */ failed) =>
-          (await steps.step(`repair:${failed.toolCall.id}`, async () => ({ input: await repairToolInput(failed) }), { endsWith: steps.signal })).input,
+          (
+            await steps.step(`repair:${failed.toolCall.id}`, async () => ({ input: await repairToolInput(failed) }), {
+              endsWith: steps.signal,
+            })
+          ).input,
       }),
     };
   }
@@ -72,7 +77,13 @@ export class ToolCalls {
     this.#wrapped.add(execute);
     const standard = tool.outputSchema?.["~standard"];
     // The step checks the output. A second check would apply the transforms of the schema twice.
-    return { ...tool, execute, ...(standard && { outputSchema: { "~standard": { ...standard, validate: (/** @type {unknown} */ value) => ({ value }) } } }) };
+    return {
+      ...tool,
+      execute,
+      ...(standard && {
+        outputSchema: { "~standard": { ...standard, validate: (/** @type {unknown} */ value) => ({ value }) } },
+      }),
+    };
   }
 
   /**
@@ -83,22 +94,39 @@ export class ToolCalls {
   async #execute(tool, input, context) {
     if (context.step) return checked(tool, await tool.execute(input, context)); // middleware has wrapped the tool, and that is the step
     const { toolCallId } = context;
-    if (tool.needsApproval && !this.isApproved(toolCallId, tool.name)) throw new Error("Nobody who may approve this call has done so.");
+    if (tool.needsApproval && !this.isApproved(toolCallId, tool.name))
+      throw new Error("Nobody who may approve this call has done so.");
     const { toolTimeoutMs: timeoutMs, signal } = this.#steps;
-    const settings = { repeat: !this.#noRepeat.includes(tool.name), timeoutMs, endsWith: context.abortSignal ?? signal, watch: { context: this.context, tool: tool.name } };
+    const settings = {
+      repeat: !this.#noRepeat.includes(tool.name),
+      timeoutMs,
+      endsWith: context.abortSignal ?? signal,
+      watch: { context: this.context, tool: tool.name },
+    };
     /** @type {Record<string, unknown> | undefined} */
     let metadata;
     const run = async (/** @type {Attempt} */ { step }) => {
       this.worked = true;
       const setResultMetadata = (/** @type {object} */ more) => void (metadata = { ...metadata, ...more });
       try {
-        return await checked(tool, await tool.execute(input, { ...context, ...(timeoutMs && { abortSignal: step.signal }), step, setResultMetadata }));
+        return await checked(
+          tool,
+          await tool.execute(input, {
+            ...context,
+            ...(timeoutMs && { abortSignal: step.signal }),
+            step,
+            setResultMetadata,
+          }),
+        );
       } catch (cause) {
-        throw asksForInput(cause) ? cause : new StepFailed(cause instanceof Error ? cause.message : "Unknown error", { cause }); // the text that TanStack gives the model
+        throw asksForInput(cause)
+          ? cause
+          : new StepFailed(cause instanceof Error ? cause.message : "Unknown error", { cause }); // the text that TanStack gives the model
       }
     };
     try {
-      const first = this.#steps.reuse(toolCallId), { scope } = this.#steps;
+      const first = this.#steps.reuse(toolCallId),
+        { scope } = this.#steps;
       if (first) {
         const lacksResult = scope.countOf(`execute:${toolCallId}`) > scope.countOf(`result:${toolCallId}`); // the first loop has failed between them
         if (!lacksResult) this.answered.add(toolCallId);
@@ -106,10 +134,17 @@ export class ToolCalls {
       }
       const isEdited = this.edits.has(toolCallId) && scope.past.attemptsOf(`tool:${escaped(toolCallId)}#1`) === 0; // 06136c83 has used this name
       if (this.#filtered || isEdited || tool.resultMetadataSchema || tool.metadata?.mcp) {
-        const stored = await this.#steps.step(`execute:${toolCallId}`, (attempt) => run(attempt).then((output) => ({ output, metadata }), questionOf), { ...settings, exact: true, callId: toolCallId });
+        const stored = await this.#steps.step(
+          `execute:${toolCallId}`,
+          (attempt) => run(attempt).then((output) => ({ output, metadata }), questionOf),
+          { ...settings, exact: true, callId: toolCallId },
+        );
         return outputOf(stored, context);
       }
-      const describe = (/** @type {unknown} */ output) => (typeof output === "string" ? { ...metadata, tanstack: { toolResultKind: "text" } } : withPartsMark(output, metadata));
+      const describe = (/** @type {unknown} */ output) =>
+        typeof output === "string"
+          ? { ...metadata, tanstack: { toolResultKind: "text" } }
+          : withPartsMark(output, metadata);
       const result = this.#steps.tool(toolCallId, run, { ...settings, metadata: describe });
       this.answered.add(toolCallId);
       return await result;
@@ -138,7 +173,8 @@ function outputOf({ output, metadata, question }, context) {
  */
 async function checked({ outputSchema }, output) {
   const { value, issues } = (await outputSchema?.["~standard"]?.validate?.(output)) ?? { value: output };
-  if (issues) throw new Error(`Validation failed: ${issues.map((/** @type {any} */ { message }) => message).join(", ")}`);
+  if (issues)
+    throw new Error(`Validation failed: ${issues.map((/** @type {any} */ { message }) => message).join(", ")}`);
   return value;
 }
 

@@ -9,20 +9,30 @@
  * @returns {History["messages"]}
  */
 export function withWaitingCallsClosed({ messages, interrupts }, resume) {
-  const askers = interrupts.filter((asked) => resume.some(({ interruptId }) => interruptId === asked.interruptId)).map(({ runId }) => runId);
+  const askers = interrupts
+    .filter((asked) => resume.some(({ interruptId }) => interruptId === asked.interruptId))
+    .map(({ runId }) => runId);
   if (askers.length === 0) return messages;
   const others = interrupts.filter(({ runId, status }) => !askers.includes(runId) && status !== "resolved");
   const waiting = new Set(others.map(({ interrupt }) => interrupt.toolCallId));
   const answered = new Set(messages.map(({ toolCallId }) => toolCallId));
   return messages.flatMap((message) => {
     /** @type {Json[]} */
-    const open = (message.toolCalls ?? []).filter((/** @type {Json} */ { id, metadata }) => !answered.has(id) && !metadata?.providerExecuted);
+    const open = (message.toolCalls ?? []).filter(
+      (/** @type {Json} */ { id, metadata }) => !answered.has(id) && !metadata?.providerExecuted,
+    );
     return open.some(({ id }) => waiting.has(id)) ? [message, ...open.map(missingResult)] : [message];
   });
 }
 
 /** missingResult returns what `chat` tells a model about the open calls of older turns. @param {Json} call */
-const missingResult = ({ id }) => ({ id: `${id}-result`, role: "tool", toolCallId: id, content: "No result provided", error: "No result provided" });
+const missingResult = ({ id }) => ({
+  id: `${id}-result`,
+  role: "tool",
+  toolCallId: id,
+  content: "No result provided",
+  error: "No result provided",
+});
 
 /**
  * withResultsInTheirTurns returns a prompt in which each result follows its call, as providers require. `chat` adds the result of

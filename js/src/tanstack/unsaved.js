@@ -25,7 +25,9 @@ export async function unsavedMessages(log, { runId, status }) {
   if (status !== "lost" && status !== "cancelled") return [];
   /** @type {{ messages: any[] }} */
   const { messages } = await log._nodes.json(runPath(runId, "/transcript?consistency=linearizable"));
-  return messages.filter(({ role }) => role === "assistant" || role === "tool").map((message) => withJsonArguments({ ...message, content: message.content ?? null }));
+  return messages
+    .filter(({ role }) => role === "assistant" || role === "tool")
+    .map((message) => withJsonArguments({ ...message, content: message.content ?? null }));
 }
 
 /**
@@ -41,10 +43,18 @@ export function merge(saved, others) {
   const places = new Map();
   for (const message of others) {
     if (message.role === "tool") {
-      const caller = [...places.keys()].findLast(({ toolCalls }) => toolCalls?.some((/** @type {any} */ { id }) => id === message.toolCallId));
-      const at = places.get(caller) ?? saved.findLastIndex(({ toolCalls }) => toolCalls?.some((/** @type {any} */ { id }) => id === message.toolCallId));
+      const caller = [...places.keys()].findLast(({ toolCalls }) =>
+        toolCalls?.some((/** @type {any} */ { id }) => id === message.toolCallId),
+      );
+      const at =
+        places.get(caller) ??
+        saved.findLastIndex(({ toolCalls }) =>
+          toolCalls?.some((/** @type {any} */ { id }) => id === message.toolCallId),
+        );
       const results = merged.slice(at + 1, endOfResults(merged, at));
-      const id = merged[at]?.toolCalls?.some((/** @type {any} */ call) => call.id === message.toolCallId) ? message.toolCallId : asSent(message.toolCallId);
+      const id = merged[at]?.toolCalls?.some((/** @type {any} */ call) => call.id === message.toolCallId)
+        ? message.toolCallId
+        : asSent(message.toolCallId);
       if (!results.some(({ toolCallId }) => toolCallId === id)) merged.push({ ...message, toolCallId: id });
     } else {
       const taken = new Set(places.values());
@@ -75,9 +85,17 @@ function isSame(saved, logged, isRecent) {
   const [own, call] = [saved, logged].map(({ toolCalls }) => toolCalls?.[0]);
   if (saved.role !== "assistant") return false;
   const hasId = saved.id === logged.id && logged.id !== call?.id; // a call without a parent gives its id to its message
-  if (!own) return hasId ? typeof saved.content !== "string" || (logged.content ?? "").startsWith(saved.content) : isRecent && !call && saved.content === logged.content;
-  return (isRecent || hasId) && call !== undefined && asSent(own.id) === asSent(call.id) && own.function?.name === call.function.name
-    && (hasId || withoutSpaces(own.function.arguments) === withoutSpaces(call.function.arguments));
+  if (!own)
+    return hasId
+      ? typeof saved.content !== "string" || (logged.content ?? "").startsWith(saved.content)
+      : isRecent && !call && saved.content === logged.content;
+  return (
+    (isRecent || hasId) &&
+    call !== undefined &&
+    asSent(own.id) === asSent(call.id) &&
+    own.function?.name === call.function.name &&
+    (hasId || withoutSpaces(own.function.arguments) === withoutSpaces(call.function.arguments))
+  );
 }
 
 /** @param {string} args */

@@ -19,7 +19,8 @@ async function nextOf(response) {
  * @param {string} prefix
  * @param {...string} parts
  */
-export const nameOf = (prefix, ...parts) => [`${prefix}tanstack`, ...parts.map((part) => encodeURIComponent(part).replaceAll("%", "="))].join(":");
+export const nameOf = (prefix, ...parts) =>
+  [`${prefix}tanstack`, ...parts.map((part) => encodeURIComponent(part).replaceAll("%", "="))].join(":");
 
 /**
  * Values is a list of JSON values that only grows. It is kept as a Durable Stream, because streams do not appear among
@@ -68,7 +69,10 @@ export class Values {
       const path = `${this.#path}?offset=${offsetOf(index + values.length)}`;
       const { page, last } = await this.#nodes.send(path, {}, async (response, attempt) => {
         await nextOf(response);
-        return { page: JSON.parse(await attempt.textOf(response)), last: response.headers.get("Stream-Up-To-Date") !== null };
+        return {
+          page: JSON.parse(await attempt.textOf(response)),
+          last: response.headers.get("Stream-Up-To-Date") !== null,
+        };
       });
       values.push(...page);
       if (last || page.length === 0) return values;
@@ -97,9 +101,16 @@ export class Values {
    * @returns {Promise<boolean>}
    */
   async addJson(json, index) {
-    const headers = { "Content-Type": "application/json", ...(index !== undefined && { "Stream-Seq": offsetOf(index) }) };
+    const headers = {
+      "Content-Type": "application/json",
+      ...(index !== undefined && { "Stream-Seq": offsetOf(index) }),
+    };
     try {
-      await this.#nodes.send(this.#path, { method: "POST", headers, body: `[${json}]` }, async (response) => (await nextOf(response), response.text()));
+      await this.#nodes.send(
+        this.#path,
+        { method: "POST", headers, body: `[${json}]` },
+        async (response) => (await nextOf(response), response.text()),
+      );
       return true;
     } catch (error) {
       if (hasCode(error, "stream_seq_conflict")) return false;

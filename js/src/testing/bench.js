@@ -9,7 +9,8 @@ import { reportOf } from "./report.js";
  */
 
 /** The time between two looks at the trials. It grows while nothing happens. */
-const shortestLookMs = 3, longestLookMs = 50;
+const shortestLookMs = 3,
+  longestLookMs = 50;
 /** A run that waits for its caller or for a limit becomes ready a moment after its cause. */
 const settleMs = 250;
 
@@ -76,12 +77,21 @@ export class Bench {
   }
 
   async #round() {
-    const began = performance.now(), trials = [...this.#running];
-    const changes = () => trials.reduce((sum, [trial]) => sum + trial.changes, this.#running.size), before = changes();
+    const began = performance.now(),
+      trials = [...this.#running];
+    const changes = () => trials.reduce((sum, [trial]) => sum + trial.changes, this.#running.size),
+      before = changes();
     const dues = await Promise.all(trials.map(([trial]) => this.#look(trial)));
     const rests = dues.flatMap((rest) => rest ?? []);
-    const dueAt = Math.min(Math.max(...rests.map(({ dueAt }) => dueAt)), ...rests.flatMap(({ hasRace, dueAt }) => (hasRace ? dueAt : [])));
-    const skips = this.#moving === 0 && rests.length === trials.length && trials.length === this.#running.size && trials.every(([trial]) => trial.stillRests);
+    const dueAt = Math.min(
+      Math.max(...rests.map(({ dueAt }) => dueAt)),
+      ...rests.flatMap(({ hasRace, dueAt }) => (hasRace ? dueAt : [])),
+    );
+    const skips =
+      this.#moving === 0 &&
+      rests.length === trials.length &&
+      trials.length === this.#running.size &&
+      trials.every(([trial]) => trial.stillRests);
     await (skips ? (this.#skip = this.#skipTo(dueAt)) : pause(this.#lookMs));
     this.#lookMs = changes() === before ? Math.min(1.2 * this.#lookMs, longestLookMs) : shortestLookMs;
     for (const [at, [trial, running]] of trials.entries()) {

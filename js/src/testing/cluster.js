@@ -12,7 +12,8 @@ import { needRealTimers, watchTimers } from "./timers.js";
 /** The most that one skip can move the time: 400 days. */
 export const longestSkipMs = 400 * 86_400_000;
 
-const advice = "Put the runlog binary on the PATH, or set RUNLOG_BINARY to its file. `make build` in a clone of runlog writes it to bin/runlog.";
+const advice =
+  "Put the runlog binary on the PATH, or set RUNLOG_BINARY to its file. `make build` in a clone of runlog writes it to bin/runlog.";
 
 /**
  * testCluster starts a temporary node. testing.d.ts describes it.
@@ -23,9 +24,13 @@ export async function testCluster() {
   const { url, end } = await startNode(process.env.RUNLOG_BINARY || packagedBinary() || "runlog");
   await jump(url, 0).catch(async (cause) => {
     await end();
-    throw new Error(`testCluster cannot reach its node: ${cause.message}. If a mock such as msw or nock takes the requests of node:http, let those to 127.0.0.1 pass.`, { cause });
+    throw new Error(
+      `testCluster cannot reach its node: ${cause.message}. If a mock such as msw or nock takes the requests of node:http, let those to 127.0.0.1 pass.`,
+      { cause },
+    );
   });
-  const log = runlog(url, { fetch: directFetch }), unwatch = watchTimers(({ message }) => console.warn(`runlog: ${message}`));
+  const log = runlog(url, { fetch: directFetch }),
+    unwatch = watchTimers(({ message }) => console.warn(`runlog: ${message}`));
   /** @type {Promise<void> | undefined} */
   let stopped;
   return { log, url, skip: (ms) => skip(url, ms), stop: () => (stopped ??= log.close().finally(unwatch).finally(end)) };
@@ -35,7 +40,10 @@ export async function testCluster() {
 function packagedBinary() {
   for (const from of [import.meta.url, join(process.cwd(), "test.js")]) {
     const require = createRequire(from);
-    for (const find of [() => require("@runlog/cli").binaryPath(), () => require.resolve(`@runlog/cli-${process.platform}-${process.arch}/bin/runlog`)]) {
+    for (const find of [
+      () => require("@runlog/cli").binaryPath(),
+      () => require.resolve(`@runlog/cli-${process.platform}-${process.arch}/bin/runlog`),
+    ]) {
       try {
         return /** @type {string} */ (find());
       } catch {} // it is not installed
@@ -49,15 +57,28 @@ function packagedBinary() {
  */
 async function startNode(binary) {
   const child = spawn(binary, ["dev", "--temporary"], { stdio: ["ignore", "pipe", "pipe"] });
-  const handles = /** @type {Array<{ ref(): void, unref(): void }>} */ (/** @type {unknown} */ ([child, child.stdout, child.stderr]));
+  const handles = /** @type {Array<{ ref(): void, unref(): void }>} */ (
+    /** @type {unknown} */ ([child, child.stdout, child.stderr])
+  );
   const closed = new Promise((resolve) => child.once("close", resolve));
   let errors = "";
   child.stderr.setEncoding("utf8").on("data", (text) => (errors = (errors + text).slice(-4000)));
   /** @type {string} */
   const url = await new Promise((resolve, reject) => {
-    child.on("error", (cause) => reject(new Error(`testCluster cannot start ${binary}: ${cause.message}. ${advice}`, { cause })));
-    void closed.then(() => reject(new Error(`testCluster: \`${binary} dev --temporary\` has ended. It needs a version of runlog with that flag.\n${errors}`)));
-    createInterface({ input: child.stdout }).on("line", (line) => line.startsWith("ready ") && resolve(line.slice("ready ".length)));
+    child.on("error", (cause) =>
+      reject(new Error(`testCluster cannot start ${binary}: ${cause.message}. ${advice}`, { cause })),
+    );
+    void closed.then(() =>
+      reject(
+        new Error(
+          `testCluster: \`${binary} dev --temporary\` has ended. It needs a version of runlog with that flag.\n${errors}`,
+        ),
+      ),
+    );
+    createInterface({ input: child.stdout }).on(
+      "line",
+      (line) => line.startsWith("ready ") && resolve(line.slice("ready ".length)),
+    );
   });
   for (const handle of handles) handle.unref();
   const end = async () => {
@@ -73,7 +94,8 @@ async function startNode(binary) {
  * @param {number} ms
  */
 async function skip(url, ms) {
-  if (typeof ms !== "number" || !(ms >= 0 && ms <= longestSkipMs)) throw wrong("the argument of skip", "a number of milliseconds from 0 to that of 400 days", ms);
+  if (typeof ms !== "number" || !(ms >= 0 && ms <= longestSkipMs))
+    throw wrong("the argument of skip", "a number of milliseconds from 0 to that of 400 days", ms);
   await needRealTimers();
   await jump(url, Math.ceil(ms));
 }

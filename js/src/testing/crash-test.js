@@ -9,10 +9,22 @@ import { Trial } from "./trial.js";
 
 /** @typedef {(diesAt?: (point: Point) => boolean) => Promise<{ trial: Trial, report: import("./report.js").Report }>} Run runs a trial to its end */
 
-const optionNames = ["status", "input", "metadata", "answer", "agents", "concurrency", "timeoutMs", "declared", "summarize"];
+const optionNames = [
+  "status",
+  "input",
+  "metadata",
+  "answer",
+  "agents",
+  "concurrency",
+  "timeoutMs",
+  "declared",
+  "summarize",
+];
 const statuses = ["completed", "waiting", "failed", "cancelled"];
-const scriptAdvice = "The agent needs a scripted model, and must not decide by the clock, a random number or an order that changes.";
-const rulesAdvice = "A new host skips finished steps, and runs the code outside steps again. Does a step write a variable that later code reads? " +
+const scriptAdvice =
+  "The agent needs a scripted model, and must not decide by the clock, a random number or an order that changes.";
+const rulesAdvice =
+  "A new host skips finished steps, and runs the code outside steps again. Does a step write a variable that later code reads? " +
   "Does code outside steps use the clock, a random number, or an order that changes? Does a step use fetchFor(run) in place of fetchFor(step)?";
 
 /**
@@ -21,19 +33,28 @@ const rulesAdvice = "A new host skips finished steps, and runs the code outside 
  * @param {import("../../testing.js").CrashTestOptions} [options]
  */
 export async function crashTest(create, options = {}) {
-  if (typeof create !== "function") throw wrong("the first argument of crashTest", "a function that returns the agent", create);
-  if (typeof options !== "object" || options === null || Object.keys(options).some((name) => !optionNames.includes(name))) throw wrong("the second argument of crashTest", `an object with only ${optionNames.join(", ")}`, options);
+  if (typeof create !== "function")
+    throw wrong("the first argument of crashTest", "a function that returns the agent", create);
+  if (
+    typeof options !== "object" ||
+    options === null ||
+    Object.keys(options).some((name) => !optionNames.includes(name))
+  )
+    throw wrong("the second argument of crashTest", `an object with only ${optionNames.join(", ")}`, options);
   const { status, answer, concurrency = 8, timeoutMs = 30_000 } = options;
-  if (status !== undefined && !statuses.includes(status)) throw wrong("status", `one of ${statuses.join(", ")}`, status);
+  if (status !== undefined && !statuses.includes(status))
+    throw wrong("status", `one of ${statuses.join(", ")}`, status);
   if (answer !== undefined && typeof answer !== "function") throw wrong("answer", "a function", answer);
   checkSummarize(options.summarize);
   checkCount("concurrency", concurrency);
   checkDuration("timeoutMs", timeoutMs);
 
-  const cluster = await testCluster(), bench = new Bench(cluster.url, await jump(cluster.url, 0), timeoutMs);
+  const cluster = await testCluster(),
+    bench = new Bench(cluster.url, await jump(cluster.url, 0), timeoutMs);
   /** @type {Run} */
   const run = async (diesAt) => {
-    const trial = new Trial(cluster.url, { ...options, create }, diesAt), ending = await bench.run(trial);
+    const trial = new Trial(cluster.url, { ...options, create }, diesAt),
+      ending = await bench.run(trial);
     if (ending.obstacle !== undefined) throw new Error(`The run does not end${afterCrash(trial)}.\n${ending.obstacle}`);
     return { trial, report: ending.report };
   };
@@ -50,27 +71,42 @@ export async function crashTest(create, options = {}) {
  * @param {string | undefined} status
  */
 async function tryPoints(run, concurrency, status) {
-  const first = await run(), { last } = first.report;
+  const first = await run(),
+    { last } = first.report;
   if (status !== undefined && last.status !== status) {
     const why = last.status === "waiting" ? "It asks a question. Pass answer." : (last.error ?? "");
-    throw new Error(`Without a crash, ${last.who || "the run"} ends as ${last.status}, not as ${status}.\n${why}`.trimEnd());
+    throw new Error(
+      `Without a crash, ${last.who || "the run"} ends as ${last.status}, not as ${status}.\n${why}`.trimEnd(),
+    );
   }
   const second = await run();
-  if (first.trial.points.length === 0) throw new TypeError("crashTest: the agent must use steps, but it returns events, or throws before its first step", { cause: [...first.trial.seen.values()][0]?.error });
+  if (first.trial.points.length === 0)
+    throw new TypeError("crashTest: the agent must use steps, but it returns events, or throws before its first step", {
+      cause: [...first.trial.seen.values()][0]?.error,
+    });
   const chance = differenceOf(second.report, first.report, "in the first run", () => false);
   if (chance) throw new Error(`Two runs without a crash differ.\n${chance.text}\n${scriptAdvice}`);
   const failed = first.report.runs.find((one) => one.status === "failed" && (one !== last || status !== "failed"));
-  if (failed) console.warn(`runlog: in this crash test, ${failed.who || "the run"} fails even without a crash: ${failed.error}`);
+  if (failed)
+    console.warn(`runlog: in this crash test, ${failed.who || "the run"} fails even without a crash: ${failed.error}`);
 
-  const hasFixedKeys = (/** @type {string} */ name) => isDeepStrictEqual(keysIn(first.report, name), keysIn(second.report, name));
+  const hasFixedKeys = (/** @type {string} */ name) =>
+    isDeepStrictEqual(keysIn(first.report, name), keysIn(second.report, name));
   const counter = counterOf(first.trial.points, second.trial.points);
   let points = 0;
   await inOrder(first.trial.points.map(counter()), concurrency, async (wanted) => {
     const identify = counter();
     const { trial, report } = await run((point) => identify(point) === wanted);
-    const difference = differenceOf(report, first.report, trial.crash ? "without a crash" : "in the first run", hasFixedKeys);
-    if (difference && !trial.crash) throw new Error(`Two runs without a crash differ.\n${difference.text}\n${scriptAdvice}`);
-    if (difference) throw new Error(`The run differs${afterCrash(trial)}.\n${difference.text}\n${difference.advice ?? rulesAdvice}`);
+    const difference = differenceOf(
+      report,
+      first.report,
+      trial.crash ? "without a crash" : "in the first run",
+      hasFixedKeys,
+    );
+    if (difference && !trial.crash)
+      throw new Error(`Two runs without a crash differ.\n${difference.text}\n${scriptAdvice}`);
+    if (difference)
+      throw new Error(`The run differs${afterCrash(trial)}.\n${difference.text}\n${difference.advice ?? rulesAdvice}`);
     if (trial.crash) points++;
   });
   return { points };
@@ -84,7 +120,8 @@ async function tryPoints(run, concurrency, status) {
  */
 function counterOf(first, second) {
   const stepOf = (/** @type {Point} */ { agent, step }) => JSON.stringify([agent, step]);
-  const ofSecond = new Set(second.map(stepOf)), fixed = new Set(first.map(stepOf).filter((step) => ofSecond.has(step)));
+  const ofSecond = new Set(second.map(stepOf)),
+    fixed = new Set(first.map(stepOf).filter((step) => ofSecond.has(step)));
   return () => {
     /** @type {Map<string, number>} */
     const counts = new Map();
@@ -107,12 +144,14 @@ async function inOrder(items, concurrency, work) {
   /** @type {Map<number, unknown>} */
   const errors = new Map();
   let next = 0;
-  await Promise.all(Array.from({ length: Math.min(concurrency, items.length) }, async () => {
-    while (next < items.length && errors.size === 0) {
-      const at = next++;
-      await work(items[at]).catch((error) => errors.set(at, error));
-    }
-  }));
+  await Promise.all(
+    Array.from({ length: Math.min(concurrency, items.length) }, async () => {
+      while (next < items.length && errors.size === 0) {
+        const at = next++;
+        await work(items[at]).catch((error) => errors.set(at, error));
+      }
+    }),
+  );
   if (errors.size > 0) throw errors.get(Math.min(...errors.keys()));
 }
 

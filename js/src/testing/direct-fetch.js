@@ -7,17 +7,31 @@ const agent = new Agent({ keepAlive: true });
  * model, also before it imports this module.
  * @type {typeof fetch}
  */
-export const directFetch = (url, { method, headers, body, signal } = {}) => new Promise((resolve, reject) => {
-  signal?.throwIfAborted();
-  const sent = request(String(url), { agent, method, headers: Object.fromEntries(new Headers(headers)) }, (message) => {
-    const { statusCode: status = 0 } = message, isEmpty = status === 204 || status === 304;
-    if (isEmpty) message.resume();
-    resolve(new Response(isEmpty ? null : bodyOf(message), { status, headers: /** @type {Record<string, string>} */ (message.headers) }));
+export const directFetch = (url, { method, headers, body, signal } = {}) =>
+  new Promise((resolve, reject) => {
+    signal?.throwIfAborted();
+    const sent = request(
+      String(url),
+      { agent, method, headers: Object.fromEntries(new Headers(headers)) },
+      (message) => {
+        const { statusCode: status = 0 } = message,
+          isEmpty = status === 204 || status === 304;
+        if (isEmpty) message.resume();
+        resolve(
+          new Response(isEmpty ? null : bodyOf(message), {
+            status,
+            headers: /** @type {Record<string, string>} */ (message.headers),
+          }),
+        );
+      },
+    );
+    const abort = () => (reject(signal?.reason), sent.destroy());
+    signal?.addEventListener("abort", abort);
+    sent
+      .on("error", reject)
+      .on("close", () => signal?.removeEventListener("abort", abort))
+      .end(body ?? undefined);
   });
-  const abort = () => (reject(signal?.reason), sent.destroy());
-  signal?.addEventListener("abort", abort);
-  sent.on("error", reject).on("close", () => signal?.removeEventListener("abort", abort)).end(body ?? undefined);
-});
 
 /**
  * bodyOf reads only on demand, so no data can arrive at a stream that its reader has cancelled.

@@ -23,9 +23,11 @@ export class Effects {
    * @param {unknown} key
    */
   add(host, name, key) {
-    if (typeof name !== "string" || name === "") throw new TypeError("effect: give a name, and the idempotency key if the effect has one");
+    if (typeof name !== "string" || name === "")
+      throw new TypeError("effect: give a name, and the idempotency key if the effect has one");
     if (host.signal.aborted) return;
-    const text = key === undefined || key === null ? undefined : typeof key === "object" ? JSON.stringify(key) : String(key);
+    const text =
+      key === undefined || key === null ? undefined : typeof key === "object" ? JSON.stringify(key) : String(key);
     this.#all.push({ name, key: text, host, scope: scopeAt(currentMarks().at(-1)), line: new Line() });
   }
 
@@ -36,7 +38,10 @@ export class Effects {
   /** keysOf returns one entry for each time that an effect has happened. It is empty text without a key. @param {string} name */
   keysOf(name) {
     const keys = this.#named(name).map(({ key }) => key);
-    return [...new Set(keys.filter((key) => key !== undefined)), ...keys.filter((key) => key === undefined).map(() => "")];
+    return [
+      ...new Set(keys.filter((key) => key !== undefined)),
+      ...keys.filter((key) => key === undefined).map(() => ""),
+    ];
   }
 
   /** @param {string} name */
@@ -46,7 +51,9 @@ export class Effects {
 
   /** The names of the effects of the steps that a crash has interrupted. */
   get ofInterruptedSteps() {
-    return this.#all.filter(({ host, scope }) => host.interrupted.some((task) => isInside(scope, task))).map(({ name }) => name);
+    return this.#all
+      .filter(({ host, scope }) => host.interrupted.some((task) => isInside(scope, task)))
+      .map(({ name }) => name);
   }
 
   /**
@@ -56,12 +63,21 @@ export class Effects {
   repetitionOf(name) {
     const reported = this.#named(name);
     const repeats = (/** @type {Reported} */ later, /** @type {Reported} */ first) =>
-      later.host !== first.host && stepOf(later) === stepOf(first) && String(later.line) === String(first.line) && (first.key === undefined || later.key !== first.key);
+      later.host !== first.host &&
+      stepOf(later) === stepOf(first) &&
+      String(later.line) === String(first.line) &&
+      (first.key === undefined || later.key !== first.key);
     const first = reported.findLast((one) => one.host.signal.aborted && reported.some((later) => repeats(later, one)));
     if (!first) return undefined;
-    const { line, key } = first, step = stepOf(first);
-    if (step === undefined) return { line, advice: "It is outside steps, so each host repeats it. Put it into a step." };
-    if (key === undefined) return { line, advice: `It has no key, so the step ${step} repeats it. Pass the step's key, or set repeat: false.` };
+    const { line, key } = first,
+      step = stepOf(first);
+    if (step === undefined)
+      return { line, advice: "It is outside steps, so each host repeats it. Put it into a step." };
+    if (key === undefined)
+      return {
+        line,
+        advice: `It has no key, so the step ${step} repeats it. Pass the step's key, or set repeat: false.`,
+      };
     return { line, advice: `Its key changes when the step ${step} runs again. Use the step's key.` };
   }
 
@@ -82,5 +98,7 @@ const stepOf = ({ scope }) => scope?.outer?.name;
  */
 function isInside(scope, task) {
   const outer = scope?.outer;
-  return outer !== undefined && ((outer.parent === task.scope && outer.name === task.name) || isInside(outer.parent, task));
+  return (
+    outer !== undefined && ((outer.parent === task.scope && outer.name === task.name) || isInside(outer.parent, task))
+  );
 }

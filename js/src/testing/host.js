@@ -47,7 +47,9 @@ export class Host {
   }
 
   #die() {
-    this.interrupted = [...this.probes.values()].flatMap(({ open }) => [...open.keys()]).filter(({ repeat }) => !repeat);
+    this.interrupted = [...this.probes.values()]
+      .flatMap(({ open }) => [...open.keys()])
+      .filter(({ repeat }) => !repeat);
     for (const probe of this.probes.values()) probe.crash();
     this.#death.abort();
   }

@@ -10,9 +10,12 @@ export class Line {
 
   /** toString returns ` (agent.js:12)`. It is empty if only libraries are on the stack. */
   toString() {
-    for (const [, place, number] of String(this.#trace.stack).matchAll(/^\s*at (?:async )?(?:.*? \()?(.+):(\d+):\d+\)?$/gm)) {
+    for (const [, place, number] of String(this.#trace.stack).matchAll(
+      /^\s*at (?:async )?(?:.*? \()?(.+):(\d+):\d+\)?$/gm,
+    )) {
       const file = place.startsWith("file:") ? fileURLToPath(place) : place;
-      if (!file.startsWith("node:") && !file.startsWith(ownFolder) && !file.includes(`${sep}node_modules${sep}`)) return ` (${relative(process.cwd(), file)}:${number})`;
+      if (!file.startsWith("node:") && !file.startsWith(ownFolder) && !file.includes(`${sep}node_modules${sep}`))
+        return ` (${relative(process.cwd(), file)}:${number})`;
     }
     return "";
   }

@@ -63,15 +63,21 @@ export class Probe {
     /** @type {Called} */
     const called = { step: task.name, line };
     if (!task.scope.outer) this.called.push(called);
-    const ended = (/** @type {boolean} */ isStored) => (this.open.delete(task), isStored ? this.#pass("stored", task, line) : undefined);
-    return outcome.then(async (value) => {
-      called.value = JSON.stringify(value, (_, member) => (typeof member === "bigint" ? String(member) : member));
-      await ended(true);
-      return value;
-    }, async (error) => {
-      await ended(error instanceof StepFailed);
-      throw error;
-    });
+    const ended = (/** @type {boolean} */ isStored) => (
+      this.open.delete(task),
+      isStored ? this.#pass("stored", task, line) : undefined
+    );
+    return outcome.then(
+      async (value) => {
+        called.value = JSON.stringify(value, (_, member) => (typeof member === "bigint" ? String(member) : member));
+        await ended(true);
+        return value;
+      },
+      async (error) => {
+        await ended(error instanceof StepFailed);
+        throw error;
+      },
+    );
   }
 
   /**

@@ -33,17 +33,36 @@ const shortestId = 8;
  */
 export async function reportOf(trial, runs) {
   const { log, hosts, seen, effects } = trial;
-  const read = await Promise.all(runs.map(async (listed) => {
-    const run = (listed.status === "failed" && (await log.run(listed.runId))) || listed; // a list lacks the errors
-    /** @type {{ messages: Json[] }} */
-    const { messages } = await log._nodes.json(runPath(run.runId, "/transcript?consistency=linearizable"));
-    const asked = run.status === "waiting" ? (await log.thread(run.threadId)).interrupts.filter(({ runId }) => runId === run.runId) : [];
-    return { run, messages, asked, result: run.status === "completed" ? await seen.get(run.runId)?.result?.() : undefined };
-  }));
-  const calls = new Map(read.flatMap(({ messages }) => messages.flatMap(({ toolCalls }) => toolCalls ?? [])).map((call) => [call.id, call.function]));
+  const read = await Promise.all(
+    runs.map(async (listed) => {
+      const run = (listed.status === "failed" && (await log.run(listed.runId))) || listed; // a list lacks the errors
+      /** @type {{ messages: Json[] }} */
+      const { messages } = await log._nodes.json(runPath(run.runId, "/transcript?consistency=linearizable"));
+      const asked =
+        run.status === "waiting"
+          ? (await log.thread(run.threadId)).interrupts.filter(({ runId }) => runId === run.runId)
+          : [];
+      return {
+        run,
+        messages,
+        asked,
+        result: run.status === "completed" ? await seen.get(run.runId)?.result?.() : undefined,
+      };
+    }),
+  );
+  const calls = new Map(
+    read
+      .flatMap(({ messages }) => messages.flatMap(({ toolCalls }) => toolCalls ?? []))
+      .map((call) => [call.id, call.function]),
+  );
   const withoutIds = masking([
     ...calls.keys(),
-    ...read.flatMap(({ run, messages, asked }) => [run.runId, run.threadId, ...messages.map(({ id }) => id), ...asked.map(({ interruptId }) => interruptId)]),
+    ...read.flatMap(({ run, messages, asked }) => [
+      run.runId,
+      run.threadId,
+      ...messages.map(({ id }) => id),
+      ...asked.map(({ interruptId }) => interruptId),
+    ]),
     ...hosts.flatMap(({ probes }) => [...probes.values()].flatMap(({ keys }) => keys)),
   ]);
   const reports = read.map(({ run, messages, asked, result }) => {
@@ -51,17 +70,36 @@ export async function reportOf(trial, runs) {
     const wasStopped = status === "cancelled" || error?.code === "run_timeout"; // how far it came is a matter of time
     const thrown = seen.get(runId)?.error;
     return withoutIds({
-      who: nameOf(trial, run, runs), status, code: error?.code, error: error && (thrown === undefined ? error.message : textOf(thrown)), result,
+      who: nameOf(trial, run, runs),
+      status,
+      code: error?.code,
+      error: error && (thrown === undefined ? error.message : textOf(thrown)),
+      result,
       transcript: wasStopped ? [] : messages.map((message) => shown(message, calls)),
-      questions: asked.map(({ interrupt: { reason, message, toolCallId } }) => ({ reason, message, call: calls.get(toolCallId) })),
+      questions: asked.map(({ interrupt: { reason, message, toolCallId } }) => ({
+        reason,
+        message,
+        call: calls.get(toolCallId),
+      })),
       hasParallelSteps: hosts.some(({ probes }) => probes.get(runId)?.sawParallelSteps),
-      steps: hosts.findLast(({ probes }) => probes.has(runId))?.probes.get(runId)?.called.map((called) => ({ ...called, line: String(called.line) })) ?? [],
+      steps:
+        hosts
+          .findLast(({ probes }) => probes.has(runId))
+          ?.probes.get(runId)
+          ?.called.map((called) => ({ ...called, line: String(called.line) })) ?? [],
     });
   });
   const last = reports[runs.findLastIndex(({ threadId }) => threadId === trial.threadId)];
-  const orderOf = (/** @type {RunReport} */ { who, status, result, transcript }) => JSON.stringify([who, status, result, transcript.map((message) => JSON.stringify(message)).sort()]);
+  const orderOf = (/** @type {RunReport} */ { who, status, result, transcript }) =>
+    JSON.stringify([who, status, result, transcript.map((message) => JSON.stringify(message)).sort()]);
   reports.sort((a, b) => Number(a.who !== "") - Number(b.who !== "") || (orderOf(a) < orderOf(b) ? -1 : 1));
-  return { runs: reports, last, effects, withoutIds, interrupted: hosts.some(({ interrupted }) => interrupted.length > 0) };
+  return {
+    runs: reports,
+    last,
+    effects,
+    withoutIds,
+    interrupted: hosts.some(({ interrupted }) => interrupted.length > 0),
+  };
 }
 
 /**
@@ -71,7 +109,8 @@ export async function reportOf(trial, runs) {
  * @param {RunInfo[]} runs
  */
 function nameOf(trial, run, runs) {
-  const thread = runs.filter(({ threadId }) => threadId === run.threadId), answers = thread.findIndex(({ runId }) => runId === run.runId);
+  const thread = runs.filter(({ threadId }) => threadId === run.threadId),
+    answers = thread.findIndex(({ runId }) => runId === run.runId);
   const after = answers > 0 ? ` after answer ${answers}` : "";
   if (run.threadId === trial.threadId) return after && `the run${after}`;
   const input = trial.seen.get(thread[0].runId)?.input ?? {};
@@ -86,7 +125,17 @@ function nameOf(trial, run, runs) {
  */
 function shown({ role, name, content, error, toolCalls, toolCallId, metadata }, calls) {
   const { failed, interrupted, denied } = metadata ?? {};
-  return { role, name, content, error, calls: toolCalls?.map((/** @type {any} */ call) => call.function), answers: calls.get(toolCallId), failed, interrupted, denied };
+  return {
+    role,
+    name,
+    content,
+    error,
+    calls: toolCalls?.map((/** @type {any} */ call) => call.function),
+    answers: calls.get(toolCallId),
+    failed,
+    interrupted,
+    denied,
+  };
 }
 
 /**
@@ -97,5 +146,8 @@ function shown({ role, name, content, error, toolCalls, toolCallId, metadata }, 
 function masking(ids) {
   const longestFirst = [...new Set(ids)].filter((id) => id.length >= shortestId).sort((a, b) => b.length - a.length);
   const pattern = new RegExp(longestFirst.map((id) => id.replace(/[^\w]/g, "\\$&")).join("|"), "g");
-  return (value) => JSON.parse(JSON.stringify(value), (_, member) => (typeof member === "string" ? member.replace(pattern, "<id>") : member));
+  return (value) =>
+    JSON.parse(JSON.stringify(value), (_, member) =>
+      typeof member === "string" ? member.replace(pattern, "<id>") : member,
+    );
 }

@@ -6,7 +6,8 @@ import { pause, turn } from "../platform/pause.js";
 /** Fake timers that advance by themselves have this time for their next tick. */
 const tickMs = 500;
 
-const advice = "the test kit needs real timers, but fake timers have stopped setTimeout, setImmediate or performance.now. " +
+const advice =
+  "the test kit needs real timers, but fake timers have stopped setTimeout, setImmediate or performance.now. " +
   "Use real timers in this test, or fake only Date. The time of runs moves with skip, and crashTest skips sleeps by itself.";
 
 /**
@@ -20,7 +21,9 @@ function realTimer(callback) {
 
 /** needRealTimers rejects if the timers stand still. Real ones fire in the order of their times, so a slow machine passes, too. */
 export async function needRealTimers() {
-  const { port1: keepAlive } = new MessageChannel(), began = performance.now(), over = new AbortController();
+  const { port1: keepAlive } = new MessageChannel(),
+    began = performance.now(),
+    over = new AbortController();
   keepAlive.ref();
   let cancel = () => {};
   const fired = await new Promise((resolve) => {
@@ -38,7 +41,8 @@ export async function needRealTimers() {
  * @param {(error: Error) => void} onStopped
  */
 export function watchTimers(onStopped) {
-  let known = setTimeout, isOver = false;
+  let known = setTimeout,
+    isOver = false;
   const look = async () => {
     try {
       if (!isOver && known !== setTimeout) await needRealTimers();

@@ -63,7 +63,9 @@ export class Trial {
   constructor(url, subject, diesAt = () => false) {
     this.#subject = subject;
     this.#diesAt = diesAt;
-    this.log = /** @type {Client} */ (/** @type {unknown} */ (new Runlog(url, { fetch: directFetch, leaseMs: 600_000, takeoverMs: 600_000 })));
+    this.log = /** @type {Client} */ (
+      /** @type {unknown} */ (new Runlog(url, { fetch: directFetch, leaseMs: 600_000, takeoverMs: 600_000 }))
+    );
     /** What the ids of all its runs and threads begin with. */
     this.prefix = `${crypto.randomUUID().slice(0, 8)}:`;
     this.threadId = `${this.prefix}thread`;
@@ -76,13 +78,19 @@ export class Trial {
 
   async start() {
     const { agents } = await (this.#living = this.#startHost());
-    await this.log.ask(/** @type {Record<string, unknown>} */ (this.#subject.input ?? {}), { threadId: this.threadId, runId: `${this.prefix}run`, metadata: this.#subject.metadata });
+    await this.log.ask(/** @type {Record<string, unknown>} */ (this.#subject.input ?? {}), {
+      threadId: this.threadId,
+      runId: `${this.prefix}run`,
+      metadata: this.#subject.metadata,
+    });
     const onEnd = (/** @type {{ runId: string, error?: unknown }} */ { runId, error }) => {
       this.changes++;
       if (error !== undefined) Object.assign(this.seen.get(runId) ?? {}, { error });
     };
     for (const agent of (this.#served = new Set(agents.keys()))) {
-      this.log.serve((run) => this.#work(run, agent), { agent, prefix: this.prefix, onEnd }).catch((error) => (this.#broken ??= { error }));
+      this.log
+        .serve((run) => this.#work(run, agent), { agent, prefix: this.prefix, onEnd })
+        .catch((error) => (this.#broken ??= { error }));
     }
   }
 
@@ -95,12 +103,22 @@ export class Trial {
     if (this.#broken) throw this.#broken.error;
     if (this.stillRests) return this.#rest;
     if (!this.#hostRests) return undefined;
-    const changes = this.changes, holds = this.log._leases.all, runs = await this.#runs();
+    const changes = this.changes,
+      holds = this.log._leases.all,
+      runs = await this.#runs();
     const open = runs.filter(({ ended }) => !ended);
-    if (open.some((run) => (holds.some(({ runId }) => runId === run.runId) ? run.cancelRequested : this.#getsHost(run))) || (await this.#answer(runs))) return undefined;
+    if (
+      open.some((run) =>
+        holds.some(({ runId }) => runId === run.runId) ? run.cancelRequested : this.#getsHost(run),
+      ) ||
+      (await this.#answer(runs))
+    )
+      return undefined;
     await Promise.all(holds.map(({ waits }) => waits?.lookAtWatched()));
     const since = performance.now();
-    const sleeps = holds.flatMap(({ waits, clock }) => waits?.open.map(({ until = Infinity }) => until - clock.now()) ?? []);
+    const sleeps = holds.flatMap(
+      ({ waits, clock }) => waits?.open.map(({ until = Infinity }) => until - clock.now()) ?? [],
+    );
     const timeouts = open.map(({ timeoutAt = Infinity }) => timeoutAt - since - aheadMs);
     const dues = [...sleeps, ...timeouts].filter(Number.isFinite);
     this.#rest = { dueAt: since + Math.min(...dues), hasRace: dues.length > 1, runs, since, changes };
@@ -123,15 +141,22 @@ export class Trial {
    */
   obstacle(runs) {
     if (runs.every(({ threadId, ended }) => ended || threadId !== this.threadId)) return undefined;
-    const unserved = runs.find(({ ended, agent, wait }) => !ended && !this.#served.has(agent) && wait?.for !== "caller");
+    const unserved = runs.find(
+      ({ ended, agent, wait }) => !ended && !this.#served.has(agent) && wait?.for !== "caller",
+    );
     if (unserved) return `It waits for a child of the agent "${unserved.agent}". Add that to agents.`;
-    if (runs.some(({ pendingInterrupts }) => pendingInterrupts)) return `It waits for the answer to a question.${this.#subject.answer ? "" : " Pass answer."}`;
-    return this.log._leases.all.some(({ waits }) => waits?.open.some(({ message }) => message)) ? "It waits for a message." : "It waits for a child that cannot begin.";
+    if (runs.some(({ pendingInterrupts }) => pendingInterrupts))
+      return `It waits for the answer to a question.${this.#subject.answer ? "" : " Pass answer."}`;
+    return this.log._leases.all.some(({ waits }) => waits?.open.some(({ message }) => message))
+      ? "It waits for a message."
+      : "It waits for a child that cannot begin.";
   }
 
   /** The steps that the living host has called, and that have no outcome. */
   get openSteps() {
-    return [...(this.hosts.at(-1)?.probes.values() ?? [])].flatMap(({ open }) => [...open].map(([{ name }, line]) => `${name}${line}`));
+    return [...(this.hosts.at(-1)?.probes.values() ?? [])].flatMap(({ open }) =>
+      [...open].map(([{ name }, line]) => `${name}${line}`),
+    );
   }
 
   /** stop also ends the runs that are left, because each skip would wait for their hosts. */
@@ -170,14 +195,23 @@ export class Trial {
       caller.trial.effects.add(caller.host, name, key);
     };
     const { create, agents, summarize } = this.#subject;
-    const agent = await current.run({ trial: this, host }, async () => create(effect)).catch((cause) => {
-      throw new Error(`${usage}, but it has thrown ${textOf(cause)}`, { cause });
-    });
+    const agent = await current
+      .run({ trial: this, host }, async () => create(effect))
+      .catch((cause) => {
+        throw new Error(`${usage}, but it has thrown ${textOf(cause)}`, { cause });
+      });
     if (typeof agent !== "function") throw new TypeError(usage);
-    const children = (typeof agents === "function" ? await current.run({ trial: this, host }, async () => agents(effect)) : agents) ?? {};
-    if (typeof children !== "object" || Symbol.iterator in children) throw wrong("agents", "an object with an agent for each name", children);
-    const all = new Map([[/** @type {string | undefined} */ (undefined), summarizing(agent, summarize)], ...Object.entries(children)]);
-    for (const [name, child] of all) if (typeof child !== "function") throw new TypeError(`crashTest: agents.${name} must be a function`);
+    const children =
+      (typeof agents === "function" ? await current.run({ trial: this, host }, async () => agents(effect)) : agents) ??
+      {};
+    if (typeof children !== "object" || Symbol.iterator in children)
+      throw wrong("agents", "an object with an agent for each name", children);
+    const all = new Map([
+      [/** @type {string | undefined} */ (undefined), summarizing(agent, summarize)],
+      ...Object.entries(children),
+    ]);
+    for (const [name, child] of all)
+      if (typeof child !== "function") throw new TypeError(`crashTest: agents.${name} must be a function`);
     return { host, agents: all };
   }
 
@@ -187,16 +221,23 @@ export class Trial {
    */
   async #work(run, name) {
     this.changes++;
-    const { host, agents } = await (this.#living ??= this.#startHost()).catch((error) => Promise.reject((this.#broken ??= { error }).error));
+    const { host, agents } = await (this.#living ??= this.#startHost()).catch((error) =>
+      Promise.reject((this.#broken ??= { error }).error),
+    );
     host.take(run, this.log.holder, name);
     const seen = this.seen.get(run.runId) ?? { input: structuredClone(run.input) };
     this.seen.set(run.runId, seen);
     if (this.#subject.declared) Object.assign(run, { input: completed(run.input, run.firstInput) });
     const result = await current.run({ trial: this, host }, /** @type {Agent} */ (agents.get(name)), run);
-    if (typeof result === "function" && name !== undefined) this.#broken ??= { error: new TypeError(`crashTest: agents.${name} returns a function. ${childUsage}`) };
+    if (typeof result === "function" && name !== undefined)
+      this.#broken ??= { error: new TypeError(`crashTest: agents.${name} returns a function. ${childUsage}`) };
     /** @type {Steps} */
     const steps = /** @type {any} */ (run)[stepsMember];
-    if (!host.signal.aborted && (steps.used || !isSource(result))) seen.result = () => steps.answerOf(result).catch(() => inspect(result, { depth: null, maxArrayLength: null, maxStringLength: null, sorted: true }));
+    if (!host.signal.aborted && (steps.used || !isSource(result)))
+      seen.result = () =>
+        steps
+          .answerOf(result)
+          .catch(() => inspect(result, { depth: null, maxArrayLength: null, maxStringLength: null, sorted: true }));
     return result;
   }
 
@@ -206,7 +247,9 @@ export class Trial {
    */
   async #answer(runs) {
     const { answer } = this.#subject;
-    const asking = runs.filter(({ runId, pendingInterrupts }) => answer && pendingInterrupts && !this.#answered.has(runId));
+    const asking = runs.filter(
+      ({ runId, pendingInterrupts }) => answer && pendingInterrupts && !this.#answered.has(runId),
+    );
     for (const { runId, threadId, agent } of asking) {
       this.#answered.add(runId);
       const resume = [];
@@ -216,7 +259,11 @@ export class Trial {
         resume.push({ interruptId: asked.interruptId, status: "resolved", payload: await answer?.(question) });
       }
       const metadata = threadId === this.threadId ? this.#subject.metadata : undefined;
-      if (resume.length > 0) await this.log.ask({ resume }, { threadId, agent, metadata, runId: `${this.prefix}answer-${this.#answered.size}` });
+      if (resume.length > 0)
+        await this.log.ask(
+          { resume },
+          { threadId, agent, metadata, runId: `${this.prefix}answer-${this.#answered.size}` },
+        );
     }
     return asking.length > 0;
   }

@@ -10,7 +10,11 @@ exports.binaryPath = function binaryPath() {
     return require.resolve(`${name}/bin/runlog`);
   } catch (cause) {
     const exists = name in require("./package.json").optionalDependencies;
-    throw new Error(exists ? `The binary is missing. Install the file runlog-cli-${process.platform}-${process.arch}-*.tgz of your release.`
-      : `runlog has no binary for ${process.platform} on ${process.arch}.`, { cause });
+    throw new Error(
+      exists
+        ? `The binary is missing. Install the file runlog-cli-${process.platform}-${process.arch}-*.tgz of your release.`
+        : `runlog has no binary for ${process.platform} on ${process.arch}.`,
+      { cause },
+    );
   }
 };

@@ -27,7 +27,8 @@ function runAsChild(binary, args) {
 }
 
 try {
-  const binary = binaryPath(), args = process.argv.slice(2);
+  const binary = binaryPath(),
+    args = process.argv.slice(2);
   if (process.execve) process.execve(binary, [binary, ...args], process.env);
   else runAsChild(binary, args);
 } catch (error) {

@@ -15,10 +15,20 @@ export async function saveQuestion(chat: string, message: UIMessage) {
 }
 
 export async function saveMessage(chat: string, message: UIMessage, now = Date.now()) {
-  await query(`INSERT INTO messages (chat, id, json, created_at) VALUES ($1, $2, $3, $4)
-    ON CONFLICT (chat, id) DO UPDATE SET json = excluded.json`, chat, message.id, JSON.stringify(message), now);
+  await query(
+    `INSERT INTO messages (chat, id, json, created_at) VALUES ($1, $2, $3, $4)
+    ON CONFLICT (chat, id) DO UPDATE SET json = excluded.json`,
+    chat,
+    message.id,
+    JSON.stringify(message),
+    now,
+  );
 }
 
 async function deleteFrom(chat: string, id: string) {
-  await query("DELETE FROM messages WHERE chat = $1 AND created_at >= (SELECT created_at FROM messages WHERE chat = $1 AND id = $2)", chat, id);
+  await query(
+    "DELETE FROM messages WHERE chat = $1 AND created_at >= (SELECT created_at FROM messages WHERE chat = $1 AND id = $2)",
+    chat,
+    id,
+  );
 }

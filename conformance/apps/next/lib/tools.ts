@@ -1,7 +1,8 @@
 import { tool, type UIMessageStreamWriter } from "ai";
 import { z } from "zod";
 
-const findHotels = async (city: string) => (await fetch(`${process.env.SERVICES}/hotels/${city}`, { method: "POST" })).text();
+const findHotels = async (city: string) =>
+  (await fetch(`${process.env.SERVICES}/hotels/${city}`, { method: "POST" })).text();
 
 export const toolsFor = (writer: UIMessageStreamWriter) => ({
   search: tool({

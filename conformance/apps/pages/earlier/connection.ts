@@ -1,4 +1,9 @@
-import { type StreamChunk, convertMessagesToModelMessages, modelMessagesToUIMessages, uiMessagesToWire } from "@tanstack/ai/client";
+import {
+  type StreamChunk,
+  convertMessagesToModelMessages,
+  modelMessagesToUIMessages,
+  uiMessagesToWire,
+} from "@tanstack/ai/client";
 import type { ConnectConnectionAdapter } from "@tanstack/ai-react";
 import type { PageClient } from "@runlog/client/page";
 import { tailChunks, toChatMessages } from "@runlog/client/tanstack";
@@ -25,10 +30,19 @@ export function runlogConnection(log: PageClient): ConnectConnectionAdapter {
     async *connect(messages, _data, signal, { threadId, runId, resume, ...run }) {
       const all = uiMessagesToWire(messages).filter(({ id }, i, { length }) => i === length - 1 || !refused.has(id));
       const parentRunId = run.parentRunId && (await idOf(run.parentRunId));
-      const answers = resume?.map((answer) => ({ ...answer, metadata: { ...answer.metadata, "runlog.askedBy": parentRunId } }));
+      const answers = resume?.map((answer) => ({
+        ...answer,
+        metadata: { ...answer.metadata, "runlog.askedBy": parentRunId },
+      }));
       const before = shown.get(threadId);
       const shownRunId = before?.stream?.aborted === false ? undefined : before?.runId; // only another view sends during a stream
-      asked.set(runId, log.submit({ threadId, runId, parentRunId, messages: all, resume: answers }, { key: runId, threadId, parentRunId, shownRunId }));
+      asked.set(
+        runId,
+        log.submit(
+          { threadId, runId, parentRunId, messages: all, resume: answers },
+          { key: runId, threadId, parentRunId, shownRunId },
+        ),
+      );
       const given = await idOf(runId).catch((error) => {
         if (error.code === "too_large" && all.at(-1)?.role === "user") refused.add(all[all.length - 1].id);
         throw error;
@@ -36,7 +50,8 @@ export function runlogConnection(log: PageClient): ConnectConnectionAdapter {
       const current = { runId: given, stream: signal };
       shown.set(threadId, current);
       try {
-        for await (const event of follow(given, signal)) yield event.type.startsWith("RUN_") ? renamed(event, given, runId) : event;
+        for await (const event of follow(given, signal))
+          yield event.type.startsWith("RUN_") ? renamed(event, given, runId) : event;
       } finally {
         current.stream = undefined;
       }
@@ -59,7 +74,10 @@ export function runlogConnection(log: PageClient): ConnectConnectionAdapter {
       return {
         messages: modelMessagesToUIMessages(convertMessagesToModelMessages(toChatMessages(messages))),
         activeRun,
-        interrupts: pending.length > 0 ? { runId: pending[0].runId, pending: pending.map(({ interrupt }) => interrupt as any) } : null,
+        interrupts:
+          pending.length > 0
+            ? { runId: pending[0].runId, pending: pending.map(({ interrupt }) => interrupt as any) }
+            : null,
       };
     },
 

@@ -12,7 +12,11 @@ export class ThreadAgent extends HttpAgent {
    * @param {string} threadId
    */
   constructor(log, threadId) {
-    super({ threadId, url: "", fetch: (_url, { body, signal }) => log.connect(JSON.parse(String(body)), { scope: "branch", signal }) });
+    super({
+      threadId,
+      url: "",
+      fetch: (_url, { body, signal }) => log.connect(JSON.parse(String(body)), { scope: "branch", signal }),
+    });
     this.log = log;
     this.subscribe({
       onRunStartedEvent: ({ event }) => void (this.shownRunId = event.runId),

@@ -10,7 +10,9 @@ export function Chat({ id, messages }: { id: string; messages: UIMessage[] }) {
   const onStopClick = () => chat.stop();
   return (
     <main data-status={chat.status}>
-      {chat.messages.map(({ id, parts }) => <p key={id}>{parts.map((part) => part.type === "text" && part.text)}</p>)}
+      {chat.messages.map(({ id, parts }) => (
+        <p key={id}>{parts.map((part) => part.type === "text" && part.text)}</p>
+      ))}
       <output>{progress}</output>
       <form action={(form) => void chat.sendMessage({ text: String(form.get("text")) })}>
         <input name="text" aria-label="Message" />

@@ -1,6 +1,12 @@
 import { ownsChat } from "@/lib/auth";
 import { loadMessages, saveMessage, saveQuestion } from "@/lib/db";
-import { convertToModelMessages, createUIMessageStream, createUIMessageStreamResponse, stepCountIs, streamText } from "ai";
+import {
+  convertToModelMessages,
+  createUIMessageStream,
+  createUIMessageStreamResponse,
+  stepCountIs,
+  streamText,
+} from "ai";
 import { model } from "@/lib/model";
 import { toolsFor } from "@/lib/tools";
 
@@ -13,7 +19,9 @@ export async function POST(request: Request) {
   const stream = createUIMessageStream({
     async execute({ writer }) {
       const prompt = await convertToModelMessages(messages);
-      writer.merge(streamText({ model, prompt, tools: toolsFor(writer), stopWhen: stepCountIs(5) }).toUIMessageStream());
+      writer.merge(
+        streamText({ model, prompt, tools: toolsFor(writer), stopWhen: stepCountIs(5) }).toUIMessageStream(),
+      );
     },
     onFinish: ({ responseMessage }) => saveMessage(id, responseMessage),
   });
