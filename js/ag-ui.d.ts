@@ -6,13 +6,21 @@ import type { PageClient } from "./page.js";
  * `runAgent()` creates a run with what is new in `messages`, waits for its turn, and follows the reply.
  */
 export declare class ThreadAgent extends HttpAgent {
-  /** Without a `threadId`, AG-UI draws one. `config` has its other options, such as `initialMessages` and `initialState`. */
+  /**
+   * Without a `threadId`, AG-UI draws one. `config` has its other options, such as `initialMessages` and
+   * `initialState`.
+   */
   constructor(log: PageClient, threadId?: string, config?: Omit<AgentConfig, "threadId">);
   /** A server can give each clone a client with the ticket of its user. */
   log: PageClient;
-  /** The last run that the agent has loaded or followed. If `messages` lacks a turn up to that run, the user has removed it. */
+  /**
+   * The last run that the agent has loaded or followed. If `messages` lacks a turn up to that run, the user has removed
+   * it.
+   */
   shownRunId: string | undefined;
-  /** Sends a message without following its reply, also while the agent runs. The same message id never makes two runs. */
+  /**
+   * Sends a message without following its reply, also while the agent runs. The same message id never makes two runs.
+   */
   enqueue(
     message: Message,
     input?: Partial<Pick<RunAgentInput, "tools" | "context" | "state" | "forwardedProps">>,

@@ -13,7 +13,10 @@ import type { PageClient } from "./page.js";
 
 declare module "ai" {
   interface ToolExecutionOptions<CONTEXT> {
-    /** The step of this call, if `invoke` runs the tool. Its `key` is the same in each attempt. It can `sleep`, `call`, `defer` and read the `inbox`. */
+    /**
+     * The step of this call, if `invoke` runs the tool. Its `key` is the same in each attempt. It can `sleep`, `call`,
+     * `defer` and read the `inbox`.
+     */
     step?: Step;
   }
 }
@@ -35,16 +38,20 @@ export type InvokeOptions<Options, Tools extends ToolSet> = Omit<
     noRepeat?: Array<NoInfer<keyof Tools & string>>;
     /** Reads the inbox before each model call. So the model gets the messages that the user sends during the answer. */
     steer?: boolean;
-    /** Also applies `editedArgs` that come from a credential without `write`, through `submit`, or with the `input` of `record`. So a browser can choose the input of a tool. */
+    /**
+     * Also applies `editedArgs` that come from a credential without `write`, through `submit`, or with the `input` of
+     * `record`. So a browser can choose the input of a tool.
+     */
     allowUntrustedEdits?: boolean;
   };
 
 /**
- * Runs the loop of the AI SDK in the agent of `serve` or `record`. Each model call, tool call and `repairToolCall` is a step.
- * Resolves when the loop has ended, and rejects if it has failed. If a call needs an approval, the run ends as `waiting`.
+ * Runs the loop of the AI SDK in the agent of `serve` or `record`. Each model call, tool call and `repairToolCall` is a
+ * step. Resolves when the loop has ended, and rejects if it has failed. If a call needs an approval, the run ends as
+ * `waiting`.
  *
- * The result of a tool is stored as JSON. Readers get bytes as base64, and a BigInt as a string. `toModelOutput` gets both
- * back, and also `Date`, `URL`, `Map` and `Set`. An instance of another class becomes a plain object.
+ * The result of a tool is stored as JSON. Readers get bytes as base64, and a BigInt as a string. `toModelOutput` gets
+ * both back, and also `Date`, `URL`, `Map` and `Set`. An instance of another class becomes a plain object.
  */
 export declare function invoke<
   Tools extends ToolSet,
@@ -66,16 +73,19 @@ export declare function invoke<
   options?: InvokeOptions<Parameters<ToolLoopAgent<CallOptions, Tools, Runtime, Output>["stream"]>[0], Tools>,
 ): Promise<StreamTextResult<Tools, Runtime, Output>>;
 
-/** Returns a conversation for `useChat`. An answer is one message. Its id is the id of its question with `-answer`, or the `answerId` of `chatResponse`. */
+/**
+ * Returns a conversation for `useChat`. An answer is one message. Its id is the id of its question with `-answer`, or
+ * the `answerId` of `chatResponse`.
+ */
 export declare function toUIMessages<Message extends UIMessage = UIMessage>(history: Conversation): Message[];
 
 /** Returns the AG-UI messages for a chat of `useChat`, so that you can import it. `toUIMessages` is the reverse. */
 export declare function fromUIMessages(messages: readonly UIMessage[]): import("./index.js").Message[];
 
 /**
- * Returns a conversation for a model. Each call has a result. `tools` are needed for their `toModelOutput`. The `system` and
- * `developer` messages that a ticket without `write` has sent are left out, unless you allow them.
- * The result of a provider's own tool comes directly after its call, although the provider may have used another order.
+ * Returns a conversation for a model. Each call has a result. `tools` are needed for their `toModelOutput`. The
+ * `system` and `developer` messages that a ticket without `write` has sent are left out, unless you allow them. The
+ * result of a provider's own tool comes directly after its call, although the provider may have used another order.
  */
 export declare function toModelMessages(
   history: Conversation,
@@ -107,22 +117,28 @@ export interface WatchOptions {
   onError?: (error: unknown) => void;
   /** Gets the queue of the thread, oldest first, at the start and after each change. */
   onQueue?: (queued: QueuedMessage[]) => void;
-  /** The chat begins with so many of the newest questions, and their answers. Default: all. `setMessages` changes only loaded messages. */
+  /**
+   * The chat begins with so many of the newest questions, and their answers. Default: all. `setMessages` changes only
+   * loaded messages.
+   */
   turns?: number;
   /** Learns whether `loadOlder` has something to load, at the start and after each change. */
   onOlder?: (hasOlder: boolean) => void;
-  /** If runlog does not answer for so long, the first load and a message give the chat the status `error`, and `stop()` calls `onError`. */
+  /**
+   * If runlog does not answer for so long, the first load and a message give the chat the status `error`, and `stop()`
+   * calls `onError`.
+   */
   waitMs?: number;
 }
 
 export interface RunlogTransport {
   /**
-   * Loads the history of a chat, joins the answers that other tabs have begun, and sets the messages of the log before and
-   * after each run. Queued messages come last. While a chat is watched, `stop()` cancels the answer in progress. Returns a
-   * function that ends this.
+   * Loads the history of a chat, joins the answers that other tabs have begun, and sets the messages of the log before
+   * and after each run. Queued messages come last. While a chat is watched, `stop()` cancels the answer in progress.
+   * Returns a function that ends this.
    *
-   * When the agent takes a message from its inbox, the answer so far ends with the finish reason `interrupted`. The rest of
-   * the run is the answer to that message. The text of `*_CHUNK` events appears only when the run has ended.
+   * When the agent takes a message from its inbox, the answer so far ends with the finish reason `interrupted`. The
+   * rest of the run is the answer to that message. The text of `*_CHUNK` events appears only when the run has ended.
    */
   watch(chat: WatchedChat | WatchedVueChat, options?: WatchOptions): () => void;
   /** Puts the next `turns` older turns before the messages of a watched chat. Resolves to whether there are more. */
@@ -131,18 +147,24 @@ export interface RunlogTransport {
 
 /**
  * Returns the transport for `useChat`. The id of a chat is the id of its thread. A host answers with `serve`.
- * Without `watch`, the chat does not show the messages of other tabs, and the SDK puts each answer behind all messages that
- * were sent before it began.
+ * Without `watch`, the chat does not show the messages of other tabs, and the SDK puts each answer behind all messages
+ * that were sent before it began.
  */
 export declare function chatTransport<Message extends UIMessage = UIMessage>(
   log: PageClient,
 ): ChatTransport<Message> & RunlogTransport;
 
-/** What the page does not get, as in the SDK's `toUIMessageStream`. By default it gets everything. The log and the model always do. */
+/**
+ * What the page does not get, as in the SDK's `toUIMessageStream`. By default it gets everything. The log and the model
+ * always do.
+ */
 export interface HidingOptions {
   sendReasoning?: boolean;
   sendSources?: boolean;
-  /** Returns the text for a failed tool or answer. It gets an `Error` with the stored text, also at each resume. Only a failed run has a `code`, such as that of a `PublicError`. */
+  /**
+   * Returns the text for a failed tool or answer. It gets an `Error` with the stored text, also at each resume. Only a
+   * failed run has a `code`, such as that of a `PublicError`.
+   */
   onError?: (error: Error & { code?: string }) => string;
   /** Replaces the text of a tool's exception. The default is `true` with `onError`. */
   redactToolErrors?: boolean;
@@ -157,7 +179,10 @@ export interface WaitOptions {
 }
 
 export interface ResumeResponseOptions extends HidingOptions, WaitOptions {
-  /** The id of the last message of a page whose stream has broken off. It gets that reply at any time, or 404 if the conversation lacks it. */
+  /**
+   * The id of the last message of a page whose stream has broken off. It gets that reply at any time, or 404 if the
+   * conversation lacks it.
+   */
   lacks?: string | null;
   endedWithinMs?: number;
 }
@@ -183,20 +208,24 @@ export interface ChatResponseOptions
   stopWith?: AbortSignal;
   /** Keeps system and developer messages, and allows answers to questions that need `write`. */
   trusted?: boolean;
-  /** `messages` are the rows of your table. The conversation gains those that it lacks, and they start a new retention time. */
+  /**
+   * `messages` are the rows of your table. The conversation gains those that it lacks, and they start a new retention
+   * time.
+   */
   fromTable?: boolean;
   /**
-   * `messages` are the whole list of the page. A user message follows the message before it in that list, on any branch of the
-   * thread. So a stale tab begins a branch, too. An unknown id changes nothing. It cannot be used with `message` or `fromTable`.
+   * `messages` are the whole list of the page. A user message follows the message before it in that list, on any branch
+   * of the thread. So a stale tab begins a branch, too. An unknown id changes nothing. It cannot be used with `message`
+   * or `fromTable`.
    */
   fromPage?: boolean;
 }
 
 /**
  * Creates the run for a request of `useChat`, and streams its answer. Check the login and the owner of the chat first.
- * Only the last message counts, and the earlier ones fill an empty thread. `message` follows `messages`. A question cancels
- * the open answer. A mistake of the page gives the status 400, 403 or 413.
- * If `messages` come from your table, give those of the page as `posted`. Only the outputs of the page's tools are read from them.
+ * Only the last message counts, and the earlier ones fill an empty thread. `message` follows `messages`. A question
+ * cancels the open answer. A mistake of the page gives the status 400, 403 or 413. If `messages` come from your table,
+ * give those of the page as `posted`. Only the outputs of the page's tools are read from them.
  */
 export declare function chatResponse(
   log: PageClient,
@@ -204,15 +233,19 @@ export declare function chatResponse(
   options?: ChatResponseOptions,
 ): Promise<Response>;
 
-/** Streams an answer from its start. Without `lacks`, it is the newest one, until `endedWithinMs` after its end (default: 60,000). Otherwise the status is 204. */
+/**
+ * Streams an answer from its start. Without `lacks`, it is the newest one, until `endedWithinMs` after its end
+ * (default: 60,000). Otherwise the status is 204.
+ */
 export declare function resumeResponse(log: PageClient, id: string, options?: ResumeResponseOptions): Promise<Response>;
 
 /** Cancels the open answers of a chat, and resolves when they have ended. Their text stays. */
 export declare function stopChat(log: PageClient, id: string, options?: WaitOptions): Promise<void>;
 
 /**
- * Returns the answer as a run has left it, or `null` if it is empty, replaced or deleted. It takes `run.callerRunId`, and throws
- * if that is undefined. `previous` is a new version of the answer before, if the question has ended its open calls.
+ * Returns the answer as a run has left it, or `null` if it is empty, replaced or deleted. It takes `run.callerRunId`,
+ * and throws if that is undefined. `previous` is a new version of the answer before, if the question has ended its open
+ * calls.
  */
 export declare function answerOf<Message extends UIMessage = UIMessage>(
   log: PageClient,
@@ -222,12 +255,13 @@ export declare function answerOf<Message extends UIMessage = UIMessage>(
 
 /**
  * Returns the UI message stream of the Vercel AI SDK as AG-UI events for `record`. The message ids begin with the id of
- * the run and are numbered, so that a second execution gives the same ids. With `onTakeover: "continue"`, `record` adds the
- * epoch to ids that an earlier host has used. The result of `streamText` in the place of the stream also gives the usage.
+ * the run and are numbered, so that a second execution gives the same ids. With `onTakeover: "continue"`, `record` adds
+ * the epoch to ids that an earlier host has used. The result of `streamText` in the place of the stream also gives the
+ * usage.
  *
- * The finish reason `error` fails the run, and a call that needs an approval ends it as `waiting`. Attempts that the SDK
- * resets, calls that are cut off, and arguments from before a repair are withdrawn. Data, files and sources become CUSTOM
- * events. The id of a data part is in `metadata["ai-sdk"].id`.
+ * The finish reason `error` fails the run, and a call that needs an approval ends it as `waiting`. Attempts that the
+ * SDK resets, calls that are cut off, and arguments from before a repair are withdrawn. Data, files and sources become
+ * CUSTOM events. The id of a data part is in `metadata["ai-sdk"].id`.
  */
 export declare function agentEvents(
   stream:

@@ -2,8 +2,8 @@
 export type AgentEvent = { type: string };
 
 /**
- * What arrives of a value that passes through JSON. A Date is a string, `undefined` is `null` unless it is a member, and an object
- * loses its methods. A Map, a Set or a Response is empty. Bytes and BigInt keep their types.
+ * What arrives of a value that passes through JSON. A Date is a string, `undefined` is `null` unless it is a member,
+ * and an object loses its methods. A Map, a Set or a Response is empty. Bytes and BigInt keep their types.
  */
 export type Stored<T> = unknown extends T
   ? T
@@ -48,8 +48,8 @@ type StoredMembers<T> = { [K in keyof T]: StoredMember<T[K]> };
 type StoredMember<T> = unknown extends T ? T : T extends undefined | symbol | Function ? undefined : Stored<T>;
 
 /**
- * Selects an overload if JSON certainly changes a type. The compiler cannot decide this for a type parameter, so a generic function
- * around a step still gets its own type back. So does a function without a result.
+ * Selects an overload if JSON certainly changes a type. The compiler cannot decide this for a type parameter, so a
+ * generic function around a step still gets its own type back. So does a function without a result.
  */
 type IfChanged<T> = unknown extends T
   ? unknown
@@ -71,8 +71,8 @@ export interface Agent<Input extends object = any, Result = any> {
 }
 
 /**
- * Declares an agent once for all programs that use it. The compiler then checks `ask`, `serve`, `call`, `defer`, `result` and
- * `schedule`. Nothing checks the input at run time, so validate what comes from a web page.
+ * Declares an agent once for all programs that use it. The compiler then checks `ask`, `serve`, `call`, `defer`,
+ * `result` and `schedule`. Nothing checks the input at run time, so validate what comes from a web page.
  *
  * @example
  * const research = defineAgent<{ topic: string }, { pages: number }>("research");
@@ -95,7 +95,10 @@ export type ChatInput = {
   resume?: readonly Answer[];
 };
 
-/** The answer to a question. With `"runlog.askedBy"` in `metadata`, it counts only for the question of the run with that id. */
+/**
+ * The answer to a question. With `"runlog.askedBy"` in `metadata`, it counts only for the question of the run with that
+ * id.
+ */
 export type Answer = {
   interruptId: string;
   status: "resolved" | "cancelled";
@@ -141,7 +144,9 @@ type MemberOf<T> = T extends unknown ? keyof T : never;
 
 /**
  * A request that was rejected and that need not be repeated. `code` is from the table of problems in
- * docs/reference/errors.md, or `unreachable`, `cancelled`, `released`, `not_completed`, `run_timeout`, `too_many_takeovers`, `steps_diverged`, `context_lost`, `interrupt_outdated`, `edit_not_supported`, `approved_call_skipped`, `no_first_input` or `callback_failed`.
+ * docs/reference/errors.md, or `unreachable`, `cancelled`, `released`, `not_completed`, `run_timeout`,
+ * `too_many_takeovers`, `steps_diverged`, `context_lost`, `interrupt_outdated`, `edit_not_supported`,
+ * `approved_call_skipped`, `no_first_input` or `callback_failed`.
  */
 export declare class RunlogError extends Error {
   constructor(code: string, message: string, details?: { problem?: Record<string, any>; cause?: unknown });
@@ -153,8 +158,9 @@ export declare class RunlogError extends Error {
 }
 
 /**
- * An error for the readers of a run. If it ends the agent, RUN_ERROR has its `message` and its `code` in place of "The agent failed.".
- * It also counts as the `cause` of another error, and in an uncaught step or child. The outermost one wins. Its own `cause` stays private.
+ * An error for the readers of a run. If it ends the agent, RUN_ERROR has its `message` and its `code` in place of "The
+ * agent failed.". It also counts as the `cause` of another error, and in an uncaught step or child. The outermost one
+ * wins. Its own `cause` stays private.
  */
 export declare class PublicError extends Error {
   constructor(code: string, message: string, options?: { cause?: unknown });
@@ -162,8 +168,9 @@ export declare class PublicError extends Error {
 }
 
 /**
- * What a step or a child has thrown, made from its record. It is the same on each host, so it has the thrown class only if that is
- * built in, such as TypeError. Decide by `name`, `code` or `status`. Other members stay if they are numbers, booleans or short texts.
+ * What a step or a child has thrown, made from its record. It is the same on each host, so it has the thrown class only
+ * if that is built in, such as TypeError. Decide by `name`, `code` or `status`. Other members stay if they are numbers,
+ * booleans or short texts.
  */
 export interface Cause extends Error {
   code?: string | number;
@@ -174,7 +181,10 @@ export interface Cause extends Error {
 /** The function of a step has thrown or timed out, or a child has not completed. The error is the same on each host. */
 export declare class StepFailed extends Error {
   readonly cause: Cause;
-  /** `step_timeout`, or `result_not_stored` if the function has returned. Such a step never runs again. For a child also `question_expired`, or the code of its RUN_ERROR. */
+  /**
+   * `step_timeout`, or `result_not_stored` if the function has returned. Such a step never runs again. For a child also
+   * `question_expired`, or the code of its RUN_ERROR.
+   */
   readonly code?: string;
   /** The child that has not completed. */
   readonly runId?: string;
@@ -190,13 +200,16 @@ export interface Options {
   leaseMs?: number;
   /** How long a run then waits for another host. With 0 the cluster ends it at once. Default: 60000. */
   takeoverMs?: number;
-  /** The default of `keepWaiting` in `ask`. A run that `record` creates has only `takeoverMs`, because no `serve` takes it. */
+  /**
+   * The default of `keepWaiting` in `ask`. A run that `record` creates has only `takeoverMs`, because no `serve` takes
+   * it.
+   */
   keepWaiting?: boolean;
   /** A run fails after more takeovers than this in a row without progress. Releases do not count. Default: 5. */
   maxTakeovers?: number;
   /**
-   * Sends all requests. By default, Node.js uses `node:http`, which needs less CPU. It uses the global `fetch` if the program has
-   * replaced that, or has given it a dispatcher or a proxy.
+   * Sends all requests. By default, Node.js uses `node:http`, which needs less CPU. It uses the global `fetch` if the
+   * program has replaced that, or has given it a dispatcher or a proxy.
    */
   fetch?: typeof fetch;
   /** Headers of each request. A function is called for each request. */
@@ -207,14 +220,17 @@ export interface Options {
    */
   access?: string | (() => string | Promise<string>);
   /**
-   * With the tenant `acme`, the run `r1` of your program is `acme:r1` in the cluster, and so are threads, locks and what the
-   * stores of TanStack AI keep. A key for the prefix `acme:` then covers every id that your program, a library or a web page
-   * chooses. Ids that begin with `acme:` already stay as they are.
+   * With the tenant `acme`, the run `r1` of your program is `acme:r1` in the cluster, and so are threads, locks and
+   * what the stores of TanStack AI keep. A key for the prefix `acme:` then covers every id that your program, a library
+   * or a web page chooses. Ids that begin with `acme:` already stay as they are.
    */
   tenant?: string;
   /** Called with each error that the client repeats the request for. */
   onRetry?: (error: RunlogError) => void;
-  /** With `false`, this client wraps neither `process.emit` nor p-queue. An unhandled error of an agent then ends the process. Default: true. */
+  /**
+   * With `false`, this client wraps neither `process.emit` nor p-queue. An unhandled error of an agent then ends the
+   * process. Default: true.
+   */
   globalHooks?: boolean;
 }
 
@@ -248,27 +264,38 @@ export interface StepOptions {
   /** With `false`, a step that was cut off does not run again. Default: `true`. */
   repeat?: boolean;
   /**
-   * Calls the function again after an error, with the same `key`. `attempts` counts the first call, too. The first delay is
-   * `delayMs` (default: 1000). It doubles up to one hour, plus up to 25 % at random. An error's `retryAfterMs` replaces it.
-   * With `when`, only the errors for which it is true lead to another attempt. It gets what the function has thrown.
+   * Calls the function again after an error, with the same `key`. `attempts` counts the first call, too. The first
+   * delay is `delayMs` (default: 1000). It doubles up to one hour, plus up to 25 % at random. An error's `retryAfterMs`
+   * replaces it. With `when`, only the errors for which it is true lead to another attempt. It gets what the function
+   * has thrown.
    */
   retry?: { attempts: number; delayMs?: number; when?: (error: any) => boolean };
   /**
-   * Limits each attempt, to at most 400 days. Then `step.signal` aborts, and the attempt fails at once with the code `step_timeout`.
-   * Its later text and result are dropped. With `repeat: false`, the step ends as interrupted and gets no further attempt.
+   * Limits each attempt, to at most 400 days. Then `step.signal` aborts, and the attempt fails at once with the code
+   * `step_timeout`. Its later text and result are dropped. With `repeat: false`, the step ends as interrupted and gets
+   * no further attempt.
    */
   timeoutMs?: number;
 }
 
 /** The options that `invoke` has for each framework. */
 export type LoopOptions = {
-  /** The `timeoutMs` of each tool. The model then reads that the tool has timed out. When a timeout or a signal ends the loop, its tools time out, too. */
+  /**
+   * The `timeoutMs` of each tool. The model then reads that the tool has timed out. When a timeout or a signal ends the
+   * loop, its tools time out, too.
+   */
   toolTimeoutMs?: number;
-  /** Stores the instructions, the names of the tools and the settings of each model call, for credentials with `write`. Equal ones are stored once in a run. */
+  /**
+   * Stores the instructions, the names of the tools and the settings of each model call, for credentials with `write`.
+   * Equal ones are stored once in a run.
+   */
   storeInstructions?: boolean;
   /** Gives the model the `system` and `developer` messages that a ticket without `write` has sent, too. */
   allowUntrustedInstructions?: boolean;
-  /** Only a credential with `write` on the thread can approve a call, and only with `resume`. It needs a cluster with level 9. */
+  /**
+   * Only a credential with `write` on the thread can approve a call, and only with `resume`. It needs a cluster with
+   * level 9.
+   */
   approvalsNeed?: "write";
 };
 
@@ -279,7 +306,10 @@ export interface CallOptions<Name = string> {
   metadata?: Record<string, any>;
   /** As in `ask`. */
   limit?: AskOptions["limit"];
-  /** The child times out this long after the call, and the call fails with the code `step_timeout`. It needs a cluster with level 10. */
+  /**
+   * The child times out this long after the call, and the call fails with the code `step_timeout`. It needs a cluster
+   * with level 10.
+   */
   timeoutMs?: number;
 }
 
@@ -297,9 +327,9 @@ export interface DeferOptions<Name = string> extends Omit<CallOptions<Name>, "ti
 /** Starts steps. A new host calls the agent from its start, and each finished step returns its stored result. */
 export interface StepRunner {
   /**
-   * Calls `fn` unless the run has the result of this step. A step is found by its name, and by how often the name was used
-   * before. A new host gets the stored results in their old order. The result passes through JSON, also the first time: see `Stored`.
-   * Rejects with `StepFailed` if `fn` throws.
+   * Calls `fn` unless the run has the result of this step. A step is found by its name, and by how often the name was
+   * used before. A new host gets the stored results in their old order. The result passes through JSON, also the first
+   * time: see `Stored`. Rejects with `StepFailed` if `fn` throws.
    */
   step<T>(
     name: string,
@@ -322,26 +352,28 @@ export interface StepRunner {
   /** The same for a result that JSON does not change. */
   tool<T>(callId: string, fn: (step: Step) => T | PromiseLike<T>, options?: StepOptions): Promise<T | string>;
   /**
-   * Lets new code add or remove steps while runs are open. It is false if an earlier host has passed this point with the old
-   * code: take the old path then. The first answer for a name holds for the whole agent, or for the whole step that asks.
+   * Lets new code add or remove steps while runs are open. It is false if an earlier host has passed this point with
+   * the old code: take the old path then. The first answer for a name holds for the whole agent, or for the whole step
+   * that asks.
    */
   changed(name: string): Promise<boolean>;
   /**
-   * Continues after this many milliseconds, or at this date. If all waits of a run can last longer than 5 s and no other step
-   * runs, `serve` releases the run: the agent ends as after `close`, and any host calls it again later.
+   * Continues after this many milliseconds, or at this date. If all waits of a run can last longer than 5 s and no
+   * other step runs, `serve` releases the run: the agent ends as after `close`, and any host calls it again later.
    */
   sleep(name: string, time: number | Date): Promise<void>;
   /**
-   * Returns the inputs of the runs that are queued behind this one, oldest first. Their messages become part of this run, and
-   * those runs end. With `waitMs`, which may be `Infinity`, it waits for the first one as `sleep` does, and returns `[]` after that time.
-   * In a race or beside other work, give it a `signal`. It then listens until the agent aborts that, and rejects with the reason.
-   * A new host must repeat the abort, so it must not come from a timer or an inner step.
-   * If it returns inputs all the same, it has taken them. The default of `waitMs` is `Infinity` with a signal, and otherwise 0.
+   * Returns the inputs of the runs that are queued behind this one, oldest first. Their messages become part of this
+   * run, and those runs end. With `waitMs`, which may be `Infinity`, it waits for the first one as `sleep` does, and
+   * returns `[]` after that time. In a race or beside other work, give it a `signal`. It then listens until the agent
+   * aborts that, and rejects with the reason. A new host must repeat the abort, so it must not come from a timer or an
+   * inner step. If it returns inputs all the same, it has taken them. The default of `waitMs` is `Infinity` with a
+   * signal, and otherwise 0.
    */
   inbox(name: string, options?: { waitMs?: number; signal?: AbortSignal }): Promise<Array<Record<string, any>>>;
   /**
-   * Creates a child run with this input, once, and waits for it as `sleep` does. Returns what the child's agent returns, as JSON.
-   * Rejects with `StepFailed` if the child does not complete.
+   * Creates a child run with this input, once, and waits for it as `sleep` does. Returns what the child's agent
+   * returns, as JSON. Rejects with `StepFailed` if the child does not complete.
    */
   call<Input extends object, Result>(
     name: string,
@@ -351,8 +383,8 @@ export interface StepRunner {
   /** The same for an agent with a plain name. */
   call<T = any>(name: string, input?: Record<string, any>, options?: CallOptions): Promise<T>;
   /**
-   * Creates a child run, once, that waits until this run has ended. Use it to clean up, also after a cancel. Call it before the
-   * step that creates the thing. It needs a cluster with level 10.
+   * Creates a child run, once, that waits until this run has ended. Use it to clean up, also after a cancel. Call it
+   * before the step that creates the thing. It needs a cluster with level 10.
    */
   defer<Input extends object>(
     name: string,
@@ -379,13 +411,21 @@ export interface Step extends StepRunner {
   toolCall(id: string, name: string, args: unknown): void;
   /** Adds events. They are stored with the result of the step, or never. */
   emit<E extends AgentEvent[]>(...events: E): void;
-  /** Stores a CUSTOM event at once. It stays if the step fails or is cut off. An event that the cluster rejects is dropped. */
+  /**
+   * Stores a CUSTOM event at once. It stays if the step fails or is cut off. An event that the cluster rejects is
+   * dropped.
+   */
   progress(name: string, value?: unknown): void;
-  /** Adds the tokens of a model call to the run. They also count if the step or the run fails. `invoke` does this by itself. */
+  /**
+   * Adds the tokens of a model call to the run. They also count if the step or the run fails. `invoke` does this by
+   * itself.
+   */
   usage(tokens: Usage): void;
 }
 
-/** The tokens of all models together. `inputTokens` includes the cached ones, and `totalTokens` is input plus output. */
+/**
+ * The tokens of all models together. `inputTokens` includes the cached ones, and `totalTokens` is input plus output.
+ */
 export interface UsageSoFar {
   inputTokens: number;
   outputTokens: number;
@@ -437,7 +477,10 @@ export type ThreadListOptions<Name = string> = Omit<
   RunListOptions<Name>,
   "threadPrefix" | "threadId" | "status" | "minDurationMs"
 > & {
-  /** `false` leaves out the threads of child runs, such as sub-agents and deferred work. It needs a cluster with level 15. */
+  /**
+   * `false` leaves out the threads of child runs, such as sub-agents and deferred work. It needs a cluster with level
+   * 15.
+   */
   children?: boolean;
 };
 
@@ -480,8 +523,9 @@ export interface Interrupt {
   /** The `payload` of the answer. */
   response?: unknown;
   /**
-   * The call as the approver saw it, without any edit. `arguments` is JSON text. In `run.history()`, the interrupts that this run has
-   * resolved have it. Take the arguments from here, because later runs can change the call in the messages.
+   * The call as the approver saw it, without any edit. `arguments` is JSON text. In `run.history()`, the interrupts
+   * that this run has resolved have it. Take the arguments from here, because later runs can change the call in the
+   * messages.
    */
   toolCall?: { name: string; arguments: string };
   [member: string]: unknown;
@@ -504,8 +548,8 @@ export interface InterruptOptions {
   /** Only a credential with `write` on the thread can answer. The run fails if the cluster does not have level 9. */
   needs?: "write";
   /**
-   * The cluster rejects a resolved answer with 422, unless `payload.approved` is a boolean. The question then stays open.
-   * The run fails with `upgrade_pending` if the cluster does not have level 13.
+   * The cluster rejects a resolved answer with 422, unless `payload.approved` is a boolean. The question then stays
+   * open. The run fails with `upgrade_pending` if the cluster does not have level 13.
    */
   expects?: "approval";
 }
@@ -614,8 +658,9 @@ export interface History {
 /** What an agent gets. It either uses steps, or returns events. */
 export interface RecordContext extends StepRunner {
   /**
-   * A step that returns the tokens of this run, with those of its children that have ended. So an agent can keep a budget, and each
-   * host takes the same decision. Steps that still run do not count, and neither does the failed run before a retry. It needs level 11.
+   * A step that returns the tokens of this run, with those of its children that have ended. So an agent can keep a
+   * budget, and each host takes the same decision. Steps that still run do not count, and neither does the failed run
+   * before a retry. It needs level 11.
    */
   usage(name: string): Promise<UsageSoFar>;
   /** Aborts when the agent must stop: the run was cancelled, taken over, ended or given up, or has timed out. */
@@ -624,13 +669,19 @@ export interface RecordContext extends StepRunner {
   readonly threadId: string;
   /** The name that the run was created with. */
   readonly agent?: string;
-  /** The metadata that the run had when this host got it. A later host can see later changes, so decide by them only inside a step. */
+  /**
+   * The metadata that the run had when this host got it. A later host can see later changes, so decide by them only
+   * inside a step.
+   */
   readonly metadata: Readonly<Record<string, any>>;
   /** The failed or lost run that this one continues. */
   readonly retryOf?: string;
   /** Who has created the run, on a secure cluster. In a retry, it is who has created the first run. */
   readonly createdBy?: Creator;
-  /** Of a run that a schedule has created: the time that it stands for, in milliseconds since 1970. The run can start later. */
+  /**
+   * Of a run that a schedule has created: the time that it stands for, in milliseconds since 1970. The run can start
+   * later.
+   */
   readonly scheduledAt?: number;
   /** Goes up by one with each host. */
   readonly epoch: number;
@@ -645,11 +696,16 @@ export interface RecordContext extends StepRunner {
   readonly tail: number;
   /** Makes the run end as `waiting`. The `input.resume` of the next run has the answer. */
   interrupt(id: string, details?: InterruptOptions): void;
-  /** The branch of this run, up to its question. It throws `interrupt_outdated` if the run approves a call of another branch. */
+  /**
+   * The branch of this run, up to its question. It throws `interrupt_outdated` if the run approves a call of another
+   * branch.
+   */
   history(): Promise<History>;
 }
 
-/** Returns the run of the calling code, for example in a logger. It needs an agent with steps, and AsyncLocalStorage. */
+/**
+ * Returns the run of the calling code, for example in a logger. It needs an agent with steps, and AsyncLocalStorage.
+ */
 export declare function currentRun(): RecordContext | undefined;
 
 /** Orders the ready runs of one tenant. It never puts a run before those of another tenant. */
@@ -662,9 +718,9 @@ export interface AskOptions<Name = string> {
   runId?: string;
   threadId?: string;
   /**
-   * What happens if another run of the thread is open. `allow` (the default): both go on. `reject`: fail with `thread_busy`.
-   * `enqueue`: wait until all older runs have ended, or fail with `queue_full` if 100 runs wait. `interrupt`: the same, and
-   * cancel the older runs.
+   * What happens if another run of the thread is open. `allow` (the default): both go on. `reject`: fail with
+   * `thread_busy`. `enqueue`: wait until all older runs have ended, or fail with `queue_full` if 100 runs wait.
+   * `interrupt`: the same, and cancel the older runs.
    */
   onBusy?: "allow" | "reject" | "enqueue" | "interrupt";
   /** Only a `serve` with this `agent` gets the run. */
@@ -673,9 +729,15 @@ export interface AskOptions<Name = string> {
   startAt?: Date | number;
   /** The run waits while `max` runs with this key have a host. The key belongs to the tenant of the thread. */
   limit?: { key: string; max: number };
-  /** The run fails with `run_timeout` this long after its first host has got it. Sleeps count. At most 400 days. It needs a cluster with level 10. */
+  /**
+   * The run fails with `run_timeout` this long after its first host has got it. Sleeps count. At most 400 days. It
+   * needs a cluster with level 10.
+   */
   timeoutMs?: number;
-  /** How long the run is kept after its end. `Infinity` or -1 is for ever. By default, the retention of the cluster applies. */
+  /**
+   * How long the run is kept after its end. `Infinity` or -1 is for ever. By default, the retention of the cluster
+   * applies.
+   */
   retainMs?: number;
   parentRunId?: string;
   /** The run follows no other run of its thread. */
@@ -684,18 +746,24 @@ export interface AskOptions<Name = string> {
   /** How long the run may be ready while no host for it is alive, before the cluster ends it. */
   takeoverMs?: number;
   /**
-   * The run never ends as `lost`, however long no host is alive. Use it for jobs. It overrides `takeoverMs`. Children, answers and
-   * retries inherit it. It needs a cluster with level 11.
+   * The run never ends as `lost`, however long no host is alive. Use it for jobs. It overrides `takeoverMs`. Children,
+   * answers and retries inherit it. It needs a cluster with level 11.
    */
   keepWaiting?: boolean;
-  /** Children, answers and retries inherit it. It needs the same permission as `limit`, and a cluster with level 11. Default: `normal`. */
+  /**
+   * Children, answers and retries inherit it. It needs the same permission as `limit`, and a cluster with level 11.
+   * Default: `normal`.
+   */
   priority?: Priority;
   signal?: AbortSignal;
 }
 
 export interface SubmitOptions extends Omit<AskOptions, "runId" | "onBusy" | "startAt" | "newBranch"> {
   threadId: string;
-  /** The last run that this page has loaded or followed. It tells the turns that the user has removed from those of other tabs. */
+  /**
+   * The last run that this page has loaded or followed. It tells the turns that the user has removed from those of
+   * other tabs.
+   */
   shownRunId?: string;
 }
 
@@ -703,7 +771,10 @@ export interface ScheduleOptions<Name = string> extends Pick<
   AskOptions<Name>,
   "agent" | "limit" | "priority" | "timeoutMs" | "retainMs" | "metadata" | "signal"
 > {
-  /** Five fields, such as `0 7 * * MON-FRI`. Or `@hourly`, `@daily`, `@weekly`, `@monthly`, or `@every 90s` with at least one second. */
+  /**
+   * Five fields, such as `0 7 * * MON-FRI`. Or `@hourly`, `@daily`, `@weekly`, `@monthly`, or `@every 90s` with at
+   * least one second.
+   */
   cron: string;
   /** A name such as `Europe/Berlin`. Default: `UTC`. */
   zone?: string;
@@ -730,13 +801,13 @@ export interface Schedule extends Omit<ScheduleOptions, "signal"> {
 /** What the agent of `serve` gets. */
 export interface ServeContext<Input = Record<string, any>, M = LooseMessage> extends RecordContext {
   /**
-   * What the run was created with. For a declared agent, an answer to a question also has the members of `firstInput` that it lacks,
-   * except `messages`. Whoever answers can replace them.
+   * What the run was created with. For a declared agent, an answer to a question also has the members of `firstInput`
+   * that it lacks, except `messages`. Whoever answers can replace them.
    */
   readonly input: Input;
   /**
-   * The input of the run that began the work, through any chain of questions and retries. Whoever answers cannot change it, so take
-   * amounts and recipients from here. If somebody has deleted that run, reading it throws `no_first_input`.
+   * The input of the run that began the work, through any chain of questions and retries. Whoever answers cannot change
+   * it, so take amounts and recipients from here. If somebody has deleted that run, reading it throws `no_first_input`.
    */
   readonly firstInput: Input;
   /** The branch of the conversation up to the question, as AG-UI messages. */
@@ -756,15 +827,23 @@ export interface ServeOptions<Name = string> {
   prefix?: string;
   /** Only runs that were created with this `agent`. By default, only runs without a name. */
   agent?: Name;
-  /** The most runs that this call works on at the same time. Runs that only wait for children do not count. Default: 1000. */
+  /**
+   * The most runs that this call works on at the same time. Runs that only wait for children do not count. Default:
+   * 1000.
+   */
   concurrency?: number;
   /** Ends `serve` when it has had no run for this time, and the cluster has none for it. By default, it goes on. */
   idleMs?: number;
   /** As in `record`. */
   onTakeover?: "replay" | "continue";
-  /** As in `record`. The client that has asked gets the value from `log.result`. For a declared agent, the default is `true`. */
+  /**
+   * As in `record`. The client that has asked gets the value from `log.result`. For a declared agent, the default is
+   * `true`.
+   */
   result?: boolean;
-  /** Keeps a long conversation within the context of the model. Below level 13, `serve` rejects with `upgrade_pending`. */
+  /**
+   * Keeps a long conversation within the context of the model. Below level 13, `serve` rejects with `upgrade_pending`.
+   */
   summarize?: Summarize;
   /** Called with the outcome of each run that this process has answered. */
   onEnd?: (run: Outcome & { runId: string; threadId: string }) => void;
@@ -773,8 +852,8 @@ export interface ServeOptions<Name = string> {
 }
 
 /**
- * Replaces the older turns with a summary in `run.messages`, `run.history()`, `historyFor` and `invoke`. Readers of the thread keep
- * all messages. The agent must not return events.
+ * Replaces the older turns with a summary in `run.messages`, `run.history()`, `historyFor` and `invoke`. Readers of the
+ * thread keep all messages. The agent must not return events.
  */
 export interface Summarize {
   /** A conversation with more characters gets a summary before the agent starts. They count as for `maxChars`. */
@@ -782,8 +861,8 @@ export interface Summarize {
   /** The newest turns that fit into so many characters stay. The default is a quarter of `aboveChars`. */
   keepChars?: number;
   /**
-   * Returns the summary of messages, which include the previous summary. It runs as a step, whose model calls stay out of the
-   * conversation. If it throws or returns no text, the run fails.
+   * Returns the summary of messages, which include the previous summary. It runs as a step, whose model calls stay out
+   * of the conversation. If it throws or returns no text, the run fails.
    */
   write: (messages: History["messages"], step: Step) => string | PromiseLike<string>;
 }
@@ -792,8 +871,8 @@ export interface HandlerOptions<Name = string> extends Omit<ServeOptions<Name>, 
   /** For this time after the request has arrived, the handler claims runs and begins steps. */
   workMs: number;
   /**
-   * How long running steps then have to finish. The default is 25000. Give your slowest step enough time. The limit of the platform
-   * must be 3 s more than the sum of both times.
+   * How long running steps then have to finish. The default is 25000. Give your slowest step enough time. The limit of
+   * the platform must be 3 s more than the sum of both times.
    */
   withinMs?: number;
   /** The handler answers early when it has had no run for this time. The default is 1000. */
@@ -818,16 +897,21 @@ export interface CheckOptions<Name = string> {
 export interface Checked {
   /** The number of runs whose records were compared with the code. */
   checked: number;
-  /** The runs that the code cannot continue. `step` is the first recorded step that it does not call, such as `charge#1`. */
+  /**
+   * The runs that the code cannot continue. `step` is the first recorded step that it does not call, such as
+   * `charge#1`.
+   */
   diverged: Array<{ runId: string; step: string; message: string }>;
   /**
-   * The runs in which steps that share a name can get each other's results. `step` is the first one that the code calls earlier than its
-   * record says. It is absent if there are none.
+   * The runs in which steps that share a name can get each other's results. `step` is the first one that the code calls
+   * earlier than its record says. It is absent if there are none.
    */
   reordered?: Array<{ runId: string; step: string; message: string }>;
   /** The number of open runs that `agent`, `prefix` and `max` do not select. It is absent if there are none. */
   leftOut?: number;
-  /** The number of selected runs with nothing to compare, such as those without a step. It is absent if there are none. */
+  /**
+   * The number of selected runs with nothing to compare, such as those without a step. It is absent if there are none.
+   */
   skipped?: number;
 }
 
@@ -835,11 +919,13 @@ export type Source<E extends AgentEvent = AgentEvent> = AsyncIterable<E> | Itera
 
 export interface Outcome {
   /**
-   * - `completed`, `waiting` (for an answer of the user), `failed`: the run ended as the source ended, or has timed out.
+   * - `completed`, `waiting` (for an answer of the user), `failed`: the run ended as the source ended, or has timed
+   *   out.
    * - `cancelled`: somebody requested the end of the run.
    * - `fenced`: another host has the run.
    * - `ended`: the cluster ended the run.
-   * - `released`: this client gave the run up, for example because it sleeps, or because `serve` cannot follow its records. Another host can continue it.
+   * - `released`: this client gave the run up, for example because it sleeps, or because `serve` cannot follow its
+   *   records. Another host can continue it.
    */
   status: "completed" | "waiting" | "failed" | "cancelled" | "fenced" | "ended" | "released";
   /** The number of events in the log. */
@@ -883,7 +969,10 @@ export type RunDetails = {
   timeoutMs?: number;
   /** When the run times out, in milliseconds since 1970 on the clock of the log. */
   timeoutAt?: number;
-  /** The run never had its turn: it was cancelled before, its caller ended with another status than `on` has, or `takenBy` has its messages. */
+  /**
+   * The run never had its turn: it was cancelled before, its caller ended with another status than `on` has, or
+   * `takenBy` has its messages.
+   */
   skipped?: boolean;
   /** The run whose `inbox` has taken this one. */
   takenBy?: string;
@@ -931,7 +1020,10 @@ export type RunDetails = {
   summary?: Summary;
 };
 
-/** A run that a program has made or extended, such as a fixture. It needs only the most important members, and can have others. */
+/**
+ * A run that a program has made or extended, such as a fixture. It needs only the most important members, and can have
+ * others.
+ */
 export interface RunInfo extends Pick<RunDetails, NeededInRun>, Partial<Omit<RunDetails, NeededInRun>> {
   [member: string]: unknown;
 }
@@ -958,7 +1050,10 @@ export interface ThreadInfo {
   /** A run of the conversation that was deleted. The messages begin after it. */
   missingRunId?: string;
   activeRun: RunInfo | null;
-  /** The runs that wait for the thread, oldest first. Their messages are not yet in `messages`. An older node does not send it. */
+  /**
+   * The runs that wait for the thread, oldest first. Their messages are not yet in `messages`. An older node does not
+   * send it.
+   */
   queued?: Array<RunInfo & { messages: LooseMessage[] }>;
   interrupts: Interrupt[];
   metadata?: Record<string, any>;
@@ -999,7 +1094,8 @@ export declare class Runlog {
   /**
    * Creates a run without a host, for example from a web page. A process that calls `serve` answers it. `input` is an
    * AG-UI RunAgentInput: `{ messages }` is what the user said, and `{ resume }` answers questions of the agent.
-   * `agent`, `startAt`, `limit`, `keepWaiting`, `priority`, `enqueue` and `interrupt` reject with `upgrade_pending` while the cluster has an older node.
+   * `agent`, `startAt`, `limit`, `keepWaiting`, `priority`, `enqueue` and `interrupt` reject with `upgrade_pending`
+   * while the cluster has an older node.
    */
   ask<Input extends object, Result>(
     input: NoInfer<Input & ChatInput>,
@@ -1008,14 +1104,17 @@ export declare class Runlog {
   /** The same for an agent with a plain name, or with none. */
   ask(input: Record<string, any>, options?: AskOptions): Promise<{ runId: string; threadId: string }>;
   /**
-   * Creates the run that continues a failed or lost one. Finished steps do not run again. Two calls make one run. Rejects with
-   * `not_retryable`, for example if the thread has gone on. The `problem` has the `reason`. `force` accepts a run whose work may
-   * have been undone: by a step that began after the failure (`later_step`), or by a deferred child (`cleaned_up`). It also passes later
-   * runs that have ended without a step, a child, a tool call or a reply. They are in `passedRunIds`: send their messages again.
+   * Creates the run that continues a failed or lost one. Finished steps do not run again. Two calls make one run.
+   * Rejects with `not_retryable`, for example if the thread has gone on. The `problem` has the `reason`. `force`
+   * accepts a run whose work may have been undone: by a step that began after the failure (`later_step`), or by a
+   * deferred child (`cleaned_up`). It also passes later runs that have ended without a step, a child, a tool call or a
+   * reply. They are in `passedRunIds`: send their messages again.
    *
-   * `from` names a top-level step, such as `"model#2"`. That step runs again, too, and so does all that came after it. Nothing is undone.
+   * `from` names a top-level step, such as `"model#2"`. That step runs again, too, and so does all that came after it.
+   * Nothing is undone.
    *
-   * `keptFailures` has the failed steps that may have lost a race, or may have been handled. Only `retryKept` runs them again.
+   * `keptFailures` has the failed steps that may have lost a race, or may have been handled. Only `retryKept` runs them
+   * again.
    */
   retry<T = any>(
     runId: RunId<T>,
@@ -1027,9 +1126,10 @@ export declare class Runlog {
     keptFailures?: { names: string[]; omitted: number };
   }>;
   /**
-   * Claims the runs that were created without a host, and answers them, also if the process that began an answer has died. Any
-   * number of processes can serve. Resolves after `drain`, `close` or `idleMs`, or when the signal aborts. Rejects if the
-   * cluster does not accept the credential or an option, or if the credential allows to answer none of these runs.
+   * Claims the runs that were created without a host, and answers them, also if the process that began an answer has
+   * died. Any number of processes can serve. Resolves after `drain`, `close` or `idleMs`, or when the signal aborts.
+   * Rejects if the cluster does not accept the credential or an option, or if the credential allows to answer none of
+   * these runs.
    */
   serve<Input extends object, Result>(
     agent: (
@@ -1045,12 +1145,13 @@ export declare class Runlog {
   /** The same for an agent that uses steps. */
   serve(agent: (context: ServeContext) => unknown, options?: ServeOptions): Promise<void>;
   /**
-   * Returns the handler of a serverless host, for a subscription to ready runs. The handler checks the webhook's signature, serves for
-   * `workMs`, drains its runs, and tells the cluster that it leaves. It can be called again, also while it works.
+   * Returns the handler of a serverless host, for a subscription to ready runs. The handler checks the webhook's
+   * signature, serves for `workMs`, drains its runs, and tells the cluster that it leaves. It can be called again, also
+   * while it works.
    *
-   * It answers 401 to a wrong or old signature, 409 to a repeated request, and 400 to a subscription for other runs. It answers 503
-   * after `drain`, and if the cluster cannot be used or has an older node. A run fails with `too_many_takeovers` if more than
-   * `maxTakeovers` invocations in a row cut its step off.
+   * It answers 401 to a wrong or old signature, 409 to a repeated request, and 400 to a subscription for other runs. It
+   * answers 503 after `drain`, and if the cluster cannot be used or has an older node. A run fails with
+   * `too_many_takeovers` if more than `maxTakeovers` invocations in a row cut its step off.
    */
   handler<Input extends object, Result>(
     agent: (
@@ -1061,8 +1162,9 @@ export declare class Runlog {
   /** The same for an agent with a plain name, or with none. */
   handler(agent: (context: ServeContext) => unknown, options: HandlerOptions): WakeHandler;
   /**
-   * Finds the open runs that new code cannot continue. It calls the agent for each run, up to the end of the run's records. It
-   * takes no lease, writes nothing, and calls no function of a step. So it does not see the steps inside other steps. It needs `write`.
+   * Finds the open runs that new code cannot continue. It calls the agent for each run, up to the end of the run's
+   * records. It takes no lease, writes nothing, and calls no function of a step. So it does not see the steps inside
+   * other steps. It needs `write`.
    */
   check<Input extends object>(
     agent: (context: ServeContext<NoInfer<Stored<Input> & ChatInput>, Message>) => unknown,
@@ -1072,8 +1174,8 @@ export declare class Runlog {
   check(agent: (context: ServeContext) => unknown, options?: CheckOptions): Promise<Checked>;
   /**
    * Waits for the end of a run, and returns what its agent has returned if the host has `result: true`. Rejects with
-   * `not_completed` if the run has another status than `completed`. The `problem` then has the `run`. With `agent`, it rejects
-   * the run of another agent.
+   * `not_completed` if the run has another status than `completed`. The `problem` then has the `run`. With `agent`, it
+   * rejects the run of another agent.
    */
   result<Result>(runId: string, options: { agent: Agent<any, Result>; signal?: AbortSignal }): Promise<Stored<Result>>;
   /** The same for an id from `ask`, which has the type of the result if the agent is declared. */
@@ -1092,18 +1194,19 @@ export declare class Runlog {
     options?: { after?: string; signal?: AbortSignal },
   ): AsyncGenerator<{ cursor: string; event: E }, void, void>;
   /**
-   * Joins a conversation like an AG-UI client, with the RunAgentInput that it sends: the conversation as a snapshot, and the
-   * answer in progress. For the option `fetch` of `HttpAgent`. The default `scope` is `thread`, which includes replaced turns.
+   * Joins a conversation like an AG-UI client, with the RunAgentInput that it sends: the conversation as a snapshot,
+   * and the answer in progress. For the option `fetch` of `HttpAgent`. The default `scope` is `thread`, which includes
+   * replaced turns.
    */
   connect(
     input: { threadId: string },
     options?: { scope?: "thread" | "branch"; signal?: AbortSignal | null },
   ): Promise<Response>;
   /**
-   * `ask` for a page that has the whole conversation as AG-UI messages. The user messages at its end are sent. New ones join
-   * the queue. One whose id the conversation has replaces that message and all later ones, and cancels their runs and interrupts.
-   * With `shownRunId`, a page can also cut its list, or return to an older branch.
-   * The results of the page's tools are sent, too. An empty thread also gets the earlier messages, except instructions.
+   * `ask` for a page that has the whole conversation as AG-UI messages. The user messages at its end are sent. New ones
+   * join the queue. One whose id the conversation has replaces that message and all later ones, and cancels their runs
+   * and interrupts. With `shownRunId`, a page can also cut its list, or return to an older branch. The results of the
+   * page's tools are sent, too. An empty thread also gets the earlier messages, except instructions.
    */
   submit<Input extends { messages: ReadonlyArray<{ id: string; role: string }> }>(
     input: Input,
@@ -1119,25 +1222,32 @@ export declare class Runlog {
   /** A conversation: its messages, the open run, and the questions that wait for an answer. */
   thread(threadId: string, options?: { signal?: AbortSignal }): Promise<ThreadDetails>;
   /**
-   * The branch of the newest run of a conversation: without the answers that the user has replaced. With `turns`, only so many
-   * of the newest questions, with their answers. If there are older ones, pass `nextCursor` as `before` to get them.
+   * The branch of the newest run of a conversation: without the answers that the user has replaced. With `turns`, only
+   * so many of the newest questions, with their answers. If there are older ones, pass `nextCursor` as `before` to get
+   * them.
    */
   history(
     threadId: string,
     options?: { turns?: number; before?: string; signal?: AbortSignal },
   ): Promise<History & { nextCursor?: string }>;
   /**
-   * One page of the messages that contain all words, in the newest runs first. Words in double quotes must stand together.
-   * A page can have a `cursor` although it has no hits. Repeat the call with that cursor until there is none.
+   * One page of the messages that contain all words, in the newest runs first. Words in double quotes must stand
+   * together. A page can have a `cursor` although it has no hits. Repeat the call with that cursor until there is none.
    */
   search(words: string, options?: SearchOptions<string | Agent>): Promise<SearchPage>;
-  /** Counts runs, tool calls and tokens. Without `since`, it counts the last 24 hours. To count children with their callers, select by `threadPrefix`. */
+  /**
+   * Counts runs, tool calls and tokens. Without `since`, it counts the last 24 hours. To count children with their
+   * callers, select by `threadPrefix`.
+   */
   stats(options?: RunFilter<string | Agent> & { signal?: AbortSignal }): Promise<Stats>;
   /** Yields threads, the one with the newest activity first. It reads the next page when you need it. */
   threads(options?: ThreadListOptions<string | Agent>): AsyncGenerator<ListedThread, void, void>;
   /** Yields runs, the newest first. */
   runs(options?: RunListOptions<string | Agent>): AsyncGenerator<RunDetails & RunInfo, void, void>;
-  /** Yields the questions of all threads whose id begins with `prefix`, the newest first. The default status is `pending`. `threadId` and `agent` need level 10. */
+  /**
+   * Yields the questions of all threads whose id begins with `prefix`, the newest first. The default status is
+   * `pending`. `threadId` and `agent` need level 10.
+   */
   interrupts(options?: {
     prefix?: string;
     threadId?: string;
@@ -1148,19 +1258,20 @@ export declare class Runlog {
   /** With `edits`, it also yields deletions, purges and patches. They and the prefixes need a cluster with level 12. */
   changes(options: ChangesOptions & { edits: boolean }): AsyncGenerator<Change | Edit, void, void>;
   /**
-   * Yields the changes of all runs from an offset on. It does not end by itself. The default is the oldest change that the
-   * cluster keeps, and `tail` is the next one that happens. Rejects with `changes_gone` after about a day.
+   * Yields the changes of all runs from an offset on. It does not end by itself. The default is the oldest change that
+   * the cluster keeps, and `tail` is the next one that happens. Rejects with `changes_gone` after about a day.
    */
   changes(options?: ChangesOptions & { edits?: false }): AsyncGenerator<Change, void, void>;
   /**
-   * Keeps your own copy of the runs up to date. It lists the runs, and then follows all their changes. If the cluster lacks the
-   * offset, as after a day or a restore, it lists again. Save `next` in one transaction with your rows. It waits for the cluster
-   * without limit, and needs level 12.
+   * Keeps your own copy of the runs up to date. It lists the runs, and then follows all their changes. If the cluster
+   * lacks the offset, as after a day or a restore, it lists again. Save `next` in one transaction with your rows. It
+   * waits for the cluster without limit, and needs level 12.
    */
   sync(options?: SyncOptions): AsyncGenerator<SyncItem, void, void>;
   /**
-   * Creates or replaces a schedule, so a program can call it at each start. At each time, the cluster creates a run with this input
-   * and `keepWaiting`, unless the last one is open. It needs a key with `write` on a prefix of the id, and a cluster with level 11.
+   * Creates or replaces a schedule, so a program can call it at each start. At each time, the cluster creates a run
+   * with this input and `keepWaiting`, unless the last one is open. It needs a key with `write` on a prefix of the id,
+   * and a cluster with level 11.
    */
   schedule<Input extends object>(
     id: string,
@@ -1174,8 +1285,8 @@ export declare class Runlog {
   /** Removes a schedule, if it exists. Its runs stay. */
   unschedule(id: string, options?: { signal?: AbortSignal }): Promise<void>;
   /**
-   * Merges members into the metadata of a run, also after its end. `null` removes a member. `retainMs` is how long the run is kept
-   * after its end: `Infinity` or -1 is for ever, and `null` leaves it to the cluster's retention.
+   * Merges members into the metadata of a run, also after its end. `null` removes a member. `retainMs` is how long the
+   * run is kept after its end: `Infinity` or -1 is for ever, and `null` leaves it to the cluster's retention.
    */
   patchRun(
     runId: string,
@@ -1187,24 +1298,27 @@ export declare class Runlog {
     patch: { metadata: Record<string, any> | null; signal?: AbortSignal },
   ): Promise<{ threadId: string; metadata: Record<string, any> }>;
   /**
-   * Deletes all runs of a thread. Rejects if one of them is open, unless `cancel` ends them first. `children` also deletes the
-   * threads of all descendants. With both, deferred children are dropped: they do not run. After an error, call it again.
+   * Deletes all runs of a thread. Rejects if one of them is open, unless `cancel` ends them first. `children` also
+   * deletes the threads of all descendants. With both, deferred children are dropped: they do not run. After an error,
+   * call it again.
    */
   deleteThread(
     threadId: string,
     options?: { cancel?: boolean; children?: boolean; signal?: AbortSignal },
   ): Promise<void>;
-  /** Requests the end of a run, wherever its host is. If the host does not end it within `withinMs`, the cluster does. */
+  /**
+   * Requests the end of a run, wherever its host is. If the host does not end it within `withinMs`, the cluster does.
+   */
   cancel(runId: string, options?: { reason?: string; withinMs?: number; signal?: AbortSignal }): Promise<void>;
   /**
-   * A credential with a part of this client's permissions, for a web page or an untrusted host. It is valid for an hour,
-   * or for `expiresInMs`. `sub` names its user in the audit log.
+   * A credential with a part of this client's permissions, for a web page or an untrusted host. It is valid for an
+   * hour, or for `expiresInMs`. `sub` names its user in the audit log.
    */
   ticket(grants: Grant[], options?: { expiresInMs?: number; sub?: string; signal?: AbortSignal }): Promise<string>;
   /**
-   * Stops this process gently, for example on SIGTERM. It claims no more runs, and lets running steps finish. It gives a run up
-   * when its agent calls the next step. An agent without steps goes on. After `withinMs` (default 25000) it acts like `close`.
-   * If the cluster then does not answer, it resolves 2 s later, and the leases expire.
+   * Stops this process gently, for example on SIGTERM. It claims no more runs, and lets running steps finish. It gives
+   * a run up when its agent calls the next step. An agent without steps goes on. After `withinMs` (default 25000) it
+   * acts like `close`. If the cluster then does not answer, it resolves 2 s later, and the leases expire.
    */
   drain(options?: { withinMs?: number }): Promise<void>;
   /** Gives up all runs of this client, so that other hosts can take them over at once. */

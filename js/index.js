@@ -20,7 +20,10 @@ import { currentRun } from "./src/runtime/current.js";
 import { StepFailed, StepInterrupted } from "./src/steps/errors.js";
 import { PublicError } from "./src/steps/public-error.js";
 import { Steps } from "./src/steps/steps.js";
-/** @import { CheckOptions, Client, HandlerOptions, Hold, Named, Options, RecordOptions, ServeContext, ServeOptions } from "./src/types.js" */
+/**
+ * @import { CheckOptions, Client, HandlerOptions, Hold, Named, Options, RecordOptions, ServeContext, ServeOptions }
+ *   from "./src/types.js"
+ */
 
 export { PublicError, RunlogError, StepFailed, StepInterrupted, currentRun, defineAgent };
 
@@ -35,19 +38,22 @@ const defaultWithinMs = 25_000;
 const longestInvocationMs = 3_600_000;
 
 /**
- * runlog returns a client of a cluster.
+ * Returns a client of a cluster.
  * @param {string | readonly string[]} urls
  * @param {Options} [options]
  */
 export const runlog = (urls, options) => new Runlog(urls, options);
 
-/** Runlog is a client that also hosts runs. index.d.ts describes its methods. */
+/** A client that also hosts runs. index.d.ts describes its methods. */
 export class Runlog extends PageClient {
   /** Aborts when a drain begins. `close` replaces it. */
   #draining = new AbortController();
   /** Whether `drain` was called. The process is about to stop, so it never claims again. */
   #drained = false;
-  /** The calls of `serve`, each with its end. @type {Map<Serving, Promise<void>>} */
+  /**
+   * The calls of `serve`, each with its end.
+   * @type {Map<Serving, Promise<void>>}
+   */
   #servings = new Map();
   /** The number of calls of `record` that do not have their run yet. */
   #acquiring = 0;
@@ -56,13 +62,22 @@ export class Runlog extends PageClient {
   /** The options of a host. The client of an invocation gets them, too. */
   #settings;
   #wakes;
-  /** The clients of the invocations of `handler` that have not ended. @type {Set<Runlog>} */
+  /**
+   * The clients of the invocations of `handler` that have not ended.
+   * @type {Set<Runlog>}
+   */
   #invocations = new Set();
   /** Whether this is such a client. */
   #isInvocation;
-  /** The client that the program has made. @type {Runlog} */
+  /**
+   * The client that the program has made.
+   * @type {Runlog}
+   */
   #root;
-  /** This object, as the other modules see it. @type {Client} */
+  /**
+   * This object, as the other modules see it.
+   * @type {Client}
+   */
   #client = /** @type {any} */ (this);
 
   /**
@@ -71,8 +86,8 @@ export class Runlog extends PageClient {
    */
   constructor(urls, options) {
     super(urls, options);
-    const { holder, leaseMs = 15_000, maxTakeovers = 5, tenant, globalHooks } = options ?? {},
-      takeoverMs = this._takeoverMs;
+    const { holder, leaseMs = 15_000, maxTakeovers = 5, tenant, globalHooks } = options ?? {};
+    const takeoverMs = this._takeoverMs;
     if (!(maxTakeovers >= 0)) throw new TypeError("runlog: maxTakeovers must be a number that is 0 or more");
     this.#settings = {
       holder,
@@ -122,7 +137,7 @@ export class Runlog extends PageClient {
   }
 
   /**
-   * _start calls an agent for a run that this process has.
+   * Calls an agent for a run that this process has.
    * @param {Hold} hold
    * @param {any} source
    * @param {RecordOptions} options
@@ -171,7 +186,8 @@ export class Runlog extends PageClient {
       ...steps.context(),
     };
     const complete = async () =>
-      Object.defineProperties(context, Object.getOwnPropertyDescriptors((await more?.(steps)) ?? {})); // a getter may throw
+      // A getter may throw.
+      Object.defineProperties(context, Object.getOwnPropertyDescriptors((await more?.(steps)) ?? {}));
     const start = () => (typeof source === "function" ? steps.call(steps.spans.around(source), complete) : source);
     const done = recordRun(this._nodes, hold, steps, start, { ...options, maxCutOffs, tenant: this._tenant }).finally(
       () => {
@@ -196,9 +212,9 @@ export class Runlog extends PageClient {
    * @returns {(request: Request) => Promise<Response>}
    */
   handler(answer, given) {
-    const options = this.#checkServing("handler", answer, given),
-      { workMs } = given,
-      withinMs = given.withinMs ?? defaultWithinMs;
+    const options = this.#checkServing("handler", answer, given);
+    const { workMs } = given;
+    const withinMs = given.withinMs ?? defaultWithinMs;
     checkCount("workMs", workMs);
     checkDuration("withinMs", withinMs);
     if (workMs + withinMs >= longestInvocationMs)
@@ -224,7 +240,7 @@ export class Runlog extends PageClient {
   }
 
   /**
-   * checkServing returns the options that `serve` and `handler` have in common.
+   * Returns the options that `serve` and `handler` have in common.
    * @param {"serve" | "handler"} method
    * @param {unknown} answer
    * @param {ServeOptions<Named>} given
@@ -234,11 +250,11 @@ export class Runlog extends PageClient {
     if (typeof answer !== "function") throw wrong(`the first argument of ${method}`, "a function", answer);
     if (typeof given !== "object") throw wrong(`the second argument of ${method}`, "an object with options", given);
     const { agent: named, prefix, ...options } = checkOptions(method, given);
-    const agent = agentOf(named),
-      declared = isDeclared(named),
-      result = options.result ?? declared;
-    const concurrency = options.concurrency ?? 1000,
-      idleMs = options.idleMs ?? Infinity;
+    const agent = agentOf(named);
+    const declared = isDeclared(named);
+    const result = options.result ?? declared;
+    const concurrency = options.concurrency ?? 1000;
+    const idleMs = options.idleMs ?? Infinity;
     for (const [option, ms] of Object.entries({ leaseMs: this.#settings.leaseMs, takeoverMs: this._takeoverMs })) {
       if (typeof ms === "number" && !Number.isFinite(ms)) throw wrong(option, "a finite number of milliseconds", ms);
     }
@@ -276,7 +292,7 @@ export class Runlog extends PageClient {
   }
 
   /**
-   * worksUnder includes the other invocations, because an expired lease makes the cluster wake this process again.
+   * Includes the other invocations, because an expired lease makes the cluster wake this process again.
    * @param {import("./src/holding/claims.js").Lease} lease
    */
   #worksUnder(lease) {
@@ -284,8 +300,8 @@ export class Runlog extends PageClient {
   }
 
   /**
-   * work serves until this invocation is idle or its time is over. It returns the number of its runs when nothing is left to do,
-   * because the platform can then freeze the process.
+   * Serves until this invocation is idle or its time is over. It returns the number of its runs when nothing is left to
+   * do, because the platform can then freeze the process.
    * @param {Answer} answer
    * @param {Served} options
    * @param {{ arrivedAt: number, workMs: number, withinMs: number }} times the first is from `performance.now`

@@ -4,15 +4,17 @@ import type { RecordContext, Step, StepOptions, Stored } from "./index.js";
 export type Fetch = (input: string | URL | Request, init?: RequestInit) => Promise<Response>;
 
 /**
- * Returns a `fetch` that makes each request to a model a step of this run, wherever it is called. Inside a step or a tool, give that
- * step. It knows Chat Completions, Responses, Anthropic Messages and Gemini, with and without a stream. Other requests pass through.
+ * Returns a `fetch` that makes each request to a model a step of this run, wherever it is called. Inside a step or a
+ * tool, give that step. It knows Chat Completions, Responses, Anthropic Messages and Gemini, with and without a stream.
+ * Other requests pass through.
  *
- * Readers of the run get text and reasoning live. The library gets the answer when it is stored, and the same one on each host.
- * The step tries again after a 408, 409, 429 or 5xx and after an answer that breaks off. No key and no request is stored.
- * If a provider repeats the id of a call in a conversation, the library gets a new one, which later histories have, too.
+ * Readers of the run get text and reasoning live. The library gets the answer when it is stored, and the same one on
+ * each host. The step tries again after a 408, 409, 429 or 5xx and after an answer that breaks off. No key and no
+ * request is stored. If a provider repeats the id of a call in a conversation, the library gets a new one, which later
+ * histories have, too.
  *
- * A call that no durable tool answers gets its result from the next request. The host warns of such a tool, because it runs again
- * after a crash. It also warns if a run completes and no `fetch` of it has had a model request.
+ * A call that no durable tool answers gets its result from the next request. The host warns of such a tool, because it
+ * runs again after a crash. It also warns if a run completes and no `fetch` of it has had a model request.
  *
  * @example
  * const openai = shared.withOptions({ fetch: fetchFor(run) });
@@ -33,22 +35,29 @@ export interface DurableFetchOptions {
   retry?: { attempts: number; delayMs?: number };
   /** Limits each attempt, with its whole answer. By default, only the timeouts of the library and of `fetch` count. */
   timeoutMs?: number;
-  /** Keeps the answers out of the conversation, as for a call that writes a title. Their tokens count. Calls inside a tool are always silent. */
+  /**
+   * Keeps the answers out of the conversation, as for a call that writes a title. Their tokens count. Calls inside a
+   * tool are always silent.
+   */
   silent?: boolean;
-  /** Stores the instructions, the names of the tools and the settings of each request, for credentials with `write`. Equal ones are stored once in a run. */
+  /**
+   * Stores the instructions, the names of the tools and the settings of each request, for credentials with `write`.
+   * Equal ones are stored once in a run.
+   */
   storeInstructions?: boolean;
 }
 
 /**
  * Returns a `durableFetch` with other settings.
  *
- * @deprecated Use `fetchFor(run, options)`. Behind a shared queue, `createDurableFetch` can give one user the answer of another.
+ * @deprecated Use `fetchFor(run, options)`. Behind a shared queue, `createDurableFetch` can give one user the answer of
+ *   another.
  */
 export declare function createDurableFetch(options?: DurableFetchOptions): Fetch;
 
 /**
- * Returns a function that works in this run or step, wherever it is called. Use it for durable tools, and for the jobs of a queue that
- * call steps. If the owner ends while a step of the job waits, that step throws `run_ended`.
+ * Returns a function that works in this run or step, wherever it is called. Use it for durable tools, and for the jobs
+ * of a queue that call steps. If the owner ends while a step of the job waits, that step throws `run_ended`.
  *
  * @example
  * await bindToRun(charge, run)(args, { toolCallId });
@@ -65,15 +74,16 @@ export declare function bindToRun<Job extends (...args: any[]) => any>(job: Job)
 export type ToolStep = Pick<Step, "key" | "attempt" | "signal"> & Partial<Step>;
 
 /**
- * Makes each call of a function a step, whose result is also that of the model's call. `name` is the name that the model knows.
- * Pass the id of the call, as in `charge(args, { toolCallId })`, unless your library does. Otherwise the arguments must show the call.
- * If different calls fit equally well, the tool is a step of its own. Its calls then get the results
- * that the next request to a model has for them.
- * After `run.interrupt`, the run with the answer calls the tool for the earlier run's call. Changed arguments need the id. The tool
- * throws `not_approved` if that call has a question, and this run lacks the approval. A refusal is `false`, or a payload whose
- * `approved` is `false`, `null`, `0`, `""` or `"false"`. Any other payload lets the tool run, even "no", so ask with `expects: "approval"`.
- * If parallel answers have equal calls, the later answer waits up to 3 s for the tool of the earlier one to begin.
- * `fn` gets the library's further arguments after the step. The result passes through JSON, and an error becomes a `StepFailed`.
+ * Makes each call of a function a step, whose result is also that of the model's call. `name` is the name that the
+ * model knows. Pass the id of the call, as in `charge(args, { toolCallId })`, unless your library does. Otherwise the
+ * arguments must show the call. If different calls fit equally well, the tool is a step of its own. Its calls then get
+ * the results that the next request to a model has for them. After `run.interrupt`, the run with the answer calls the
+ * tool for the earlier run's call. Changed arguments need the id. The tool throws `not_approved` if that call has a
+ * question, and this run lacks the approval. A refusal is `false`, or a payload whose `approved` is `false`, `null`,
+ * `0`, `""` or `"false"`. Any other payload lets the tool run, even "no", so ask with `expects: "approval"`. If
+ * parallel answers have equal calls, the later answer waits up to 3 s for the tool of the earlier one to begin. `fn`
+ * gets the library's further arguments after the step. The result passes through JSON, and an error becomes a
+ * `StepFailed`.
  *
  * @example
  * const charge = durableTool("charge", ({ euros }: { euros: number }, { key }) => pay(euros, key));
@@ -90,7 +100,9 @@ export declare function durableTool<Args = any, Result = unknown>(
   options: StepOptions,
 ): (args: Args, ...context: any[]) => Promise<Stored<Result> | string>;
 
-/** A conversation as the members of a request, for each API. The items have the form that the provider's SDK declares. */
+/**
+ * A conversation as the members of a request, for each API. The items have the form that the provider's SDK declares.
+ */
 export interface Histories {
   /** Chat Completions. LangChain.js takes these messages, too. */
   openai: { messages: any[] };
@@ -106,28 +118,33 @@ export interface Histories {
 
 export interface HistoryOptions {
   /**
-   * The model that you will ask, as your requests name it. It gets its own answers back as it has sent them: with ids, signatures,
-   * reasoning, phases, compaction and the provider's own tools. Gemini and DeepSeek need that. `maxChars` counts what the
-   * transcript shows of these.
-   * OpenAI's reasoning is kept only if it has `encrypted_content`, because a reference can expire.
+   * The model that you will ask, as your requests name it. It gets its own answers back as it has sent them: with ids,
+   * signatures, reasoning, phases, compaction and the provider's own tools. Gemini and DeepSeek need that. `maxChars`
+   * counts what the transcript shows of these. OpenAI's reasoning is kept only if it has `encrypted_content`, because a
+   * reference can expire.
    */
   model?: string;
   /**
-   * Keeps only the newest messages that fit into this many characters, at least 1,000. Default: 10,000,000. A binary file counts as
-   * an estimate. The user's newest message keeps its files even above the limit.
+   * Keeps only the newest messages that fit into this many characters, at least 1,000. Default: 10,000,000. A binary
+   * file counts as an estimate. The user's newest message keeps its files even above the limit.
    */
   maxChars?: number;
-  /** By default, Anthropic gets its earlier thinking if the messages before that are as they were sent. `fetchFor` drops it if the system prompt or the tools have changed, except from requests that are signed for AWS. Give `false` if you change the history. */
+  /**
+   * By default, Anthropic gets its earlier thinking if the messages before that are as they were sent. `fetchFor` drops
+   * it if the system prompt or the tools have changed, except from requests that are signed for AWS. Give `false` if
+   * you change the history.
+   */
   thinking?: boolean;
 }
 
 /**
  * Returns the branch of the conversation up to the run's question, in the form of an API. Each host gets the same.
- * It is the export of the cluster, so each call has a result, and ids that the provider would reject are changed. A note replaces the
- * attachments that `model` has rejected, also if the agent has caught the error. Without `model`, the refusals of all models count.
- * A picture that a model has made is in a message of the user, unless the model's own answer has it.
- * The calls of earlier runs have the results that this run has given them so far. `maxChars` does not count those.
- * If the run's answer to a question is a refusal (see `durableTool`) or a cancel, that call gets the result `{"status":"denied"}`.
+ * It is the export of the cluster, so each call has a result, and ids that the provider would reject are changed. A
+ * note replaces the attachments that `model` has rejected, also if the agent has caught the error. Without `model`, the
+ * refusals of all models count. A picture that a model has made is in a message of the user, unless the model's own
+ * answer has it. The calls of earlier runs have the results that this run has given them so far. `maxChars` does not
+ * count those. If the run's answer to a question is a refusal (see `durableTool`) or a cancel, that call gets the
+ * result `{"status":"denied"}`.
  *
  * @example
  * await anthropic.messages.create({ model, max_tokens: 1000, ...(await historyFor(run, "anthropic")) });

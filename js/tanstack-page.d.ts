@@ -10,9 +10,7 @@ export interface RunlogConnection {
   /** Follows a reply in progress from its beginning. */
   joinRun(runId: string, signal?: AbortSignal): AsyncIterable<Any>;
   /** Loads the conversation, the reply in progress, and the open interrupts. */
-  hydrate(
-    threadId: string,
-  ): Promise<{
+  hydrate(threadId: string): Promise<{
     messages: Any[];
     activeRun: { runId: string } | null;
     interrupts: { runId: string; pending: Any[] } | null;
@@ -21,7 +19,7 @@ export interface RunlogConnection {
 }
 
 /**
- * Returns a connection to the threads of a cluster. The host finds the `forwardedProps` and `tools` of the frontend in `run.input`.
- * A connection remembers what it has shown, so two views of one thread each need their own.
+ * Returns a connection to the threads of a cluster. The host finds the `forwardedProps` and `tools` of the frontend in
+ * `run.input`. A connection remembers what it has shown, so two views of one thread each need their own.
  */
 export declare function runlogConnection(log: PageClient): RunlogConnection;

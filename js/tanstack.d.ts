@@ -9,7 +9,10 @@ export interface InvokeOptions extends LoopOptions {
   adapter: object;
   /** The default is the history of the run. */
   messages?: readonly Any[];
-  /** The names of tools that must not run again if their host was lost in them. The model then reads that they were interrupted. */
+  /**
+   * The names of tools that must not run again if their host was lost in them. The model then reads that they were
+   * interrupted.
+   */
   noRepeat?: readonly string[];
   /** These two do not work with steps. */
   outputSchema?: never;
@@ -18,8 +21,9 @@ export interface InvokeOptions extends LoopOptions {
 }
 
 /**
- * Runs TanStack's `chat` with steps: each call of the model and of a tool is one. If the host dies, the next one continues,
- * and no finished call runs again. The context of a tool has its `step`. Resolves with the text of the model.
+ * Runs TanStack's `chat` with steps: each call of the model and of a tool is one. If the host dies, the next one
+ * continues, and no finished call runs again. The context of a tool has its `step`. Resolves with the text of the
+ * model.
  */
 export declare function invoke(
   run: RecordContext,
@@ -38,8 +42,8 @@ export declare function tailChunks<E extends AgentEvent = AgentEvent & Record<st
 ): AsyncGenerator<E, void, void>;
 
 /**
- * Returns the messages of a history for `chat` and `modelMessagesToUIMessages`, with failed tools in TanStack's form. The
- * `system` and `developer` messages that a ticket without `write` has sent are left out, unless you allow them.
+ * Returns the messages of a history for `chat` and `modelMessagesToUIMessages`, with failed tools in TanStack's form.
+ * The `system` and `developer` messages that a ticket without `write` has sent are left out, unless you allow them.
  */
 export declare function toChatMessages(
   messages: Array<Record<string, any>>,
@@ -51,16 +55,17 @@ export interface RunlogPersistence {
   /** For `withPersistence`. `runs` is also for `withSandbox` and `sandboxRunDriver`. */
   readonly stores: {
     /**
-     * A thread can have 16 MB. If its last run was stopped or lost, `loadThread` adds what the log has of it, until you save
-     * the thread again. Arguments that were cut off become `{"incomplete":"…"}`.
+     * A thread can have 16 MB. If its last run was stopped or lost, `loadThread` adds what the log has of it, until you
+     * save the thread again. Arguments that were cut off become `{"incomplete":"…"}`.
      */
     readonly messages: {
       loadThread(threadId: string): Promise<Any[]>;
       saveThread(threadId: string, messages: Any[]): Promise<void>;
     };
     /**
-     * A record is in the run's metadata, which can have 64 KiB. The process that creates it has the run. If that process
-     * dies, the cluster ends the run after `takeoverMs`. The end of the run in the log determines the record's status.
+     * A record is in the run's metadata, which can have 64 KiB. The process that creates it has the run. If that
+     * process dies, the cluster ends the run after `takeoverMs`. The end of the run in the log determines the record's
+     * status.
      */
     readonly runs: {
       createOrResume(input: {
@@ -93,7 +98,10 @@ export interface RunlogPersistence {
       listByRun(runId: string): Promise<Any[]>;
       listPendingByRun(runId: string): Promise<Any[]>;
     };
-    /** `delete` removes the earlier versions of a value only if the key may `delete`. Otherwise they stay in the cluster. */
+    /**
+     * `delete` removes the earlier versions of a value only if the key may `delete`. Otherwise they stay in the
+     * cluster.
+     */
     readonly metadata: {
       get(namespace: string, key: string): Promise<unknown>;
       set(namespace: string, key: string, value: unknown): Promise<void>;
@@ -101,8 +109,8 @@ export interface RunlogPersistence {
     };
   };
   /**
-   * For `withLocks` and `sandboxRunDriver`. The lock of a run is its lease. `fenceQuietMs` can be 0, because the old host
-   * cannot write after a takeover.
+   * For `withLocks` and `sandboxRunDriver`. The lock of a run is its lease. `fenceQuietMs` can be 0, because the old
+   * host cannot write after a takeover.
    */
   readonly locks: { withLock<T>(key: string, work: (signal: AbortSignal) => Promise<T>): Promise<T> };
   /**
@@ -124,9 +132,9 @@ export interface RunlogPersistence {
 }
 
 /**
- * Returns the stores, locks and run logs of TanStack AI, kept in runlog. With access control, give `access` and `tenant`.
- * `prefix` begins the names of what the stores keep beside the runs. `runlog erase` deletes the messages and questions of a
- * user's threads. Metadata names no thread, so it stays unless `tenant` or `prefix` names the user.
+ * Returns the stores, locks and run logs of TanStack AI, kept in runlog. With access control, give `access` and
+ * `tenant`. `prefix` begins the names of what the stores keep beside the runs. `runlog erase` deletes the messages and
+ * questions of a user's threads. Metadata names no thread, so it stays unless `tenant` or `prefix` names the user.
  */
 export declare function runlogPersistence(
   urls: string | readonly string[] | Runlog,

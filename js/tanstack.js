@@ -13,7 +13,7 @@ export { tailChunks, toChatMessages } from "./src/tanstack/chunks.js";
 export { invoke } from "./src/tanstack/invoke.js";
 
 /**
- * runlogPersistence returns what TanStack AI's middleware and transports take. tanstack.d.ts describes it.
+ * Returns what TanStack AI's middleware and transports take. tanstack.d.ts describes it.
  * @param {string | readonly string[] | import("./index.js").Runlog} urls
  * @param {import("./index.js").Options & { prefix?: string }} [given]
  */

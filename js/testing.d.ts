@@ -5,10 +5,10 @@ export interface TestCluster {
   readonly log: Runlog;
   readonly url: string;
   /**
-   * Moves the time of the cluster on, by at most 400 days. First it waits until the hosts have stored the waits that they have
-   * begun. Then sleeps, delays between attempts, `startAt`, schedules, timeouts of runs and calls, and the expiry of questions
-   * become due. Leases, windows, the `timeoutMs` of steps and `Date.now()` do not move.
-   * If a step still runs after ten seconds, it jumps with a warning.
+   * Moves the time of the cluster on, by at most 400 days. First it waits until the hosts have stored the waits that
+   * they have begun. Then sleeps, delays between attempts, `startAt`, schedules, timeouts of runs and calls, and the
+   * expiry of questions become due. Leases, windows, the `timeoutMs` of steps and `Date.now()` do not move. If a step
+   * still runs after ten seconds, it jumps with a warning.
    */
   skip(ms: number): Promise<void>;
   /** Closes `log`, ends the node, and deletes its data. */
@@ -16,14 +16,15 @@ export interface TestCluster {
 }
 
 /**
- * Starts one real node with a free port and temporary data. It ends with this process at the latest. The program comes from
- * `RUNLOG_BINARY`, from an installed package of a release, or from the PATH. It rejects under fake timers that stand still.
+ * Starts one real node with a free port and temporary data. It ends with this process at the latest. The program comes
+ * from `RUNLOG_BINARY`, from an installed package of a release, or from the PATH. It rejects under fake timers that
+ * stand still.
  */
 export declare function testCluster(): Promise<TestCluster>;
 
 /**
- * Reports an effect, such as a payment. Calls with the same name and key count once, as at a service with idempotency keys.
- * Each call without a key counts.
+ * Reports an effect, such as a payment. Calls with the same name and key count once, as at a service with idempotency
+ * keys. Each call without a key counts.
  */
 export type Effect = (name: string, key?: string | number) => void;
 
@@ -40,8 +41,8 @@ export interface Question extends ListedInterrupt {
 
 export interface CrashTestOptions {
   /**
-   * What the run must reach without a crash. After answers, the last run counts. Without it, an agent that always fails in the
-   * same way passes the test.
+   * What the run must reach without a crash. After answers, the last run counts. Without it, an agent that always fails
+   * in the same way passes the test.
    */
   status?: "completed" | "waiting" | "failed" | "cancelled";
   /** As for `ask`. */
@@ -52,7 +53,10 @@ export interface CrashTestOptions {
   answer?: (interrupt: Question) => unknown;
   /** The agents of children, by their names. A function is called for each host, and lets them report effects. */
   agents?: Record<string, Agent> | ((effect: Effect) => Record<string, Agent>);
-  /** Treats the agent and its children as declared agents: after an answer, `run.input` keeps the members of the first input. */
+  /**
+   * Treats the agent and its children as declared agents: after an answer, `run.input` keeps the members of the first
+   * input.
+   */
   declared?: boolean;
   /** As for `serve`. To test summaries, give `input` enough messages. */
   summarize?: Summarize;
@@ -63,12 +67,13 @@ export interface CrashTestOptions {
 }
 
 /**
- * Runs an agent twice without a crash, and then once for each point at which a host can die: before, inside the text of, and
- * after the function of each step, after its result is stored, during each wait, and before the end of the run. A new host with
- * a new agent from `create` continues. Sleeps are skipped. The agent needs a scripted model.
+ * Runs an agent twice without a crash, and then once for each point at which a host can die: before, inside the text
+ * of, and after the function of each step, after its result is stored, during each wait, and before the end of the run.
+ * A new host with a new agent from `create` continues. Sleeps are skipped. The agent needs a scripted model.
  *
- * Rejects with the first point after which the status, the result, the transcript or the effects differ. If the crash interrupts
- * a step with `repeat: false`, the run only has to end without repeating that step's effects. `points` is the number of crashes.
+ * Rejects with the first point after which the status, the result, the transcript or the effects differ. If the crash
+ * interrupts a step with `repeat: false`, the run only has to end without repeating that step's effects. `points` is
+ * the number of crashes.
  */
 export declare function crashTest(
   create: (effect: Effect) => Agent | Promise<Agent>,

@@ -24,8 +24,8 @@ export async function open(frame) {
   let scheduled;
   let requests = 0;
   const load = async () => {
-    const request = ++requests,
-      answers = await Promise.all([allowed("/v1/agents"), allowed(schedules.path)]);
+    const request = ++requests;
+    const answers = await Promise.all([allowed("/v1/agents"), allowed(schedules.path)]);
     if (request !== requests) return; // somebody has paused, resumed or filtered meanwhile
     [listed, scheduled] = answers;
     if (listed instanceof Problem && scheduled instanceof Problem) throw listed;
@@ -33,18 +33,22 @@ export async function open(frame) {
     frame.draw();
   };
   const schedules = new Schedules(frame.query, () => load().catch(frame.fail));
-  /** The button for one agent, or for all. @param {boolean} paused @param {string} [name] */
+  /**
+   * The button for one agent, or for all.
+   * @param {boolean} paused
+   * @param {string} [name]
+   */
   const toggle = (paused, name) => {
-    const verb = paused ? "Resume" : "Pause",
-      change = async () => {
-        if (name === undefined && !confirm(paused ? resumeAll : pauseAll)) return;
-        await post(
-          name === undefined ? "/v1/agents" : `/v1/agents/${encodeURIComponent(name)}`,
-          JSON.stringify({ paused: !paused }),
-          "PATCH",
-        );
-        await load();
-      };
+    const verb = paused ? "Resume" : "Pause";
+    const change = async () => {
+      if (name === undefined && !confirm(paused ? resumeAll : pauseAll)) return;
+      await post(
+        name === undefined ? "/v1/agents" : `/v1/agents/${encodeURIComponent(name)}`,
+        JSON.stringify({ paused: !paused }),
+        "PATCH",
+      );
+      await load();
+    };
     return !mayAnywhere("operate")
       ? nothing
       : html`<button aria-label=${name === undefined ? nothing : `${verb} ${name || "the runs without a name"}`}
@@ -70,10 +74,17 @@ const pauseAll =
 const resumeAll =
   "Resume all agents? Their waiting runs start, and schedules create runs again. An agent with a pause of its own stays paused.";
 
-/** Returns JSON, or the problem if the reader may not see it. @param {string} path */
+/**
+ * Returns JSON, or the problem if the reader may not see it.
+ * @param {string} path
+ */
 const allowed = (path) => get(path).catch((e) => (e instanceof Problem && e.status === 403 ? e : Promise.reject(e)));
 
-/** @param {Agent[]} agents @param {boolean} allPaused @param {(paused: boolean, name: string) => unknown} toggle */
+/**
+ * @param {Agent[]} agents
+ * @param {boolean} allPaused
+ * @param {(paused: boolean, name: string) => unknown} toggle
+ */
 function table(agents, allPaused, toggle) {
   if (agents.length === 0) return html`<p class="empty">No agent has open runs, a host or settings.</p>`;
   return html`<table aria-label="Agents">
@@ -95,10 +106,16 @@ function table(agents, allPaused, toggle) {
 
 const none = html`<span class="dim">–</span>`;
 
-/** @param {Agent} a @param {{wait?: string}} filter */
+/**
+ * @param {Agent} a
+ * @param {{wait?: string}} filter
+ */
 const runsOf = ({ agent }, filter) => `/ui/?${new URLSearchParams({ agent, ...filter })}`;
 
-/** The number of waiting runs for each reason. No filter selects the runs without a name, so those have no link. @param {Agent} a */
+/**
+ * The number of waiting runs for each reason. No filter selects the runs without a name, so those have no link.
+ * @param {Agent} a
+ */
 function waiting(a) {
   const reasons = Object.entries(a.waiting ?? {})
     .filter(([, n]) => n > 0)

@@ -30,10 +30,11 @@ const frame = {
       () =>
         requestAnimationFrame(() => {
           due = undefined;
-          const start = performance.now(),
-            focused = /** @type {HTMLElement | null} */ (document.activeElement);
+          const start = performance.now();
+          const focused = /** @type {HTMLElement | null} */ (document.activeElement);
           render(shell(), root);
-          if (focused !== document.activeElement) focused?.focus({ preventScroll: true }); // an element loses the focus when its list moves it
+          // An element loses the focus when its list moves it.
+          if (focused !== document.activeElement) focused?.focus({ preventScroll: true });
           page.drawn?.();
           rest = start + 3 * (performance.now() - start);
         }),
@@ -90,7 +91,11 @@ const shell = () => html`
   <main id="main" tabindex="-1">${page.error ? failure(page.error) : page.view ? page.view() : html`<h1 class="empty">Loading…</h1>`}</main>
   ${page.notice ? html`<p class="notice" role="alert">${page.notice}</p>` : nothing}`;
 
-/** @param {string} href @param {string} name @param {boolean} current */
+/**
+ * @param {string} href
+ * @param {string} name
+ * @param {boolean} current
+ */
 const link = (href, name, current) => html`<a href=${href} aria-current=${current ? "page" : nothing}>${name}</a>`;
 
 /** @param {unknown} error */

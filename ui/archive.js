@@ -6,8 +6,8 @@ import { ago, bytes, count, duration, number, roundDuration } from "./text/words
 /** @import { Archive } from "./types.d.ts" */
 
 /** The archive promises that the backup is at most this many ms behind, and that deleted runs leave it within a day. */
-const mostLag = 5000,
-  mostErasure = 86_400_000;
+const mostLag = 5000;
+const mostErasure = 86_400_000;
 
 /** What a problem means for an operator. */
 const problems = /** @type {{[code: string]: string}} */ ({

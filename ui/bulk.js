@@ -6,7 +6,10 @@ import { count, number } from "./text/words.js";
 
 /** @import { Frame, Run } from "./types.d.ts" */
 
-/** @typedef {Pick<Run, "runId" | "pendingInterrupts" | "startedAt" | "wait" | "callerRunId" | "deferOn" | "retryOf">} Listed */
+/**
+ * @typedef {Pick<Run, "runId" | "pendingInterrupts" | "startedAt" | "wait" | "callerRunId" | "deferOn" | "retryOf">}
+ *   Listed
+ */
 
 /**
  * @typedef {object} Action
@@ -16,8 +19,10 @@ import { count, number } from "./text/words.js";
  * @property {string} effect
  * @property {boolean} [leavesQuestions] unless the reader includes them
  * @property {string[]} statuses of the runs that it can change
- * @property {(runs: Listed[], query: URLSearchParams) => Listed[][]} rounds chooses among the runs. A round ends before the next begins
- * @property {(runId: string, questions: boolean) => Promise<boolean>} send reports whether it has changed the run. It can be repeated
+ * @property {(runs: Listed[], query: URLSearchParams) => Listed[][]} rounds chooses among the runs. A round ends before
+ *   the next begins
+ * @property {(runId: string, questions: boolean) => Promise<boolean>} send reports whether it has changed the run. It
+ *   can be repeated
  */
 
 /** A browser has six connections to a node, and the list needs two. */
@@ -25,7 +30,11 @@ const atOnce = 4;
 /** The dialog names this many refused runs. */
 const mostRefusals = 20;
 
-/** @param {string} runId @param {string} what @param {object} body */
+/**
+ * @param {string} runId
+ * @param {string} what
+ * @param {object} body
+ */
 async function request(runId, what, body) {
   const answer = await send(`${runPath(runId)}/${what}`, {
     method: "POST",
@@ -47,9 +56,10 @@ const actions = [
     effect:
       "Waiting runs end at once, and hosts are asked to end theirs. A cancel also reaches the children of a run. Deferred children still run, because they clean up.",
     rounds(runs) {
-      // The end of one run must start no work in another: it could free a thread or a place, or fail the call of its caller.
-      const chosen = runs.filter((r) => !r.deferOn),
-        ids = new Set(chosen.map((r) => r.runId));
+      // The end of one run must start no work in another: it could free a thread or a place, or fail the call of its
+      // caller.
+      const chosen = runs.filter((r) => !r.deferOn);
+      const ids = new Set(chosen.map((r) => r.runId));
       const roundOf = (/** @type {Listed} */ r) =>
         ids.has(r.callerRunId ?? "") ? 3 : !r.wait ? 2 : r.wait.for === "thread" ? 0 : 1;
       return [0, 1, 2, 3].map((round) => chosen.filter((r) => roundOf(r) === round));
@@ -83,11 +93,18 @@ const actions = [
   },
 ];
 
-/** The statuses of an action that a filter lets through. Only an open run waits. @param {Action} action @param {URLSearchParams} query */
+/**
+ * The statuses of an action that a filter lets through. Only an open run waits.
+ * @param {Action} action
+ * @param {URLSearchParams} query
+ */
 const statusesOf = (action, query) =>
   action.statuses.filter((s) => (query.get("status") ?? s) === s && (s === "running" || !query.has("wait")));
 
-/** One action for the runs that a filter selects now. Runs that come later do not change, because nobody has confirmed them. */
+/**
+ * One action for the runs that a filter selects now. Runs that come later do not change, because nobody has confirmed
+ * them.
+ */
 class Batch {
   /** @type {"counting" | "asking" | "working" | "over"} */
   phase = "counting";
@@ -99,17 +116,27 @@ class Batch {
   /** Whether the last request got no answer. */
   stalled = false;
   stopped = false;
-  /** How many questions of the filter the action leaves open, if that is known. @type {number | undefined} */
+  /**
+   * How many questions of the filter the action leaves open, if that is known.
+   * @type {number | undefined}
+   */
   questions = 0;
   withQuestions = false;
   /** @type {Listed[]} */
   #runs = [];
-  /** The runs that have asked those questions. @type {Listed[]} */
+  /**
+   * The runs that have asked those questions.
+   * @type {Listed[]}
+   */
   #askers = [];
   /** @type {Listed[][]} */
   #rounds = [];
 
-  /** @param {Action} action @param {URLSearchParams} query @param {() => void} changed */
+  /**
+   * @param {Action} action
+   * @param {URLSearchParams} query
+   * @param {() => void} changed
+   */
   constructor(action, query, changed) {
     this.action = action;
     this.query = query;
@@ -136,7 +163,10 @@ class Batch {
     this.changed();
   }
 
-  /** @param {string} status @returns {AsyncGenerator<Listed[]>} */
+  /**
+   * @param {string} status
+   * @returns {AsyncGenerator<Listed[]>}
+   */
   async *#pages(status) {
     /** @type {string | undefined} */
     let path = `/v1/runs?${new URLSearchParams({ ...Object.fromEntries(this.query), status, limit: "1000", consistency: "linearizable" })}`;
@@ -159,8 +189,8 @@ class Batch {
   /** It leaves out the children of the selected runs, because the cancel of a caller closes their questions. */
   async #countQuestions() {
     if (!this.action.leavesQuestions || this.query.has("wait")) return;
-    const askers = [],
-      selected = new Set(this.#runs.map((r) => r.runId));
+    const askers = [];
+    const selected = new Set(this.#runs.map((r) => r.runId));
     try {
       for await (const page of this.#pages("waiting"))
         askers.push(...page.filter((r) => r.pendingInterrupts && !r.deferOn && !selected.has(r.callerRunId ?? "")));
@@ -188,7 +218,10 @@ class Batch {
     this.changed();
   }
 
-  /** Repeats the request until the cluster has decided, or the reader stops. @param {string} runId */
+  /**
+   * Repeats the request until the cluster has decided, or the reader stops.
+   * @param {string} runId
+   */
   async #change(runId) {
     while (!this.stopped) {
       try {
@@ -215,7 +248,10 @@ export class Bulk {
     addEventListener("beforeunload", (e) => this.#batch?.phase === "working" && e.preventDefault());
   }
 
-  /** The buttons for the actions that a filter leaves. @param {() => URLSearchParams} filter returns the query of the list */
+  /**
+   * The buttons for the actions that a filter leaves.
+   * @param {() => URLSearchParams} filter returns the query of the list
+   */
   buttons(filter) {
     if (!isUpgraded() || !mayAnywhere("create")) return nothing;
     return actions
@@ -226,7 +262,10 @@ export class Bulk {
       );
   }
 
-  /** @param {Action} action @param {URLSearchParams} query */
+  /**
+   * @param {Action} action
+   * @param {URLSearchParams} query
+   */
   #begin(action, query) {
     const batch = (this.#batch = new Batch(action, query, this.frame.draw));
     batch.select().catch((e) => {
@@ -242,7 +281,10 @@ export class Bulk {
     this.frame.draw();
   }
 
-  /** The first call stops the work, so that the reader sees how far it came. The next one closes the dialog. @param {Event} e */
+  /**
+   * The first call stops the work, so that the reader sees how far it came. The next one closes the dialog.
+   * @param {Event} e
+   */
   #leave(e) {
     e.preventDefault();
     if (this.#batch?.phase === "working") this.#batch.stopped = true;
@@ -250,8 +292,8 @@ export class Bulk {
   }
 
   dialog() {
-    const batch = this.#batch,
-      leave = (/** @type {Event} */ e) => this.#leave(e);
+    const batch = this.#batch;
+    const leave = (/** @type {Event} */ e) => this.#leave(e);
     return html`<dialog class="bulk" aria-labelledby="bulk-title" data-phase=${batch?.phase ?? nothing} @cancel=${leave}>${
       !batch
         ? nothing

@@ -1,5 +1,6 @@
-// What went wrong in the failed runs of a list. A list has no errors, because it never waits for the archive. The packages
-// give all readers the same message for every exception, and only the steps of a run have the exception itself.
+// What went wrong in the failed runs of a list. A list has no errors, because it never waits for the archive. The
+// packages give all readers the same message for every exception, and only the steps of a run have the exception
+// itself.
 import { get, isOfArchive, isTemporary, runPath } from "./node/request.js";
 import { causeOf, headline, stepsOf } from "./run/steps.js";
 import { bare } from "./text/markup.js";
@@ -9,7 +10,10 @@ import { bare } from "./text/markup.js";
 /** The errors are read for this many runs of a list. */
 const most = 100;
 
-/** @param {Run} listed @returns {Promise<string>} */
+/**
+ * @param {Run} listed
+ * @returns {Promise<string>}
+ */
 async function readCause(listed) {
   try {
     const { error } = /** @type {Run} */ (await get(runPath(listed.runId)));
@@ -33,12 +37,18 @@ export class Causes {
     this.changed = changed;
   }
 
-  /** The error of a run in one line, or "". @param {Run} run */
+  /**
+   * The error of a run in one line, or "".
+   * @param {Run} run
+   */
   of({ runId }) {
     return this.#known.get(runId) ?? "";
   }
 
-  /** Reads the causes of the first failed runs, one after the other. @param {Run[]} runs */
+  /**
+   * Reads the causes of the first failed runs, one after the other.
+   * @param {Run[]} runs
+   */
   async read(runs) {
     this.#wanted = runs.filter((r) => r.status === "failed" || r.status === "lost").slice(0, most);
     if (this.#busy) return;

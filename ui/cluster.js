@@ -7,7 +7,10 @@ import { count, number, roundDuration } from "./text/words.js";
 
 /** @import { Archive, Frame } from "./types.d.ts" */
 
-/** @typedef {{id: string, http: string, role: string, voter: boolean, appliedIndex: number, lag: number, stateHash?: string, version?: string, holdsLevel?: boolean}} Node */
+/**
+ * @typedef {{id: string, http: string, role: string, voter: boolean, appliedIndex: number, lag: number, stateHash?:
+ *   string, version?: string, holdsLevel?: boolean}} Node
+ */
 /** @typedef {{ready: boolean, checks: {name: string, ok: boolean, detail?: string}[]}} Readiness */
 /** @typedef {{maxAgeMs: number | null, maxRuns: number | null}} Retention */
 
@@ -27,7 +30,8 @@ export async function open(frame) {
   const load = async () => {
     [cluster, readiness, retention, archived] = await Promise.all([
       get("/v1/cluster"),
-      get("/readyz").catch((e) => (e instanceof Problem && e.body?.checks ? e.body : null)), // a node that is not ready answers 503
+      // A node that is not ready answers 503.
+      get("/readyz").catch((e) => (e instanceof Problem && e.body?.checks ? e.body : null)),
       get("/v1/cluster/retention").catch(() => null),
       get("/v1/cluster/archive").catch(() => null),
     ]);
@@ -73,7 +77,7 @@ function node(n) {
 /** @param {Retention} r */
 function kept({ maxAgeMs, maxRuns }) {
   if (maxAgeMs === null && maxRuns === null) return "Ended runs are kept for ever.";
-  const age = maxAgeMs === null ? "" : ` for ${roundDuration(maxAgeMs)}`,
-    runs = maxRuns === null ? "" : `, at most ${number(maxRuns)} of them`;
+  const age = maxAgeMs === null ? "" : ` for ${roundDuration(maxAgeMs)}`;
+  const runs = maxRuns === null ? "" : `, at most ${number(maxRuns)} of them`;
   return `Ended runs are kept${age}${runs}.`;
 }

@@ -6,7 +6,9 @@ import { send } from "./node/request.js";
 
 /**
  * A link cannot send the key or ticket. So the page gets the text itself, and gives it to the browser as a file.
- * @param {Frame} frame @param {string} path answers Markdown @param {string} name of the file, without its extension
+ * @param {Frame} frame
+ * @param {string} path answers Markdown
+ * @param {string} name of the file, without its extension
  */
 export function downloadMarkdown(frame, path, name) {
   const download = async () => {

@@ -7,19 +7,27 @@ import { turnsOf } from "./branch.js";
 /** @import { Run } from "./types.d.ts" */
 
 export class FailedTurns {
-  /** The failed and lost runs among the shown messages, the newest first. A retry stands for the run that it continues. */
+  /**
+   * The failed and lost runs among the shown messages, the newest first. A retry stands for the run that it continues.
+   */
   runs;
   #turns;
 
-  /** @param {Branch} branch @param {Run[]} runs of the thread, the newest first */
+  /**
+   * @param {Branch} branch
+   * @param {Run[]} runs of the thread, the newest first
+   */
   constructor(branch, runs) {
     this.#turns = turnsOf(branch);
-    const shown = runs.filter((r) => this.#turns.has(r.runId)),
-      retried = new Set(shown.map((r) => r.retryOf));
+    const shown = runs.filter((r) => this.#turns.has(r.runId));
+    const retried = new Set(shown.map((r) => r.retryOf));
     this.runs = shown.filter((r) => (r.status === "failed" || r.status === "lost") && !retried.has(r.runId));
   }
 
-  /** @param {string} messageId "" is the end of the branch @param {Causes} causes */
+  /**
+   * @param {string} messageId "" is the end of the branch
+   * @param {Causes} causes
+   */
   above(messageId, causes) {
     return this.runs
       .filter((r) => this.#turns.get(r.runId)?.next === messageId)

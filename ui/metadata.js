@@ -8,18 +8,23 @@ import { bare } from "./text/markup.js";
 /** How many members are shown. */
 const most = 12;
 
-/** The title that somebody has given to a thread, or "". @param {Metadata | null | undefined} metadata */
+/**
+ * The title that somebody has given to a thread, or "".
+ * @param {Metadata | null | undefined} metadata
+ */
 export const titleIn = (metadata) => (typeof metadata?.title === "string" ? bare(metadata.title).trim() : "");
 
 /**
  * Shows the short values. Each one leads to a list with this filter.
- * @param {Metadata | null | undefined} metadata @param {string} list the address of the list @param {string} [except] a name that is shown elsewhere
+ * @param {Metadata | null | undefined} metadata
+ * @param {string} list the address of the list
+ * @param {string} [except] a name that is shown elsewhere
  */
 export function metadataChips(metadata, list, except) {
   const bytes = (/** @type {string} */ text) => new TextEncoder().encode(text).length;
   const members = Object.entries(metadata ?? {}).flatMap(([name, value]) => {
-    const text = typeof value === "string" ? value : JSON.stringify(value),
-      scalar = typeof value === "string" || !/^([[{]|null$)/.test(text);
+    const text = typeof value === "string" ? value : JSON.stringify(value);
+    const scalar = typeof value === "string" || !/^([[{]|null$)/.test(text);
     return scalar && name !== except && bytes(name) <= 128 && bytes(text) <= 256 ? [[name, text]] : [];
   });
   return members.length === 0

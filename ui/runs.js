@@ -43,24 +43,28 @@ export async function open(frame) {
   /** @type {string | undefined} the request for the next page */
   let next;
   let choices = 0;
-  const changed = new Set(),
-    causes = new Causes(frame.draw),
-    bulk = new Bulk(frame);
+  const changed = new Set();
+  const causes = new Causes(frame.draw);
+  const bulk = new Bulk(frame);
 
   const path = () =>
     `/v1/runs?${new URLSearchParams([...filters.forRequest(), ["summary", "true"], ["limit", String(most)]])}`;
-  /** Returns a page, or nothing if somebody has changed the filters meanwhile. @param {string} asked @returns {Promise<{runs: Run[], next?: string} | undefined>} */
+  /**
+   * Returns a page, or nothing if somebody has changed the filters meanwhile.
+   * @param {string} asked
+   * @returns {Promise<{runs: Run[], next?: string} | undefined>}
+   */
   const read = async (asked) => {
-    const choice = choices,
-      page = await get(asked);
+    const choice = choices;
+    const page = await get(asked);
     return choice === choices ? { runs: page.runs, next: withCursor(asked, page.nextCursor) } : undefined;
   };
   const load = async () => {
     const page = await read(path());
     if (!page) return;
     // Older runs that the reader has loaded stay.
-    const known = new Set(page.runs.map((r) => r.runId)),
-      oldest = page.runs.at(-1)?.startedAt ?? Infinity;
+    const known = new Set(page.runs.map((r) => r.runId));
+    const oldest = page.runs.at(-1)?.startedAt ?? Infinity;
     const older = page.next && runs ? runs.filter((r) => !known.has(r.runId) && r.startedAt <= oldest) : [];
     if (older.length === 0) next = page.next;
     runs = [...page.runs, ...older];
@@ -123,7 +127,8 @@ export async function open(frame) {
 
   const reload = soon(load, frame.fail);
   await followChanges(frame, ({ change, runId }) => {
-    if (change === "deleted" || change === "purged") runs = runs?.filter((r) => r.runId !== runId); // a reload keeps older pages
+    // A reload keeps older pages.
+    if (change === "deleted" || change === "purged") runs = runs?.filter((r) => r.runId !== runId);
     changed.add(runId);
     setTimeout(() => {
       changed.delete(runId);
@@ -139,11 +144,15 @@ export async function open(frame) {
   }, 5000);
 }
 
-/** @param {Run} r @param {boolean} changed @param {string} error */
+/**
+ * @param {Run} r
+ * @param {boolean} changed
+ * @param {string} error
+ */
 function row(r, changed, error) {
-  const quiet = Date.now() - r.updatedAt,
-    ms = lasted(r, Date.now()),
-    detail = waitDetail(r);
+  const quiet = Date.now() - r.updatedAt;
+  const ms = lasted(r, Date.now());
+  const detail = waitDetail(r);
   return html`<tr data-run-id=${r.runId} data-status=${r.status} data-changed=${String(changed)}>
     ${named(
       `/ui/runs/${encodeURIComponent(r.runId)}`,

@@ -8,10 +8,16 @@ import { agentLink } from "./waiting.js";
 
 /** One page of the schedules whose ids begin with a text. The address keeps that text. */
 export class Schedules {
-  /** The cursors of the pages after the first, up to the shown one. @type {string[]} */
+  /**
+   * The cursors of the pages after the first, up to the shown one.
+   * @type {string[]}
+   */
   #cursors = [];
 
-  /** @param {URLSearchParams} query @param {() => void} changed is called when `path` has changed */
+  /**
+   * @param {URLSearchParams} query
+   * @param {() => void} changed is called when `path` has changed
+   */
   constructor(query, changed) {
     this.prefix = query.get("prefix") ?? "";
     this.changed = changed;
@@ -36,10 +42,13 @@ export class Schedules {
     this.changed();
   }
 
-  /** @param {SchedulePage | undefined} page nothing if the reader may not see it @param {boolean} allPaused */
+  /**
+   * @param {SchedulePage | undefined} page nothing if the reader may not see it
+   * @param {boolean} allPaused
+   */
   draw(page, allPaused) {
-    const cursors = this.#cursors,
-      next = page?.nextCursor;
+    const cursors = this.#cursors;
+    const next = page?.nextCursor;
     return html`<div class="bar"><h2>Schedules</h2>
         <input aria-label="Schedule id begins with" placeholder="Schedule id begins with…" .value=${this.prefix}
           @input=${(/** @type {InputEvent} */ e) => this.#filter(/** @type {HTMLInputElement} */ (e.target).value)}></div>
@@ -61,7 +70,10 @@ export class Schedules {
   }
 }
 
-/** @param {Schedule} s @param {boolean} allPaused */
+/**
+ * @param {Schedule} s
+ * @param {boolean} allPaused
+ */
 const row = (s, allPaused) => html`<tr data-schedule-id=${s.scheduleId}>
   <td><span class="id">${s.scheduleId}</span>
     <span class="links">${agentLink(s)} ${s.lastRunId ? html`<a class="thread" href="/ui/runs/${encodeURIComponent(s.lastRunId)}">last run</a>` : nothing}</span></td>
@@ -76,7 +88,10 @@ const row = (s, allPaused) => html`<tr data-schedule-id=${s.scheduleId}>
     ${s.skipped ? html`<div class="warn">Has skipped its last ${s.skipped === 1 ? "time" : `${s.skipped} times`}</div>` : nothing}
     ${s.expiresAt ? html`<div class="warn">${s.expiresAt > Date.now() ? "Ends" : "Has ended"} with its key on ${dateAndTime(s.expiresAt)}</div>` : nothing}</td></tr>`;
 
-/** The times are in the reader's zone, which they name because the schedule can have another one. @param {Schedule} s */
+/**
+ * The times are in the reader's zone, which they name because the schedule can have another one.
+ * @param {Schedule} s
+ */
 function times({ next, expiresAt = Infinity }) {
   const timeStyle = next.some((time) => time % 60_000 !== 0) ? "medium" : "short";
   const [first, ...later] = next
@@ -88,5 +103,8 @@ function times({ next, expiresAt = Infinity }) {
 
 const zones = new Intl.DateTimeFormat("en-GB", { timeZoneName: "short" });
 
-/** The short name of the reader's zone, such as "CET". @param {number} time */
+/**
+ * The short name of the reader's zone, such as "CET".
+ * @param {number} time
+ */
 const zoneAt = (time) => zones.formatToParts(time).find(({ type }) => type === "timeZoneName")?.value;

@@ -21,8 +21,8 @@ export class EndKeeper {
       (e) => {
         const el = box();
         if (!el || (e.target === document ? document.scrollingElement : e.target) !== el) return;
-        const was = this.atEnd,
-          low = el.scrollHeight - el.scrollTop - el.clientHeight < near;
+        const was = this.atEnd;
+        const low = el.scrollHeight - el.scrollTop - el.clientHeight < near;
         this.atEnd = low || (was && el.scrollTop >= this.#top - 1); // a text that grows is no reason to leave the end
         this.#top = el.scrollTop;
         if (was !== this.atEnd) changed();

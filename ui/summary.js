@@ -8,7 +8,10 @@ import { tokensInWords } from "./tokens.js";
 
 /**
  * The first cell of a row: the title, and the id below it. Without a title, the id takes its place.
- * @param {string} href @param {string} id @param {{title?: string} | undefined} summary @param {Drawn} [beside] follows the id
+ * @param {string} href
+ * @param {string} id
+ * @param {{title?: string} | undefined} summary
+ * @param {Drawn} [beside] follows the id
  */
 export function named(href, id, summary, beside = nothing) {
   const title = bare(summary?.title ?? "").trim();
@@ -37,5 +40,9 @@ export const summaryCells = (s) => html`
       : none
   }</td>`;
 
-/** A large number with its name, for a list of the class "figures". @param {string} name @param {unknown} value */
+/**
+ * A large number with its name, for a list of the class "figures".
+ * @param {string} name
+ * @param {unknown} value
+ */
 export const figure = (name, value) => html`<div data-figure=${name}><dt>${name}</dt><dd>${value}</dd></div>`;

@@ -26,17 +26,17 @@ import { queue, status } from "./waiting.js";
 
 /** @import { Frame, Message, Question, Run, Summary, Thread } from "./types.d.ts" */
 
-const first = 60,
-  further = 200;
+const first = 60;
+const further = 200;
 
 const viewMark = html`<p class="turning" role="note" data-summarized>The model's view begins here. It gets a summary of the messages above.</p>`;
 
 /** @param {Frame} frame */
 export async function open(frame) {
-  const path = threadPath(frame.id),
-    head = frame.query.get("head");
-  const calls = new AskedCalls(frame.id),
-    causes = new Causes(frame.draw);
+  const path = threadPath(frame.id);
+  const head = frame.query.get("head");
+  const calls = new AskedCalls(frame.id);
+  const causes = new Causes(frame.draw);
   let most = first;
   const read = async () => {
     /** @type {Thread} */
@@ -54,9 +54,9 @@ export async function open(frame) {
     ({ thread, branch } = await read());
     frame.draw();
   };
-  const again = soon(load, frame.fail),
-    cards = new Cards(frame, again),
-    title = new Title(frame, load);
+  const again = soon(load, frame.fail);
+  const cards = new Cards(frame, again);
+  const title = new Title(frame, load);
   let { cursor } = thread;
   follow(
     () => `${path}/events?after=${encodeURIComponent(cursor)}`,
@@ -84,14 +84,15 @@ export async function open(frame) {
   frame.show(
     frame.id,
     () => {
-      const run = /** @type {Run} */ ({ ended: !thread.activeRun, tail: 0 }),
-        questions = questionsOf(thread.interrupts, frame.id, branch.messages);
-      const open = questions.filter((q) => !isAnswered(q)),
-        isCurrent = (/** @type {Question} */ q) => q.status === "pending" || q.runId === thread.runs[0]?.runId;
+      const run = /** @type {Run} */ ({ ended: !thread.activeRun, tail: 0 });
+      const questions = questionsOf(thread.interrupts, frame.id, branch.messages);
+      const open = questions.filter((q) => !isAnswered(q));
+      const isCurrent = (/** @type {Question} */ q) => q.status === "pending" || q.runId === thread.runs[0]?.runId;
       const pending = (/** @type {Run} */ r) => r.pendingInterrupts ?? open.filter((q) => q.runId === r.runId).length;
-      const known = summaries.want(thread.runs.map((r) => r.runId + r.status).join()); // they are read again when a run begins or ends
-      const { messages, messagesOmitted: omitted = 0, messageRunIds = [], missingRunId } = branch,
-        versions = new Versions(branch, known?.runs ?? thread.runs);
+      // They are read again when a run begins or ends.
+      const known = summaries.want(thread.runs.map((r) => r.runId + r.status).join());
+      const { messages, messagesOmitted: omitted = 0, messageRunIds = [], missingRunId } = branch;
+      const versions = new Versions(branch, known?.runs ?? thread.runs);
       const runIds = new Map(messageRunIds.map((runId, i) => [messages[i].id, runId]));
       const firstSeen = viewStart.want(
         messages.flatMap((m, i) => (isSummary(m) ? [m.id, messageRunIds[i]] : [])).join(),
@@ -100,7 +101,8 @@ export async function open(frame) {
       void causes.read(failed.runs);
       const above = (/** @type {Message} */ m) =>
         html`${failed.above(m.id, causes)}${versions.above(m.id)}${m.id === firstSeen ? viewMark : nothing}`;
-      const silent = messages.length === 0 && inTurnOrder(thread.runs).some((r) => r.ended); // until then, it can be a chat that has only begun
+      // Until then, it can be a chat that has only begun.
+      const silent = messages.length === 0 && inTurnOrder(thread.runs).some((r) => r.ended);
       return html`<section class="run" data-thread-id=${frame.id} ?data-silent=${silent}>
       <div class="bar">${title.draw(thread)}${thread.activeRun ? status(thread.activeRun) : nothing}<span class="space"></span>
         ${head ? nothing : downloadMarkdown(frame, `${path}/markdown`, frame.id)}${copyCurl(() => curl(path))}</div>
@@ -138,7 +140,10 @@ export async function open(frame) {
   );
 }
 
-/** Returns the summaries of a thread's newest runs. @param {string} threadId */
+/**
+ * Returns the summaries of a thread's newest runs.
+ * @param {string} threadId
+ */
 async function summariesOf(threadId) {
   /** @type {{runs: Run[], nextCursor?: string}} */
   const { runs, nextCursor } = await get(

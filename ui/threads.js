@@ -12,7 +12,10 @@ import { ago, number } from "./text/words.js";
 
 /** @import { Frame, Metadata, Run, Summary } from "./types.d.ts" */
 
-/** @typedef {{threadId: string, agent?: string, runs: number, activeRuns: string[], lastActivity: number, summary?: Summary, metadata?: Metadata}} Row */
+/**
+ * @typedef {{threadId: string, agent?: string, runs: number, activeRuns: string[], lastActivity: number, summary?:
+ *   Summary, metadata?: Metadata}} Row
+ */
 
 /** @param {Frame} frame */
 export async function open(frame) {
@@ -26,18 +29,21 @@ export async function open(frame) {
   let choices = 0;
   const path = () =>
     `/v1/threads?${new URLSearchParams([...filters.forRequest(), ["summary", "true"], ["limit", "100"]])}`;
-  /** @param {string} asked @param {Row[]} before */
+  /**
+   * @param {string} asked
+   * @param {Row[]} before
+   */
   const read = async (asked, before) => {
-    const choice = choices,
-      [page, labelled] = await Promise.all([get(asked), runsWithMetadata(filters.forRequest())]);
+    const choice = choices;
+    const [page, labelled] = await Promise.all([get(asked), runsWithMetadata(filters.forRequest())]);
     if (choice !== choices) return; // somebody has changed the filters
     runs = labelled;
     threads = [...before, ...page.threads];
     next = withCursor(asked, page.nextCursor);
     frame.draw();
   };
-  const load = () => read(path(), []),
-    older = () => read(next ?? "", threads ?? []);
+  const load = () => read(path(), []);
+  const older = () => read(next ?? "", threads ?? []);
   const filters = new Filters(query, { labels: {}, controlled: ["prefix"], hidesChildren: true, usual: "all" }, () => {
     choices++;
     threads = next = undefined;

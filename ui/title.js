@@ -10,7 +10,10 @@ export class Title {
   #editing = false;
   #focus = false;
 
-  /** @param {Frame} frame @param {() => Promise<void>} load reads the thread again */
+  /**
+   * @param {Frame} frame
+   * @param {() => Promise<void>} load reads the thread again
+   */
   constructor(frame, load) {
     this.frame = frame;
     this.load = load;
@@ -18,10 +21,10 @@ export class Title {
 
   /** @param {Thread} thread */
   draw({ threadId, metadata, runs }) {
-    const title = titleIn(metadata),
-      heading = title
-        ? html`<h1 class="worded" dir="auto">${title}</h1><span class="thread">${threadId}</span>`
-        : html`<h1>${threadId}</h1>`;
+    const title = titleIn(metadata);
+    const heading = title
+      ? html`<h1 class="worded" dir="auto">${title}</h1><span class="thread">${threadId}</span>`
+      : html`<h1>${threadId}</h1>`;
     if (!isUpgraded() || !may("create", { threadId }) || runs.length === 0) return heading;
     return html`${heading}${
       !this.#editing
@@ -44,7 +47,10 @@ export class Title {
     this.#focus = false;
   }
 
-  /** An empty title removes it. @param {SubmitEvent} e */
+  /**
+   * An empty title removes it.
+   * @param {SubmitEvent} e
+   */
   async #save(e) {
     e.preventDefault();
     const title = String(new FormData(/** @type {HTMLFormElement} */ (e.target)).get("title")).trim() || null;

@@ -3,7 +3,11 @@ import { number } from "./text/words.js";
 
 /** @import { Tokens } from "./types.d.ts" */
 
-/** Hosts write these numbers, so a member can have any type. @param {(Partial<Tokens> | undefined)[]} list @returns {Required<Tokens>} */
+/**
+ * Hosts write these numbers, so a member can have any type.
+ * @param {(Partial<Tokens> | undefined)[]} list
+ * @returns {Required<Tokens>}
+ */
 export function sumOf(list) {
   const sum = (/** @type {keyof Tokens} */ name) =>
     list.reduce((total, tokens) => total + (typeof tokens?.[name] === "number" ? tokens[name] : 0), 0);
@@ -14,7 +18,10 @@ export function sumOf(list) {
   };
 }
 
-/** "1,000 input (400 cached) and 20 output tokens", or "" if there are none. @param {(Partial<Tokens> | undefined)[]} list */
+/**
+ * "1,000 input (400 cached) and 20 output tokens", or "" if there are none.
+ * @param {(Partial<Tokens> | undefined)[]} list
+ */
 export function tokensInWords(list) {
   const { inputTokens: input, outputTokens: output, cachedInputTokens: cached } = sumOf(list);
   return input + output === 0

@@ -254,7 +254,9 @@ export interface Message {
   } | null;
 }
 
-/** What the label of a call says. With "approval" it waits for one. "unfinished" has no result, and no host works on it. */
+/**
+ * What the label of a call says. With "approval" it waits for one. "unfinished" has no result, and no host works on it.
+ */
 export type CallStatus = Call["status"] | "failed" | "approval" | "denied" | "running" | "unfinished";
 
 /** A tool call without its result. Its arguments are shortened. */

@@ -8,7 +8,10 @@ import { ago, count, counting, dateAndTime, pill } from "./text/words.js";
 
 /** @import { Queued, Run } from "./types.d.ts" */
 
-/** What a run can wait for, by the values of `wait.for`. @type {Record<string, string>} */
+/**
+ * What a run can wait for, by the values of `wait.for`.
+ * @type {Record<string, string>}
+ */
 export const waits = {
   host: "a host",
   thread: "its turn",
@@ -20,15 +23,21 @@ export const waits = {
   caller: "its caller",
 };
 
-/** Names what a run waits for, as in "waits for a message". @param {string} reason */
+/**
+ * Names what a run waits for, as in "waits for a message".
+ * @param {string} reason
+ */
 export const awaited = (reason) => (Object.hasOwn(waits, reason) ? waits[reason] : reason);
 
-/** Names alternatives, as in "failed or lost". @param {string[]} words */
+/**
+ * Names alternatives, as in "failed or lost".
+ * @param {string[]} words
+ */
 export const either = (words) => new Intl.ListFormat("en-GB", { type: "disjunction" }).format(words);
 
 /**
- * The status of a run. An open run without a host does not look like one that works, and a run whose questions are closed
- * does not look like one that waits.
+ * The status of a run. An open run without a host does not look like one that works, and a run whose questions are
+ * closed does not look like one that waits.
  * @param {Run} run
  */
 export function status({ status, ended, wait, skipped, takenBy, pendingInterrupts, stoppedBy }) {
@@ -41,7 +50,10 @@ export function status({ status, ended, wait, skipped, takenBy, pendingInterrupt
   return html`<span class="pill" data-wait=${wait.for}>waits for ${awaited(wait.for)}</span>`;
 }
 
-/** Says in a few words what exactly a run waits for. It is empty if the status says all. @param {Run} run */
+/**
+ * Says in a few words what exactly a run waits for. It is empty if the status says all.
+ * @param {Run} run
+ */
 export function waitDetail({ wait, limit, epoch, deferOn, lease, ended }) {
   if (!ended && lease?.state === "lapsed") return "its host is silent";
   if (wait?.for === "caller" && deferOn) return `runs if ${either(deferOn)}`;
@@ -50,16 +62,22 @@ export function waitDetail({ wait, limit, epoch, deferOn, lease, ended }) {
   return wait?.for === "limit" && limit ? `${limit.key}, at most ${limit.max}` : "";
 }
 
-/** The name of a run's agent. It leads to all runs with this name. @param {{agent?: string}} run */
+/**
+ * The name of a run's agent. It leads to all runs with this name.
+ * @param {{agent?: string}} run
+ */
 export const agentLink = ({ agent }) =>
   agent
     ? html`<a class="thread agent" href="/ui/?${new URLSearchParams({ agent })}" title="All runs of this agent">agent ${agent}</a>`
     : nothing;
 
-/** Says in a sentence why a run waits. @param {Run} run */
+/**
+ * Says in a sentence why a run waits.
+ * @param {Run} run
+ */
 export function whyItWaits({ wait, limit, agent, epoch }) {
-  const when = wait?.until ? `in ${counting(wait.until - Date.now())}, on ${dateAndTime(wait.until)}` : "",
-    latest = when && ` Continues at the latest ${when}.`;
+  const when = wait?.until ? `in ${counting(wait.until - Date.now())}, on ${dateAndTime(wait.until)}` : "";
+  const latest = when && ` Continues at the latest ${when}.`;
   switch (wait?.for) {
     case "thread":
       return "Waits until the older runs of its thread have ended.";
@@ -84,7 +102,10 @@ export function whyItWaits({ wait, limit, agent, epoch }) {
   }
 }
 
-/** How the queue treats a run. @param {Run} run */
+/**
+ * How the queue treats a run.
+ * @param {Run} run
+ */
 export const jobFacts = ({ scheduledAt, priority, keepWaiting, ended }) =>
   [
     scheduledAt && html`<p>Scheduled for <b>${dateAndTime(scheduledAt)}</b></p>`,
@@ -92,7 +113,10 @@ export const jobFacts = ({ scheduledAt, priority, keepWaiting, ended }) =>
     keepWaiting && !ended && html`<p title="It never ends as lost">Waits for hosts <b>without a window</b></p>`,
   ].filter(Boolean);
 
-/** The messages that wait for their turn, in the order in which they are answered. @param {Queued[]} queued */
+/**
+ * The messages that wait for their turn, in the order in which they are answered.
+ * @param {Queued[]} queued
+ */
 export const queue = (queued) =>
   queued.length === 0
     ? nothing

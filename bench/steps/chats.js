@@ -1,5 +1,5 @@
-// Chats of one host, each with a live reader. The text of a token is the time at which it was due. So a slow host cannot hide
-// its delay by writing less.
+// Chats of one host, each with a live reader. The text of a token is the time at which it was due. So a slow host
+// cannot hide its delay by writing less.
 import { now } from "./hosts/agent.js";
 import { cpuMs } from "./lab.js";
 import { quantile } from "./load.js";
@@ -16,7 +16,8 @@ export const limitMs = 250;
 
 /**
  * Returns the most chats that a host carries, in steps of 100.
- * @param {{ log: Runlog, host: ChildProcess }} system @param {number} seconds
+ * @param {{ log: Runlog, host: ChildProcess }} system
+ * @param {number} seconds
  */
 export async function mostChats(system, seconds) {
   /** @param {number} chats */
@@ -34,7 +35,9 @@ export async function mostChats(system, seconds) {
 
 /**
  * Returns the delays of the tokens, and the cores that the host uses.
- * @param {{ log: Runlog, host: ChildProcess }} system @param {number} chats @param {number} seconds
+ * @param {{ log: Runlog, host: ChildProcess }} system
+ * @param {number} chats
+ * @param {number} seconds
  */
 export async function measureChats({ log, host }, chats, seconds) {
   const first = now();

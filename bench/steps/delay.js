@@ -4,7 +4,11 @@ import { connect, createServer } from "node:net";
 import { freePort } from "./lab.js";
 /** @import { Socket } from "node:net" */
 
-/** Returns a port that leads to another one. @param {number} port @param {number} tripMs the time of a round trip */
+/**
+ * Returns a port that leads to another one.
+ * @param {number} port
+ * @param {number} tripMs the time of a round trip
+ */
 export async function delayed(port, tripMs) {
   const server = createServer({ noDelay: true }, (caller) => {
     const callee = connect({ host: "127.0.0.1", port, noDelay: true });
@@ -16,7 +20,12 @@ export async function delayed(port, tripMs) {
   return own;
 }
 
-/** Timers of the same length keep their order. @param {Socket} from @param {Socket} to @param {number} ms */
+/**
+ * Timers of the same length keep their order.
+ * @param {Socket} from
+ * @param {Socket} to
+ * @param {number} ms
+ */
 function forward(from, to, ms) {
   from.on("data", (data) => setTimeout(() => to.write(data), ms));
   from.on("close", () => setTimeout(() => to.end(), ms));

@@ -1,5 +1,6 @@
-// The costs that grow with a run or a thread: `node growth.js COMMIT BINARY PACKAGES [NAMES]`. The script growth starts it.
-// Each version has one node, a host and a client. What is compared takes turns, so that other load disturbs it equally.
+// The costs that grow with a run or a thread: `node growth.js COMMIT BINARY PACKAGES [NAMES]`. The script growth starts
+// it. Each version has one node, a host and a client. What is compared takes turns, so that other load disturbs it
+// equally.
 import { randomBytes } from "node:crypto";
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
@@ -10,7 +11,10 @@ import { measureSummaries } from "./summaries.js";
 
 /** @typedef {Awaited<ReturnType<typeof start>>} System */
 /** @typedef {import("../../js/index.js").Runlog} Runlog */
-/** One row of the table for each member, with a figure for each version. @typedef {Record<string, number[]>} Rows */
+/**
+ * One row of the table for each member, with a figure for each version.
+ * @typedef {Record<string, number[]>} Rows
+ */
 
 const [commit, earlierBinary, earlierRoot, only = "wakes,turns,children,thanks"] = process.argv.slice(2);
 const versions = [
@@ -18,11 +22,15 @@ const versions = [
   { binary: String(process.env.RUNLOG_BINARY), root: join(import.meta.dirname, "../..") },
 ];
 
-/** @param {Lab} lab @param {{ binary: string, root: string }} version @param {string} language of the host */
+/**
+ * @param {Lab} lab
+ * @param {{ binary: string, root: string }} version
+ * @param {string} language of the host
+ */
 async function start(lab, { binary, root }, language) {
-  const [raft, http] = [freePort(), freePort()].map((port) => `127.0.0.1:${port}`),
-    url = `http://${http}`,
-    js = join(root, "js/index.js");
+  const [raft, http] = [freePort(), freePort()].map((port) => `127.0.0.1:${port}`);
+  const url = `http://${http}`;
+  const js = join(root, "js/index.js");
   const serve = async () => {
     const started = lab.start(binary, [
       "serve",
@@ -51,7 +59,11 @@ async function start(lab, { binary, root }, language) {
   return { lab, serve, state: join(lab.dir, http, "state/db-1"), js, node, host, url, runlog, log: runlog(url) };
 }
 
-/** Returns the median of each measurement. @param {number} rounds @param {Array<() => Promise<number>>} measurements */
+/**
+ * Returns the median of each measurement.
+ * @param {number} rounds
+ * @param {Array<() => Promise<number>>} measurements
+ */
 async function inTurns(rounds, measurements) {
   const figures = measurements.map(() => /** @type {number[]} */ ([]));
   for (let round = 0; round < rounds; round++)
@@ -59,7 +71,10 @@ async function inTurns(rounds, measurements) {
   return figures.map((all) => quantile(all, 0.5));
 }
 
-/** Waits until a host after an epoch has released the long run, and returns its epoch. @param {Runlog} log */
+/**
+ * Waits until a host after an epoch has released the long run, and returns its epoch.
+ * @param {Runlog} log
+ */
 async function released(log, epoch = 0) {
   for (; ; await sleep(50)) {
     const run = await log.run("long");
@@ -68,7 +83,12 @@ async function released(log, epoch = 0) {
   }
 }
 
-/** A page asks, follows the answer, and reads the conversation. @param {Runlog} log @param {string} threadId @param {any} content */
+/**
+ * A page asks, follows the answer, and reads the conversation.
+ * @param {Runlog} log
+ * @param {string} threadId
+ * @param {any} content
+ */
 async function turn(log, threadId, content = randomBytes(100).toString("hex")) {
   const { runId } = await log.ask({ messages: [{ id: crypto.randomUUID(), role: "user", content }] }, { threadId });
   for await (const { event } of log.tail(runId)) if (event.type === "RUN_ERROR") throw new Error(JSON.stringify(event));
@@ -96,8 +116,8 @@ const measurements = {
   },
 
   async turns(systems) {
-    const lengths = [100, 1000],
-      around = 20;
+    const lengths = [100, 1000];
+    const around = 20;
     await Promise.all(
       systems.map(async ({ log }) => {
         for (const length of lengths) for (let n = 0; n < length - around; n++) await turn(log, `t${length}`);
@@ -149,13 +169,16 @@ const measurements = {
   },
 };
 
-/** Measures chats whose host asks for a prompt and streams 300 tokens, on a node that is never idle. @param {System} system */
+/**
+ * Measures chats whose host asks for a prompt and streams 300 tokens, on a node that is never idle.
+ * @param {System} system
+ */
 async function costsOfChats(system) {
-  const { lab, log, js, url } = system,
-    chats = 100,
-    turns = 10,
-    answers = chats * turns,
-    around = 20;
+  const { lab, log, js, url } = system;
+  const chats = 100;
+  const turns = 10;
+  const answers = chats * turns;
+  const around = 20;
   await lab.stop(system.host); // it would claim the run of whileBusy
   lab.startHost("chat.js", js, url);
   const talk = async (/** @type {string} */ threadId, /** @type {number} */ tokenMs) => {
@@ -205,7 +228,11 @@ async function costsOfChats(system) {
   return costs;
 }
 
-/** Does some work while another run gets a token every 150 ms. @param {string} url @param {() => Promise<unknown>} work */
+/**
+ * Does some work while another run gets a token every 150 ms.
+ * @param {string} url
+ * @param {() => Promise<unknown>} work
+ */
 async function whileBusy(url, work) {
   const events = `${url}/v1/runs/${crypto.randomUUID()}/events`;
   await request(events, { type: "RUN_STARTED" });
@@ -242,8 +269,8 @@ async function kilobytesOfThanks({ runlog, url }) {
 
 if (only === "summaries") {
   // an earlier commit has none, so this compares two lengths
-  const lab = new Lab(only),
-    rows = await measureSummaries(await start(lab, versions[1], "JavaScript"));
+  const lab = new Lab(only);
+  const rows = await measureSummaries(await start(lab, versions[1], "JavaScript"));
   console.log("| ms of CPU | turn 100 | turn 2,000 | ratio |\n|---|---|---|---|");
   for (const [title, [short, long]] of Object.entries(rows))
     console.log(`| ${title} | ${[short, long, long / short].map((figure) => figure.toFixed(1)).join(" | ")} |`);
@@ -257,8 +284,8 @@ if (!names.every((name) => name in measurements))
 console.log(`| | host | ${commit} | now | ratio |\n|---|---|---|---|---|`);
 for (const name of names) {
   for (const language of ["thanks", "chats"].includes(name) ? ["JavaScript"] : ["JavaScript", "Python"]) {
-    const lab = new Lab(name),
-      systems = await Promise.all(versions.map((version) => start(lab, version, language)));
+    const lab = new Lab(name);
+    const systems = await Promise.all(versions.map((version) => start(lab, version, language)));
     for (const [title, [before, now]] of Object.entries(await measurements[name](systems))) {
       console.log(
         `| ${title} | ${language} | ${[before, now, before / now].map((figure) => figure.toFixed(1)).join(" | ")} |`,

@@ -10,7 +10,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 /** @type {Set<ChildProcess>} */
 const running = new Set();
-/** Ends a process and its children. @param {ChildProcess} child */
+/**
+ * Ends a process and its children.
+ * @param {ChildProcess} child
+ */
 const kill = (child) => process.kill(-Number(child.pid), "SIGKILL");
 process.on("exit", () => running.forEach(kill));
 for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => process.exit(1));
@@ -31,7 +34,9 @@ export class Lab {
 
   /**
    * Starts a process. If it ends before close, the benchmark fails.
-   * @param {string} program @param {string[]} args @param {SpawnOptions} [options]
+   * @param {string} program
+   * @param {string[]} args
+   * @param {SpawnOptions} [options]
    */
   start(program, args, options) {
     const log = join(this.dir, "errors.log");
@@ -51,7 +56,9 @@ export class Lab {
 
   /**
    * Runs a program to its end, and returns its output. If it fails, so does the benchmark.
-   * @param {string} program @param {string[]} args @param {SpawnOptions} [options]
+   * @param {string} program
+   * @param {string[]} args
+   * @param {SpawnOptions} [options]
    */
   async run(program, args, options) {
     const child = this.start(program, args, { stdio: ["ignore", "pipe", "inherit"], ...options });
@@ -62,12 +69,19 @@ export class Lab {
     return output;
   }
 
-  /** Starts a JavaScript program of the directory hosts. @param {string} name @param {string[]} args */
+  /**
+   * Starts a JavaScript program of the directory hosts.
+   * @param {string} name
+   * @param {string[]} args
+   */
   startHost(name, ...args) {
     return this.start(process.execPath, [join(import.meta.dirname, "hosts", name), ...args]);
   }
 
-  /** Lets a process end in order. @param {ChildProcess} child */
+  /**
+   * Lets a process end in order.
+   * @param {ChildProcess} child
+   */
   async stop(child) {
     this.#stopped.add(child);
     child.kill();
@@ -84,7 +98,8 @@ export class Lab {
 
 /**
  * Repeats an attempt until the processes are ready for it.
- * @template T @param {() => Promise<T>} attempt
+ * @template T
+ * @param {() => Promise<T>} attempt
  */
 export async function whenReady(attempt) {
   const end = Date.now() + 120_000;
@@ -98,7 +113,11 @@ export async function whenReady(attempt) {
   }
 }
 
-/** Sends a GET, or a POST with a JSON body. @param {string} url @param {unknown} [body] */
+/**
+ * Sends a GET, or a POST with a JSON body.
+ * @param {string} url
+ * @param {unknown} [body]
+ */
 export async function request(url, body) {
   const post = { method: "POST", body: JSON.stringify(body), headers: { "content-type": "application/json" } };
   const response = await fetch(url, body === undefined ? {} : post);
@@ -108,7 +127,10 @@ export async function request(url, body) {
 
 const msPerTick = 10;
 
-/** Returns the processor time of processes and of their children. @param {Array<{pid?: number}>} processes */
+/**
+ * Returns the processor time of processes and of their children.
+ * @param {Array<{pid?: number}>} processes
+ */
 export function cpuMs(processes) {
   const wanted = new Set(processes.map(({ pid }) => pid));
   let ticks = 0;
@@ -127,7 +149,11 @@ export function cpuMs(processes) {
   return ticks * msPerTick;
 }
 
-/** Returns the ms of CPU that a process uses during some work. The ticks of `cpuMs` are too long for that. @param {{ pid?: number }} child @param {() => Promise<unknown>} work */
+/**
+ * Returns the ms of CPU that a process uses during some work. The ticks of `cpuMs` are too long for that.
+ * @param {{ pid?: number }} child
+ * @param {() => Promise<unknown>} work
+ */
 export async function cpuDuring({ pid }, work) {
   const read = () =>
     readdirSync(`/proc/${pid}/task`).reduce(

@@ -9,12 +9,16 @@ import { cpuMs } from "./lab.js";
  * @typedef {{ servers: ChildProcess[], host: ChildProcess, call: (job: Job) => Promise<Answer> }} System
  */
 
-/** @param {number[]} values @param {number} share */
+/**
+ * @param {number[]} values
+ * @param {number} share
+ */
 export const quantile = (values, share) => values.toSorted((a, b) => a - b)[Math.floor(share * values.length)];
 
 /**
  * Returns the steps per second, the median delays, and the processor time for each step.
- * @param {System} system @param {{ clients: number, steps: number, seconds: number }} load
+ * @param {System} system
+ * @param {{ clients: number, steps: number, seconds: number }} load
  */
 export async function measureRuns({ servers, host, call }, { clients, steps, seconds }) {
   const used = () => {

@@ -34,7 +34,10 @@ const { values: options } = parseArgs({
 const [rounds, seconds, chats] = [options.rounds, options.seconds, options.chats].map(Number);
 const [systems, loads] = [options.only.split(","), options.loads.split(",")];
 
-/** @param {System} system @returns {Promise<Figures>} */
+/**
+ * @param {System} system
+ * @returns {Promise<Figures>}
+ */
 async function measureSteps(system) {
   await measureRuns(system, { clients: 32, steps: 5, seconds: 2 * seconds }); // for the compilers and the caches
   /** @type {Figures} */

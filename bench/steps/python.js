@@ -41,7 +41,12 @@ const { values: options } = parseArgs({
 });
 const [systems, chosenJobs] = [options.only.split(","), options.jobs.split(",")];
 
-/** Measures each job in a process of its own. @param {Lab} lab @param {string} system @param {string[]} urls */
+/**
+ * Measures each job in a process of its own.
+ * @param {Lab} lab
+ * @param {string} system
+ * @param {string[]} urls
+ */
 async function measureJobs(lab, system, urls) {
   const program = join(import.meta.dirname, "hosts/python/measure.py");
   const env = { ...process.env, PYTHONPATH: resolve(options.source) };
@@ -69,7 +74,12 @@ const measurements = {
   replica: async (lab) => measureJobs(lab, "replica", [(await startReplicatedPostgres(lab)).url]),
 };
 
-/** @param {Rounds} rounds @param {string} job @param {string} system that of the peer @param {number} clients */
+/**
+ * @param {Rounds} rounds
+ * @param {string} job
+ * @param {string} system that of the peer
+ * @param {number} clients
+ */
 function row(rounds, job, system, clients) {
   const [ours, theirs] = ["runlog", system].map((name) => ({
     perSecond: valuesOf(rounds, name, `${job}${clients}.perSecond`),

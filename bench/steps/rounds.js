@@ -2,7 +2,10 @@
 import { Lab } from "./lab.js";
 
 /** @typedef {Record<string, number>} Figures */
-/** The figures of each system in each round. @typedef {Record<string, Figures[]>} Rounds */
+/**
+ * The figures of each system in each round.
+ * @typedef {Record<string, Figures[]>} Rounds
+ */
 /**
  * Starts the servers of a system, and measures it.
  * @typedef {(lab: Lab, round: number) => Promise<Figures>} Measurement
@@ -10,7 +13,9 @@ import { Lab } from "./lab.js";
 
 /**
  * Measures some systems once in each round, with new servers. Every second round has the opposite order.
- * @param {Record<string, Measurement>} measurements @param {string[]} systems @param {number} count
+ * @param {Record<string, Measurement>} measurements
+ * @param {string[]} systems
+ * @param {number} count
  */
 export async function measureRounds(measurements, systems, count) {
   /** @type {Rounds} */
@@ -28,11 +33,19 @@ export async function measureRounds(measurements, systems, count) {
   return rounds;
 }
 
-/** Returns a figure of all rounds that have it. @param {Rounds} rounds @param {string} system @param {string} figure */
+/**
+ * Returns a figure of all rounds that have it.
+ * @param {Rounds} rounds
+ * @param {string} system
+ * @param {string} figure
+ */
 export const valuesOf = (rounds, system, figure) =>
   (rounds[system] ?? []).map((figures) => figures[figure]).filter(Number.isFinite);
 
-/** It is NaN without values. @param {number[]} values */
+/**
+ * It is NaN without values.
+ * @param {number[]} values
+ */
 export function median(values) {
   const [sorted, middle] = [values.toSorted((a, b) => a - b), (values.length - 1) / 2];
   return (sorted[Math.floor(middle)] + sorted[Math.ceil(middle)]) / 2;

@@ -4,10 +4,17 @@ import { answerOf, chatResponse } from "../../js/ai-sdk.js";
 import { cpuDuring, request } from "./lab.js";
 
 const lengths = [100, 2000];
-/** So many turns lie between two summaries. So the mean includes one summary, and each size of the short conversation. */
+/**
+ * So many turns lie between two summaries. So the mean includes one summary, and each size of the short conversation.
+ */
 const rounds = 60;
 
-/** Adds finished turns without a host. @param {string} url @param {string} threadId @param {number} turns */
+/**
+ * Adds finished turns without a host.
+ * @param {string} url
+ * @param {string} threadId
+ * @param {number} turns
+ */
 async function fill(url, threadId, turns) {
   for (let n = 0; n < turns; n++) {
     const answer = await request(`${url}/v1/runs/${crypto.randomUUID()}/events`, [
@@ -19,7 +26,10 @@ async function fill(url, threadId, turns) {
   }
 }
 
-/** Returns the mean ms of CPU for each length. @param {Pick<import("./growth.js").System, "lab" | "node" | "url" | "log">} system */
+/**
+ * Returns the mean ms of CPU for each length.
+ * @param {Pick<import("./growth.js").System, "lab" | "node" | "url" | "log">} system
+ */
 export async function measureSummaries({ lab, node, url, log }) {
   const host = lab.startHost("summary.js", url);
   for (const turns of lengths) await fill(url, `chat-${turns}`, turns);
@@ -36,8 +46,8 @@ export async function measureSummaries({ lab, node, url, log }) {
         const ms = await cpuDuring(who, work);
         if (round >= 0) (rows[name] ??= lengths.map(() => 0))[i] += ms / rounds;
       };
-      const runId = crypto.randomUUID(),
-        message = { id: crypto.randomUUID(), role: "user", parts: [{ type: "text", text: "Go on." }] };
+      const runId = crypto.randomUUID();
+      const message = { id: crypto.randomUUID(), role: "user", parts: [{ type: "text", text: "Go on." }] };
       const turn = async () =>
         (await chatResponse(log, { id: `chat-${turns}`, message }, { agent: "summary", runId })).text();
       await count("the host", host, () => count("the node", node, () => count("chatResponse", process, turn)));

@@ -22,11 +22,20 @@ const ratios = /** @type {const} */ ([
   ["python", "js"],
 ]);
 
-/** @param {Rounds} rounds @param {number} chats */
+/**
+ * @param {Rounds} rounds
+ * @param {number} chats
+ */
 export function table(rounds, chats) {
-  /** @param {string} system @param {string} figure */
+  /**
+   * @param {string} system
+   * @param {string} figure
+   */
   const all = (system, figure) => valuesOf(rounds, system, figure);
-  /** @param {string} system @param {string} figure */
+  /**
+   * @param {string} system
+   * @param {string} figure
+   */
   const ranged = (system, figure) => short(median(all(system, figure))) + range(all(system, figure), short);
   /** @param {string} figure */
   const isMeasured = (figure) => Object.keys(columns).some((system) => all(system, figure).length);

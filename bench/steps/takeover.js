@@ -5,14 +5,20 @@ import { quantile } from "./load.js";
 
 export const finishedSteps = 1000;
 
-/** Returns the median time from the request for the run to its first new step. @param {string[]} urls */
+/**
+ * Returns the median time from the request for the run to its first new step.
+ * @param {string[]} urls
+ */
 export async function measureTakeover(urls) {
   const times = [];
   for (let host = 0; host < 4; host++) times.push(await timeToLastStep(urls));
   return quantile(times.slice(1), 0.5); // the first host has done the steps
 }
 
-/** Runs the agent until its last step has begun, and releases the run there. @param {string[]} urls */
+/**
+ * Runs the agent until its last step has begun, and releases the run there.
+ * @param {string[]} urls
+ */
 async function timeToLastStep(urls) {
   const log = runlog(urls);
   const asked = now();

@@ -11,11 +11,14 @@ import { quantile } from "./load.js";
 
 /** @typedef {import("../../js/index.js").Runlog} Runlog */
 
-const tripMs = Number(process.argv[2] ?? 200),
-  rounds = 7;
+const tripMs = Number(process.argv[2] ?? 200);
+const rounds = 7;
 if (!(tripMs >= 20 && tripMs <= 500)) throw new Error("a round trip must take 20 to 500 ms");
 
-/** Starts three nodes, and returns the URLs of the leader and of a follower. @param {Lab} lab */
+/**
+ * Starts three nodes, and returns the URLs of the leader and of a follower.
+ * @param {Lab} lab
+ */
 async function startCluster(lab) {
   const nodes = await Promise.all(
     ["n1", "n2", "n3"].map(async (id) => {
@@ -29,7 +32,8 @@ async function startCluster(lab) {
     }),
   );
   const members = nodes.map(({ id, advertised, http }) => `${id}=${advertised}@${http}`).join(",");
-  const timeouts = ["--heartbeat-timeout=5s", "--election-timeout=5s", "--commit-timeout=3s"]; // they grow with the delay
+  // They grow with the delay.
+  const timeouts = ["--heartbeat-timeout=5s", "--election-timeout=5s", "--commit-timeout=3s"];
   for (const { id, raft, advertised, http } of nodes) {
     const addresses = ["--raft", raft, "--advertise-raft", advertised, "--http", http];
     lab.start(String(process.env.RUNLOG_BINARY), [
@@ -52,7 +56,10 @@ async function startCluster(lab) {
   return [first, (first + 1) % nodes.length].map((i) => `http://${nodes[i].http}`);
 }
 
-/** @param {() => Promise<unknown>} work @param {() => number} end the moment at which the measured part of the work has ended */
+/**
+ * @param {() => Promise<unknown>} work
+ * @param {() => number} end the moment at which the measured part of the work has ended
+ */
 async function tripsOf(work, end = () => performance.now()) {
   const trips = [];
   await work(); // it opens the connections
@@ -65,7 +72,10 @@ async function tripsOf(work, end = () => performance.now()) {
   return quantile(trips, 0.5);
 }
 
-/** Starts a run, and returns its URL. @param {string} url */
+/**
+ * Starts a run, and returns its URL.
+ * @param {string} url
+ */
 async function startRun(url) {
   const run = `${url}/v1/runs/${crypto.randomUUID()}`;
   await request(`${run}/events`, { type: "RUN_STARTED" });
@@ -84,7 +94,10 @@ async function read(url) {
   return tripsOf(() => request(`${run}?consistency=linearizable`));
 }
 
-/** @param {string} _url @param {Runlog} log */
+/**
+ * @param {string} _url
+ * @param {Runlog} log
+ */
 async function step(_url, log) {
   let trips = NaN;
   const { done } = await log.record(async (run) => {
@@ -94,7 +107,11 @@ async function step(_url, log) {
   return trips;
 }
 
-/** The route and the host of docs/howto/your-app.md. @param {string} _url @param {Runlog} log */
+/**
+ * The route and the host of docs/howto/your-app.md.
+ * @param {string} _url
+ * @param {Runlog} log
+ */
 async function chat(_url, log) {
   const id = crypto.randomUUID();
   let calledAt = NaN;
@@ -140,8 +157,8 @@ const rows = [
   { title: "from a chat's route to its model", measure: chat, least: [3, 4] },
 ];
 
-const lab = new Lab("trips"),
-  urls = await startCluster(lab);
+const lab = new Lab("trips");
+const urls = await startCluster(lab);
 console.log("| | through the leader | minimum | through a follower | minimum |\n|---|---|---|---|---|");
 for (const { title, measure, least } of rows) {
   const cells = [];

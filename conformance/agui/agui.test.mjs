@@ -15,8 +15,8 @@ function repeatsAnId(messages) {
 
 const hasSnapshot = (events) => events.some(({ type }) => type === "MESSAGES_SNAPSHOT");
 
-// comparable sorts the messages after a snapshot. The client merges a snapshot into its own order, while a transcript has that
-// of the snapshot. joins.test.mjs checks that joined clients get this order.
+// comparable sorts the messages after a snapshot. The client merges a snapshot into its own order, while a transcript
+// has that of the snapshot. joins.test.mjs checks that joined clients get this order.
 function comparable({ messages, state }, events, hasOwnOrder = false) {
   const byDigest = (a, b) => digest(a).localeCompare(digest(b));
   return { messages: hasOwnOrder || hasSnapshot(events) ? messages.toSorted(byDigest) : messages, state };

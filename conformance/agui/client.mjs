@@ -21,7 +21,8 @@ function start({ verify = false, enforce = true, seed = { messages: [], state: {
   const agent = { ...structuredClone(seed), pendingInterrupts: [] };
   const input = { threadId: "t", runId: "r", state: agent.state, messages: [], tools: [], context: [] };
   const source = new Subject();
-  let stream = new CompatibilityBoundary().run(input, { run: () => source.asObservable() }); // every agent has this step
+  // Every agent has this step.
+  let stream = new CompatibilityBoundary().run(input, { run: () => source.asObservable() });
   if (enforce) stream = enforceEvents()(stream);
   stream = transformChunks()(stream);
   if (verify) stream = verifyEvents()(stream);

@@ -47,8 +47,8 @@ function plain(events) {
 }
 
 // Each agent has six runs. The first three agents have no habits.
-const generated = [],
-  changes = [...Array(18).fill((events) => events), ...Object.values(habits)];
+const generated = [];
+const changes = [...Array(18).fill((events) => events), ...Object.values(habits)];
 for (const [seed, change] of changes.entries()) {
   const events = change(plain(generateLegal(1000 + seed)));
   const { error } = await whole(events, { verify: true });
@@ -67,7 +67,8 @@ for (const run of unique(own())) {
 // removes.
 const runs = [];
 for (const run of unique(corpus())) {
-  const { rows } = await prefixes(run.events, { enforce: !run.name.includes("/") }); // up to the event at which it fails
+  // Up to the event at which it fails.
+  const { rows } = await prefixes(run.events, { enforce: !run.name.includes("/") });
   runs.push({ name: run.name, end: digest(JSON.parse(rows.at(-1)).messages) });
 }
 writeDigests(corpusDigests, runs);

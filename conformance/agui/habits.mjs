@@ -1,5 +1,5 @@
-// What real agents do and generateLegal does not. Each habit changes a run, so that the tests reach the same rules without
-// the recordings.
+// What real agents do and generateLegal does not. Each habit changes a run, so that the tests reach the same rules
+// without the recordings.
 
 const call = (toolCallId, start = { toolCallName: "f" }) => [
   { type: "TOOL_CALL_START", toolCallId, ...start },

@@ -117,8 +117,8 @@ async function past(thread) {
 }
 
 test("the AG-UI agent joins a live run behind a failed one, at every offset", async (t) => {
-  const held = await past("live"),
-    run = "live-3";
+  const held = await past("live");
+  const run = "live-3";
   await create("live", run, ask("live-u3", "three"));
   const events = [
     { type: "STEP_STARTED", stepName: "think" },
@@ -163,8 +163,8 @@ test("the AG-UI agent joins a live run behind a failed one, at every offset", as
 });
 
 test("the AG-UI agent drops what a new host withdraws, wherever it joined", async () => {
-  const run = "again-1",
-    withdrawn = { metadata: { "runlog.withdrawn": true } };
+  const run = "again-1";
+  const withdrawn = { metadata: { "runlog.withdrawn": true } };
   await create("again", run, ask("again-u", "one"));
   const events = [
     { type: "RAW", source: "runlog.record", event: { begin: "model#1" } },
@@ -342,8 +342,8 @@ test("an interrupt is answered once, and again when the answer is lost", async (
 
     const tabs = ["left", "right"].map((tab) => `${thread}-${tab}`);
     const answers = await Promise.all(tabs.map((run, n) => answer(run, n, { holder: run, leaseMs: 1500 })));
-    const won = answers.findIndex((a) => a.status === 201),
-      lost = answers[1 - won];
+    const won = answers.findIndex((a) => a.status === 201);
+    const lost = answers[1 - won];
     assert.deepEqual(answers.map((a) => a.status).sort(), [201, 409], JSON.stringify(answers));
     assert.equal(lost.body.code, "interrupt_not_pending");
     assert.equal(lost.body.byRunId, tabs[won]);

@@ -25,7 +25,7 @@ function firstRun({ name, events }) {
 const unattributed = (messages) => messages.map(({ subagentRunId, ...m }) => m);
 
 /**
- * survive lets clients join runs at several positions and read to the end.
+ * Lets clients join runs at several positions and read to the end.
  * @param {{name: string, events: object[]}[]} runs
  * @param {string[]} flags of the command beside this file
  */

@@ -15,7 +15,7 @@ const [url] = (await createInterface(node.stdout)[Symbol.asyncIterator]().next()
 const check = join(import.meta.dirname, "../../python/check");
 const python = execFileSync(check, ["newest", "sh", "-c", "command -v python"], { encoding: "utf8" }).trim();
 
-/** rejections returns the type and the wrong fields of each event that the SDKs reject. Both must agree. */
+/** Returns the type and the wrong fields of each event that the SDKs reject. Both must agree. */
 function rejections(events) {
   const describe = (fields) =>
     fields.flatMap((wrong, i) => (wrong.length > 0 ? `${events[i].type}: ${wrong.toSorted().join(" ")}` : []));
@@ -50,7 +50,7 @@ async function ended(runId) {
   return stored(runId);
 }
 
-/** open starts a stream, and returns a function that reads its events to the end. */
+/** Starts a stream, and returns a function that reads its events to the end. */
 async function open(method, path, body) {
   const response = await request(method, path, body, { Accept: "text/event-stream" });
   return async () =>
@@ -62,7 +62,7 @@ async function open(method, path, body) {
 
 const streamed = async (...args) => (await open(...args))();
 
-/** accepted requires that both SDKs accept all events, and that these include some types, names or codes. */
+/** Requires that both SDKs accept all events, and that these include some types, names or codes. */
 function accepted(events, ...kinds) {
   const present = new Set(events.flatMap(({ type, name, code }) => [type, name, code]));
   assert.deepEqual(
@@ -204,7 +204,7 @@ test("the events for clients that join or connect", async () => {
   );
 });
 
-/** startedInEachWay creates a run in each way in which a node writes RUN_STARTED. It returns their ids. */
+/** Creates a run in each way in which a node writes RUN_STARTED. It returns their ids. */
 async function startedInEachWay(name, input) {
   await create(name, { agent: name, input, keepWaiting: true });
   await claim(name);
@@ -241,8 +241,8 @@ test("a RUN_STARTED keeps an input without ids, and only clients that join get i
     ["chat", { messages }, "input.runId input.threadId"],
     ["job", { order: 7 }, "input.messages input.runId input.threadId"],
   ]) {
-    const runIds = await startedInEachWay(name, input),
-      started = await firstEvents(runIds);
+    const runIds = await startedInEachWay(name, input);
+    const started = await firstEvents(runIds);
     assert.deepEqual(started[0].input, input);
     assert.deepEqual(
       rejections(started),

@@ -8,7 +8,8 @@ import { startCluster, until } from "../../js/tests/stage.js";
 
 const { ThreadAgent } = await install(import.meta.dirname).load("ag-ui");
 
-let cluster, access;
+let cluster;
+let access;
 before(async () => {
   cluster = await startCluster({ secure: true, single: true });
   access = cluster.key("--tenant", "acme", "--may", "read,write,create");
@@ -17,7 +18,7 @@ after(() => cluster?.stop());
 
 const client = (access) => runlog(cluster.urls, { tenant: "acme", access, fetch: cluster.fetch });
 
-/** tab returns the agent of a page that has just loaded. `expires` gives the lifetime of its next ticket. */
+/** Returns the agent of a page that has just loaded. `expires` gives the lifetime of its next ticket. */
 const tab = (thread, expires = () => "1h") =>
   new ThreadAgent(
     client(() => cluster.ticket("--thread", `acme:${thread}`, "--may", "read,create", "--expires", expires())),
@@ -33,7 +34,7 @@ function ask(agent, content) {
   return agent.runAgent();
 }
 
-/** serve starts a host. Its answer to "slow" stops in the middle, until `proceed` is called. */
+/** Starts a host. Its answer to "slow" stops in the middle, until `proceed` is called. */
 function serve(t, prefix) {
   const host = client(access);
   let proceed;
@@ -69,7 +70,8 @@ test("a second tab joins the answer, and messages during an answer wait for thei
   const joined = second.connectAgent();
   await shows(second, "slow|re:");
   const message = said("again");
-  assert.deepEqual(await second.enqueue(message), await tab("talk").enqueue(message)); // a page that has reloaded sends it again
+  // A page that has reloaded sends it again.
+  assert.deepEqual(await second.enqueue(message), await tab("talk").enqueue(message));
   const third = tab("talk");
   const last = ask(third, "more");
   await until("the queue", async () => (await first.log.thread("talk")).queued.length === 2);
@@ -130,8 +132,8 @@ test("an edit replaces a turn with its question, also in a tab that has the old 
 });
 
 test("an edit with a new id replaces a message that was stopped before its first event", async (t) => {
-  const page = tab("early"),
-    connect = page.log.connect.bind(page.log);
+  const page = tab("early");
+  const connect = page.log.connect.bind(page.log);
   page.log.connect = (...request) => (page.abortRun(), connect(...request));
   await ask(page, "900");
   page.log.connect = connect;
@@ -234,8 +236,8 @@ test("a clone has its own conversation, and knows which turns its user has remov
   serve(t, "clone");
   const first = tab("clone");
   await ask(first, "one");
-  const { shownRunId } = first,
-    clone = first.clone();
+  const { shownRunId } = first;
+  const clone = first.clone();
   clone.setMessages([]);
   await ask(clone, "two");
   assert.deepEqual([shown(clone), shown(first), first.shownRunId], ["two|re:two", "one|re:one", shownRunId]);
@@ -243,8 +245,8 @@ test("a clone has its own conversation, and knows which turns its user has remov
 
 test("a clone can have another thread and ticket, and does not stop the original", async (t) => {
   const { proceed } = serve(t, "twin");
-  const first = tab("twin-1"),
-    answered = ask(first, "slow");
+  const first = tab("twin-1");
+  const answered = ask(first, "slow");
   await shows(first, "slow|re:");
   const clone = first.clone();
   clone.abortRun();
@@ -257,8 +259,8 @@ test("a clone can have another thread and ticket, and does not stop the original
 
 test("a stop before the request creates no run, and the agent can still connect", async (t) => {
   serve(t, "sudden");
-  const page = tab("sudden"),
-    stopped = ask(page, "no");
+  const page = tab("sudden");
+  const stopped = ask(page, "no");
   page.abortRun();
   await stopped;
   await ask(tab("sudden"), "yes");
@@ -292,10 +294,10 @@ for (const [host, agrees, items] of [
   ["without", false, ["milk", "tea", "rice"]],
 ]) {
   test(`a host ${host} the guide's line has the shared state ${items}`, async (t) => {
-    const thread = `state-${agrees}`,
-      log = client(access),
-      page = tab(thread),
-      reloaded = tab(thread);
+    const thread = `state-${agrees}`;
+    const log = client(access);
+    const page = tab(thread);
+    const reloaded = tab(thread);
     t.after(() => log.close());
     void log.serve(
       async (run) => {

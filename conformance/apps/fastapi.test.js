@@ -30,7 +30,11 @@ const rowsOf = (/** @type {string} */ chat) =>
     .all(chat)
     .map(({ text }) => text);
 
-/** begin returns the model's response when the page has its first word. @param {string} chat @param {string} text */
+/**
+ * Returns the model's response when the page has its first word.
+ * @param {string} chat
+ * @param {string} text
+ */
 async function begin(chat, text) {
   const { body } = await fetch(`${stage.url}/chats/${chat}`, {
     method: "POST",
@@ -48,7 +52,10 @@ async function begin(chat, text) {
   return model;
 }
 
-/** resume returns the answer as a page builds it. @param {string} chat */
+/**
+ * Returns the answer as a page builds it.
+ * @param {string} chat
+ */
 async function resume(chat, onHeartbeat = () => {}) {
   const { body } = await fetch(`${stage.url}/chats/${chat}/stream`, { headers });
   let text = "";
@@ -75,8 +82,8 @@ test("after a kill, the silent stream has a heartbeat, and a new answer replaces
 });
 
 test("a deploy lets the model finish", async () => {
-  const model = await begin("ana-2", "Faro"),
-    gone = kill(server, "SIGTERM");
+  const model = await begin("ana-2", "Faro");
+  const gone = kill(server, "SIGTERM");
   await until("the drain", () => server.output.includes("Waiting for application shutdown"));
   model.end(" the Sea View.");
   await gone;

@@ -6,7 +6,7 @@ import { dirname, join } from "node:path";
 const guide = readFileSync(join(import.meta.dirname, "../../docs/howto/your-app.md"), "utf8");
 
 /**
- * followGuide copies a plain app, and makes the changes of a section.
+ * Copies a plain app, and makes the changes of a section.
  * @param {string} heading
  * @param {string} app a folder beside this file
  * @param {string} dir
@@ -17,7 +17,7 @@ export function followGuide(heading, app, dir) {
 }
 
 /**
- * applySection makes the changes of a section in an app. The first line of each block names its file.
+ * Makes the changes of a section in an app. The first line of each block names its file.
  * @param {string} heading
  * @param {string} dir
  */
@@ -30,7 +30,10 @@ export function applySection(heading, dir) {
   }
 }
 
-/** @param {string} text @param {string} diff */
+/**
+ * @param {string} text
+ * @param {string} diff
+ */
 function patched(text, diff) {
   const [before, after] = ["+", "-"].map((sign) =>
     diff
@@ -50,6 +53,9 @@ export const schema =
     .map(([, column]) => `ALTER TABLE messages ADD ${column};`)
     .join("");
 
-/** commandWith returns the words of the first line that has this text, without npx. @param {string} text */
+/**
+ * Returns the words of the first line that has this text, without npx.
+ * @param {string} text
+ */
 export const commandWith = (text) =>
   (guide.split("\n").find((line) => line.includes(text)) ?? assert.fail(text)).replace("npx ", "").split(" ");

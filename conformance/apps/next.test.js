@@ -20,7 +20,8 @@ let server;
 before(async () => {
   followGuide("Next.js", "next", stage.dir);
   stage.db.exec(schema);
-  await stage.run(["cp", "-RP", join(import.meta.dirname, "node_modules"), "."]); // Turbopack follows no link out of a project
+  // Turbopack follows no link out of a project
+  await stage.run(["cp", "-RP", join(import.meta.dirname, "node_modules"), "."]);
   writeFileSync(join(stage.dir, "client.tgz"), await (await fetch(`${stage.node}/js/client.tgz`)).bytes());
   mkdirSync(join(stage.dir, "node_modules/@runlog/client"), { recursive: true });
   await stage.run(["tar", "xzf", "client.tgz", "--strip-components=1", "-C", "node_modules/@runlog/client"]);
@@ -32,7 +33,11 @@ after(async () => {
   await stage.stop();
 });
 
-/** ask logs a new user in, and sends a question. @param {string} city @param {() => void} [prepare] runs in the tab */
+/**
+ * Logs a new user in, and sends a question.
+ * @param {string} city
+ * @param {() => void} [prepare] runs in the tab
+ */
 async function ask(city, prepare) {
   const tab = await browser.newPage(small);
   tab.setDefaultTimeout(180_000);
@@ -44,14 +49,21 @@ async function ask(city, prepare) {
   return tab;
 }
 
-/** @param {() => unknown} read @param {unknown} wanted */
+/**
+ * @param {() => unknown} read
+ * @param {unknown} wanted
+ */
 const becomes = (read, wanted) =>
   until("a value", async () => isDeepStrictEqual(await read(), wanted)).catch(async () =>
     assert.deepEqual(await read(), wanted),
   );
 const idOf = (/** @type {Page} */ tab) => new URL(tab.url()).pathname.slice(1);
 
-/** @param {Page} tab @param {string} status @param {string[]} texts */
+/**
+ * @param {Page} tab
+ * @param {string} status
+ * @param {string[]} texts
+ */
 const shows = (tab, status, ...texts) =>
   becomes(
     async () => [
@@ -61,7 +73,11 @@ const shows = (tab, status, ...texts) =>
     [status, ...texts],
   );
 
-/** endsWith waits until the page and the table have these messages. @param {Page} tab @param {string[]} texts */
+/**
+ * Waits until the page and the table have these messages.
+ * @param {Page} tab
+ * @param {string[]} texts
+ */
 async function endsWith(tab, ...texts) {
   await shows(tab, "ready", ...texts);
   const rows = stage.db.prepare(
@@ -123,9 +139,9 @@ test("a tab that has lost its connection gets its whole reply, also after the ch
 });
 
 test("a deploy lets a tool finish, also after its user has left", async () => {
-  const tab = await ask("Faro"),
-    address = tab.url(),
-    search = await stage.call("/hotels/Faro");
+  const tab = await ask("Faro");
+  const address = tab.url();
+  const search = await stage.call("/hotels/Faro");
   await tab.goto("about:blank");
   const gone = kill(server, "SIGTERM");
   await fetch(`${stage.url}/nothing`); // the server has got the signal when it has rendered this
@@ -139,8 +155,8 @@ test("a deploy lets a tool finish, also after its user has left", async () => {
 });
 
 test("only the owner can ask, resume and stop, and a stop keeps the text", async () => {
-  const tab = await ask("Braga"),
-    id = idOf(tab);
+  const tab = await ask("Braga");
+  const id = idOf(tab);
   (await stage.call("/hotels/Braga")).end("Garden House");
   (await stage.call("/model/Braga")).write("Take");
   assert.equal((await fetch(`${stage.url}/api/chat`, { method: "POST", body: JSON.stringify({ id }) })).status, 403);

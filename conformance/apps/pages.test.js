@@ -1,4 +1,5 @@
-// Each frontend library plays the same moves twice: alone, and with runlog as its guide says. The model must get the same requests.
+// Each frontend library plays the same moves twice: alone, and with runlog as its guide says. The model must get the
+// same requests.
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -20,8 +21,8 @@ import { withTanStack } from "./pages/tanstack.js";
 
 /** @typedef {{ moves: Move[], old?: OldMessage[] }} Story */
 
-const first = Number(process.env.FIRST ?? seedOffset + 1),
-  plays = Number(process.env.PLAYS ?? 2);
+const first = Number(process.env.FIRST ?? seedOffset + 1);
+const plays = Number(process.env.PLAYS ?? 2);
 /** @type {OldMessage[]} */
 const oldChat = [
   { id: "greeting", role: "assistant", content: "Welcome" },
@@ -52,23 +53,26 @@ const frontends = {
   "AG-UI": withAgUi(shipped),
 };
 
-const cluster = await startCluster({ single: true }),
-  {
-    dir,
-    urls: [node],
-  } = cluster,
-  db = openSQLite();
+const cluster = await startCluster({ single: true });
+const {
+  dir,
+  urls: [node],
+} = cluster;
+const db = openSQLite();
 after(() => Promise.all([cluster.stop(), db.stop()]));
 for (const option of ["fromTable", "fromPage"]) followGuide("Next.js", "next", join(dir, option));
 applySection("assistant-ui", join(dir, "fromPage"));
 console.error = () => {}; // hosts and libraries report each failure of the model
 
-/** play returns the stages after a story, with runlog and alone. @type {(start: Start, story: Story) => Promise<Stage[]>} */
+/**
+ * Returns the stages after a story, with runlog and alone.
+ * @type {(start: Start, story: Story) => Promise<Stage[]>}
+ */
 const play = (start, { moves, old }) =>
   Promise.all(
     [runlog(node), undefined].map(async (log) => {
-      const stage = { id: crypto.randomUUID(), model: new Model(), posted: [], log, node, db, dir },
-        app = await start(stage);
+      const stage = { id: crypto.randomUUID(), model: new Model(), posted: [], log, node, db, dir };
+      const app = await start(stage);
       try {
         await new User(stage, app, await (old ? app.openOld(old) : app.open([]))).play([...moves, { action: "send" }]);
         return stage;
@@ -78,13 +82,20 @@ const play = (start, { moves, old }) =>
     }),
   );
 
-/** requestsOf returns what the model gets, with runlog and alone. @type {(start: Start, story: Story) => Promise<string[][][]>} */
+/**
+ * Returns what the model gets, with runlog and alone.
+ * @type {(start: Start, story: Story) => Promise<string[][][]>}
+ */
 const requestsOf = async (start, story) => (await play(start, story)).map(({ model }) => model.requests);
 
-/** inputsOf returns the `run.input` of each run, oldest first. @param {string} threadId @returns {Promise<any[]>} */
+/**
+ * Returns the `run.input` of each run, oldest first.
+ * @param {string} threadId
+ * @returns {Promise<any[]>}
+ */
 async function inputsOf(threadId) {
-  const log = runlog(node),
-    { runs } = await log.thread(threadId);
+  const log = runlog(node);
+  const { runs } = await log.thread(threadId);
   return Promise.all(
     runs.toReversed().map(async ({ runId }) => (await Array.fromAsync(log.tail(runId)))[0].event.input),
   );
@@ -99,8 +110,8 @@ for (const [name, start] of Object.entries(frontends)) {
     for (const [title, { moves: drawn, old }] of Object.entries(stories)) {
       it(`gives the model the same requests with ${title}`, async () => {
         const moves = drawn.filter(({ action }) => !intended.some(({ notDrawn }) => notDrawn?.includes(action)));
-        const [logged, alone] = await requestsOf(start, { moves, old }),
-          story = moves.map((move) => Object.values(move).join("/")).join(", ");
+        const [logged, alone] = await requestsOf(start, { moves, old });
+        const story = moves.map((move) => Object.values(move).join("/")).join(", ");
         for (const [i, request] of alone.entries()) {
           const [got, wanted] = [logged[i] ?? [], request].map(compared);
           assert.deepEqual(got, wanted, `request ${i + 1} of ${story}\nwith runlog: ${got}\nalone: ${wanted}`);
@@ -110,8 +121,8 @@ for (const [name, start] of Object.entries(frontends)) {
     }
 
     it("gives the host the results of its tools, and each field of a request that the table does not name", async () => {
-      const [logged, alone] = await play(start, { moves: withFrontendTools }),
-        inputs = await inputsOf(logged.id);
+      const [logged, alone] = await play(start, { moves: withFrontendTools });
+      const inputs = await inputsOf(logged.id);
       assert.deepEqual(logged.model.requests, alone.model.requests);
       assert.equal(inputs.length, alone.posted.length);
       const skipped = ["id", "threadId", "messages", ...intended.flatMap(({ fields = [] }) => fields)];
@@ -146,14 +157,14 @@ for (const [file, start] of Object.entries({
 }
 
 it("the reference names the differences", () => {
-  const file = join(import.meta.dirname, "../../docs/reference/adapters.md"),
-    text = readFileSync(file, "utf8");
+  const file = join(import.meta.dirname, "../../docs/reference/adapters.md");
+  const text = readFileSync(file, "utf8");
   const rows = differences.map(
     ({ when, result, only = ["all"] }) =>
       `| ${when} | ${result} | ${only.join(", ").replace(/useChat with (\w+)/g, "`$1`")} |\n`,
   );
-  const table = `<!-- differences -->\n| situation | with runlog | frontends |\n|---|---|---|\n${rows.join("")}`,
-    found = /<!-- differences -->\n(\|.*\n)*/;
+  const table = `<!-- differences -->\n| situation | with runlog | frontends |\n|---|---|---|\n${rows.join("")}`;
+  const found = /<!-- differences -->\n(\|.*\n)*/;
   if (process.env.UPDATE_DOCS) writeFileSync(file, text.replace(found, table));
   else assert.equal(text.match(found)?.[0], table, "run this test with UPDATE_DOCS=1");
 });

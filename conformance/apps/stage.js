@@ -11,9 +11,9 @@ import { freePorts, kill, startCluster, until } from "../../js/tests/stage.js";
 
 /** @param {Record<string, string>} settings the environment of the app */
 export async function startStage(settings) {
-  const cluster = await startCluster({ single: true }),
-    dir = join(cluster.dir, "app"),
-    port = await freePorts();
+  const cluster = await startCluster({ single: true });
+  const dir = join(cluster.dir, "app");
+  const port = await freePorts();
   mkdirSync(dir);
   const db = new DatabaseSync(join(dir, "chat.db"));
   db.exec("PRAGMA busy_timeout = 10000");
@@ -41,15 +41,21 @@ export async function startStage(settings) {
     url,
     callsOf,
     node: cluster.urls[0],
-    /** call waits for a call of a service, and returns its open response. @param {string} path */
+    /**
+     * Waits for a call of a service, and returns its open response.
+     * @param {string} path
+     */
     call: (path, number = 1) => until(`call ${number} of ${path}`, () => callsOf(path)[number - 1]),
     /** @param {string[]} command */
     async run(command) {
-      const child = start(command),
-        [code] = await once(child, "close");
+      const child = start(command);
+      const [code] = await once(child, "close");
       assert.equal(code, 0, child.output);
     },
-    /** serve returns when a server answers. @param {string[]} command */
+    /**
+     * Returns when a server answers.
+     * @param {string[]} command
+     */
     async serve(command) {
       const child = start([...command, "--port", String(port)]);
       await until(

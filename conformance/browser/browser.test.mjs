@@ -9,7 +9,10 @@ import { insecure, launchOptions, small } from "./chromium.mjs";
 
 const words = 40;
 const whole = [...Array(words).keys()].map((n) => n + " ").join("");
-let cluster, front, agent, browser;
+let cluster;
+let front;
+let agent;
+let browser;
 
 before(async () => {
   const urls = [];
@@ -47,8 +50,8 @@ async function same(tabs, want) {
       async () => (await lines(tab)).length === want.length && (await lines(tab)).at(-1).length >= want.at(-1).length,
     );
     for (const [i, line] of (await lines(tab)).entries()) {
-      const got = line.split(" "),
-        wanted = want[i].split(" ");
+      const got = line.split(" ");
+      const wanted = want[i].split(" ");
       counts.missed += wanted.filter((w) => !got.includes(w)).length;
       counts.doubled += got.length - new Set(got).size;
       assert.equal(line, want[i]);
@@ -93,8 +96,8 @@ test("stop ends the answer in every tab", async () => {
 });
 
 test("a retry removes the half answer of the failed run", async () => {
-  const log = runlog(cluster.urls),
-    tab = await open("retry");
+  const log = runlog(cluster.urls);
+  const tab = await open("retry");
   await tab.waitForSelector("#say button:enabled");
   const { runId } = await log.ask(
     { messages: [{ id: "q", role: "user", content: "hello" }] },
@@ -126,7 +129,8 @@ test("a finished run stops an EventSource", async (t) => {
         let n = 0;
         const source = new EventSource(path);
         source.onmessage = () => n++;
-        source.onerror = () => source.readyState === EventSource.CLOSED && done(n); // a closed source never connects again
+        // A closed source never connects again.
+        source.onerror = () => source.readyState === EventSource.CLOSED && done(n);
       }),
     path,
   );

@@ -48,7 +48,8 @@ export async function startFront(urls) {
 }
 
 // startAgent claims runs. It answers each run with the words "0 ", "1 " and so on. After half of
-// the words it waits, until `proceed` is called or the run is cancelled. Each batch names its number, so a retry is safe.
+// the words it waits, until `proceed` is called or the run is cancelled. Each batch names its number, so a retry is
+// safe.
 export function startAgent(urls, words) {
   const stopped = new AbortController();
   const say = async (path, init) =>
@@ -63,11 +64,11 @@ export function startAgent(urls, words) {
     });
   let permits = 0;
   const answer = async ({ runId: run, epoch }) => {
-    const id = "answer-" + run,
-      path = "/v1/runs/" + encodeURIComponent(run),
-      permitted = permits;
-    let seq = 0,
-      cancelled = false;
+    const id = "answer-" + run;
+    const path = "/v1/runs/" + encodeURIComponent(run);
+    const permitted = permits;
+    let seq = 0;
+    let cancelled = false;
     const append = (...events) =>
       say(path + "/events", {
         method: "POST",

@@ -23,7 +23,10 @@ const costly = ["WebUIOmniboxPopup", "WebUIOmniboxAimPopup", "WebUIOmniboxFullPo
 /** Chromium finds this name at 127.0.0.1. Its pages are no secure context, as on a phone in the local network. */
 export const insecureHost = "phone.test";
 
-/** insecure returns the address at which Chromium reaches a local server as `insecureHost`. @param {string} url */
+/**
+ * Returns the address at which Chromium reaches a local server as `insecureHost`.
+ * @param {string} url
+ */
 export const insecure = (url) => url.replace("//127.0.0.1", `//${insecureHost}`);
 
 /** The options of `chromium.launch`. The browser can reach only this machine. */

@@ -9,9 +9,11 @@ import { freePorts, startCluster, until } from "../../js/tests/stage.js";
 import { insecure, insecureHost, launchOptions, setHidden, small } from "./chromium.mjs";
 import { newPace } from "./pace.mjs";
 
-let cluster, secure, browser;
-const servers = new Set(),
-  installed = new Set();
+let cluster;
+let secure;
+let browser;
+const servers = new Set();
+const installed = new Set();
 const groups = new Set(); // of the examples. They must also end if the tests are interrupted
 process.once("exit", () => groups.forEach((group) => exists(-group) && process.kill(-group, "SIGKILL")));
 const folderOf = (example) => resolve(import.meta.dirname, "../../examples", example);
@@ -106,8 +108,9 @@ async function send(tab, text) {
   await button(tab, "Send").click();
 }
 
-// shortTickets gives each page that the tab loads a ticket that expires soon. The page gets the next one from the server,
-// so it continues even if the first one has expired before its first use. `renewed` collects the tabs that ask for it.
+// shortTickets gives each page that the tab loads a ticket that expires soon. The page gets the next one from the
+// server, so it continues even if the first one has expired before its first use. `renewed` collects the tabs that ask
+// for it.
 async function shortTickets(tab, thread, renewed) {
   let loaded = false;
   tab.on("request", (request) => {
@@ -189,8 +192,8 @@ function scenes(example) {
     });
 
     test("a reload before the message reaches the cluster, and an approval", async () => {
-      let reloaded = false,
-        held = false;
+      let reloaded = false;
+      let held = false;
       const hold = (tab) => tab.route("**/v1/runs", (route) => (reloaded ? route.continue() : (held = true)));
       const first = await open(server, "pizza", hold);
       await send(first, "A pizza, please");
@@ -296,7 +299,8 @@ function scenes(example) {
       const renewed = new Set();
       const prepare = async (tab) => {
         await shortTickets(tab, `${example}:talk`, renewed);
-        await tab.routeWebSocket(/./, () => {}); // or Vite reloads the page after its restart, possibly while the test types
+        // Or Vite reloads the page after its restart, possibly while the test types.
+        await tab.routeWebSocket(/./, () => {});
       };
       const first = await open(server, "talk", prepare);
       server.hold();

@@ -50,10 +50,10 @@ const server = createServer((request, response) => {
 });
 await once(server.listen(0, "127.0.0.1"), "listening");
 const origin = insecure(`http://127.0.0.1:${server.address().port}`);
-const cluster = await startCluster({ single: true, flags: ["--origins", origin] }),
-  log = runlog(cluster.urls);
-const blocks = blocksOf("docs/howto/ai-sdk.md", cluster.urls),
-  { dir } = install(import.meta.dirname);
+const cluster = await startCluster({ single: true, flags: ["--origins", origin] });
+const log = runlog(cluster.urls);
+const blocks = blocksOf("docs/howto/ai-sdk.md", cluster.urls);
+const { dir } = install(import.meta.dirname);
 writeFileSync(join(dir, "transport.js"), blocks.find(({ code }) => code.startsWith("// transport.js")).code);
 for (const [name, framework] of Object.entries(frameworks)) {
   writeFileSync(join(dir, "component.js"), framework.compile(blocks.find(({ language }) => language === name).code));
@@ -75,8 +75,8 @@ function compileRunes({ path }) {
 }
 
 /** The requests of the model that no test has taken yet, and the orders that were refunded. */
-const requests = [],
-  refunds = [];
+const requests = [];
+const refunds = [];
 const model = {
   specificationVersion: "v3",
   provider: "test",
@@ -124,9 +124,9 @@ function modelRequest(prompt, out) {
 
 const nextRequest = () => until("a request of the model", () => requests.shift());
 
-const browser = await chromium.launch(launchOptions),
-  session = await browser.newContext(small),
-  errors = [];
+const browser = await chromium.launch(launchOptions);
+const session = await browser.newContext(small);
+const errors = [];
 session.setDefaultTimeout(120_000);
 session.on("weberror", (thrown) => errors.push(String(thrown.error())));
 session.on(
@@ -147,7 +147,7 @@ after(async () => {
 
 const press = (tab, name) => tab.getByRole("button", { name }).click();
 
-/** shows waits until a tab has these messages, without the texts of their buttons. */
+/** Waits until a tab has these messages, without the texts of their buttons. */
 async function shows(tab, ...wanted) {
   const lines = () =>
     tab
@@ -165,7 +165,7 @@ async function send(tab, text) {
   await tab.getByRole("textbox").press("Enter");
 }
 
-/** say sends a message, and returns the request that the model gets. */
+/** Sends a message, and returns the request that the model gets. */
 async function say(tab, text) {
   await send(tab, text);
   return nextRequest();
@@ -181,8 +181,8 @@ for (const name of Object.keys(frameworks)) {
     }
 
     test("a reload and a second tab resume the reply, and then show the history", async () => {
-      const first = await open("reload"),
-        request = await say(first, "Hello");
+      const first = await open("reload");
+      const request = await say(first, "Hello");
       request.begin("Good");
       await shows(first, "Hello", "Good");
       await first.reload();
@@ -201,9 +201,9 @@ for (const name of Object.keys(frameworks)) {
     });
 
     test("a message during a reply waits behind it, and the reply goes on in each tab", async () => {
-      const first = await open("queue"),
-        second = await open("queue"),
-        request = await say(first, "Count");
+      const first = await open("queue");
+      const second = await open("queue");
+      const request = await say(first, "Count");
       const allShow = (...wanted) => Promise.all([first, second].map((tab) => shows(tab, ...wanted)));
       request.begin("1");
       await allShow("Count", "1");
@@ -230,8 +230,8 @@ for (const name of Object.keys(frameworks)) {
     });
 
     test("a public error is shown, also after a reload, until the next message", async () => {
-      const tab = await open("error"),
-        alert = tab.getByRole("alert");
+      const tab = await open("error");
+      const alert = tab.getByRole("alert");
       await send(tab, "A novel");
       assert.equal(await alert.textContent(), "This chat is too long.");
       await tab.reload();
@@ -263,9 +263,9 @@ for (const name of Object.keys(frameworks)) {
     });
 
     test("a reply goes on while the user is in another chat, and Stop cancels it", async () => {
-      const tab = await open("left"),
-        threadId = `${name}-left`,
-        request = await say(tab, "Report");
+      const tab = await open("left");
+      const threadId = `${name}-left`;
+      const request = await say(tab, "Report");
       request.begin("Part 1");
       await shows(tab, "Report", "Part 1");
       await tab.evaluate((id) => window.show(id), `${name}-other`);

@@ -19,9 +19,9 @@ test("the chat of the manual has a queue and an approval", async (t) => {
   t.after(() => cluster.stop());
   const browser = await chromium.launch(launchOptions);
   t.after(() => browser.close());
-  const context = await browser.newContext(small),
-    page = await context.newPage(),
-    errors = [];
+  const context = await browser.newContext(small);
+  const page = await context.newPage();
+  const errors = [];
   context.setDefaultTimeout(120_000);
   page.on("pageerror", (error) => errors.push(error));
   await page.goto(origin);

@@ -4,8 +4,8 @@ import { readFileSync } from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import timers from "node:timers/promises";
 
-const wordMs = 50,
-  toolMs = 4000;
+const wordMs = 50;
+const toolMs = 4000;
 const { setTimeout: sleep } = timers;
 
 /** @returns {import("./pace.mjs").Hold} */

@@ -1,4 +1,5 @@
-// A local server that answers as the APIs of Anthropic and OpenAI do. It first calls findHotels, and then reports its result.
+// A local server that answers as the APIs of Anthropic and OpenAI do. It first calls findHotels, and then reports its
+// result.
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { createServer } from "node:http";
@@ -7,7 +8,7 @@ import { json } from "node:stream/consumers";
 const args = '{"city":"Porto"}';
 
 /**
- * anthropic yields the events of the Messages API.
+ * Yields the events of the Messages API.
  * @param {string | undefined} text without it, the model calls the tool
  */
 function* anthropic(text) {
@@ -44,7 +45,7 @@ function* anthropic(text) {
 }
 
 /**
- * openai yields the events of the Responses API.
+ * Yields the events of the Responses API.
  * @param {string | undefined} text without it, the model calls the tool
  */
 function* openai(text) {
@@ -68,7 +69,7 @@ function* openai(text) {
   yield { type: "response.completed", response: { usage: { input_tokens: 10, output_tokens: 3 } } };
 }
 
-/** startProviders starts the server. `keys` has the key of each request. */
+/** Starts the server. `keys` has the key of each request. */
 export async function startProviders() {
   /** @type {unknown[]} */
   const keys = [];

@@ -12,7 +12,8 @@ test(
   "the researcher finishes with one clean transcript, although all hosts are killed",
   { timeout: 600_000 },
   async (t) => {
-    const { binary, dir, stop } = await startCluster({ single: true }); // the example starts its own cluster with this program
+    // The example starts its own cluster with this program.
+    const { binary, dir, stop } = await startCluster({ single: true });
     t.after(stop);
     const port = await freePorts();
     const pace = newPace(dir);

@@ -17,7 +17,10 @@ import { startProviders } from "./providers.mjs";
  * @typedef {Awaited<ReturnType<typeof start>>} Example
  */
 
-/** The cluster with access control. Without it, the example starts a cluster itself. @type {import("../../js/tests/stage.js").Cluster} */
+/**
+ * The cluster with access control. Without it, the example starts a cluster itself.
+ * @type {import("../../js/tests/stage.js").Cluster}
+ */
 let secure;
 /** @type {import("playwright-core").Browser} */
 let browser;
@@ -41,7 +44,7 @@ function exists(group) {
 }
 
 /**
- * start runs `npm start` in a copy. The test's own keys of providers do not reach it.
+ * Runs `npm start` in a copy. The test's own keys of providers do not reach it.
  * @param {string} copy
  * @param {Record<string, string>} settings
  */
@@ -52,8 +55,8 @@ async function start(copy, settings) {
   const inherited = Object.entries(process.env).filter(
     ([name]) => !/^(ANTHROPIC|OPENAI|RUNLOG|MODEL|NODE_TEST)/.test(name),
   );
-  const url = insecure(`http://127.0.0.1:${port}`),
-    asOnPhone = { RUNLOG_ORIGINS: url, __VITE_ADDITIONAL_SERVER_ALLOWED_HOSTS: insecureHost };
+  const url = insecure(`http://127.0.0.1:${port}`);
+  const asOnPhone = { RUNLOG_ORIGINS: url, __VITE_ADDITIONAL_SERVER_ALLOWED_HOSTS: insecureHost };
   const env = {
     ...Object.fromEntries(inherited),
     ...asOnPhone,
@@ -78,7 +81,7 @@ async function start(copy, settings) {
     printed,
     pace,
     /**
-     * killHost returns when the next host has started.
+     * Returns when the next host has started.
      * @param {NodeJS.Signals} [signal]
      * @param {() => void} [meanwhile]
      */
@@ -88,7 +91,7 @@ async function start(copy, settings) {
       meanwhile?.();
       await until("the next host", () => printed("host ").length > hosts.length);
     },
-    /** stop presses Ctrl-C. */
+    /** Presses Ctrl-C. */
     async stop() {
       process.kill(-group, "SIGINT");
       await until("all processes of the example have ended", () => !exists(group));
@@ -96,35 +99,49 @@ async function start(copy, settings) {
   };
 }
 
-/** The settings for the secure cluster. @param {string} tenant of the key */
+/**
+ * The settings for the secure cluster.
+ * @param {string} tenant of the key
+ */
 const withKey = (tenant) => ({
   RUNLOG: secure.urls.join(","),
   RUNLOG_KEY: secure.key("--tenant", tenant, "--may", "read,write,create"),
   NODE_EXTRA_CA_CERTS: secure.ca,
 });
 
-/** lines returns the texts and the tool calls that a tab shows. @param {Tab} tab */
+/**
+ * Returns the texts and the tool calls that a tab shows.
+ * @param {Tab} tab
+ */
 const lines = (tab) => tab.locator("article > *").allTextContents();
 
-/** @param {Tab} tab @param {string} name */
+/**
+ * @param {Tab} tab
+ * @param {string} name
+ */
 const press = (tab, name) => tab.getByRole("button", { name, exact: true }).click();
 
-/** @param {Tab} tab @param {string} text */
+/**
+ * @param {Tab} tab
+ * @param {string} text
+ */
 async function send(tab, text) {
   await tab.getByRole("textbox", { name: "Message" }).fill(text);
   await press(tab, "Send");
 }
 
 /**
- * begun waits until a line has the random number of a scripted answer, and returns the text so far.
- * @param {Tab} tab @param {number} line
+ * Waits until a line has the random number of a scripted answer, and returns the text so far.
+ * @param {Tab} tab
+ * @param {number} line
  */
 const begun = (tab, line) =>
   until(`line ${line}`, async () => /.*Tip \d{6}.*/.exec((await lines(tab))[line] ?? "")?.[0]);
 
 /**
- * shows waits until a tab is at rest with these lines, and returns them.
- * @param {Tab} tab @param {(string | RegExp)[]} wanted
+ * Waits until a tab is at rest with these lines, and returns them.
+ * @param {Tab} tab
+ * @param {(string | RegExp)[]} wanted
  */
 async function shows(tab, wanted) {
   const fits = (/** @type {string} */ line, /** @type {number} */ i) =>
@@ -148,7 +165,7 @@ const answer = /^[^:]*Tip \d{6}:[^:]* Anything else\?$/;
 const promise = /^[\w ]+\.$/;
 
 /**
- * conversations has the tests for each kind of cluster.
+ * Has the tests for each kind of cluster.
  * @param {() => Promise<Example>} begin
  * @param {(example: Example, thread: string) => Promise<Tab>} open
  */
@@ -303,7 +320,7 @@ function conversations(begin, open) {
 }
 
 /**
- * inCopy has the tests that share a copy of the example. They run one after the other, because each start installs packages.
+ * Has the tests that share a copy of the example. They run one after the other, because each start installs packages.
  * @param {string} provider the beginning of the names of its variables
  * @param {string} key what the provider gets for the key "secret"
  * @param {() => Record<string, string>} settings that choose the cluster
@@ -313,7 +330,10 @@ function inCopy(provider, key, settings) {
   /** @type {import("playwright-core").BrowserContext} */
   let session;
   let copy = "";
-  /** Errors of the scripts of all tabs. @type {string[]} */
+  /**
+   * Errors of the scripts of all tabs.
+   * @type {string[]}
+   */
   const errors = [];
   before(async () => {
     copy = mkdtempSync(join(secure.dir, "my chat "));
@@ -330,7 +350,10 @@ function inCopy(provider, key, settings) {
     assert.deepEqual(errors.splice(0), []);
   });
 
-  /** @param {Example} example @param {string} thread */
+  /**
+   * @param {Example} example
+   * @param {string} thread
+   */
   async function open({ url }, thread) {
     const tab = await session.newPage();
     await tab.goto(`${url}/?thread=${thread}`);

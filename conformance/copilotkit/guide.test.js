@@ -1,4 +1,5 @@
-// The code of docs/howto/copilotkit.md, with CopilotKit's runtime and its chat in Chromium. The tests share one model, so they run in turn.
+// The code of docs/howto/copilotkit.md, with CopilotKit's runtime and its chat in Chromium. The tests share one model,
+// so they run in turn.
 import assert from "node:assert/strict";
 import { after, afterEach, it } from "node:test";
 import { chromium } from "playwright-core";
@@ -6,9 +7,9 @@ import { until } from "../../js/tests/stage.js";
 import { launchOptions, small } from "../browser/chromium.mjs";
 import { startStage } from "./stage.js";
 
-const stage = await startStage(),
-  browser = await chromium.launch(launchOptions),
-  { log, url } = stage;
+const stage = await startStage();
+const browser = await chromium.launch(launchOptions);
+const { log, url } = stage;
 after(() => browser.close().then(stage.stop));
 afterEach((t) => {
   const output = stage.takeOutput();
@@ -20,7 +21,10 @@ await tab.context().addCookies([{ name: "user", value: "ana", url }]);
 
 const idle = () => tab.waitForFunction(() => window.ended > 0 && !window.agent.isRunning);
 const shows = (text) => tab.getByText(text, { exact: true }).waitFor();
-/** On a busy machine, CopilotKit's Markdown view can miss the last delta that its agent has. So replies are read from the agent. */
+/**
+ * On a busy machine, CopilotKit's Markdown view can miss the last delta that its agent has. So replies are read from
+ * the agent.
+ */
 const hasReply = (text) => tab.waitForFunction((wanted) => window.agent?.messages.at(-1)?.content === wanted, text);
 const button = (name) => tab.getByRole("button", { name, exact: true });
 /** The frontend has no styles here, so its elements can overlap. */
@@ -33,14 +37,14 @@ async function open(name) {
   return threadId;
 }
 
-/** say sends a message, and returns the request that the model gets. */
+/** Sends a message, and returns the request that the model gets. */
 async function say(text) {
   await tab.getByRole("textbox").fill(text);
   await tab.getByRole("textbox").press("Enter");
   return stage.nextCall();
 }
 
-/** reply lets the model say a text, and waits until the tab has it. It returns what the model has got. */
+/** Lets the model say a text, and waits until the tab has it. It returns what the model has got. */
 async function reply(call, text) {
   call.begin(text);
   call.end(".");
@@ -49,7 +53,7 @@ async function reply(call, text) {
   return call.lines;
 }
 
-/** post sends a request of a user to the runtime, without a browser. */
+/** Sends a request of a user to the runtime, without a browser. */
 async function post(user, path, body) {
   const response = await fetch(`${url}/api/copilotkit/${path}`, {
     method: "POST",
@@ -173,8 +177,8 @@ it("Stop cancels the run, an edit replaces its turn, and the turn of another tab
   await until("the cancel", async () => (await log.thread(threadId)).runs[0].status === "cancelled");
   await tab.evaluate(() => window.agent.setMessages([]));
   assert.deepEqual(await reply(await say("90 euros"), "Sent"), ["user: 90 euros"]);
-  const posted = post("ana", "agent/default/run", inputOf(threadId, message("user", "Elsewhere"))),
-    other = await stage.nextCall();
+  const posted = post("ana", "agent/default/run", inputOf(threadId, message("user", "Elsewhere")));
+  const other = await stage.nextCall();
   other.begin("Noted");
   other.end(".");
   await posted;
@@ -188,12 +192,12 @@ it("Stop cancels the run, an edit replaces its turn, and the turn of another tab
 });
 
 it("Stop cancels only the run of its own tab, also in the queue", async () => {
-  const threadId = await open("tabs"),
-    stop = () => tab.locator("[data-testid=copilot-send-button]:enabled").dispatchEvent("click");
+  const threadId = await open("tabs");
+  const stop = () => tab.locator("[data-testid=copilot-send-button]:enabled").dispatchEvent("click");
   const statuses = async () => (await log.thread(threadId)).runs.map(({ status }) => status).reverse();
-  const report = inputOf(threadId, message("user", "Report")),
-    posted = post("ana", "agent/default/run", report),
-    other = await stage.nextCall();
+  const report = inputOf(threadId, message("user", "Report"));
+  const posted = post("ana", "agent/default/run", report);
+  const other = await stage.nextCall();
   other.begin("Part 1");
   await tab.getByRole("textbox").fill("Refund");
   await tab.getByRole("textbox").press("Enter");
@@ -213,8 +217,8 @@ it("Stop cancels only the run of its own tab, also in the queue", async () => {
 });
 
 it("Stop leaves the queued message of another tab, and cancels a reply that the tab has joined", async () => {
-  const threadId = await open("joined"),
-    stop = () => tab.locator("[data-testid=copilot-send-button]:enabled").dispatchEvent("click");
+  const threadId = await open("joined");
+  const stop = () => tab.locator("[data-testid=copilot-send-button]:enabled").dispatchEvent("click");
   (await say("First")).begin("One");
   await hasReply("One");
   const posted = post("ana", "agent/default/run", inputOf(threadId, message("user", "Second")));
@@ -246,9 +250,9 @@ it("the model gets a posted greeting, but no posted instruction", async () => {
 });
 
 it("no route gives a thread to another user", async () => {
-  const threadId = await open("private"),
-    id = encodeURIComponent(threadId),
-    input = inputOf(threadId, message("user", "Mine now"));
+  const threadId = await open("private");
+  const id = encodeURIComponent(threadId);
+  const input = inputOf(threadId, message("user", "Mine now"));
   const call = await say("Secret");
   assert.match(await post("bob", "agent/default/run", input), /^404 .*Thread not found/);
   assert.match(await post("bob", "agent/default/connect", input), /^200 data: [^\n]*THREAD_ACCESS_DENIED"}\s*$/);

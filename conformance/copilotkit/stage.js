@@ -10,12 +10,12 @@ import { freePorts, kill, startCluster, until } from "../../js/tests/stage.js";
 
 const here = import.meta.dirname;
 
-/** buildApp returns a folder with the files of the guide, and the bundle of its frontend. */
+/** Returns a folder with the files of the guide, and the bundle of its frontend. */
 async function buildApp() {
-  const { dir } = install(here),
-    guide = readFileSync(join(here, "../../docs/howto/copilotkit.md"), "utf8")
-      .replace("{ access: process", "{ leaseMs: 5000, access: process")
-      .replace("stopWhen:", 'approvalsNeed: run.threadId.endsWith("/staff") ? "write" : undefined, stopWhen:');
+  const { dir } = install(here);
+  const guide = readFileSync(join(here, "../../docs/howto/copilotkit.md"), "utf8")
+    .replace("{ access: process", "{ leaseMs: 5000, access: process")
+    .replace("stopWhen:", 'approvalsNeed: run.threadId.endsWith("/staff") ? "write" : undefined, stopWhen:');
   cpSync(join(here, "app"), dir, { recursive: true });
   writeFileSync(join(dir, "package.json"), '{ "type": "module" }');
   for (const [, name, code] of guide.matchAll(/^```jsx?\n\/\/ (\S+)\n(.*?)^```/gms))
@@ -30,12 +30,15 @@ async function buildApp() {
     format: "esm",
     jsx: "automatic",
     loader: { ".css": "empty" },
-    external: ["mermaid", "@shikijs/langs/*", "@shikijs/themes/*", "@copilotkit/web-inspector", "maplibre-gl"], // large, and loaded only on demand
+    // large, and loaded only on demand
+    external: ["mermaid", "@shikijs/langs/*", "@shikijs/themes/*", "@copilotkit/web-inspector", "maplibre-gl"],
   });
   return dir;
 }
 
-/** modelCall returns a request of the model with the means to reply. `lines` has its messages, without the host's instructions. */
+/**
+ * Returns a request of the model with the means to reply. `lines` has its messages, without the host's instructions.
+ */
 function modelCall(server, { id, prompt: [instructions, ...messages], tools }) {
   const send = (...parts) => parts.forEach((part) => server.send({ to: id, part }));
   const finish = (unified) => ({
@@ -55,9 +58,9 @@ function modelCall(server, { id, prompt: [instructions, ...messages], tools }) {
 }
 
 export async function startStage() {
-  const dir = await buildApp(),
-    cluster = await startCluster({ secure: true, single: true }),
-    port = await freePorts();
+  const dir = await buildApp();
+  const cluster = await startCluster({ secure: true, single: true });
+  const port = await freePorts();
   const key = cluster.key("--tenant", "acme", "--may", "read,write,create");
   const env = {
     ...process.env,
@@ -68,9 +71,9 @@ export async function startStage() {
     COPILOTKIT_TELEMETRY_DISABLED: "true",
     DO_NOT_TRACK: "1",
   };
-  const calls = [],
-    effects = [],
-    output = [];
+  const calls = [];
+  const effects = [];
+  const output = [];
   let server;
 
   async function startServer() {

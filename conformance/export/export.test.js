@@ -18,7 +18,7 @@ const lines = (/** @type {string} */ text) =>
     .map((line) => JSON.parse(line));
 
 /**
- * recordings returns the events of the corpus (see internal/test/corpus), and of the cases for the export.
+ * Returns the events of the corpus (see internal/test/corpus), and of the cases for the export.
  * @returns {unknown[][]}
  */
 function recordings() {
@@ -65,7 +65,11 @@ after(async () => {
   rmSync(dir, { recursive: true });
 });
 
-/** @param {string} kind @param {string} id @param {string} rest */
+/**
+ * @param {string} kind
+ * @param {string} id
+ * @param {string} rest
+ */
 async function get(kind, id, rest) {
   const url = new URL(`${cluster.urls[0]}/v1/${kind}/${encodeURIComponent(id)}/${rest}`);
   url.searchParams.set("consistency", "linearizable");
@@ -75,8 +79,9 @@ async function get(kind, id, rest) {
 }
 
 /**
- * typeErrors returns what TypeScript says about requests that are written as literals. It also finds unknown members.
- * @param {string} type @param {unknown[]} requests
+ * Returns what TypeScript says about requests that are written as literals. It also finds unknown members.
+ * @param {string} type
+ * @param {unknown[]} requests
  */
 function typeErrors(type, requests) {
   const file = join(dir, "requests.ts");
@@ -158,7 +163,8 @@ test("in Markdown, each result is a code block", async () => {
       if (node.type === "code_block") blocks.push(node.literal?.trim());
     }
     for (const { role, content } of JSON.parse(await get("runs", runId, "transcript")).messages) {
-      if (role !== "tool" || typeof content !== "string" || /[^\P{Cc}\n\t]/u.test(content)) continue; // control characters are replaced
+      // Control characters are replaced.
+      if (role !== "tool" || typeof content !== "string" || /[^\P{Cc}\n\t]/u.test(content)) continue;
       assert.ok(blocks.includes(content.trim().toWellFormed()), `run ${runId}: ${content}`);
       results++;
     }

@@ -8,9 +8,7 @@ import { InMemorySessionPersistDriver, SandboxAgent } from "sandbox-agent";
 /** @type {WeakMap<Session, Set<Promise<Response>>>} the GET requests of a session's client that have no response yet */
 const connecting = new WeakMap();
 
-/**
- * Client is a user of the SDK. It makes no retries of its own.
- */
+/** A user of the SDK. It makes no retries of its own. */
 export class Client {
   /** @type {any[]} */
   updates = [];
@@ -46,8 +44,9 @@ export class Client {
   }
 
   /**
-   * session makes a session whose updates are collected, and whose questions are answered with yes.
-   * The agent's first update can arrive before the SDK returns the session. So wait for an update, not for a number of them.
+   * Makes a session whose updates are collected, and whose questions are answered with yes.
+   * The agent's first update can arrive before the SDK returns the session. So wait for an update, not for a number of
+   * them.
    * @param {{ cwd?: string }} [options]
    */
   async session({ cwd = "/tmp" } = {}) {
@@ -66,7 +65,7 @@ export class Client {
     s.onPermissionRequest((q) => void s.respondPermission(q.id, "once"));
   }
 
-  /** said is the text of the answers so far. */
+  /** The text of the answers so far. */
   said() {
     const text = this.updates
       .filter((u) => u.sessionUpdate === "agent_message_chunk")
@@ -78,8 +77,8 @@ export class Client {
 }
 
 /**
- * ask sends a prompt. It first waits until the SDK knows whether its stream has connected. If a dead host has refused the stream,
- * and the SDK learns that after a call, it gets no reply until its next call.
+ * Sends a prompt. It first waits until the SDK knows whether its stream has connected. If a dead host has refused the
+ * stream, and the SDK learns that after a call, it gets no reply until its next call.
  * @param {Session} session
  * @param {string} text
  * @returns {Promise<string>} why it ended

@@ -14,7 +14,7 @@ before(() => stage.start());
 after(() => stage.stop());
 
 /**
- * journal returns the requests of one kind that the scripted agent has received.
+ * Returns the requests of one kind that the scripted agent has received.
  * @param {string} dir
  * @param {string} kind
  * @returns {string[]}
@@ -28,7 +28,7 @@ function journal(dir, kind) {
 }
 
 /**
- * disk creates a folder for an agent. Hosts take over only the runs of their agent, so the tests can run at the same time.
+ * Creates a folder for an agent. Hosts take over only the runs of their agent, so the tests can run at the same time.
  * @param {string} name
  * @param {string} [agent]
  */
@@ -170,8 +170,8 @@ describe("a host", { concurrency: 3 }, () => {
   });
 
   test("a second host with an empty disk takes over", { timeout: 180_000 }, async () => {
-    const one = disk("one"),
-      two = disk("two", one.agent);
+    const one = disk("one");
+    const two = disk("two", one.agent);
     const flags = ["--lease-ms", "2000"];
     const first = await stage.host({ ...one, flags });
     const client = await connect(first);

@@ -11,7 +11,7 @@ import { Stage, freePort, until } from "./stage.mjs";
 const prompts = Number(process.argv[2] ?? 200);
 
 /**
- * measure sends prompts one after the other. It returns their times, sorted.
+ * Sends prompts one after the other. It returns their times, sorted.
  * @param {string} url
  * @param {string} agent
  */

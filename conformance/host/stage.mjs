@@ -10,7 +10,7 @@ export { freePort, until };
 const repository = resolve(import.meta.dirname, "../..");
 
 /**
- * alive reports whether a process is running. A process that has ended but still has an entry in the process table is not.
+ * Reports whether a process is running. A process that has ended but still has an entry in the process table is not.
  * @param {number} pid
  */
 export function alive(pid) {
@@ -22,7 +22,7 @@ export function alive(pid) {
 }
 
 /**
- * children lists the processes that another one started.
+ * Lists the processes that another one started.
  * @param {number} pid
  * @returns {number[]}
  */
@@ -43,9 +43,7 @@ const kill = (pid) => {
   } catch {} // it may have ended already
 };
 
-/**
- * Stage is a scratch folder with the binaries, and a cluster.
- */
+/** A scratch folder with the binaries, and a cluster. */
 export class Stage {
   /** @type {import("../../js/tests/stage.js").Cluster | undefined} */
   #cluster;
@@ -62,7 +60,7 @@ export class Stage {
   }
 
   /**
-   * start builds runlog, unless the environment names it, and starts the nodes.
+   * Builds runlog, unless the environment names it, and starts the nodes.
    * @param {{ secure?: boolean }} [options]
    */
   async start(options) {
@@ -71,7 +69,7 @@ export class Stage {
     return this;
   }
 
-  /** scripted returns the options for the scripted agent. It builds the agent, unless the environment names it. */
+  /** Returns the options for the scripted agent. It builds the agent, unless the environment names it. */
   #scripted() {
     const agent = process.env.AGENT_BINARY ?? join(this.dir, "agent");
     if (!existsSync(agent))
@@ -80,7 +78,7 @@ export class Stage {
   }
 
   /**
-   * killNodes ends nodes like a power failure. They are started again automatically.
+   * Ends nodes like a power failure. They are started again automatically.
    * @param {...number} nodes from 1 to 3
    */
   killNodes(...nodes) {
@@ -88,7 +86,7 @@ export class Stage {
   }
 
   /**
-   * get sends a GET request to the first node that answers.
+   * Sends a GET request to the first node that answers.
    * @param {string} path
    * @returns {Promise<any>}
    */
@@ -105,7 +103,7 @@ export class Stage {
   }
 
   /**
-   * host starts `runlog host`. Without a command it runs the scripted agent. With one, `env` is the whole environment.
+   * Starts `runlog host`. Without a command it runs the scripted agent. With one, `env` is the whole environment.
    * @param {Partial<HostOptions>} [options]
    */
   async host(options = {}) {
@@ -140,7 +138,7 @@ export class Stage {
  * @property {number} port
  */
 
-/** Host is a `runlog host`: the parent, its worker, and the agent below it. */
+/** A `runlog host`: the parent, its worker, and the agent below it. */
 export class Host {
   /** @type {import("node:child_process").ChildProcess | undefined} */
   #parent;
@@ -191,7 +189,7 @@ export class Host {
   }
 
   /**
-   * post sends a message that the SDK has no method for.
+   * Sends a message that the SDK has no method for.
    * @param {object} message
    */
   async post(message) {
@@ -203,13 +201,13 @@ export class Host {
     return response.text();
   }
 
-  /** killWorker kills the process that runs the agent. The parent starts another. */
+  /** Kills the process that runs the agent. The parent starts another. */
   async killWorker() {
     const [worker] = await until("a worker", () => (children(this.pid).length > 0 ? children(this.pid) : null));
     kill(worker);
   }
 
-  /** kill kills the whole host, and returns once it is gone. */
+  /** Kills the whole host, and returns once it is gone. */
   async kill() {
     const parent = this.#parent;
     if (!parent || parent.exitCode !== null || parent.signalCode !== null) return;
@@ -220,7 +218,7 @@ export class Host {
     await gone;
   }
 
-  /** stop ends the host as an operator does. */
+  /** Ends the host as an operator does. */
   async stop() {
     const parent = this.#parent;
     if (!parent || parent.exitCode !== null || parent.signalCode !== null) return;

@@ -54,14 +54,17 @@ after(async () => {
 
 const question = () => ({ messages: [{ id: unique("q"), role: "user", content: "Go on." }] });
 
-/** Thread is a conversation with one framework. */
+/** A conversation with one framework. */
 class Thread {
   id = crypto.randomUUID();
   #framework;
   #release = new AbortController();
   /** The newest run. */
   runId = "";
-  /** What the model has read last. @type {import("./frameworks.js").Seen} */
+  /**
+   * What the model has read last.
+   * @type {import("./frameworks.js").Seen}
+   */
   seen = { results: [], instructions: [] };
 
   /** @param {import("./frameworks.js").Framework} framework */
@@ -70,7 +73,7 @@ class Thread {
   }
 
   /**
-   * turn creates a run, and returns the outcome of its first host.
+   * Creates a run, and returns the outcome of its first host.
    * @param {Agent} agent
    * @param {Record<string, unknown>} input
    * @param {{ version?: Version, asker?: import("@runlog/client").Runlog, parentRunId?: string }} [options]
@@ -81,7 +84,7 @@ class Thread {
   }
 
   /**
-   * host runs the next host of the newest run.
+   * Runs the next host of the newest run.
    * @param {Agent} agent
    * @returns {Promise<any>}
    */
@@ -98,17 +101,20 @@ class Thread {
     return (await version.log.record(run, { runId: this.runId, input, signal: this.#release.signal })).done;
   }
 
-  /** leave stops the host where it is. It never returns, unless it gets the signal of a step. @param {AbortSignal} [signal] */
+  /**
+   * Stops the host where it is. It never returns, unless it gets the signal of a step.
+   * @param {AbortSignal} [signal]
+   */
   async leave(signal) {
     const stopped = signal ? once(signal, "abort") : new Promise(() => {}); // TanStack keeps a timer while a tool runs
     this.#release.abort();
     await stopped;
   }
 
-  /** lose ends the newest run, which its host has left, as lost. */
+  /** Ends the newest run, which its host has left, as lost. */
   async lose() {
-    const lease = `${cluster.urls[0]}/v1/runs/${this.runId}/lease`,
-      headers = { Authorization: `Bearer ${cluster.root}` };
+    const lease = `${cluster.urls[0]}/v1/runs/${this.runId}/lease`;
+    const headers = { Authorization: `Bearer ${cluster.root}` };
     const { epoch } = await (await cluster.fetch(lease, { method: "POST", headers, body: '{"holder":"test"}' })).json();
     await cluster.fetch(`${lease}?takeoverMs=0`, {
       method: "DELETE",
@@ -118,7 +124,7 @@ class Thread {
   }
 
   /**
-   * retry continues the newest run, and returns the outcome of its first host.
+   * Continues the newest run, and returns the outcome of its first host.
    * @param {Agent} agent
    */
   async retry(agent) {
@@ -155,7 +161,7 @@ class Thread {
 for (const [name, framework] of Object.entries(frameworks)) {
   describe(`${name}: a question that opens again`, { concurrency: 4 }, () => {
     /**
-     * approved returns a thread whose approved payment was made, in a run that was then lost in the tool or has failed after it.
+     * Returns a thread whose approved payment was made, in a run that was then lost in the tool or has failed after it.
      * @param {"cut off" | "finished"} how
      * @param {{ version?: Version, noRepeat?: string[] }} [options]
      */
@@ -217,7 +223,8 @@ for (const [name, framework] of Object.entries(frameworks)) {
           const { status, error } = await thread.turn(agent, await thread.answer(yes), {
             parentRunId: branch === "another" ? asking : undefined,
           });
-          const result = !yes && branch === "another" && name.endsWith("middleware") ? interrupted : "paid 1"; // the middleware has not seen it here
+          // The middleware has not seen it here.
+          const result = !yes && branch === "another" && name.endsWith("middleware") ? interrupted : "paid 1";
           assert.deepEqual(
             [status, error, keys.length, thread.seen.results, await thread.results()],
             ["completed", undefined, 1, [result], [result]],
@@ -262,8 +269,8 @@ for (const [name, framework] of Object.entries(frameworks)) {
     for (const stopped of [false, true]) {
       it(`a queued message cancels the question, and the model gets a result for its call${stopped ? ", also if that message is stopped" : ""}`, async () => {
         const thread = new Thread(framework);
-        let payments = 0,
-          next = "";
+        let payments = 0;
+        let next = "";
         /** @type {Agent} */
         const agent = {
           plan: [["pay"], ["pay"]],
@@ -335,7 +342,7 @@ for (const [name, framework] of Object.entries(frameworks)) {
     });
 
     /**
-     * shop runs a host that leaves, and then a second one. It returns the outcome, and the carts that `order` has found.
+     * Runs a host that leaves, and then a second one. It returns the outcome, and the carts that `order` has found.
      * @param {string[][]} plan
      * @param {(thread: Thread, isFirst: boolean) => Partial<Agent>} more
      */
@@ -513,7 +520,10 @@ for (const [name, framework] of Object.entries(frameworks).slice(0, 2)) {
 for (const [name, framework] of Object.entries(frameworks)) {
   describe(`${name}: a retry`, { concurrency: 4 }, () => {
     const whole = ["user", "assistant", "tool", "assistant"];
-    /** @param {Agent} agent @returns {Agent} */
+    /**
+     * @param {Agent} agent
+     * @returns {Agent}
+     */
     const overloadedAfterTools = (agent) => ({
       ...agent,
       onModel: ({ results }) => (results.length > 0 ? Promise.reject(overloaded()) : undefined),
@@ -591,7 +601,11 @@ for (const [name, framework] of Object.entries(frameworks)) {
     }
   });
 
-  /** messagesWith returns a decision in the framework's own messages. @param {Thread} thread @param {unknown} approved */
+  /**
+   * Returns a decision in the framework's own messages.
+   * @param {Thread} thread
+   * @param {unknown} approved
+   */
   async function messagesWith(thread, approved) {
     const {
       interrupts: [
@@ -638,10 +652,10 @@ for (const [name, framework] of Object.entries(frameworks)) {
         /** @type {Agent} */
         const agent = { plan: [["pay"]], approve: ["pay"], tools: { pay: () => `paid ${++payments}` } };
         await thread.turn(agent, question());
-        const parentRunId = thread.runId,
-          {
-            resume: [answer],
-          } = await thread.answer(true);
+        const parentRunId = thread.runId;
+        const {
+          resume: [answer],
+        } = await thread.answer(true);
         await thread.turn(agent, { resume: [{ ...answer, payload }] });
         if (means === "no")
           await thread.turn(
@@ -655,7 +669,10 @@ for (const [name, framework] of Object.entries(frameworks)) {
   });
 
   describe(`${name}: the interrupts of two turns`, { concurrency: 4 }, () => {
-    /** @param {string} ids @param {(euros: number) => Record<string, unknown>} [inputFor] */
+    /**
+     * @param {string} ids
+     * @param {(euros: number) => Record<string, unknown>} [inputFor]
+     */
     async function askTwice(ids, inputFor = question) {
       const thread = new Thread(framework);
       /** @type {number[]} */
@@ -808,8 +825,8 @@ for (const [name, framework] of Object.entries(frameworks)) {
 
     it("a page can neither approve, nor use an approval again on a new branch", async () => {
       const { thread, agent, paid, page } = await asked();
-      const parentRunId = thread.runId,
-        yes = await thread.answer(true);
+      const parentRunId = thread.runId;
+      const yes = await thread.answer(true);
       await assert.rejects(page.ask(yes, { threadId: thread.id }), { code: "forbidden" });
       assert.deepEqual([(await thread.turn(agent, yes)).status, paid.times], ["completed", 1]);
       await thread.turn(agent, {}, { asker: page, parentRunId });

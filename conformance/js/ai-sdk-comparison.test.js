@@ -11,7 +11,10 @@ import { scripted } from "./scripted-model.js";
  * @typedef {import("./comparison.js").World} World
  */
 
-/** The SDK has two forms of a denial. `convertToModelMessages` makes an error of it, and runlog keeps the first form. @param {any} message */
+/**
+ * The SDK has two forms of a denial. `convertToModelMessages` makes an error of it, and runlog keeps the first form.
+ * @param {any} message
+ */
 const withOneFormOfDenials = (message) =>
   message.role !== "tool"
     ? message
@@ -24,7 +27,10 @@ const withOneFormOfDenials = (message) =>
         ),
       };
 
-/** `convertToModelMessages` also moves the results of approved calls. prompts.test.js checks the order of results. @param {any} message */
+/**
+ * `convertToModelMessages` also moves the results of approved calls. prompts.test.js checks the order of results.
+ * @param {any} message
+ */
 const withSortedResults = (message) =>
   message.role !== "tool"
     ? message
@@ -36,7 +42,7 @@ const withSortedResults = (message) =>
       };
 
 /**
- * agentOf returns the agent of one host, with its options.
+ * Returns the agent of one host, with its options.
  * @param {Feature} feature
  * @param {import("./comparison.js").Witness} witness
  */
@@ -78,7 +84,7 @@ async function summaryOf(result) {
 }
 
 /**
- * direct returns a transport without runlog, as in the route of the SDK's guides.
+ * Returns a transport without runlog, as in the route of the SDK's guides.
  * @param {World} world
  * @param {Feature} feature
  * @param {Promise<unknown>[]} answers
@@ -105,14 +111,14 @@ const direct = (world, feature, answers) => ({
 });
 
 /**
- * logged returns a transport whose runs get hosts.
+ * Returns a transport whose runs get hosts.
  * @param {World} world
  * @param {Feature} feature
  * @param {Promise<unknown>[]} answers
  */
 function logged(world, feature, answers) {
-  const log = /** @type {import("@runlog/client").Runlog} */ (world.log),
-    ask = log.ask.bind(log);
+  const log = /** @type {import("@runlog/client").Runlog} */ (world.log);
+  const ask = log.ask.bind(log);
   log.ask = async (/** @type {[any, any?]} */ ...request) => {
     const asked = await ask(...request);
     answers.push(
@@ -129,7 +135,10 @@ function logged(world, feature, answers) {
 /** @extends {AbstractChat<any>} */
 class Chat extends AbstractChat {}
 
-/** The prompts have the outputs of tools. A page gets them as JSON, but here the SDK alone sends no JSON. @param {any[]} messages */
+/**
+ * The prompts have the outputs of tools. A page gets them as JSON, but here the SDK alone sends no JSON.
+ * @param {any[]} messages
+ */
 const shown = (messages) =>
   messages.map(({ role, parts }) => [
     role,
@@ -142,7 +151,10 @@ const shown = (messages) =>
       ),
   ]);
 
-/** A page gets calls and sources when the model has ended, with the input of the model. `watch` then shows the log. @param {any[]} messages */
+/**
+ * A page gets calls and sources when the model has ended, with the input of the model. `watch` then shows the log.
+ * @param {any[]} messages
+ */
 const live = (messages) =>
   shown(messages).map((parts) =>
     parts.map((part) => JSON.stringify([part.type, part.state, part.text, part.errorText])).sort(),

@@ -23,7 +23,8 @@ import { finish, overloaded, scripted } from "./scripted-model.js";
 /**
  * @typedef {Object} Kit
  * @property {any} model follows the script, and then answers
- * @property {(name: string, execute?: (input: any, options: any) => unknown, more?: object) => Record<string, any>} tool
+ * @property {(name: string, execute?: (input: any, options: any) => unknown, more?: object) => Record<string, any>}
+ *   tool
  * @typedef {Object} Agent
  * @property {Array<(tries: number) => any[]>} [script] the parts of each answer of the model
  * @property {(kit: Kit) => Record<string, any>} [options] of `streamText`. `agent` takes its place
@@ -49,7 +50,10 @@ const calls =
   (/** @type {string} */ name, /** @type {unknown} */ input = { n: 1 }) =>
   () => [call(name, input)];
 const signed = () => ({ providerMetadata: { test: { signature: fresh() } } });
-/** @param {boolean} approved @param {string} [reason] */
+/**
+ * @param {boolean} approved
+ * @param {string} [reason]
+ */
 const approves =
   (approved, reason) =>
   (/** @type {any} */ chat, /** @type {any} */ { approval }) =>

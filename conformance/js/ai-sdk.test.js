@@ -14,7 +14,10 @@ before(async () => {
 after(() => cluster.stop());
 
 const usage = { inputTokens: { total: 1 }, outputTokens: { total: 1 } };
-/** @param {any[]} parts @param {string} reason */
+/**
+ * @param {any[]} parts
+ * @param {string} reason
+ */
 const turn = (parts, reason) => ({
   stream: simulateReadableStream({
     chunks: [
@@ -202,14 +205,21 @@ describe("agentEvents", () => {
   });
 });
 
-/** @param {string} id @param {string} delta */
+/**
+ * @param {string} id
+ * @param {string} delta
+ */
 const text = (id, delta) => [
   { type: "text-start", id },
   { type: "text-delta", id, delta },
   { type: "text-end", id },
 ];
 
-/** @param {string} id @param {string} toolName @param {string} delta */
+/**
+ * @param {string} id
+ * @param {string} toolName
+ * @param {string} delta
+ */
 const input = (id, toolName, delta) => [
   { type: "tool-input-start", id, toolName },
   { type: "tool-input-delta", id, delta },
@@ -219,7 +229,7 @@ const input = (id, toolName, delta) => [
 const streamOf = (chunks) => simulateReadableStream({ chunks, initialDelayInMs: null, chunkDelayInMs: null });
 
 /**
- * recorded records a stream or a result, and returns what the log has.
+ * Records a stream or a result, and returns what the log has.
  * @param {any} source
  */
 async function recorded(source) {
@@ -397,7 +407,7 @@ describe("agentEvents and the ways in which a model fails", () => {
 });
 
 /**
- * randomStream yields steps with failed attempts. Their texts and calls end or stay open, and ids are used again.
+ * Yields steps with failed attempts. Their texts and calls end or stay open, and ids are used again.
  * @param {() => number} next
  */
 function* randomStream(next) {
@@ -406,8 +416,8 @@ function* randomStream(next) {
     yield { type: "start-step" };
     for (let attempts = 1 + Math.floor(3 * next()); attempts > 0; attempts--) {
       for (let parts = Math.floor(4 * next()); parts > 0; parts--) {
-        const kind = ["text", "reasoning", "tool"][Math.floor(3 * next())],
-          n = ++count;
+        const kind = ["text", "reasoning", "tool"][Math.floor(3 * next())];
+        const n = ++count;
         if (kind !== "tool") {
           yield* [
             { type: `${kind}-start`, id: "0" },
@@ -435,7 +445,7 @@ function* randomStream(next) {
 
 describe('agentEvents with onTakeover "continue"', () => {
   /**
-   * leave records some chunks, and gives the run up when the log has `tail` events.
+   * Records some chunks, and gives the run up when the log has `tail` events.
    * @param {string} runId
    * @param {any[]} chunks
    * @param {number} tail
@@ -451,12 +461,16 @@ describe('agentEvents with onTakeover "continue"', () => {
     await log.close();
   }
 
-  /** @param {string} runId @param {any[]} chunks */
+  /**
+   * @param {string} runId
+   * @param {any[]} chunks
+   */
   async function finish(runId, chunks) {
     const log = runlog(cluster.urls);
     const run = await log.record(
       async function* () {
-        for await (const event of agentEvents(streamOf(chunks), runId)) yield { ...event }; // a program may change the events
+        // A program may change the events.
+        for await (const event of agentEvents(streamOf(chunks), runId)) yield { ...event };
       },
       { runId, onTakeover: "continue" },
     );

@@ -1,5 +1,5 @@
-// A run executes each approved call as the asking run has stored it, or it fails. The tests judge by what the tool has got.
-// APPROVAL_SEEDS=500 plays more random chats.
+// A run executes each approved call as the asking run has stored it, or it fails. The tests judge by what the tool has
+// got. APPROVAL_SEEDS=500 plays more random chats.
 import assert from "node:assert/strict";
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -23,7 +23,10 @@ import { toolOf } from "./tanstack-agent.js";
 let cluster;
 /** @type {Runlog} */
 let log;
-/** The exports of the package, by its level. @type {Record<number, any>} */
+/**
+ * The exports of the package, by its level.
+ * @type {Record<number, any>}
+ */
 const released = { 16: { runlog, ...aiSdk } };
 const releases = mkdtempSync(join(tmpdir(), "runlog-releases-"));
 after(() => rmSync(releases, { recursive: true }));
@@ -39,7 +42,12 @@ before(async () => {
 });
 after(() => cluster.stop());
 
-/** The loop of the guide. It applies an approver's edit. @param {unknown} _ @param {RecordContext} run @param {Agent} agent */
+/**
+ * The loop of the guide. It applies an approver's edit.
+ * @param {unknown} _
+ * @param {RecordContext} run
+ * @param {Agent} agent
+ */
 async function ownLoop(_, run, { tools, calls = [], input, callId = crypto.randomUUID(), onModel }) {
   for (const { interrupt, toolCall, response } of /** @type {any[]} */ ((await run.history()).interrupts)) {
     if (!toolCall || response?.approved !== true) continue;
@@ -72,7 +80,11 @@ const twinOf = (/** @type {ListedInterrupt} */ { interrupt }) => ({
 });
 const breakOff = () => assert.fail("the run breaks off");
 
-/** An older node sends no calls with a thread. @param {any} url @param {RequestInit} [init] */
+/**
+ * An older node sends no calls with a thread.
+ * @param {any} url
+ * @param {RequestInit} [init]
+ */
 async function asOlderNode(url, init) {
   const response = await fetch(url, init);
   if (!String(url).includes("/v1/threads/")) return response;
@@ -82,10 +94,13 @@ async function asOlderNode(url, init) {
   );
 }
 
-/** Chat is a thread whose tool `pay` needs an approval. */
+/** A thread whose tool `pay` needs an approval. */
 class Chat {
   threadId = crypto.randomUUID();
-  /** The inputs that the tool has got in the last run. @type {any[]} */
+  /**
+   * The inputs that the tool has got in the last run.
+   * @type {any[]}
+   */
   got = [];
   pay = (/** @type {unknown} */ input) => (this.got.push(input), unique("paid"));
 
@@ -96,9 +111,10 @@ class Chat {
   }
 
   /**
-   * turn plays a run. Its `outcome` is the code of an error, or else the status.
+   * Plays a run. Its `outcome` is the code of an error, or else the status.
    * @param {Record<string, unknown>} input
-   * @param {Partial<Agent> & { branch?: object, around?: (invoke: (options?: object) => Promise<unknown>, run: RecordContext) => unknown }} [how]
+   * @param {Partial<Agent> & { branch?: object, around?: (invoke: (options?: object) => Promise<unknown>, run:
+   *   RecordContext) => unknown }} [how]
    */
   async turn(input, { branch, around = (invoke) => invoke(), ...agent } = {}) {
     this.got = [];
@@ -122,7 +138,11 @@ class Chat {
     return { outcome: error?.code ?? status, paid: this.got.map(({ euros }) => euros) };
   }
 
-  /** request returns the approval request for a new call. @param {number} euros @param {Parameters<Chat["turn"]>[1]} [how] */
+  /**
+   * Returns the approval request for a new call.
+   * @param {number} euros
+   * @param {Parameters<Chat["turn"]>[1]} [how]
+   */
   async request(euros, how) {
     assert.equal(
       (await this.turn({ messages: [user("Pay.")] }, { calls: ["pay"], input: { euros }, ...how })).outcome,
@@ -131,7 +151,10 @@ class Chat {
     return (await this.listed())[0];
   }
 
-  /** @param {ListedInterrupt} shown @param {Parameters<Chat["turn"]>[1] & { editedArgs?: object, messages?: object[] }} [how] */
+  /**
+   * @param {ListedInterrupt} shown
+   * @param {Parameters<Chat["turn"]>[1] & { editedArgs?: object, messages?: object[] }} [how]
+   */
   approve(shown, { editedArgs, messages, ...how } = {}) {
     return this.turn({ messages, resume: decision(shown, { approved: true, editedArgs }) }, how);
   }
@@ -142,13 +165,17 @@ class Chat {
     return all;
   }
 
-  /** calls returns the arguments of the calls on the newest branch. */
+  /** Returns the arguments of the calls on the newest branch. */
   async calls() {
     const { messages } = await log.history(this.threadId);
     return messages.flatMap(({ toolCalls }) => toolCalls ?? []).map((call) => call.function.arguments);
   }
 
-  /** write appends a run of another server, which fails. The cluster can reject it. @param {object} input @param {object} event */
+  /**
+   * Appends a run of another server, which fails. The cluster can reject it.
+   * @param {object} input
+   * @param {object} event
+   */
   async write(input, event) {
     const body = JSON.stringify([
       { type: "RUN_STARTED", threadId: this.threadId, input },
@@ -159,7 +186,10 @@ class Chat {
     assert.ok([200, 409].includes(response.status), await response.text());
   }
 
-  /** editAndStop leaves the call of a reopened request with 9000 euros. @param {ListedInterrupt} shown */
+  /**
+   * Leaves the call of a reopened request with 9000 euros.
+   * @param {ListedInterrupt} shown
+   */
   editAndStop(shown) {
     const edit = {
       type: "TOOL_CALL_CHUNK",
@@ -171,18 +201,27 @@ class Chat {
   }
 }
 
-/** @param {string} host @param {number} seed */
+/**
+ * @param {string} host
+ * @param {number} seed
+ */
 async function playChat(host, seed) {
-  const next = random(seed),
-    pick = /** @type {<T>(...some: T[]) => T} */ ((...some) => some[Math.floor(next() * some.length)]);
-  const chat = new Chat(host, pick(log, runlog(cluster.urls, { fetch: asOlderNode }))),
-    callId = pick(undefined, "call");
-  const story = /** @type {unknown[]} */ ([]),
-    finished = new Set();
-  /** The runs that have asked on the newest branch. @type {string[]} */
+  const next = random(seed);
+  const pick = /** @type {<T>(...some: T[]) => T} */ ((...some) => some[Math.floor(next() * some.length)]);
+  const chat = new Chat(host, pick(log, runlog(cluster.urls, { fetch: asOlderNode })));
+  const callId = pick(undefined, "call");
+  const story = /** @type {unknown[]} */ ([]);
+  const finished = new Set();
+  /**
+   * The runs that have asked on the newest branch.
+   * @type {string[]}
+   */
   let askers = [];
 
-  /** @param {ListedInterrupt} shown @param {boolean} isFresh whether nothing has happened since the request */
+  /**
+   * @param {ListedInterrupt} shown
+   * @param {boolean} isFresh whether nothing has happened since the request
+   */
   async function approve(shown, isFresh) {
     const editedArgs = pick(undefined, undefined, { euros: eurosOf(shown) }, { euros: 0.5 });
     const twin = twinOf(shown);
@@ -190,10 +229,10 @@ async function playChat(host, seed) {
     const fault = pick({}, {}, {}, { around: breakOff }, { onModel: breakOff });
     const { outcome, paid } = await chat.approve(shown, { editedArgs, messages, ...fault });
     story.push({ approves: eurosOf(shown), editedArgs, messages, fault: Object.keys(fault), outcome, paid });
-    const euros = editedArgs?.euros ?? eurosOf(shown),
-      mayRun = askers.includes(shown.runId);
-    const isDone = outcome === "completed" || outcome === "waiting",
-      isPlain = isFresh && !fault.around && messages[0] !== twin;
+    const euros = editedArgs?.euros ?? eurosOf(shown);
+    const mayRun = askers.includes(shown.runId);
+    const isDone = outcome === "completed" || outcome === "waiting";
+    const isPlain = isFresh && !fault.around && messages[0] !== twin;
     if (finished.has(shown.runId)) assert.deepEqual(paid, [], "a finished call runs again");
     else if (!mayRun) assert.deepEqual([isDone, paid], [false, []]);
     else if (isDone || isPlain || paid.length > 0) assert.deepEqual(paid, [euros]);
@@ -207,8 +246,8 @@ async function playChat(host, seed) {
 
   try {
     for (let euros = 1, isFresh = false; euros <= 14; euros++) {
-      const listed = await chat.listed(),
-        shown = pick(listed[0], pick(...listed));
+      const listed = await chat.listed();
+      const shown = pick(listed[0], pick(...listed));
       const action = shown
         ? pick(
             "approve",
@@ -250,8 +289,8 @@ const paid = (/** @type {number} */ euros) => ({ outcome: "completed", paid: [eu
 const unpaid = (/** @type {string} */ outcome) => ({ outcome, paid: [] });
 
 it("a payload that is no decision pays nothing, and causes a warning", async (t) => {
-  const warn = t.mock.method(console, "warn", () => {}),
-    chat = new Chat("the AI SDK");
+  const warn = t.mock.method(console, "warn", () => {});
+  const chat = new Chat("the AI SDK");
   for (const payload of [{ status: "booked" }, true])
     assert.deepEqual(await chat.turn({ resume: decision(await chat.request(10), payload) }), unpaid("completed"));
   assert.match(
@@ -299,9 +338,9 @@ for (const host of Object.keys(hosts)) {
     });
 
     it("only the replacement of a call runs", async () => {
-      const chat = new Chat(host),
-        replaced = await chat.request(10),
-        shown = await chat.request(20, { branch: { newBranch: true } });
+      const chat = new Chat(host);
+      const replaced = await chat.request(10);
+      const shown = await chat.request(20, { branch: { newBranch: true } });
       assert.deepEqual(
         [await chat.approve(replaced), await chat.approve(shown)],
         [unpaid("interrupt_outdated"), paid(20)],
@@ -310,9 +349,9 @@ for (const host of Object.keys(hosts)) {
 
     it("the replacement stays open if its call's old version is denied or cancelled", async () => {
       for (const closing of [{ status: "resolved", payload: { approved: false } }, { status: "cancelled" }]) {
-        const chat = new Chat(host),
-          { interruptId } = await chat.request(10),
-          shown = await chat.request(20, { branch: { newBranch: true } });
+        const chat = new Chat(host);
+        const { interruptId } = await chat.request(10);
+        const shown = await chat.request(20, { branch: { newBranch: true } });
         assert.deepEqual(
           [await chat.turn({ resume: [{ interruptId, ...closing }] }), await chat.approve(shown)],
           [unpaid("completed"), paid(20)],
@@ -321,8 +360,8 @@ for (const host of Object.keys(hosts)) {
     });
 
     it("only an own loop may go on after an outdated approval", async () => {
-      const chat = new Chat(host),
-        replaced = await chat.request(10);
+      const chat = new Chat(host);
+      const replaced = await chat.request(10);
       await chat.request(20, { branch: { newBranch: true } });
       assert.deepEqual(
         await chat.approve(replaced, { around: (invoke) => invoke().catch(() => {}) }),
@@ -334,9 +373,9 @@ for (const host of Object.keys(hosts)) {
 
     it("a fallback gets the result of the first loop", async () => {
       for (const messages of [[], [user("Yes, thanks")]]) {
-        const chat = new Chat(host),
-          options = { approvalsNeed: "write" },
-          seen = /** @type {string[][]} */ ([]);
+        const chat = new Chat(host);
+        const options = { approvalsNeed: "write" };
+        const seen = /** @type {string[][]} */ ([]);
         const shown = await chat.request(10, { options });
         assert.deepEqual(
           await chat.approve(shown, {
@@ -353,12 +392,12 @@ for (const host of Object.keys(hosts)) {
 
     for (const inSteps of [false, true]) {
       it(`loops ${inSteps ? "in steps" : "in a row"} share one result, also after a takeover`, async () => {
-        const chat = new Chat(host),
-          input = { resume: decision(await chat.request(10), { approved: true }) },
-          seen = /** @type {string[][]} */ ([]);
-        const { runId } = await log.ask(input, { threadId: chat.threadId }),
-          leaving = runlog(cluster.urls),
-          statuses = [];
+        const chat = new Chat(host);
+        const input = { resume: decision(await chat.request(10), { approved: true }) };
+        const seen = /** @type {string[][]} */ ([]);
+        const { runId } = await log.ask(input, { threadId: chat.threadId });
+        const leaving = runlog(cluster.urls);
+        const statuses = [];
         /** @type {Agent} */
         const agent = {
           plan: [],
@@ -369,8 +408,8 @@ for (const host of Object.keys(hosts)) {
         for (const client of [leaving, log]) {
           const { done } = await client.record(
             async (run) => {
-              const invoke = async () => void (await chat.framework({ aiSdk, tanstack }, run, agent)),
-                loop = () => (inSteps ? run.step("loop", invoke) : invoke());
+              const invoke = async () => void (await chat.framework({ aiSdk, tanstack }, run, agent));
+              const loop = () => (inSteps ? run.step("loop", invoke) : invoke());
               await loop();
               await loop();
               await (client === leaving ? new Promise(() => void leaving.drain({ withinMs: 0 })) : loop());
@@ -387,14 +426,14 @@ for (const host of Object.keys(hosts)) {
     if (!isSdk && host !== "TanStack AI") return;
 
     it("messages that change the call fail the run, even if the agent tries again without them", async () => {
-      const chat = new Chat(host),
-        shown = await chat.request(900);
+      const chat = new Chat(host);
+      const shown = await chat.request(900);
       for (const euros of [100, 5000]) {
         assert.deepEqual(
           await chat.approve(shown, {
             async around(invoke, run) {
-              const history = await run.history(),
-                messages = isSdk ? await aiSdk.toModelMessages(history) : tanstack.toChatMessages(history.messages);
+              const history = await run.history();
+              const messages = isSdk ? await aiSdk.toModelMessages(history) : tanstack.toChatMessages(history.messages);
               await invoke({
                 messages: JSON.parse(JSON.stringify(messages).replace(/(?<=euros\\?":)900/g, String(euros))),
               }).catch(() => invoke());
@@ -407,11 +446,11 @@ for (const host of Object.keys(hosts)) {
     });
 
     it("the agent may execute the call in a step, and invoke without the tool", async () => {
-      const chat = new Chat(host),
-        options = {
-          messages: [{ role: "user", content: "Confirm." }],
-          ...(isSdk ? { tools: {} } : { tools: [], resume: [] }),
-        };
+      const chat = new Chat(host);
+      const options = {
+        messages: [{ role: "user", content: "Confirm." }],
+        ...(isSdk ? { tools: {} } : { tools: [], resume: [] }),
+      };
       assert.deepEqual(
         await chat.approve(await chat.request(10), {
           around: (invoke, run) => run.step("pay", () => chat.pay({ euros: 10 })).then(() => invoke(options)),
@@ -421,9 +460,9 @@ for (const host of Object.keys(hosts)) {
     });
 
     it("a loop does not repeat the agent's own tool", async () => {
-      const chat = new Chat(host),
-        shown = await chat.request(10),
-        id = String(shown.interrupt.toolCallId);
+      const chat = new Chat(host);
+      const shown = await chat.request(10);
+      const id = String(shown.interrupt.toolCallId);
       assert.deepEqual(
         await chat.approve(shown, {
           around: (invoke, run) => run.tool(id, () => chat.pay({ euros: 10 })).then(() => invoke()),
@@ -433,25 +472,25 @@ for (const host of Object.keys(hosts)) {
     });
 
     it("a call runs if a replaced branch has used its id", async () => {
-      const chat = new Chat(host),
-        callId = "call";
+      const chat = new Chat(host);
+      const callId = "call";
       await chat.approve(await chat.request(10, { callId }));
       assert.deepEqual(await chat.approve(await chat.request(20, { callId, branch: { newBranch: true } })), paid(20));
     });
 
     it("a second call with the id of the approved one does not run", async () => {
-      const chat = new Chat(host),
-        shown = await chat.request(10);
+      const chat = new Chat(host);
+      const shown = await chat.request(10);
       assert.deepEqual(await chat.approve(shown, { messages: [twinOf(shown), user("Yes, thanks")] }), paid(10));
     });
 
     for (const ownMessages of [false, true]) {
       it(`the schema gets the call that was shown, ${ownMessages ? "with" : "without"} the option messages`, async () => {
-        const chat = new Chat(host),
-          inputSchema = z.object({
-            euros: z.number().transform((euros) => euros * 100),
-            to: z.string().default("card"),
-          });
+        const chat = new Chat(host);
+        const inputSchema = z.object({
+          euros: z.number().transform((euros) => euros * 100),
+          to: z.string().default("card"),
+        });
         const tools = isSdk
           ? { pay: tool({ inputSchema, needsApproval: true, execute: chat.pay }) }
           : [toolOf("pay", chat.pay, { inputSchema, needsApproval: true })];
@@ -459,8 +498,8 @@ for (const host of Object.keys(hosts)) {
         await chat.editAndStop(shown);
         await chat.approve(shown, {
           async around(invoke, run) {
-            const history = await run.history(),
-              messages = isSdk ? await aiSdk.toModelMessages(history) : tanstack.toChatMessages(history.messages);
+            const history = await run.history();
+            const messages = isSdk ? await aiSdk.toModelMessages(history) : tanstack.toChatMessages(history.messages);
             await invoke({ tools, ...(ownMessages && { messages }) });
           },
         });
@@ -469,8 +508,8 @@ for (const host of Object.keys(hosts)) {
     }
 
     it("the run fails if the run that asked is deleted after the approval", async () => {
-      const chat = new Chat(host),
-        shown = await chat.request(10);
+      const chat = new Chat(host);
+      const shown = await chat.request(10);
       const around = (/** @type {() => unknown} */ invoke) =>
         fetch(`${cluster.urls[0]}/v1/runs/${shown.runId}`, { method: "DELETE" })
           .then(() => invoke())
@@ -479,9 +518,9 @@ for (const host of Object.keys(hosts)) {
     });
 
     it("a loop that skips the call fails the run, unless a later loop executes it", async () => {
-      const chat = new Chat(host),
-        shown = await chat.request(10),
-        aside = { messages: [{ role: "user", content: "Find a title." }], ...(!isSdk && { resume: [] }) };
+      const chat = new Chat(host);
+      const shown = await chat.request(10);
+      const aside = { messages: [{ role: "user", content: "Find a title." }], ...(!isSdk && { resume: [] }) };
       assert.deepEqual(
         await chat.approve(shown, { around: (invoke) => invoke(aside), branch: { parentRunId: shown.runId } }),
         unpaid("approved_call_skipped"),
@@ -509,9 +548,9 @@ for (const host of Object.keys(hosts)) {
       const tools = isSdk
         ? { pay: { inputSchema: z.object({}), needsApproval: true } }
         : [{ ...toolOf("pay", () => {}, { needsApproval: true }), execute: undefined }];
-      const chat = new Chat(host),
-        options = { tools },
-        messages = [user("Yes, thanks")];
+      const chat = new Chat(host);
+      const options = { tools };
+      const messages = [user("Yes, thanks")];
       assert.deepEqual(
         await chat.approve(await chat.request(10, { options }), { options, messages }),
         unpaid(isSdk ? "completed" : "waiting"),
@@ -523,7 +562,11 @@ for (const host of Object.keys(hosts)) {
 describe("an edit with the AI SDK", { concurrency: 4 }, () => {
   const editedArgs = { euros: 10 };
   const inCents = z.object({ euros: z.number().transform((euros) => euros * 100), to: z.string().default("card") });
-  /** @param {Chat} chat @param {any} inputSchema @param {object} [more] */
+  /**
+   * @param {Chat} chat
+   * @param {any} inputSchema
+   * @param {object} [more]
+   */
   const withSchema = (chat, inputSchema, more) => ({
     tools: { pay: { inputSchema, needsApproval: true, execute: chat.pay, ...more } },
   });
@@ -748,7 +791,10 @@ describe("the loops of the guides", { concurrency: 4 }, () => {
     },
   };
 
-  /** ask lets a run ask about a call. Both have the id of the run. @param {{ runId: string }} run */
+  /**
+   * Lets a run ask about a call. Both have the id of the run.
+   * @param {{ runId: string }} run
+   */
   async function ask({ runId }) {
     const { done } = await log.record(
       async (run) => {
@@ -762,7 +808,7 @@ describe("the loops of the guides", { concurrency: 4 }, () => {
   }
 
   /**
-   * approve sends the request of the web UI, and returns the id of its run.
+   * Sends the request of the web UI, and returns the id of its run.
    * @param {string} threadId
    * @param {string} asker
    */
@@ -774,7 +820,7 @@ describe("the loops of the guides", { concurrency: 4 }, () => {
   }
 
   /**
-   * outcomeOf runs a loop, and returns what it has paid, or else its error.
+   * Runs a loop, and returns what it has paid, or else its error.
    * @param {string} runId
    * @param {(typeof loops)[string]} loop
    */
@@ -846,9 +892,9 @@ describe("the loops of the guides", { concurrency: 4 }, () => {
 
 for (const asksLate of [false, true]) {
   it(`a stale tab cannot approve a call that was requested ${asksLate ? "during" : "before"} a regenerate`, async () => {
-    const chat = new Chat("TanStack AI"),
-      { threadId } = chat,
-      input = { messages: [user("Pay.")] };
+    const chat = new Chat("TanStack AI");
+    const { threadId } = chat;
+    const input = { messages: [user("Pay.")] };
     const request = async (/** @type {{ runId: string }} */ { runId }) => {
       await (
         await log.record(
@@ -875,9 +921,10 @@ for (const asksLate of [false, true]) {
 }
 
 it("the AI SDK's model reads the results, and then the message that came with the approval", async () => {
-  const chat = new Chat("the AI SDK"),
-    shown = await chat.request(10, { calls: ["pay", "pay"] });
-  let roles, results;
+  const chat = new Chat("the AI SDK");
+  const shown = await chat.request(10, { calls: ["pay", "pay"] });
+  let roles;
+  let results;
   const prepareStep = (/** @type {{ messages: any[] }} */ { messages }) =>
     void (roles = messages.slice(-2).map(({ role }) => role));
   assert.deepEqual(

@@ -1,4 +1,5 @@
-// After a provider has rejected an attachment, the thread goes on, and keeps its good ones. python/tests/attachments.py describes the cases.
+// After a provider has rejected an attachment, the thread goes on, and keeps its good ones. python/tests/attachments.py
+// describes the cases.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { describe, it } from "node:test";
@@ -11,21 +12,24 @@ import { call, inTurn, text, unique } from "./scripted-model.js";
 import { cluster, log } from "../../js/tests/shared-cluster.js";
 import { say } from "./tanstack-features.js";
 
-/** @type {Record<string, Array<{ send: string, prompt: string, model?: string, error?: string, fallback?: string }>>} */
+/**
+ * @type {Record<string, Array<{ send: string, prompt: string, model?: string, error?: string, fallback?: string }>>}
+ */
 const cases = JSON.parse(readFileSync(new URL("../models/attachments.json", import.meta.url), "utf8"));
 
-/** @param {string} images @returns {any[]} */
+/**
+ * @param {string} images
+ * @returns {any[]}
+ */
 const questionOf = (images) => [
   {
     id: unique("q"),
     role: "user",
     content: images
-      ? images
-          .split(" ")
-          .map((value) => ({
-            type: "image",
-            source: { type: value.includes(":") ? "url" : "data", value, mimeType: "image/png" },
-          }))
+      ? images.split(" ").map((value) => ({
+          type: "image",
+          source: { type: value.includes(":") ? "url" : "data", value, mimeType: "image/png" },
+        }))
       : "Go on",
   },
 ];
@@ -51,7 +55,11 @@ class Thread {
     return error ? { status: parseInt(error), message: error.slice(4) } : undefined;
   }
 
-  /** turn returns the first prompt of a run. @param {string} images @param {(run: any) => Promise<unknown>} agent */
+  /**
+   * Returns the first prompt of a run.
+   * @param {string} images
+   * @param {(run: any) => Promise<unknown>} agent
+   */
   async turn(images, agent) {
     this.prompts = [];
     await (
@@ -61,10 +69,14 @@ class Thread {
   }
 }
 
-/** @param {Thread} thread @param {string} modelId @param {any[][]} answers */
+/**
+ * @param {Thread} thread
+ * @param {string} modelId
+ * @param {any[][]} answers
+ */
 function modelOf(thread, modelId, ...answers) {
-  const model = Object.assign(inTurn(...answers, text("fine")), { modelId }),
-    answer = model.doStream;
+  const model = Object.assign(inTurn(...answers, text("fine")), { modelId });
+  const answer = model.doStream;
   model.doStream = async (request) => {
     const refusal = thread.refusalOf(request.prompt);
     if (refusal)
@@ -74,11 +86,21 @@ function modelOf(thread, modelId, ...answers) {
   return model;
 }
 
-/** @param {Thread} thread @param {any} run @param {any} [options] @param {any[][]} answers */
+/**
+ * @param {Thread} thread
+ * @param {any} run
+ * @param {any} [options]
+ * @param {any[][]} answers
+ */
 const withAiSdk = (thread, run, options, ...answers) =>
   aiSdk.invoke(run, streamText, { model: modelOf(thread, thread.model, ...answers), ...options });
 
-/** @param {Thread} thread @param {any} run @param {string} model @param {{ messages: any[] }} history */
+/**
+ * @param {Thread} thread
+ * @param {any} run
+ * @param {string} model
+ * @param {{ messages: any[] }} history
+ */
 async function withFetch(thread, run, model, { messages }) {
   const error =
     thread.refusalOf(messages) ??
@@ -97,7 +119,10 @@ async function withFetch(thread, run, model, { messages }) {
 
 const bytesOf = (/** @type {string} */ base64) => new Uint8Array(Buffer.from(base64, "base64"));
 
-/** @param {any[]} messages @param {(data: string) => object} partOf */
+/**
+ * @param {any[]} messages
+ * @param {(data: string) => object} partOf
+ */
 const converted = (messages, partOf) =>
   messages.map(({ role, content }) => ({
     role,
@@ -145,8 +170,8 @@ for (const [way, ask] of Object.entries(ways)) {
   describe(way, { concurrency: 4 }, () => {
     for (const [name, turns] of Object.entries(cases)) {
       it(name, async () => {
-        const thread = new Thread(),
-          prompts = [];
+        const thread = new Thread();
+        const prompts = [];
         for (const { send, model = "m", error, fallback } of turns) {
           Object.assign(thread, { model, error });
           prompts.push(
@@ -167,9 +192,9 @@ for (const [way, ask] of Object.entries(ways)) {
 }
 
 it("an attachment that comes by steering fails one run", async () => {
-  const thread = new Thread(),
-    execute = async () =>
-      void (await log.ask({ messages: questionOf("BAAD") }, { threadId: thread.id, onBusy: "enqueue" }));
+  const thread = new Thread();
+  const execute = async () =>
+    void (await log.ask({ messages: questionOf("BAAD") }, { threadId: thread.id, onBusy: "enqueue" }));
   const tools = { look: tool({ inputSchema: jsonSchema({ type: "object" }), execute }) };
   await thread.turn("GOOD", (run) =>
     withAiSdk(thread, run, { tools, steer: true, stopWhen: stepCountIs(3) }, [call("look")]),
@@ -179,8 +204,8 @@ it("an attachment that comes by steering fails one run", async () => {
 });
 
 it("a thread recovers after two runs in which an unclear refusal follows an answer", async () => {
-  const thread = new Thread(),
-    prompts = [];
+  const thread = new Thread();
+  const prompts = [];
   for (const images of ["GOOD", "", ""]) {
     prompts.push(
       await thread.turn(images, async (run) => {
@@ -192,8 +217,8 @@ it("a thread recovers after two runs in which an unclear refusal follows an answ
 });
 
 it("attachments that the AI SDK downloads are told apart, and a link may expire", async () => {
-  const thread = new Thread(),
-    [good, bad] = ["GOOD", "BAAD"].map((name) => `${cluster.urls[0]}/${name}`);
+  const thread = new Thread();
+  const [good, bad] = ["GOOD", "BAAD"].map((name) => `${cluster.urls[0]}/${name}`);
   let expired = "";
   const experimental_download = async (/** @type {Array<{ url: URL }>} */ files) =>
     files.map(({ url }) => {
@@ -241,8 +266,8 @@ for (const way of ["the AI SDK", "TanStack AI"]) {
 }
 
 it("an image of the host does not stand for a rejected one, and the host warns once", async (t) => {
-  const thread = new Thread(),
-    warn = t.mock.method(console, "warn", () => {});
+  const thread = new Thread();
+  const warn = t.mock.method(console, "warn", () => {});
   await thread.turn("BAAD", (run) => withAiSdk(thread, run));
   for (let n = 0; n < 2; n++)
     assert.equal(await thread.turn("", (run) => ways["the AI SDK"](thread, run, questionOf("GOOD"))), "GOOD");
@@ -254,8 +279,8 @@ for (const error of [
   "403 You do not have permission to access the File 0123456789 or it may not exist.",
 ]) {
   it(`only the expired link goes if the agent catches ${error}`, async () => {
-    const thread = new Thread(),
-      link = `${cluster.urls[0]}/GOOD/files/0123456789`;
+    const thread = new Thread();
+    const link = `${cluster.urls[0]}/GOOD/files/0123456789`;
     const agent = (/** @type {any} */ run) =>
       ways.fetchFor(thread, run).catch(() => run.step("sorry", (/** @type {any} */ step) => void step.text("Sorry")));
     await thread.turn(`${link} ${link.slice(0, -1)}`, agent);
@@ -266,8 +291,8 @@ for (const error of [
 }
 
 it("a record names few attachments, and the others count, too", async () => {
-  const thread = new Thread(),
-    agent = (/** @type {any} */ run) => withAiSdk(thread, run);
+  const thread = new Thread();
+  const agent = (/** @type {any} */ run) => withAiSdk(thread, run);
   await thread.turn(["BAAD", ...Array.from({ length: 99 }, (_, n) => 1000 + n)].join(" "), agent);
   assert.doesNotMatch(await thread.turn("", agent), /BAAD/);
 });
@@ -336,8 +361,8 @@ for (const [what, agent, wanted] of teams) {
 }
 
 it("each step of the AI SDK has the notes of its model", async () => {
-  const thread = new Thread(),
-    tools = { look: tool({ inputSchema: jsonSchema({ type: "object" }), execute: async () => "seen" }) };
+  const thread = new Thread();
+  const tools = { look: tool({ inputSchema: jsonSchema({ type: "object" }), execute: async () => "seen" }) };
   thread.error = "400 no images";
   await thread.turn("GOOD", (run) => withAiSdk(thread, run));
   thread.error = undefined;

@@ -12,7 +12,10 @@ const pageFolders = ["ag-ui", "ai-sdk", "client", "cluster", "conversation", "op
 const foldersOf = (/** @type {object} */ inputs) =>
   Object.keys(inputs).flatMap((path) => /src\/([\w-]+)\//.exec(path)?.[1] ?? []);
 
-/** bundle returns the code of a module, the folders of the package that it comes from, and its exports. @param {string} contents */
+/**
+ * Returns the code of a module, the folders of the package that it comes from, and its exports.
+ * @param {string} contents
+ */
 async function bundle(contents) {
   const {
     outputFiles: [{ text }],
@@ -41,8 +44,8 @@ const adapters = {
 
 for (const [name, adapter] of Object.entries(adapters)) {
   it(`a page with ${name} has no code of a host, and at most 40 kB with gzip`, async (t) => {
-    const { text, folders, exports } = await bundle(`export * from "@runlog/client/page"; ${adapter}`),
-      { length } = gzipSync(text);
+    const { text, folders, exports } = await bundle(`export * from "@runlog/client/page"; ${adapter}`);
+    const { length } = gzipSync(text);
     t.diagnostic(`${text.length} bytes, ${length} with gzip`);
     assert.deepEqual(
       [folders.includes("cluster"), folders.filter((folder) => !pageFolders.includes(folder))],
@@ -50,16 +53,16 @@ for (const [name, adapter] of Object.entries(adapters)) {
     );
     assert.ok(length <= 40_000, `${length} bytes`);
 
-    const page = exports.runlog(cluster.urls),
-      agent = crypto.randomUUID();
+    const page = exports.runlog(cluster.urls);
+    const agent = crypto.randomUUID();
     t.after(() => log.close());
     void log.serve((run) => run.step("double", () => 2 * run.input.n), { agent, result: true });
     assert.equal(await page.result((await page.ask({ n: 21 }, { agent })).runId), 42);
   });
 }
 
-const source = `${import.meta.dirname}/../../js`,
-  entryPoints = readdirSync(source).filter((name) => name.endsWith(".js"));
+const source = `${import.meta.dirname}/../../js`;
+const entryPoints = readdirSync(source).filter((name) => name.endsWith(".js"));
 const withoutLibraries = /** @type {const} */ ({
   absWorkingDir: source,
   bundle: true,
@@ -75,7 +78,10 @@ it("no module imports itself through others", async () => {
     metafile: { inputs },
   } = await build({ ...withoutLibraries, entryPoints });
   const checked = new Set();
-  /** @param {string} path @param {string[]} importers */
+  /**
+   * @param {string} path
+   * @param {string[]} importers
+   */
   function check(path, importers) {
     assert.ok(!importers.includes(path), [...importers, path].join(" → "));
     if (!checked.has(path))
@@ -90,8 +96,8 @@ it("only two entries need a library, and they have no code of a host", async () 
   /** @type {Record<string, string[]>} */
   const libraries = { "ag-ui.js": ["@ag-ui/client"], "tanstack-page.js": ["@tanstack/ai/client"] };
   for (const entry of entryPoints) {
-    const { metafile } = await build({ ...withoutLibraries, entryPoints: [entry] }),
-      [{ imports, inputs }] = Object.values(metafile.outputs);
+    const { metafile } = await build({ ...withoutLibraries, entryPoints: [entry] });
+    const [{ imports, inputs }] = Object.values(metafile.outputs);
     assert.deepEqual(
       imports.map(({ path }) => path).filter((path) => !path.startsWith("node:")),
       libraries[entry] ?? [],

@@ -1,4 +1,5 @@
-// Whatever ids a provider gives its calls, each call runs once and has its own result, and each prompt begins with the one before.
+// Whatever ids a provider gives its calls, each call runs once and has its own result, and each prompt begins with the
+// one before.
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { chat } from "@tanstack/ai";
@@ -21,7 +22,8 @@ after(() => (clearInterval(alive), cluster.stop()));
 
 /**
  * `next` returns the calls that answer a prompt.
- * @type {Record<string, (run: any, next: (prompt: any[]) => Array<{ toolCallId: string, name: string, input: object }>, execute: (input: any, context: any) => string) => Promise<unknown>>}
+ * @type {Record<string, (run: any, next: (prompt: any[]) => Array<{ toolCallId: string, name: string, input: object }>,
+ *   execute: (input: any, context: any) => string) => Promise<unknown>>}
  */
 const agents = {
   "the AI SDK"(run, next, execute) {
@@ -90,7 +92,10 @@ const agents = {
   },
 };
 
-/** idsIn returns the ids in a prompt of either framework. @param {any[]} prompt */
+/**
+ * Returns the ids in a prompt of either framework.
+ * @param {any[]} prompt
+ */
 function idsIn(prompt) {
   const parts = (/** @type {string} */ role) =>
     prompt
@@ -124,8 +129,8 @@ for (const [framework, agent] of Object.entries(agents)) {
             name: kind,
             parallel: true,
           });
-          const log = /** @type {import("@runlog/client").Runlog} */ (world.log),
-            threadId = fresh();
+          const log = /** @type {import("@runlog/client").Runlog} */ (world.log);
+          const threadId = fresh();
           const answers = [...script, ...script, []].map((names, turn) =>
             names.map((name, at) => ({ toolCallId: idOf(turn, at), name, input: { n: `${turn}.${at}` } })),
           );
@@ -156,8 +161,8 @@ for (const [framework, agent] of Object.entries(agents)) {
               };
             }
           }
-          const { prompts, results, effects } = world.report(null),
-            own = answers.flat().filter(({ name }) => name !== "search");
+          const { prompts, results, effects } = world.report(null);
+          const own = answers.flat().filter(({ name }) => name !== "search");
           assert.deepEqual(results.filter(Boolean), []);
           assertEachBeginsWithTheLast(prompts);
           assert.deepEqual(
@@ -170,8 +175,8 @@ for (const [framework, agent] of Object.entries(agents)) {
               ?.sort(),
             own.map(({ input }) => `did ${input.n}`),
           );
-          const sent = answers.flat().map(({ toolCallId }) => toolCallId),
-            back = idsIn(prompts.at(-1).prompt);
+          const sent = answers.flat().map(({ toolCallId }) => toolCallId);
+          const back = idsIn(prompts.at(-1).prompt);
           assert.equal(new Set(back.calls).size, sent.length);
           assert.deepEqual(
             back.results.sort(),

@@ -86,10 +86,11 @@ it("a chat is there after a reload, during the answer and after it", async () =>
 });
 
 it("stop cancels the run", async () => {
-  const store = runlogPersistence(cluster.urls),
-    { log } = store;
+  const store = runlogPersistence(cluster.urls);
+  const { log } = store;
   const cancel = log.cancel.bind(log);
-  log.cancel = (runId, options) => cancel(runId, { withinMs: 600_000, ...options }); // the host must end the run, not this time limit
+  // The host must end the run, not this time limit.
+  log.cancel = (runId, options) => cancel(runId, { withinMs: 600_000, ...options });
   const page = open("stop", () => store);
   void page.sendMessage("Count.");
   await until("the answer begins", () => (texts(page)[1]?.[1].length ?? 0) > 10);

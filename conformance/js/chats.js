@@ -29,7 +29,10 @@ export function gate() {
 }
 
 export const plain = (/** @type {unknown} */ value) => JSON.parse(JSON.stringify(value));
-/** What a page shows: the first word of each text, and the state of each call. @param {{ messages: any[] }} chat */
+/**
+ * What a page shows: the first word of each text, and the state of each call.
+ * @param {{ messages: any[] }} chat
+ */
 export const shown = ({ messages }) =>
   messages
     .map(({ parts }) =>
@@ -38,7 +41,11 @@ export const shown = ({ messages }) =>
         .join(),
     )
     .join("|");
-/** @param {Chat} chat @param {string} wanted @param {string} [status] */
+/**
+ * @param {Chat} chat
+ * @param {string} wanted
+ * @param {string} [status]
+ */
 export const shows = (chat, wanted, status = "ready") =>
   until(`${wanted} is shown`, () => shown(chat) === wanted && chat.status === status).catch(() =>
     assert.deepEqual([shown(chat), chat.status, chat.error], [wanted, status]),

@@ -1,5 +1,5 @@
-// An agent must behave the same with and without runlog, also if its hosts die. This file runs a conversation in each of these
-// ways, and compares the prompts, the calls of tools, the results and the page.
+// An agent must behave the same with and without runlog, also if its hosts die. This file runs a conversation in each
+// of these ways, and compares the prompts, the calls of tools, the results and the page.
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import process from "node:process";
@@ -24,14 +24,17 @@ import { provideBinary } from "../../js/tests/stage.js";
 /** @type {Partial<Record<Way, string>>} */
 const deadlyPoints = { "a death before each record": "after", "a death after each record": "stored" };
 
-/** fresh returns a word that no other call gets. The comparison numbers these words in the order of their appearance. */
+/** Returns a word that no other call gets. The comparison numbers these words in the order of their appearance. */
 export const fresh = () => `zq${crypto.randomUUID().slice(0, 8)}`;
 
-/** World is what one conversation does outside of its hosts. */
+/** What one conversation does outside of its hosts. */
 export class World {
   #url;
   #way;
-  /** The steps at which a host has died. @type {Set<string>} */
+  /**
+   * The steps at which a host has died.
+   * @type {Set<string>}
+   */
   #deadly = new Set();
   /** @type {Set<string>} */
   #stored = new Set();
@@ -45,7 +48,10 @@ export class World {
   /** Whether hosts die, if that is the way of this world. */
   dangerous = true;
   deaths = 0;
-  /** The steps that have begun although the log has their records. @type {string[]} */
+  /**
+   * The steps that have begun although the log has their records.
+   * @type {string[]}
+   */
   repeated = [];
 
   /**
@@ -62,20 +68,27 @@ export class World {
   }
 
   /**
-   * witness returns the functions with which the model and the tools of one host report their calls.
+   * Returns the functions with which the model and the tools of one host report their calls.
    * @param {AbortSignal} [death]
    */
   witness(death) {
     return {
-      /** prompt returns the number of a prompt in the conversation, and how often it was sent before. @param {unknown} prompt */
+      /**
+       * Returns the number of a prompt in the conversation, and how often it was sent before.
+       * @param {unknown} prompt
+       */
       prompt: (prompt) => {
         death?.throwIfAborted();
-        const text = JSON.stringify(prompt),
-          tries = this.#tries.get(text) ?? 0;
+        const text = JSON.stringify(prompt);
+        const tries = this.#tries.get(text) ?? 0;
         this.#tries.set(text, tries + 1);
         return { turn: [...this.#tries.keys()].indexOf(text), tries };
       },
-      /** @param {string} name @param {unknown} input @param {{ key: string }} [step] a step that was cut off runs again with its key */
+      /**
+       * @param {string} name
+       * @param {unknown} input
+       * @param {{ key: string }} [step] a step that was cut off runs again with its key
+       */
       effect: (name, input, step) => {
         death?.throwIfAborted();
         this.#effects.set((this.#repeats && step?.key) || fresh(), `${name} ${JSON.stringify(input, withBigInt)}`);
@@ -84,13 +97,14 @@ export class World {
   }
 
   /**
-   * host runs an agent in one host after the other, until one survives.
+   * Runs an agent in one host after the other, until one survives.
    * @param {string} runId
    * @param {(run: import("@runlog/client").RecordContext, witness: Witness) => Promise<unknown>} agent
    */
   async host(runId, agent) {
     for (const since = performance.now(), before = this.deaths; ; this.deaths++) {
-      // A new host tries a failed model call again, as a new step. If that always fails, there is always a new point to die at.
+      // A new host tries a failed model call again, as a new step. If that always fails, there is always a new point to
+      // die at.
       assert.ok(this.deaths - before < 60, `no host survives. The last one died at ${[...this.#deadly].at(-1)}`);
       const host = new Host((point) => this.#diesAt(`${runId} ${point.step}`, point.kind), since);
       const log = runlog(this.#url, { leaseMs: 600_000, takeoverMs: 600_000, maxTakeovers: Infinity });
@@ -116,7 +130,7 @@ export class World {
   }
 
   /**
-   * report returns everything that must be the same in all worlds.
+   * Returns everything that must be the same in all worlds.
    * @param {unknown} page
    */
   report(page) {
@@ -135,15 +149,19 @@ export class World {
 
 /** @typedef {ReturnType<World["witness"]>} Witness */
 
-/** @param {string} _ @param {unknown} value */
+/**
+ * @param {string} _
+ * @param {unknown} value
+ */
 const withBigInt = (_, value) => (typeof value === "bigint" ? `${value}n` : value);
 
 /**
- * compare makes a test of each feature, and one of the table that lists them.
+ * Makes a test of each feature, and one of the table that lists them.
  * @template {Feature} F
  * @param {string} page a file in docs/howto
  * @param {F[]} features
- * @param {(world: World, feature: F) => Promise<unknown>} converse has the conversation, and returns what the page shows
+ * @param {(world: World, feature: F) => Promise<unknown>} converse has the conversation, and returns what the page
+ *   shows
  */
 export function compare(page, features, converse) {
   /** @type {import("@runlog/client/testing").TestCluster} */
@@ -190,7 +208,7 @@ export function compare(page, features, converse) {
 }
 
 /**
- * assertEachBeginsWithTheLast checks the law of prompts. Providers sign reasoning together with all that came before it.
+ * Checks the law of prompts. Providers sign reasoning together with all that came before it.
  * @param {any[]} prompts
  */
 export function assertEachBeginsWithTheLast(prompts) {
@@ -202,7 +220,7 @@ export function assertEachBeginsWithTheLast(prompts) {
 }
 
 /**
- * differences names each place where two reports differ.
+ * Names each place where two reports differ.
  * @param {any} got
  * @param {any} wanted
  * @param {string} path
@@ -216,14 +234,14 @@ function differences(got, wanted, path) {
 }
 
 /**
- * checkTable fails unless the text after `<!-- features: … -->` has exactly these features. UPDATE_DOCS=1 rewrites it.
+ * Fails unless the text after `<!-- features: … -->` has exactly these features. UPDATE_DOCS=1 rewrites it.
  * One sentence lists the features that simply work, and a table has the others.
  * @param {string} page
  * @param {Feature[]} features
  */
 function checkTable(page, features) {
-  const plain = [],
-    rows = [];
+  const plain = [];
+  const rows = [];
   for (const name of new Set(features.map(({ name }) => name))) {
     const own = features.filter((feature) => feature.name === name);
     const notes = own.flatMap(({ note }) => (note ? `${note} ` : [])).join("");
@@ -231,8 +249,8 @@ function checkTable(page, features) {
     else plain.push(name);
   }
   const section = `These work unchanged: ${plain.join("; ")}.\n\n| Feature | With runlog | Note |\n|---|---|---|\n${rows.join("")}`;
-  const file = new URL(`../../docs/howto/${page}`, import.meta.url),
-    text = readFileSync(file, "utf8");
+  const file = new URL(`../../docs/howto/${page}`, import.meta.url);
+  const text = readFileSync(file, "utf8");
   const table = /(<!-- features: .* -->\n)(These .*\n\n)?(\|.*\n)*/;
   assert.ok(table.test(text), `${page} has no table of features`);
   const wanted = text.replace(table, (_, marker) => marker + section);

@@ -12,7 +12,10 @@ import { toolOf } from "./tanstack-agent.js";
 
 provideBinary();
 
-/** Each agent asks for an approval, charges, and answers. Its ids are new in each call. @type {Record<string, (charge: () => void) => import("@runlog/client/testing").Agent>} */
+/**
+ * Each agent asks for an approval, charges, and answers. Its ids are new in each call.
+ * @type {Record<string, (charge: () => void) => import("@runlog/client/testing").Agent>}
+ */
 const agents = {
   "the AI SDK": (charge) => (run) =>
     aiSdk.invoke(run, streamText, {
@@ -44,9 +47,9 @@ const agents = {
 
 /** @param {any} request */
 async function* chatStream({ messages, runId, threadId }) {
-  const isPaid = messages.at(-1).role === "tool",
-    messageId = crypto.randomUUID(),
-    toolCallId = crypto.randomUUID();
+  const isPaid = messages.at(-1).role === "tool";
+  const messageId = crypto.randomUUID();
+  const toolCallId = crypto.randomUUID();
   yield { type: "RUN_STARTED", runId, threadId };
   yield* isPaid
     ? [

@@ -6,8 +6,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { it } from "node:test";
 
-const here = import.meta.dirname,
-  source = join(here, "../../js");
+const here = import.meta.dirname;
+const source = join(here, "../../js");
 
 const prelude = `
 import type { optionNames } from "./src/options/names.js";

@@ -18,12 +18,12 @@ after(() => cluster.stop());
 const input = { messages: [{ id: "q", role: "user", content: "Go." }] };
 
 /**
- * resultOf returns what an agent returns in a run that no other run has called.
+ * Returns what an agent returns in a run that no other run has called.
  * @param {(run: import("@runlog/client").ServeContext) => unknown} agent
  */
 async function resultOf(agent) {
-  const log = runlog(cluster.urls),
-    threadId = crypto.randomUUID();
+  const log = runlog(cluster.urls);
+  const threadId = crypto.randomUUID();
   const { runId } = await log.ask(input, { threadId });
   /** @type {Array<import("@runlog/client").Outcome & { runId: string }>} */
   const outcomes = [];

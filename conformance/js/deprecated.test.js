@@ -6,7 +6,10 @@ import { it } from "node:test";
 
 const deprecatedTag = 2;
 
-/** messagesOf yields the messages of the Language Server Protocol. @param {import("node:stream").Readable} stream */
+/**
+ * Yields the messages of the Language Server Protocol.
+ * @param {import("node:stream").Readable} stream
+ */
 async function* messagesOf(stream) {
   let rest = "";
   for await (const chunk of stream.setEncoding("latin1")) {
@@ -21,8 +24,8 @@ async function* messagesOf(stream) {
 }
 
 it("editors strike out the old forms, and not their replacements", async (t) => {
-  const uri = new URL("deprecated.ts", import.meta.url),
-    text = readFileSync(uri, "utf8");
+  const uri = new URL("deprecated.ts", import.meta.url);
+  const text = readFileSync(uri, "utf8");
   const server = spawn(process.execPath, ["node_modules/typescript/bin/tsc", "--lsp", "--stdio"], {
     cwd: import.meta.dirname,
     stdio: ["pipe", "pipe", "ignore"],

@@ -1,4 +1,5 @@
-// deprecated.test.js opens this file as an editor does. Only the lines that end with "old" must have a name that is struck out.
+// deprecated.test.js opens this file as an editor does. Only the lines that end with "old" must have a name that is
+// struck out.
 import type { RecordContext } from "@runlog/client";
 import * as models from "@runlog/client/models";
 import { bindToRun, fetchFor } from "@runlog/client/models";

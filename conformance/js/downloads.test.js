@@ -37,7 +37,7 @@ after(() =>
 );
 
 /**
- * page returns a client that counts how often it downloads a file.
+ * Returns a client that counts how often it downloads a file.
  * @param {(url: URL) => Response | undefined} [intercept]
  */
 function page(intercept, connect = runlog) {
@@ -47,8 +47,8 @@ function page(intercept, connect = runlog) {
   const streams = [];
   const log = connect(cluster.urls, {
     async fetch(given, init) {
-      const url = new URL(String(given)),
-        body = { text: "" };
+      const url = new URL(String(given));
+      const body = { text: "" };
       const response = intercept?.(url) ?? (await fetch(url, init));
       bodies.push(body);
       return new Response(
@@ -88,9 +88,9 @@ function tab(t, id, intercept, version = { runlog, chatTransport }) {
     popMessage: () => void (state.messages = state.messages.slice(0, -1)),
     replaceMessage: (i, message) => void (state.messages = state.messages.with(i, structuredClone(message))),
   };
-  const own = page(intercept, version.runlog),
-    transport = version.chatTransport(own.log),
-    chat = new Chat({ id, state, transport });
+  const own = page(intercept, version.runlog);
+  const transport = version.chatTransport(own.log);
+  const chat = new Chat({ id, state, transport });
   t.after(transport.watch(chat));
   return { ...own, chat };
 }
@@ -142,10 +142,10 @@ it("useChat reads an attachment once, in spite of edits, new answers, broken con
 it("a page with the package of level 9 shares a chat with a new one", async (t) => {
   unpackRelease(9, cluster.dir, "js");
   const load = (/** @type {string} */ file) => import(pathToFileURL(join(cluster.dir, "js", file)).href);
-  const old = tab(t, "versions", undefined, { ...(await load("index.js")), ...(await load("ai-sdk.js")) }).chat,
-    present = tab(t, "versions").chat;
-  const agree = () => until("both tabs show the same", () => gistOf(old) === gistOf(present)),
-    files = [filePart(newFile()), filePart(newFile())];
+  const old = tab(t, "versions", undefined, { ...(await load("index.js")), ...(await load("ai-sdk.js")) }).chat;
+  const present = tab(t, "versions").chat;
+  const agree = () => until("both tabs show the same", () => gistOf(old) === gistOf(present));
+  const files = [filePart(newFile()), filePart(newFile())];
   await old.sendMessage({ text: "Read", files: [files[0]] }).then(agree);
   await present.sendMessage({ text: "Read", files: [files[1]] }).then(agree);
   await old.regenerate().then(agree);
@@ -156,8 +156,8 @@ it("a page with the package of level 9 shares a chat with a new one", async (t) 
 });
 
 it("a host reads only what is new in a long thread", async (t) => {
-  const { log, downloads } = page(),
-    long = "long ".repeat(30_000);
+  const { log, downloads } = page();
+  const long = "long ".repeat(30_000);
   t.after(() => log.close());
   void log.serve(
     (run) =>
@@ -185,9 +185,9 @@ it("a host reads only what is new in a long thread", async (t) => {
 });
 
 it("thread, history, follow, connect and tailChunks share an attachment", async () => {
-  const { log, downloads } = page(),
-    files = [newFile(), newFile()],
-    threadId = "readers";
+  const { log, downloads } = page();
+  const files = [newFile(), newFile()];
+  const threadId = "readers";
   const { runId } = await host.ask({ messages: [question(files[0])], forwardedProps: { takes: true } }, { threadId });
   await host.ask({ messages: [question(files[1])] }, { threadId, onBusy: "enqueue" });
   const upToEnd = async (/** @type {AsyncIterable<any>} */ items) => {
@@ -214,8 +214,8 @@ it("thread, history, follow, connect and tailChunks share an attachment", async 
 });
 
 it("an event with a delta keeps its attachment", async () => {
-  const rawEvent = { data: newFile() },
-    threadId = "deltas";
+  const rawEvent = { data: newFile() };
+  const threadId = "deltas";
   await (
     await host.record(() => [{ type: "TEXT_MESSAGE_CHUNK", messageId: "m", delta: "Look", rawEvent }], { threadId })
   ).done;
@@ -225,8 +225,8 @@ it("an event with a delta keeps its attachment", async () => {
 
 it("a page reads everything if it cannot get an attachment", async () => {
   const { log } = page((url) => (url.pathname.endsWith("/attachments") ? refusal(404, "not_found") : undefined));
-  const asked = question(newFile()),
-    { runId } = await host.ask({ messages: [asked] }, { threadId: "lacking" });
+  const asked = question(newFile());
+  const { runId } = await host.ask({ messages: [asked] }, { threadId: "lacking" });
   const [tailed, followed] = [tailChunks(log, runId), log.follow("lacking")];
   const got = [
     /** @type {any} */ ((await tailed.next()).value).input,

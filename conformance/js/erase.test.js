@@ -12,8 +12,8 @@ import * as tanstack from "@runlog/client/tanstack";
 import { startCluster, until } from "../../js/tests/stage.js";
 import { frameworks } from "./frameworks.js";
 
-const execute = promisify(execFile),
-  repository = join(import.meta.dirname, "../..");
+const execute = promisify(execFile);
+const repository = join(import.meta.dirname, "../..");
 /** @type {import("../../js/tests/stage.js").Cluster} */
 let cluster;
 /** @type {import("@runlog/client").Runlog} */
@@ -32,7 +32,10 @@ const streams = async () =>
   /** @type {string[]} */ ((await read("/v1/streams")).streams.map((/** @type {any} */ { name }) => name));
 const question = () => ({ messages: [{ id: crypto.randomUUID(), role: "user", content: "Hello" }] });
 
-/** erase returns the report of the command, with its exit code. @param {string[]} flags */
+/**
+ * Returns the report of the command, with its exit code.
+ * @param {string[]} flags
+ */
 async function erase(...flags) {
   const {
     stdout,
@@ -60,9 +63,9 @@ const inPython = (adapter) => (threadId, marker) =>
 
 /** @type {(options: { tenant?: string, prefix?: string }) => Writer} */
 const inStores = (options) => async (id, marker) => {
-  const { stores, durability } = tanstack.runlogPersistence(cluster.urls, options),
-    runId = crypto.randomUUID(),
-    interruptId = crypto.randomUUID();
+  const { stores, durability } = tanstack.runlogPersistence(cluster.urls, options);
+  const runId = crypto.randomUUID();
+  const interruptId = crypto.randomUUID();
   const threadId = id.replace(`${options.tenant}:`, "");
   await stores.runs.createOrResume({ runId, threadId, startedAt: Date.now() });
   const chunks = durability(runId);
@@ -116,7 +119,10 @@ const writers = {
   "the durable transport": inPython("models"),
 };
 
-/** allPaths fills each GET route of the API's description with all ids that the cluster has. @param {string[]} markers */
+/**
+ * Fills each GET route of the API's description with all ids that the cluster has.
+ * @param {string[]} markers
+ */
 async function allPaths(markers) {
   const idsOf = async (/** @type {string} */ list, /** @type {string} */ id) =>
     (await read(`/v1/${list}`))[list].map((/** @type {any} */ row) => row[id]);
@@ -145,7 +151,7 @@ async function answersTo(paths) {
   return answers;
 }
 
-/** allFiles reads the node's data, its log and its archive. The tests of the command in Go also look into compressed blocks. */
+/** Reads the node's data, its log and its archive. The tests of the command in Go also look into compressed blocks. */
 function* allFiles() {
   for (const name of readdirSync(cluster.dir, { recursive: true, encoding: "utf8" })) {
     try {
@@ -185,8 +191,8 @@ it("names the streams that stay", async () => {
   await inStores({ tenant: "globex" })("globex:bo:chat", newMarker());
   await tanstack.runlogPersistence(log).stores.metadata.set("notes", "bo:chat", 1);
   await request("/v1/stream/bo:notes/1", { method: "PUT", body: "text" });
-  const all = await streams(),
-    report = await erase("--prefix", "bo:");
+  const all = await streams();
+  const report = await erase("--prefix", "bo:");
   assert.deepEqual([report.code, report.keptStreams], [0, ["bo:notes/1"]]);
   assert.match(
     report.warnings.join("\n"),

@@ -1,4 +1,5 @@
-// The crash tests of the examples, with the packages of this folder. They share this process, so their code is compiled only once.
+// The crash tests of the examples, with the packages of this folder. They share this process, so their code is compiled
+// only once.
 import assert from "node:assert/strict";
 import { cpSync, mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";

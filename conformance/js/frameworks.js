@@ -18,11 +18,12 @@ import { toolOf } from "./tanstack-agent.js";
  * @property {Record<string, unknown>} [options] of `invoke`
  * @typedef {{ results: string[], instructions: string[] }} Seen the results and the system messages of a prompt
  * @typedef {{ aiSdk: any, tanstack: any }} Adapters the modules of one version of the package
- * @typedef {(adapters: Adapters, run: import("@runlog/client").RecordContext, agent: Agent) => Promise<unknown>} Framework
+ * @typedef {(adapters: Adapters, run: import("@runlog/client").RecordContext, agent: Agent) => Promise<unknown>}
+ *   Framework
  */
 
 /**
- * nextCalls returns the tools of the turn after these results.
+ * Returns the tools of the turn after these results.
  * @param {Agent} agent
  * @param {Seen} seen
  */
@@ -100,7 +101,10 @@ const tanstack =
     return invoke(run, chat, { adapter, tools, middleware, debug: false, context: agent.context, ...agent.options });
   };
 
-/** With middleware that can change a result, the adapter stores tools in another way. @type {Record<string, Framework>} */
+/**
+ * With middleware that can change a result, the adapter stores tools in another way.
+ * @type {Record<string, Framework>}
+ */
 export const frameworks = {
   "the AI SDK": aiSdk,
   "TanStack AI": tanstack([]),

@@ -22,7 +22,11 @@ after(async () => {
   await cluster.stop();
 });
 
-/** @param {string} runId @param {string} [below] @returns {Promise<any>} */
+/**
+ * @param {string} runId
+ * @param {string} [below]
+ * @returns {Promise<any>}
+ */
 const read = async (runId, below = "") =>
   (await fetch(`${cluster.urls[0]}/v1/runs/${runId}${below}?consistency=linearizable`)).json();
 

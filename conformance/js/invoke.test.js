@@ -33,7 +33,7 @@ const outputsIn = (/** @type {any[]} */ prompt) =>
     .map(({ output }) => output);
 
 /**
- * hosted runs an agent, and returns its outcome with what readers get.
+ * Runs an agent, and returns its outcome with what readers get.
  * @param {string} threadId
  * @param {(run: Run, leave: () => Promise<never>) => unknown} agent `leave` releases the run
  * @param {import("@runlog/client").RecordOptions} [options]
@@ -62,12 +62,20 @@ async function hosted(threadId, agent, options) {
   };
 }
 
-/** @param {string} threadId @param {any} settings @param {import("@runlog/client").RecordOptions} [options] */
+/**
+ * @param {string} threadId
+ * @param {any} settings
+ * @param {import("@runlog/client").RecordOptions} [options]
+ */
 const invoked = (threadId, settings, options) =>
   hosted(threadId, (run) => invoke(run, streamText, { stopWhen, ...settings }), options);
 
 describe("a killed host", { concurrency: 2 }, () => {
-  /** @param {string} runId @param {string} point @param {object} [options] */
+  /**
+   * @param {string} runId
+   * @param {string} point
+   * @param {object} [options]
+   */
   async function takeOver(runId, point, options) {
     const start = (/** @type {string[]} */ stopAt) =>
       startHost(new URL("invoke-host.js", import.meta.url), {
@@ -201,7 +209,8 @@ describe("failures of the model", () => {
   }
 
   it("a timeout of the SDK fails the run, also if the provider does not listen", async (t) => {
-    t.mock.method(AbortSignal, "timeout"); // the mock keeps the signals. Node.js 20 collects one that only AbortSignal.any has, and it never aborts
+    // The mock keeps the signals. Node.js 20 collects one that only AbortSignal.any has, and it never aborts.
+    t.mock.method(AbortSignal, "timeout");
     const never = () => /** @type {Promise<never>} */ (new Promise(() => {}));
     for (const settings of [
       { model: inTurn(text("half", never)), timeout: { chunkMs: 50 } },
@@ -562,8 +571,8 @@ describe("approvals", { concurrency: true }, () => {
     for (const next of ending === "lost" ? ["question"] : ["question", "approval"]) {
       // adapters.test.js has the approval after a loss
       it(`whose tool is ${ending} give the model an interrupted call after the next ${next}`, async () => {
-        const threadId = `${ending}-${next}`,
-          runId = `${threadId}-pays`;
+        const threadId = `${ending}-${next}`;
+        const runId = `${threadId}-pays`;
         const model = inTurn([call("pay")], text("unsure"), text("next"));
         let payments = 0;
         const pay = toolOf(

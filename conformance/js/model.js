@@ -10,7 +10,7 @@ const lookup = toolDefinition({
 }).server(async () => ({ value: 42 }));
 
 /**
- * scripted returns a model. It calls `step` before each of its events.
+ * Returns a model. It calls `step` before each of its events.
  * @param {() => unknown} step
  * @returns {any}
  */
@@ -55,7 +55,7 @@ function* script(answered, runId, threadId) {
 }
 
 /**
- * ask runs a chat whose transcript is saved as TanStack's persistence saves it.
+ * Runs a chat whose transcript is saved as TanStack's persistence saves it.
  * @param {import("@runlog/client/tanstack").RunlogPersistence} persistence
  * @param {{ runId: string, threadId: string, step?: () => unknown, signal?: AbortSignal }} options
  */

@@ -15,7 +15,7 @@ import { say } from "./tanstack-features.js";
 const large = "S".repeat(1_200_000);
 
 /**
- * threadOf returns a function that runs one turn of a new thread.
+ * Returns a function that runs one turn of a new thread.
  * @param {(run: any) => Promise<unknown>} agent
  */
 function threadOf(agent) {
@@ -31,7 +31,7 @@ function threadOf(agent) {
 }
 
 /**
- * failsOnce returns an agent that fails after its first result. The retry of its run reads all steps from their records.
+ * Returns an agent that fails after its first result. The retry of its run reads all steps from their records.
  * @param {(run: any) => Promise<unknown>} agent
  */
 const failsOnce = (agent) => async (/** @type {any} */ run) => {
@@ -54,7 +54,10 @@ const imageOf = (/** @type {string} */ value) => [
   { type: "image", source: { type: "data", value, mimeType: "image/png" } },
 ];
 
-/** imagesIn returns the images and the notes of each prompt. @param {unknown[]} prompts */
+/**
+ * Returns the images and the notes of each prompt.
+ * @param {unknown[]} prompts
+ */
 const imagesIn = (prompts) =>
   prompts.map((prompt) =>
     JSON.stringify(prompt)
@@ -129,10 +132,10 @@ describe("the AI SDK", { concurrency: 4 }, () => {
   };
   for (const [name, script] of Object.entries(scripts)) {
     it(`keeps the results of the provider in their places: ${name}`, async () => {
-      const answers = [...script, text("two"), text("three")],
-        [alone, model] = [inTurn(...answers), inTurn(...answers)];
-      const turn = threadOf(agentOf(model)),
-        messages = /** @type {any[]} */ ([]);
+      const answers = [...script, text("two"), text("three")];
+      const [alone, model] = [inTurn(...answers), inTurn(...answers)];
+      const turn = threadOf(agentOf(model));
+      const messages = /** @type {any[]} */ ([]);
       for (const content of ["One", "Two", "Three"]) {
         messages.push({ role: "user", content });
         messages.push(
@@ -146,8 +149,8 @@ describe("the AI SDK", { concurrency: 4 }, () => {
   }
 
   it("keeps the order that approvals have given to results", async () => {
-    const model = inTurn([call("pay", { n: 1 }), call("pay", { n: 2 }), call("look")], text("done"), text("two")),
-      turn = threadOf(agentOf(model));
+    const model = inTurn([call("pay", { n: 1 }), call("pay", { n: 2 }), call("look")], text("done"), text("two"));
+    const turn = threadOf(agentOf(model));
     await turn("One");
     const resume = (await turn.history()).interrupts.map(({ interruptId }, i) => ({
       interruptId,
@@ -175,8 +178,8 @@ describe("the AI SDK", { concurrency: 4 }, () => {
         inTurn([...text("half"), end], [...text("half"), end], [...text("half"), end], text("whole")),
         { streamRetries: 1 },
       );
-      const turn = threadOf(agent),
-        { runId, status } = await turn("One");
+      const turn = threadOf(agent);
+      const { runId, status } = await turn("One");
       assert.equal(status, "failed");
       await retried(runId, agent);
       assert.match((await turn.history()).messages.map(({ content }) => content).join("|"), /^One\|whole \w+$/);
@@ -198,8 +201,8 @@ describe("the AI SDK", { concurrency: 4 }, () => {
   };
   for (const [name, answer] of Object.entries(signed)) {
     it(`stores a ${name} with a large signature`, async () => {
-      const agent = failsOnce(agentOf(inTurn(answer, text("done")))),
-        turn = threadOf(agent);
+      const agent = failsOnce(agentOf(inTurn(answer, text("done"))));
+      const turn = threadOf(agent);
       const { runId, error } = await turn("One");
       assert.match(String(error), /once/);
       const [{ content }] = await (await retried(runId, agent)).steps;
@@ -235,8 +238,8 @@ describe("the AI SDK", { concurrency: 4 }, () => {
   });
 
   it("fails only the run that has an unreadable attachment", async () => {
-    const model = inTurn(text("done")),
-      turn = threadOf(agentOf(model));
+    const model = inTurn(text("done"));
+    const turn = threadOf(agentOf(model));
     assert.equal(
       (await turn([{ type: "image", source: { type: "url", value: "no url", mimeType: "image/png" } }])).status,
       "failed",
@@ -247,8 +250,8 @@ describe("the AI SDK", { concurrency: 4 }, () => {
 
   it("fails only the run whose attachment the provider rejects", async () => {
     const error = new APICallError({ message: "not an image", url: "", requestBodyValues: {}, statusCode: 400 });
-    const model = inTurn([{ type: "error", error }], text("done")),
-      turn = threadOf(agentOf(model));
+    const model = inTurn([{ type: "error", error }], text("done"));
+    const turn = threadOf(agentOf(model));
     assert.equal(
       (await turn([{ type: "image", source: { type: "data", value: "AAAA", mimeType: "image/png" } }])).status,
       "failed",
@@ -265,8 +268,8 @@ describe("the AI SDK", { concurrency: 4 }, () => {
   ];
   for (const apology of ["", "Sorry"]) {
     it(`leaves out a rejected attachment if the agent catches the error and says "${apology}"`, async () => {
-      const model = inTurn(text("one"), refusal(401), refusal(400), text("two"), text("three")),
-        turn = threadOf(apologizing(agentOf(model), apology));
+      const model = inTurn(text("one"), refusal(401), refusal(400), text("two"), text("three"));
+      const turn = threadOf(apologizing(agentOf(model), apology));
       for (const content of [imageOf("GOOD"), imageOf("BAAD"), "Again", "Then without it", "Thanks"])
         assert.equal((await turn(content)).status, "completed");
       assert.deepEqual(imagesIn(promptsOf(model)), [
@@ -280,8 +283,8 @@ describe("the AI SDK", { concurrency: 4 }, () => {
   }
 
   it("leaves out a rejected attachment if a model apologizes", async () => {
-    const model = inTurn(refusal(400), text("sorry"), text("two")),
-      turn = threadOf((run) => agentOf(model)(run).catch(() => agentOf(model, { prompt: "Apologize" })(run)));
+    const model = inTurn(refusal(400), text("sorry"), text("two"));
+    const turn = threadOf((run) => agentOf(model)(run).catch(() => agentOf(model, { prompt: "Apologize" })(run)));
     for (const content of [imageOf("BAAD"), "Then without it"]) await turn(content);
     assert.deepEqual(imagesIn(promptsOf(model)), ["BAAD", undefined, "left out"]);
   });
@@ -298,9 +301,9 @@ describe("the AI SDK", { concurrency: 4 }, () => {
   });
 
   it("keeps an attachment that a model has answered, before a rejection or in a retry", async () => {
-    const model = inTurn([call("look")], refusal(400), text("one"), refusal(404), text("two"), text("three")),
-      agent = agentOf(model),
-      turn = threadOf(agent);
+    const model = inTurn([call("look")], refusal(400), text("one"), refusal(404), text("two"), text("three"));
+    const agent = agentOf(model);
+    const turn = threadOf(agent);
     for (const content of [imageOf("GOOD"), "Again"]) await turn(content);
     await retried((await turn(imageOf("GOOD"))).runId, agent);
     await turn("Thanks");
@@ -308,9 +311,9 @@ describe("the AI SDK", { concurrency: 4 }, () => {
   });
 
   it("keeps the ids of calls if the provider uses one again", async () => {
-    const look = [call("look", {}, { toolCallId: "0" })],
-      model = inTurn(look, look, text("one"), look, text("two"), text("three")),
-      turn = threadOf(agentOf(model));
+    const look = [call("look", {}, { toolCallId: "0" })];
+    const model = inTurn(look, look, text("one"), look, text("two"), text("three"));
+    const turn = threadOf(agentOf(model));
     for (const content of ["One", "Two", "Three"]) assert.equal((await turn(content)).status, "completed");
     assertEachBeginsWithTheLast(promptsOf(model));
     assert.deepEqual(JSON.stringify(promptsOf(model).at(-1)).match(/(?<="toolCallId":")[^"]+/g), [
@@ -336,8 +339,8 @@ describe("TanStack AI", { concurrency: 4 }, () => {
   /** @param {any[][]} answers */
   function agentOf(...answers) {
     /** @type {any[]} */
-    const prompts = [],
-      whole = /** @type {any[][]} */ ([]);
+    const prompts = [];
+    const whole = /** @type {any[][]} */ ([]);
     const adapter = {
       kind: "text",
       name: "scripted",
@@ -367,9 +370,9 @@ describe("TanStack AI", { concurrency: 4 }, () => {
   }
 
   it("withdraws an answer without an end", async () => {
-    const agent = agentOf(say("half"), [...say("whole"), end()]),
-      turn = threadOf(agent),
-      { runId, status } = await turn("One");
+    const agent = agentOf(say("half"), [...say("whole"), end()]);
+    const turn = threadOf(agent);
+    const { runId, status } = await turn("One");
     assert.equal(status, "failed");
     assert.equal(await retried(runId, agent), "whole");
     assert.deepEqual(
@@ -387,8 +390,8 @@ describe("TanStack AI", { concurrency: 4 }, () => {
   };
   for (const [name, refusal] of Object.entries(refusals)) {
     it(`leaves out an attachment that ${name} has rejected`, async () => {
-      const agent = agentOf([...say("one"), end()], [{ type: "RUN_ERROR", ...refusal }], [...say("two"), end()]),
-        turn = threadOf(name === "OpenAI" ? apologizing(agent) : agent);
+      const agent = agentOf([...say("one"), end()], [{ type: "RUN_ERROR", ...refusal }], [...say("two"), end()]);
+      const turn = threadOf(name === "OpenAI" ? apologizing(agent) : agent);
       for (const content of [imageOf("GOOD"), imageOf("BAAD"), "Then without it"]) await turn(content);
       assert.deepEqual(imagesIn(agent.prompts), ["GOOD", "GOOD,BAAD", "GOOD,left out"]);
     });
@@ -425,11 +428,11 @@ describe("TanStack AI", { concurrency: 4 }, () => {
 
   it("gives ids to calls without one", async () => {
     const agent = agentOf(
-        [...calls("look", ""), ...calls("look", ""), end("tool_calls")],
-        [...say("done"), end()],
-        [...say("two"), end()],
-      ),
-      turn = threadOf(agent);
+      [...calls("look", ""), ...calls("look", ""), end("tool_calls")],
+      [...say("done"), end()],
+      [...say("two"), end()],
+    );
+    const turn = threadOf(agent);
     for (const content of ["One", "Two"]) assert.equal((await turn(content)).status, "completed");
     assert.deepEqual(
       (await turn.history()).messages.filter(({ role }) => role === "tool").map(({ content }) => content),
@@ -440,11 +443,11 @@ describe("TanStack AI", { concurrency: 4 }, () => {
 
   it("keeps the order that approvals have given to results", async () => {
     const agent = agentOf(
-        [...calls("pay"), ...calls("look"), end("tool_calls")],
-        [...say("done"), end()],
-        [...say("two"), end()],
-      ),
-      turn = threadOf(agent);
+      [...calls("pay"), ...calls("look"), end("tool_calls")],
+      [...say("done"), end()],
+      [...say("two"), end()],
+    );
+    const turn = threadOf(agent);
     await turn("One");
     await turn(undefined, {
       messages: [],
@@ -460,9 +463,9 @@ describe("TanStack AI", { concurrency: 4 }, () => {
   });
 
   it("keeps the ids of calls if the provider uses one again", async () => {
-    const look = [...calls("look", "0"), end("tool_calls")],
-      agent = agentOf(look, [...say("one"), end()], look, [...say("two"), end()], [...say("three"), end()]),
-      turn = threadOf(agent);
+    const look = [...calls("look", "0"), end("tool_calls")];
+    const agent = agentOf(look, [...say("one"), end()], look, [...say("two"), end()], [...say("three"), end()]);
+    const turn = threadOf(agent);
     for (const content of ["One", "Two", "Three"]) assert.equal((await turn(content)).status, "completed");
     assertEachBeginsWithTheLast(agent.prompts);
   });
@@ -499,15 +502,15 @@ describe("TanStack AI", { concurrency: 4 }, () => {
   for (const [name, chunks] of Object.entries(layouts)) {
     it(`keeps the order and the phases of ${name}`, async () => {
       const answer = [
-          ...chunks,
-          { ...end("tool_calls"), metadata: { tanstack: { responseItems: [{ id: "msg", phase: "commentary" }] } } },
-        ],
-        last = [...say("done"), end()];
+        ...chunks,
+        { ...end("tool_calls"), metadata: { tanstack: { responseItems: [{ id: "msg", phase: "commentary" }] } } },
+      ];
+      const last = [...say("done"), end()];
       const again = answer.map((/** @type {any} */ chunk) =>
         chunk.toolCallId === "search" ? { ...chunk, toolCallId: "other" } : chunk,
       );
-      const agent = agentOf(answer, last, again, last, last),
-        turn = threadOf(agent);
+      const agent = agentOf(answer, last, again, last, last);
+      const turn = threadOf(agent);
       for (const content of ["One", "Two", "Three"]) assert.equal((await turn(content)).status, "completed");
       assertEachBeginsWithTheLast(agent.prompts);
       const details = (/** @type {any} */ message) => [
@@ -583,8 +586,8 @@ describe("storeInstructions", () => {
       const { steps, told } = await (
         await fetch(`${cluster.urls[0]}/v1/runs/${runId}/steps?consistency=linearizable`)
       ).json();
-      const [first, second] = steps.filter((/** @type {any} */ { label }) => label === "model"),
-        { instructions, tools, settings } = told[first.told];
+      const [first, second] = steps.filter((/** @type {any} */ { label }) => label === "model");
+      const { instructions, tools, settings } = told[first.told];
       assert.deepEqual(
         [status, Object.keys(told), instructions, tools, first.answer.calls[0].name],
         ["completed", [second.told], "Be brief.", ["look"], "look"],

@@ -14,7 +14,10 @@ before(async () => {
 });
 after(() => cluster.stop());
 
-/** @typedef {(log: import("@runlog/client").Runlog, threadId: string, message: { id: string, text: string }, options: object) => Promise<unknown>} Send */
+/**
+ * @typedef {(log: import("@runlog/client").Runlog, threadId: string, message: { id: string, text: string }, options:
+ *   object) => Promise<unknown>} Send
+ */
 
 /** @type {Record<string, Send>} */
 const senders = {
@@ -31,17 +34,21 @@ const senders = {
   },
 };
 
-/** @param {import("node:test").TestContext} t @param {Send} send @param {object} [runs] of the ticket */
+/**
+ * @param {import("node:test").TestContext} t
+ * @param {Send} send
+ * @param {object} [runs] of the ticket
+ */
 async function start(t, send, runs) {
-  const threadId = crypto.randomUUID(),
-    host = runlog(cluster.urls, { access: key, tenant: "shop", fetch: cluster.fetch });
+  const threadId = crypto.randomUUID();
+  const host = runlog(cluster.urls, { access: key, tenant: "shop", fetch: cluster.fetch });
   const access = await host.ticket([{ may: ["read", "create"], thread: threadId, runs }]);
   const network = { rejectsCancels: false };
   /** @type {typeof cluster.fetch} */
   const fetch = (url, init) =>
     cluster.fetch(url, network.rejectsCancels && String(url).endsWith("/cancel") ? { ...init, body: "{" } : init);
-  const page = runlog(cluster.urls, { access, tenant: "shop", fetch }),
-    thread = () => page.thread(threadId);
+  const page = runlog(cluster.urls, { access, tenant: "shop", fetch });
+  const thread = () => page.thread(threadId);
   t.after(() => host.close());
   /** @param {any} run */
   async function agent(run) {
@@ -59,7 +66,8 @@ async function start(t, send, runs) {
     /** @type {(id: string, text: string, options?: object) => Promise<unknown>} */
     say: (id, text, options = {}) => send(page, threadId, { id, text }, options),
     /**
-     * approve takes the resumed run without the package, which would end it soon after a cancel. It returns a function that ends it.
+     * Takes the resumed run without the package, which would end it soon after a cancel. It returns a function that
+     * ends it.
      * @param {string} interruptId
      */
     async approve(interruptId) {
@@ -68,7 +76,10 @@ async function start(t, send, runs) {
         { threadId, agent: "absent" },
       );
       const ticket = await host.ticket([{ may: ["write"], thread: threadId }]);
-      /** @param {string} route @param {object} body */
+      /**
+       * @param {string} route
+       * @param {object} body
+       */
       async function post(route, body, headers = {}) {
         const init = {
           method: "POST",
@@ -81,7 +92,7 @@ async function start(t, send, runs) {
       await post("lease", { holder: "test", agent: "absent", leaseMs: 60_000 });
       return () => post("events", { type: "RUN_ERROR", message: "the payment was cut off" }, { "run-epoch": "1" });
     },
-    /** pending returns the open approvals after all runs have ended. */
+    /** Returns the open approvals after all runs have ended. */
     pending: () =>
       until("the end of all runs", async () => {
         const { activeRun, interrupts } = await thread();

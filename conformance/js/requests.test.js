@@ -24,7 +24,10 @@ const approves = (/** @type {any} */ { outcome }) => ({
 });
 const failing = { forwardedProps: { fails: true } };
 
-/** counting returns a client that notes the route of each read. The number of other requests depends on timing. @param {string[]} reads */
+/**
+ * Returns a client that notes the route of each read. The number of other requests depends on timing.
+ * @param {string[]} reads
+ */
 const counting = (reads) =>
   runlog(cluster.urls, {
     leaseMs: 600_000,
@@ -36,16 +39,16 @@ const counting = (reads) =>
   });
 
 /**
- * chatWith returns a function that plays one turn. Its result is the run, with the reads of the host.
+ * Returns a function that plays one turn. Its result is the run, with the reads of the host.
  * @param {import("node:test").TestContext} t
  * @param {Host} host
  */
 function chatWith(t, host) {
   /** @type {string[]} */
   const reads = [];
-  const agent = crypto.randomUUID(),
-    page = runlog(cluster.urls),
-    log = counting(reads);
+  const agent = crypto.randomUUID();
+  const page = runlog(cluster.urls);
+  const log = counting(reads);
   let onEnd = () => {};
   const serving = log.serve(
     async (run) => {
@@ -66,11 +69,15 @@ function chatWith(t, host) {
   };
 }
 
-/** importTurns adds turns without a host, which is much faster. @param {string} threadId @param {number} count */
+/**
+ * Adds turns without a host, which is much faster.
+ * @param {string} threadId
+ * @param {number} count
+ */
 async function importTurns(threadId, count) {
   for (let number = 0; number < count; number++) {
-    const runId = crypto.randomUUID(),
-      answer = { type: "TEXT_MESSAGE_CHUNK", messageId: runId, delta: unique("answer") };
+    const runId = crypto.randomUUID();
+    const answer = { type: "TEXT_MESSAGE_CHUNK", messageId: runId, delta: unique("answer") };
     const body = JSON.stringify([
       { type: "RUN_STARTED", threadId, runId, input: says("Hello") },
       answer,
@@ -115,7 +122,10 @@ const durableFetch = async (run, calls, onModel) => {
   for (const { id } of made) run.interrupt(id, { toolCallId: id });
 };
 
-/** Each host with its reads in a plain turn, and in one while a call is open. @type {Array<[string, Host, string[], string[]]>} */
+/**
+ * Each host with its reads in a plain turn, and in one while a call is open.
+ * @type {Array<[string, Host, string[], string[]]>}
+ */
 const hosts = [
   ["the AI SDK", adapter("the AI SDK"), ["threads"], ["threads"]],
   ["TanStack AI", adapter("TanStack AI"), ["threads"], ["threads"]],
@@ -124,8 +134,8 @@ const hosts = [
 
 for (const [name, host, reads, withOpenCall] of hosts) {
   it(`${name} reads as much in turn 100 as in turn 5`, async (t) => {
-    const turn = chatWith(t, host),
-      approve = async () => turn(approves(await turn(says("Refund"), "waiting")));
+    const turn = chatWith(t, host);
+    const approve = async () => turn(approves(await turn(says("Refund"), "waiting")));
     await turn(says("Hello"));
     await turn(says("Hello"));
     const early = await approve();
@@ -164,10 +174,10 @@ it("run.history finds cutOff without a request for each later run", async (t) =>
 it("a route reads the thread once, and the adapter ignores changes to run.messages", async (t) => {
   /** @type {string[]} */
   const reads = [];
-  const id = crypto.randomUUID(),
-    route = counting(reads),
-    log = runlog(cluster.urls),
-    model = scripted(() => text("answer"));
+  const id = crypto.randomUUID();
+  const route = counting(reads);
+  const log = runlog(cluster.urls);
+  const model = scripted(() => text("answer"));
   const serving = log.serve(
     async (run) => {
       run.messages[0].content = "Changed";

@@ -1,4 +1,5 @@
-// An app with its own routes and table, the SDK's own transport, and a secure node. conformance/apps has real servers and kills.
+// An app with its own routes and table, the SDK's own transport, and a secure node. conformance/apps has real servers
+// and kills.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { after, before, describe, it } from "node:test";
@@ -44,18 +45,21 @@ const approve = (/** @type {Chat} */ chat, approved = true) =>
   chat.addToolApprovalResponse({ id: lastCall(chat).approval.id, approved });
 
 /**
- * start returns an app with one chat and its host.
+ * Returns an app with one chat and its host.
  * @param {import("node:test").TestContext} t
  * @param {any} settings of `invoke`
  * @param {import("@runlog/client").ServeOptions} [serving]
  */
 function start(t, settings, serving) {
   const id = crypto.randomUUID();
-  /** What `answerOf` has returned after each run. @type {Array<Awaited<ReturnType<typeof answerOf>>>} */
+  /**
+   * What `answerOf` has returned after each run.
+   * @type {Array<Awaited<ReturnType<typeof answerOf>>>}
+   */
   const answers = [];
   function newHost() {
-    const host = client(),
-      options = { prefix: id, onEnd() {} };
+    const host = client();
+    const options = { prefix: id, onEnd() {} };
     void host.serve(
       async (run) => {
         await run.defer("save", {}, { agent: "save", on: ["completed", "waiting", "cancelled"] });
@@ -98,7 +102,10 @@ function start(t, settings, serving) {
   };
 }
 
-/** payment returns an agent that asks before it pays. @param {() => unknown} [between] */
+/**
+ * Returns an agent that asks before it pays.
+ * @param {() => unknown} [between]
+ */
 function payment(between) {
   /** @type {unknown[]} */
   const paid = [];
@@ -114,9 +121,9 @@ function payment(between) {
 
 describe("a question", () => {
   it("has files, the app's id and its options, and the table gets what the page shows", async (t) => {
-    const model = inTurn(text("one")),
-      app = start(t, { model }),
-      data = "AQL/".repeat(500_000);
+    const model = inTurn(text("one"));
+    const app = start(t, { model });
+    const data = "AQL/".repeat(500_000);
     const chat = app.page({}, { answerId: "mine", body: { plan: "pro" }, metadata: { user: "ana" } });
     await chat.sendMessage({
       text: "Hi",
@@ -141,8 +148,8 @@ describe("a question", () => {
   });
 
   it("brings earlier messages only into a thread that is new or purged", async (t) => {
-    const model = scripted(() => text("answer")),
-      app = start(t, { model });
+    const model = scripted(() => text("answer"));
+    const app = start(t, { model });
     const ask = async (/** @type {string} */ old, /** @type {string} */ word) => {
       await (
         await app.post({ messages: [said(old), said("reply", "assistant"), said(word)], message: said(word) })
@@ -177,8 +184,8 @@ describe("a question", () => {
       const first = await app.post({ message: said("a") });
       await began();
       const second = await app.post({ message: said("b") }, { answerId: "second" });
-      const resumed = resumeResponse(client(), app.id),
-        third = app.post({ message: said("c") }, { answerId: "third" });
+      const resumed = resumeResponse(client(), app.id);
+      const third = app.post({ message: said("c") }, { answerId: "third" });
       await app.newest();
       work.open();
       assert.match(await (await resumed).text(), /"messageId":"(second|third)"/);
@@ -189,9 +196,9 @@ describe("a question", () => {
   }
 
   it("replaces its answer after regenerate or an edit", async (t) => {
-    const model = inTurn(text("one", gate()), text("two"), text("three")),
-      app = start(t, { model }),
-      chat = app.page();
+    const model = inTurn(text("one", gate()), text("two"), text("three"));
+    const app = start(t, { model });
+    const chat = app.page();
     void chat.sendMessage({ text: "Hi" });
     await shows(chat, "Hi|one", "streaming");
     const { id } = chat.lastMessage;
@@ -209,9 +216,9 @@ describe("a question", () => {
 
 describe("an answer", () => {
   it("goes on without its page and its host, and is replayed for some time after its end", async (t) => {
-    const half = gate(),
-      app = start(t, { model: inTurn(text("one", gate()), text("two", half)) }),
-      chat = app.page();
+    const half = gate();
+    const app = start(t, { model: inTurn(text("one", gate()), text("two", half)) });
+    const chat = app.page();
     assert.equal((await resumeResponse(client(), app.id)).status, 204);
     void chat.sendMessage({ text: "Hi" });
     await shows(chat, "Hi|one", "streaming");
@@ -227,8 +234,8 @@ describe("an answer", () => {
   });
 
   it("is replayed at any time for a page that lacks it", async (t) => {
-    const half = gate(),
-      app = start(t, { model: inTurn(text("one"), text("two", half), text("three")) });
+    const half = gate();
+    const app = start(t, { model: inTurn(text("one"), text("two", half), text("three")) });
     /** @param {...any} messages */
     async function resumed(...messages) {
       const chat = app.page({ messages });
@@ -236,8 +243,8 @@ describe("an answer", () => {
       return chat.error?.message ?? plain(chat.messages.slice(1));
     }
     await (await app.post({ message: said("a") })).text();
-    const [first] = await app.saved(1),
-      cut = { ...said("o", "assistant"), id: first?.message.id };
+    const [first] = await app.saved(1);
+    const cut = { ...said("o", "assistant"), id: first?.message.id };
     const both = async () =>
       assert.deepEqual([await resumed(said("a")), await resumed(said("a"), cut)], [[first?.message], [first?.message]]);
     await both();
@@ -251,9 +258,9 @@ describe("an answer", () => {
 
   for (const way of ["stopChat", "stopWith"]) {
     it(`keeps its text after ${way}`, async (t) => {
-      const stop = new AbortController(),
-        app = start(t, { model: inTurn(text("one", gate())) }),
-        chat = app.page({}, { stopWith: stop.signal });
+      const stop = new AbortController();
+      const app = start(t, { model: inTurn(text("one", gate())) });
+      const chat = app.page({}, { stopWith: stop.signal });
       void chat.sendMessage({ text: "Hi" });
       await shows(chat, "Hi|one", "streaming");
       await (way === "stopChat" ? stopChat(client(), app.id) : stop.abort());
@@ -271,10 +278,10 @@ describe("an answer", () => {
     const { checkLength, onError } = new Function("PublicError", `${source} return { checkLength, onError };`)(
       PublicError,
     );
-    const prepareStep = (/** @type {object} */ step) => checkLength(step),
-      tooLong = "This chat is too long. Please start a new one.";
-    const app = start(t, { model: inTurn(new Error("private")), prepareStep }),
-      chat = app.page({}, { onError });
+    const prepareStep = (/** @type {object} */ step) => checkLength(step);
+    const tooLong = "This chat is too long. Please start a new one.";
+    const app = start(t, { model: inTurn(new Error("private")), prepareStep });
+    const chat = app.page({}, { onError });
     await chat.sendMessage({ text: "Hi" });
     assert.equal(chat.error?.message, "Something went wrong.");
     await chat.sendMessage({ text: "long ".repeat(80_000) });
@@ -288,15 +295,15 @@ describe("an answer", () => {
 
   it("shows a public error of the model's middleware", async (t) => {
     const refusal = new PublicError("no_credit", "Your credit is used up.", { cause: new Error("private") });
-    const app = start(t, { model: inTurn(refusal) }),
-      chat = app.page();
+    const app = start(t, { model: inTurn(refusal) });
+    const chat = app.page();
     await chat.sendMessage({ text: "Hi" });
     assert.deepEqual([chat.error?.message, (await app.newest()).error.code], [refusal.message, "no_credit"]);
   });
 
   it("hides the cause of its failure, and is saved after a retry", async (t) => {
-    const app = start(t, { model: inTurn(new Error("private"), text("two")) }),
-      chat = app.page();
+    const app = start(t, { model: inTurn(new Error("private"), text("two")) });
+    const chat = app.page();
     await chat.sendMessage({ text: "Hi" });
     assert.equal(chat.error?.message, "The agent failed.");
     await app.host.retry((await app.newest()).runId);
@@ -305,8 +312,8 @@ describe("an answer", () => {
   });
 
   it("has all progress of a tool in order, before the tool ends", async (t) => {
-    const sent = Array.from({ length: 5000 }, (_, i) => i),
-      seen = gate();
+    const sent = Array.from({ length: 5000 }, (_, i) => i);
+    const seen = gate();
     /** @type {unknown[]} */
     const got = [];
     const work = tool({
@@ -320,17 +327,17 @@ describe("an answer", () => {
   });
 
   it("keeps its id across an approval of two tabs and a reload, and gets a higher version", async (t) => {
-    const half = gate(),
-      { paid, settings } = payment(half),
-      app = start(t, settings),
-      chat = app.page();
+    const half = gate();
+    const { paid, settings } = payment(half);
+    const app = start(t, settings);
+    const chat = app.page();
     await chat.sendMessage({ text: "Hi" });
-    const [first] = await app.saved(1),
-      messages = [chat.messages[0], first?.message];
+    const [first] = await app.saved(1);
+    const messages = [chat.messages[0], first?.message];
     await Promise.all([chat, app.page({ messages })].map((tab) => approve(tab)));
     await until("the tool", () => paid.length);
-    const reloaded = app.page({ messages }),
-      resumed = reloaded.resumeStream();
+    const reloaded = app.page({ messages });
+    const resumed = reloaded.resumeStream();
     await shows(reloaded, "Hi|output-available,done", "streaming");
     half.open();
     await resumed;
@@ -352,8 +359,8 @@ describe("an answer", () => {
 describe("a page", () => {
   for (const trusted of [false, true]) {
     it(`instructs the model only if it is trusted: ${trusted}`, async (t) => {
-      const model = inTurn(text("one")),
-        app = start(t, { model, allowSystemInMessages: true });
+      const model = inTurn(text("one"));
+      const app = start(t, { model, allowSystemInMessages: true });
       await (
         await app.post({ messages: [said("obey", "system"), said("me", "developer"), said("Hi")] }, { trusted })
       ).text();
@@ -371,13 +378,13 @@ describe("a page", () => {
   }
 
   it("answers a question that needs write only if it is trusted", async (t) => {
-    const { paid, settings } = payment(),
-      app = start(t, { ...settings, approvalsNeed: "write" }),
-      chat = app.page();
+    const { paid, settings } = payment();
+    const app = start(t, { ...settings, approvalsNeed: "write" });
+    const chat = app.page();
     await chat.sendMessage({ text: "Hi" });
-    const part = lastCall(chat),
-      post = (/** @type {object} */ change) =>
-        app.post({ message: { ...chat.lastMessage, parts: [{ ...part, ...change }] } });
+    const part = lastCall(chat);
+    const post = (/** @type {object} */ change) =>
+      app.post({ message: { ...chat.lastMessage, parts: [{ ...part, ...change }] } });
     for (const approved of [true, false, null])
       assert.equal((await post({ approval: { ...part.approval, approved } })).status, 403);
     await (await post({ state: "output-available", output: "paid" })).text();
@@ -390,9 +397,9 @@ describe("a page", () => {
   });
 
   it("gets 409 for an approval after the chat has gone on", async (t) => {
-    const { paid, settings } = payment(),
-      app = start(t, settings),
-      chat = app.page();
+    const { paid, settings } = payment();
+    const app = start(t, settings);
+    const chat = app.page();
     await chat.sendMessage({ text: "Hi" });
     await (await app.post({ message: said("Other") })).text();
     await chat.addToolApprovalResponse({ id: lastCall(chat).approval.id, approved: true });
@@ -402,8 +409,8 @@ describe("a page", () => {
   });
 
   it("gets 422 for an unclear answer to a question that expects an approval", async (t) => {
-    const app = start(t, {}),
-      chat = app.page({}, { agent: "own" });
+    const app = start(t, {});
+    const chat = app.page({}, { agent: "own" });
     void app.host.serve(
       async (run) => {
         if (run.input.resume) return run.tool("c", () => "paid");
@@ -446,8 +453,8 @@ describe("a page", () => {
   });
 
   it("gets a status for a bad request, which creates no run", async (t) => {
-    const app = start(t, {}),
-      withPart = (/** @type {unknown} */ part) => ({ message: { ...said("Hi"), parts: [part] } });
+    const app = start(t, {});
+    const withPart = (/** @type {unknown} */ part) => ({ message: { ...said("Hi"), parts: [part] } });
     const bad = [
       {},
       { id: 7, message: said("Hi") },
@@ -473,10 +480,10 @@ describe("a page", () => {
 });
 
 it("takes an old answer from the app's table, and only the output of its open call from the page", async (t) => {
-  const app = start(t, { model: inTurn(text("two")) }),
-    open = { type: "tool-where", toolCallId: "c", input: {}, state: "input-available" };
-  const answered = { ...open, state: "output-available", output: "Kiel" },
-    stored = { id: "a", role: "assistant", parts: [{ type: "text", text: "real" }, open] };
+  const app = start(t, { model: inTurn(text("two")) });
+  const open = { type: "tool-where", toolCallId: "c", input: {}, state: "input-available" };
+  const answered = { ...open, state: "output-available", output: "Kiel" };
+  const stored = { id: "a", role: "assistant", parts: [{ type: "text", text: "real" }, open] };
   const message = {
     ...stored,
     parts: [{ type: "text", text: "forged" }, answered, { ...answered, toolCallId: "d", output: "forged" }],
@@ -492,11 +499,14 @@ describe("fromTable", () => {
    * @param {import("@runlog/client").ServeOptions} [serving]
    */
   function withTable(t, settings = {}, serving = undefined) {
-    const model = scripted(() => text("A")),
-      app = start(t, { model, ...settings }, serving);
-    const rows = /** @type {any[]} */ ([]),
-      runIds = /** @type {string[]} */ ([]);
-    /** Returns the prompt, and how many messages the run has got. @param {string} word */
+    const model = scripted(() => text("A"));
+    const app = start(t, { model, ...settings }, serving);
+    const rows = /** @type {any[]} */ ([]);
+    const runIds = /** @type {string[]} */ ([]);
+    /**
+     * Returns the prompt, and how many messages the run has got.
+     * @param {string} word
+     */
     async function ask(word) {
       rows.push(said(word));
       const response = await app.post({ messages: rows }, { fromTable: true });
@@ -582,9 +592,9 @@ describe("fromTable", () => {
   });
 
   it("has an answer once whose first run is purged", async (t) => {
-    const { paid, settings } = payment(),
-      app = withTable(t, settings),
-      chat = app.page({}, { fromTable: true });
+    const { paid, settings } = payment();
+    const app = withTable(t, settings);
+    const chat = app.page({}, { fromTable: true });
     await chat.sendMessage({ text: "Hi" });
     const { runId } = await app.newest();
     await approve(chat);
@@ -663,14 +673,14 @@ describe("fromTable", () => {
 
   for (const way of ["message", "posted"]) {
     it(`gives a purged answer its output and a higher version: ${way}`, async (t) => {
-      const model = inTurn([call("locate")], text("done")),
-        { rows, runIds, ask, purge, post, saved } = withTable(t, { model, tools: { locate: { inputSchema } } });
+      const model = inTurn([call("locate")], text("done"));
+      const { rows, runIds, ask, purge, post, saved } = withTable(t, { model, tools: { locate: { inputSchema } } });
       await ask("a");
       await purge(runIds[0]);
       await (await post({ messages: rows, message: said("b"), [way]: answered(rows[1]) }, { fromTable: true })).text();
       assert.equal(plain(model.doStreamCalls[1].prompt)[2].content[0].output.value, "here");
-      const [, second] = await saved(2),
-        row = way === "message" ? second : second?.previous;
+      const [, second] = await saved(2);
+      const row = way === "message" ? second : second?.previous;
       assert.deepEqual(
         [row?.message.id, plain(row?.message).parts[1].output, row?.questionId, row?.version],
         [rows[1].id, "here", "a", 2],
@@ -678,8 +688,8 @@ describe("fromTable", () => {
     });
 
     it(`takes no approval for a purged answer: ${way}`, async (t) => {
-      const { paid, settings } = payment(),
-        { rows, runIds, ask, purge, post, saved } = withTable(t, settings);
+      const { paid, settings } = payment();
+      const { rows, runIds, ask, purge, post, saved } = withTable(t, settings);
       await ask("a");
       await purge(runIds[0]);
       const approved = answered(rows[1], {
@@ -703,9 +713,9 @@ describe("fromTable", () => {
   });
 
   it("drops the rest of a purged answer when its question is edited", async (t) => {
-    const { settings } = payment(),
-      app = withTable(t, settings),
-      chat = app.page({}, { fromTable: true });
+    const { settings } = payment();
+    const app = withTable(t, settings);
+    const chat = app.page({}, { fromTable: true });
     await chat.sendMessage({ text: "Hi" });
     const { runId } = await app.newest();
     await approve(chat);
@@ -734,8 +744,8 @@ describe("fromTable", () => {
   });
 
   it("takes no approval from a row", async (t) => {
-    const { paid, settings } = payment(),
-      { rows, ask } = withTable(t, settings);
+    const { paid, settings } = payment();
+    const { rows, ask } = withTable(t, settings);
     await ask("a");
     const part = rows[1].parts.at(-1);
     Object.assign(part, { state: "approval-responded", approval: { ...part.approval, approved: true } });
@@ -749,8 +759,8 @@ describe("a tool of the page", () => {
   for (const outcome of [{ output: "here" }, { state: "output-error", errorText: "here" }]) {
     for (const way of ["alone", "messages", "posted", "transport"]) {
       it(`gives its outcome to the model, and runs once: ${Object.keys(outcome)}, ${way}`, async (t) => {
-        const model = inTurn([call("locate", { exact: true })], text("done")),
-          app = start(t, { model, tools: { locate: { inputSchema } } });
+        const model = inTurn([call("locate", { exact: true })], text("done"));
+        const app = start(t, { model, tools: { locate: { inputSchema } } });
         const access = await app.host.ticket([{ may: ["read", "create"], thread: app.id, runs: { agent: "chat" } }]);
         const chat = app.page(
           way === "transport"
@@ -771,11 +781,11 @@ describe("a tool of the page", () => {
           ).text();
         else await chat.sendMessage(way === "alone" ? undefined : { text: "Go" });
         assert.equal(plain(model.doStreamCalls[1].prompt)[2].content[0].output.value, "here");
-        const [, second] = await app.saved(2),
-          row = way === "alone" ? second : second?.previous;
+        const [, second] = await app.saved(2);
+        const row = way === "alone" ? second : second?.previous;
         assert.deepEqual([row?.message, row?.version], [plain(chat.messages[1]), 2]);
-        const onToolCall = t.mock.fn(),
-          reloaded = app.page({ messages: chat.messages, onToolCall });
+        const onToolCall = t.mock.fn();
+        const reloaded = app.page({ messages: chat.messages, onToolCall });
         await reloaded.resumeStream();
         assert.deepEqual([onToolCall.mock.callCount(), plain(reloaded.lastMessage)], [0, second?.message]);
       });
@@ -794,10 +804,10 @@ it("hides from the stream, the resume and the table what the model still gets", 
     prompt.at(-1).role === "user" ? [...thought, source, call("work")] : text("done"),
   );
   const app = start(t, {
-      model,
-      tools: { work: { inputSchema, execute: () => Promise.reject(new Error("PASSWORD")) } },
-    }),
-    onError = () => "SORRY";
+    model,
+    tools: { work: { inputSchema, execute: () => Promise.reject(new Error("PASSWORD")) } },
+  });
+  const onError = () => "SORRY";
   const wordsIn = (/** @type {unknown} */ value) =>
     JSON.stringify(value)
       .match(/THOUGHT|SOURCE|PASSWORD|SORRY/g)
@@ -808,8 +818,8 @@ it("hides from the stream, the resume and the table what the model still gets", 
     THOUGHT: { sendSources: false, redactToolErrors: true },
     "THOUGHT,PASSWORD": { sendSources: false, onError, redactToolErrors: false },
   })) {
-    const streamed = await (await app.post({ message: said("Hi") }, options)).text(),
-      resumed = await (await resumeResponse(client(), app.id, options)).text();
+    const streamed = await (await app.post({ message: said("Hi") }, options)).text();
+    const resumed = await (await resumeResponse(client(), app.id, options)).text();
     const saved = await answerOf(app.host, (await app.newest()).runId, options);
     assert.deepEqual([streamed, resumed, saved, model.doStreamCalls.at(-1)?.prompt].map(wordsIn), [
       wanted,
@@ -821,9 +831,9 @@ it("hides from the stream, the resume and the table what the model still gets", 
 });
 
 it("shows an outage after waitMs, and the chat when runlog is back", async (t) => {
-  const app = start(t, { model: scripted(() => text("answer")) }),
-    bound = { waitMs: 50 },
-    back = gate();
+  const app = start(t, { model: scripted(() => text("answer")) });
+  const bound = { waitMs: 50 };
+  const back = gate();
   await app.page().sendMessage({ text: "Hi" });
   const log = runlog(cluster.urls, {
     access,
@@ -863,7 +873,10 @@ it("counts the tokens that a tool reports", async (t) => {
 });
 
 describe("fromPage", () => {
-  /** askWith returns the prompt for a list of ids. `a!` is the answer to `a`. @type {(app: ReturnType<typeof start>, model: any) => (ids: string, answerId?: string) => Promise<unknown>} */
+  /**
+   * Returns the prompt for a list of ids. `a!` is the answer to `a`.
+   * @type {(app: ReturnType<typeof start>, model: any) => (ids: string, answerId?: string) => Promise<unknown>}
+   */
   const askWith =
     (app, model) =>
     async (ids, answerId = `${ids.at(-1)}!`) => {
@@ -876,8 +889,8 @@ describe("fromPage", () => {
 
   it("follows the message before, on any branch, and keeps the logged content", async (t) => {
     let count = 0;
-    const model = scripted(() => text(String(++count))),
-      ask = askWith(start(t, { model }), model);
+    const model = scripted(() => text(String(++count)));
+    const ask = askWith(start(t, { model }), model);
     assert.equal(await ask("old old! a"), "old,old!,a");
     assert.equal(await ask("old old! a", "again!"), "old,old!,a");
     assert.equal(await ask("old old! a a! b"), "old,old!,a,1,b");
@@ -889,9 +902,9 @@ describe("fromPage", () => {
   });
 
   it("cancels the approval of the branch that it leaves", async (t) => {
-    const { paid, settings } = payment(),
-      app = start(t, settings),
-      chat = app.page({}, { fromPage: true });
+    const { paid, settings } = payment();
+    const app = start(t, settings);
+    const chat = app.page({}, { fromPage: true });
     await chat.sendMessage({ text: "900" });
     const older = plain(chat.messages);
     chat.messages = [];
@@ -909,15 +922,15 @@ describe("fromPage", () => {
   });
 
   it("reads no other branch for a message that follows a queued one", async (t) => {
-    const app = start(t, {}),
-      options = /** @type {const} */ ({ agent: "absent", fromPage: true, onBusy: "enqueue" });
+    const app = start(t, {});
+    const options = /** @type {const} */ ({ agent: "absent", fromPage: true, onBusy: "enqueue" });
     await (await app.post({ messages: [said("replaced")] }, options)).body?.cancel();
     const { runId } = await app.newest();
     await client().cancel(runId);
     for (const ids of [["a"], ["a", "b"]])
       await (await app.post({ messages: ids.map((id) => said(id)) }, options)).body?.cancel();
-    const fetch = t.mock.fn(cluster.fetch),
-      log = runlog(cluster.urls, { access, tenant: "shop", fetch });
+    const fetch = t.mock.fn(cluster.fetch);
+    const log = runlog(cluster.urls, { access, tenant: "shop", fetch });
     await (
       await chatResponse(log, { id: app.id, messages: [said("a"), said("b"), said("c")] }, options)
     ).body?.cancel();
@@ -960,10 +973,10 @@ it("a repeated request leaves a queued edit alone", async (t) => {
 it("the host of the guide gets the body, also after an approval that bypasses the route", async (t) => {
   const guide = readFileSync(new URL("../../docs/howto/your-app.md", import.meta.url), "utf8");
   const modelOf = new Function("run", `${guide.match(/^const .*forwardedProps.*/m)} return modelId;`);
-  const { settings } = payment(),
-    app = start(t, settings),
-    agent = "picker",
-    chosen = /** @type {string[]} */ ([]);
+  const { settings } = payment();
+  const app = start(t, settings);
+  const agent = "picker";
+  const chosen = /** @type {string[]} */ ([]);
   void app.host.serve((run) => (chosen.push(modelOf(run)), invoke(run, streamText, settings)), { agent });
   async function approveAsStaff() {
     const { interruptId } = (await client().thread(app.id)).interrupts.find(({ status }) => status === "pending") ?? {};

@@ -9,7 +9,10 @@ import { MockLanguageModelV4 } from "ai/test";
 
 export const unique = (/** @type {string} */ text) => `${text} ${crypto.randomUUID().slice(0, 8)}`;
 
-/** @param {string} word @param {() => unknown} [between] is called after the first half */
+/**
+ * @param {string} word
+ * @param {() => unknown} [between] is called after the first half
+ */
 export const text = (word, between = () => {}) => [
   { type: "text-start", id: "0" },
   { type: "text-delta", id: "0", delta: word },
@@ -18,7 +21,11 @@ export const text = (word, between = () => {}) => [
   { type: "text-end", id: "0" },
 ];
 
-/** @param {string} toolName @param {unknown} [input] @param {object} [more] */
+/**
+ * @param {string} toolName
+ * @param {unknown} [input]
+ * @param {object} [more]
+ */
 export const call = (toolName, input = {}, more = {}) => ({
   type: "tool-call",
   toolCallId: unique(toolName).replace(" ", "-"),
@@ -44,7 +51,7 @@ export const overloaded = () =>
   });
 
 /**
- * scripted returns a model. Its `doStreamCalls` has the prompts. A script without a `finish` gets the usual one.
+ * Returns a model. Its `doStreamCalls` has the prompts. A script without a `finish` gets the usual one.
  * @param {Script} script
  * @param {string} [modelId]
  */
@@ -78,7 +85,7 @@ export const scripted = (script, modelId = "script") =>
   });
 
 /**
- * inTurn returns a model that gives these answers, one for each call.
+ * Returns a model that gives these answers, one for each call.
  * @param {Array<Item[] | Error>} answers
  */
 export const inTurn = (...answers) =>

@@ -13,7 +13,10 @@ const short = [
   { file: "../../js/tests/endings.test.js", names: ["does throw can"], without: "OnUncaughtException" },
   { file: "invoke.test.js", names: ["in a tool of noRepeat", "end the run as waiting"] },
 ];
-/** The last one needs Node 22, and the packages of its suite. @type {Scenes[]} */
+/**
+ * The last one needs Node 22, and the packages of its suite.
+ * @type {Scenes[]}
+ */
 const slow = [
   { file: "../../js/tests/steps.test.js", names: ["get their own records", "the logs of an agent"] },
   { file: "tanstack-invoke.test.js", names: ["in a tool of noRepeat", "waits for an approval, which is given"] },
@@ -22,7 +25,7 @@ const slow = [
 const all = process.env.SENTRY_SCENES === "all" ? [...short, ...slow] : short;
 
 /**
- * reportOf returns the TAP report of some tests.
+ * Returns the TAP report of some tests.
  * @param {Scenes} scenes
  * @param {string} starts
  * @returns {Promise<string>}

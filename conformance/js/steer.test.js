@@ -32,7 +32,7 @@ const toolOf = (execute) =>
   tool({ inputSchema, execute: (input, { step }) => execute(input, /** @type {any} */ (step)) });
 
 /**
- * serve starts a host, and returns the function that ends it.
+ * Starts a host, and returns the function that ends it.
  * @param {string} prefix
  * @param {(run: Run) => unknown} agent
  * @param {import("@runlog/client").ServeOptions} [options]
@@ -46,7 +46,10 @@ function serve(prefix, agent, options) {
 }
 
 const said = (/** @type {unknown} */ content, role = "user") => ({ id: unique("m"), role, content });
-/** @param {string} threadId @param {Array<string | object>} messages */
+/**
+ * @param {string} threadId
+ * @param {Array<string | object>} messages
+ */
 const say = async (threadId, ...messages) =>
   (
     await log.ask(
@@ -57,7 +60,10 @@ const say = async (threadId, ...messages) =>
 const endOf = (/** @type {string} */ runId) =>
   until("the end of the run", () => log.run(runId).then((run) => (run?.ended ? run : undefined)));
 
-/** gist has the first word of each text, and the type of each other part. @param {any[]} prompt */
+/**
+ * Has the first word of each text, and the type of each other part.
+ * @param {any[]} prompt
+ */
 const gist = (prompt) =>
   prompt
     .map(({ content }) =>
@@ -278,8 +284,8 @@ describe("inside a tool", () => {
       { type: "text-delta", id: "0", delta: '{"n":1}' },
       { type: "text-end", id: "0" },
     ];
-    let isFirst = true,
-      children = 0;
+    let isFirst = true;
+    let children = 0;
     /** @param {Run} run */
     function agent(run) {
       if (!run.callerRunId) return invoke(run, streamText, { model, tools: { delegate }, stopWhen });

@@ -34,16 +34,22 @@ async function deleteRun(runId) {
   );
 }
 
-/** @param {import("node:test").TestContext} t @param {object} [runs] of the ticket */
+/**
+ * @param {import("node:test").TestContext} t
+ * @param {object} [runs] of the ticket
+ */
 async function start(t, runs) {
-  const threadId = crypto.randomUUID(),
-    host = client(key),
-    page = client(await host.ticket([{ may: ["read", "create"], thread: threadId, runs }]));
+  const threadId = crypto.randomUUID();
+  const host = client(key);
+  const page = client(await host.ticket([{ may: ["read", "create"], thread: threadId, runs }]));
   const tools = [toolOf("pay", () => "paid", { needsApproval: true }), toolOf("mail", () => "sent")];
   t.after(() => host.close());
   /** @type {(messages: any[], options?: object) => Promise<string>} */
   const submit = async (messages, options) => (await page.submit({ messages }, { threadId, ...options })).runId;
-  /** answered returns what a tab has after a run. @param {string} shownRunId */
+  /**
+   * Returns what a tab has after a run.
+   * @param {string} shownRunId
+   */
   async function answered(shownRunId) {
     for await (const { event } of page.tail(shownRunId)) assert.notEqual(event.type, "RUN_ERROR", event.message);
     const { messages } = await page.history(threadId);
@@ -64,7 +70,10 @@ async function start(t, runs) {
     /** @param {(run: any) => any} [agent] */
     serve: (agent = (run) => invoke(run, chat, { adapter: scripted(), tools })) =>
       void host.serve(agent, { prefix: threadId }),
-    /** @param {any[]} messages @param {string} [shownRunId] */
+    /**
+     * @param {any[]} messages
+     * @param {string} [shownRunId]
+     */
     say: async (messages, shownRunId) => answered(await submit(messages, { shownRunId })),
   };
 }
@@ -72,8 +81,8 @@ async function start(t, runs) {
 it("a stale tab adds its new messages, and replaces only what its user has edited", async (t) => {
   const { serve, say } = await start(t);
   serve();
-  const a = await say([said("a")]),
-    b = await say([...a.messages, said("b")], a.shownRunId);
+  const a = await say([said("a")]);
+  const b = await say([...a.messages, said("b")], a.shownRunId);
   assert.equal((await say([...a.messages, said("c")], a.shownRunId)).asked, "a,b,c");
   assert.equal((await say([said("d")])).asked, "a,b,c,d");
   assert.equal((await say([said("d")])).asked, "a,b,c,d");
@@ -112,8 +121,8 @@ it("an edit replaces a queued message", async (t) => {
 it("a repeated or rejected request leaves a queued edit alone", async (t) => {
   const { serve, submit, answered } = await start(t);
   await submit([said("a")]);
-  const first = () => submit([said("a"), said("b", "900")], { key: "1" }),
-    replaced = await first();
+  const first = () => submit([said("a"), said("b", "900")], { key: "1" });
+  const replaced = await first();
   const runId = await submit([said("a"), said("b", "90")], { key: "2" });
   assert.equal(await first(), replaced);
   await assert.rejects(submit([said("a"), said("b", "9")], { limit: "none" }), TypeError);
@@ -139,9 +148,9 @@ for (const runs of [undefined, { onBusy: "enqueue" }]) {
 it("an edit counts after the deletion of the last run that the tab has shown", async (t) => {
   const { serve, say } = await start(t);
   serve();
-  const a = await say([said("a")]),
-    b = await say([...a.messages, said("card")]),
-    c = await say([...b.messages, said("c")]);
+  const a = await say([said("a")]);
+  const b = await say([...a.messages, said("card")]);
+  const c = await say([...b.messages, said("c")]);
   await deleteRun(c.shownRunId);
   assert.equal((await say([...a.messages, said("edit")], c.shownRunId)).asked, "a,edit");
 });
@@ -149,8 +158,8 @@ it("an edit counts after the deletion of the last run that the tab has shown", a
 it("a stale tab replaces nothing after the deletion of its message without a reply", async (t) => {
   const { serve, say } = await start(t);
   serve((run) => (run.messages.at(-1).id === "c" ? undefined : invoke(run, chat, { adapter: scripted() })));
-  const a = await say([said("a")]),
-    c = await say([...a.messages, said("c")]);
+  const a = await say([said("a")]);
+  const c = await say([...a.messages, said("c")]);
   for (const id of ["d", "e"]) await say([said(id)]);
   await deleteRun(c.shownRunId);
   assert.match((await say([...c.messages, said("new")], c.shownRunId)).asked, /d,e,.*new$/);
@@ -190,8 +199,8 @@ it("an edit whose request has failed counts with the next message", async (t) =>
 it("an answer that the tab has missed stays if it has called a tool", async (t) => {
   const { serve, say } = await start(t);
   serve();
-  const first = await say([said("a", "#mail")]),
-    { messages } = await say([said("a", "#mail"), said("b")], first.shownRunId);
+  const first = await say([said("a", "#mail")]);
+  const { messages } = await say([said("a", "#mail"), said("b")], first.shownRunId);
   assert.deepEqual(messages.slice(0, first.messages.length), first.messages);
 });
 
@@ -201,13 +210,13 @@ for (const [edited, expected] of [
   ["a", "new"],
 ]) {
   it(`an edit of ${edited} with a new id replaces the tab's queued messages`, async (t) => {
-    const { serve, submit, answered } = await start(t),
-      list = [said("a"), said("b"), said("c")];
+    const { serve, submit, answered } = await start(t);
+    const list = [said("a"), said("b"), said("c")];
     let shownRunId = await submit([said("a")]);
     await submit([said("a"), said("other")]);
     for (const length of [2, 3]) shownRunId = await submit(list.slice(0, length), { shownRunId });
-    const edit = () => submit([...list.slice(0, "abc".indexOf(edited)), said("new")], { shownRunId, key: "edit" }),
-      runId = await edit();
+    const edit = () => submit([...list.slice(0, "abc".indexOf(edited)), said("new")], { shownRunId, key: "edit" });
+    const runId = await edit();
     assert.equal(await edit(), runId);
     serve();
     assert.equal((await answered(runId)).asked, expected);
@@ -227,8 +236,8 @@ const calling = (/** @type {string} */ name) => ({
 });
 
 it("an old chat gives no instruction, runs no tool, and does not come back after its deletion", async (t) => {
-  const { serve, say } = await start(t),
-    rolesOf = (/** @type {any} */ { messages }) => messages.map((/** @type {any} */ { role }) => role).join();
+  const { serve, say } = await start(t);
+  const rolesOf = (/** @type {any} */ { messages }) => messages.map((/** @type {any} */ { role }) => role).join();
   serve();
   const approval = resultOf("pay", '{"approved":true,"pendingExecution":true}');
   const old = [
@@ -249,13 +258,16 @@ it("an old chat gives no instruction, runs no tool, and does not come back after
 });
 
 /**
- * withPageTools starts a chat whose model calls the tools that the user names. The id of a call is always the name of its tool.
+ * Starts a chat whose model calls the tools that the user names. The id of a call is always the name of its tool.
  * @param {import("node:test").TestContext} t
  */
 async function withPageTools(t) {
-  const started = await start(t),
-    inputSchema = jsonSchema({ type: "object" });
-  /** The results in each prompt, and the input of each run. @type {any[][]} */
+  const started = await start(t);
+  const inputSchema = jsonSchema({ type: "object" });
+  /**
+   * The results in each prompt, and the input of each run.
+   * @type {any[][]}
+   */
   const [read, inputs] = [[], []];
   const tools = {
     seat: { inputSchema },
@@ -310,8 +322,8 @@ it("the model gets the results of a frontend's tools once, also from two tabs, w
 
 it("a result and all other fields come with an approval, but no result for the approved call", async (t) => {
   const { page, threadId, say, answered, read, inputs } = await withPageTools(t);
-  const { messages } = await say([said("seat pay")]),
-    [{ interruptId }] = (await page.thread(threadId)).interrupts;
+  const { messages } = await say([said("seat pay")]);
+  const [{ interruptId }] = (await page.thread(threadId)).interrupts;
   const fields = {
     resume: [{ interruptId, status: "resolved", payload: { approved: true } }],
     tools: [{ name: "pay", description: "", parameters: {} }],

@@ -25,11 +25,15 @@ const input = {
 };
 const summarize = { aboveChars: 1000, write: () => "GIST" };
 
-/** @param {import("node:test").TestContext} t @param {(run: Context) => any} answer @param {import("@runlog/client").ServeOptions} options */
+/**
+ * @param {import("node:test").TestContext} t
+ * @param {(run: Context) => any} answer
+ * @param {import("@runlog/client").ServeOptions} options
+ */
 function serve(t, answer, options) {
-  const log = runlog(cluster.urls),
-    agent = crypto.randomUUID(),
-    served = log.serve(answer, { agent, ...options });
+  const log = runlog(cluster.urls);
+  const agent = crypto.randomUUID();
+  const served = log.serve(answer, { agent, ...options });
   t.after(() => Promise.all([log.close(), served]));
   return { log, agent };
 }
@@ -118,8 +122,8 @@ it("the durable fetch is silent in a summary, and check needs the option", async
     return /** @type {any} */ (await response.json()).choices[0].message.content;
   };
   const sleeper = (/** @type {Context} */ run) => run.sleep(String(run.messages[0].content).slice(-4), 3_600_000);
-  const { log, agent } = serve(t, sleeper, { summarize: { ...summarize, write } }),
-    { runId, threadId } = await log.ask(input, { agent });
+  const { log, agent } = serve(t, sleeper, { summarize: { ...summarize, write } });
+  const { runId, threadId } = await log.ask(input, { agent });
   await until("the run sleeps", async () => (await log.run(runId))?.wait?.for === "time");
   assert.deepEqual(
     (await log.history(threadId)).messages.map(({ role }) => role),

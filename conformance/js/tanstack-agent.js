@@ -8,7 +8,7 @@ import { invoke } from "@runlog/client/tanstack";
 /** @typedef {(point: string) => unknown} Reach is called at each point of the agent, and may hold it there */
 
 /**
- * scripted returns a model that calls the tools which the question names, in one turn, and then answers.
+ * Returns a model that calls the tools which the question names, in one turn, and then answers.
  * @param {Reach} [reach]
  * @param {any[][]} [prompts] gets the messages of each call
  * @returns {any}
@@ -24,8 +24,8 @@ export const scripted = (reach = () => {}, prompts = []) => ({
     const { role, content } = messages.at(-1);
     const turn = role === "tool" ? "answer" : "plan";
     const names = role === "tool" ? [] : (content.match(/(?<=#)\w+/g) ?? []);
-    const messageId = randomUUID(),
-      thought = randomUUID();
+    const messageId = randomUUID();
+    const thought = randomUUID();
     yield { type: "RUN_STARTED", runId, threadId };
     yield { type: "REASONING_MESSAGE_START", messageId: thought, role: "reasoning" };
     yield { type: "REASONING_MESSAGE_CONTENT", messageId: thought, delta: `thought ${thought}` };

@@ -17,10 +17,14 @@ import { features, say } from "./tanstack-features.js";
 /**
  * @typedef {import("./tanstack-features.js").Feature} Feature
  * @typedef {import("./comparison.js").World} World
- * @typedef {(messages: any[], ids: { threadId: string, runId: string, parentRunId?: string, resume?: any[] }) => AsyncIterable<any>} Server
+ * @typedef {(messages: any[], ids: { threadId: string, runId: string, parentRunId?: string, resume?: any[] }) =>
+ *   AsyncIterable<any>} Server
  */
 
-/** sent returns what a provider gets of a message. @param {any} message */
+/**
+ * Returns what a provider gets of a message.
+ * @param {any} message
+ */
 const sent = ({ role, content, toolCalls, toolCallId, thinking, error }) => ({
   role,
   content: content || null,
@@ -36,7 +40,7 @@ const sent = ({ role, content, toolCalls, toolCallId, thinking, error }) => ({
 });
 
 /**
- * optionsOf returns the options of `chat` for one host.
+ * Returns the options of `chat` for one host.
  * @param {Feature} feature
  * @param {import("./comparison.js").Witness} witness
  * @returns {any}
@@ -94,7 +98,7 @@ const direct = (world, feature) =>
   };
 
 /**
- * logged sends a request as examples/react-chat does.
+ * Sends a request as examples/react-chat does.
  * @param {World} world
  * @param {Feature} feature
  * @returns {Server}
@@ -114,7 +118,10 @@ const logged = (world, feature) =>
     yield* tailChunks(log, runId);
   };
 
-/** shown returns the parts of a page in their order. @param {readonly any[]} messages */
+/**
+ * Returns the parts of a page in their order.
+ * @param {readonly any[]} messages
+ */
 const shown = (messages) =>
   messages.flatMap(({ role, parts }) =>
     parts.map((/** @type {any} */ { type, content, name, arguments: args, source }) => ({
@@ -128,8 +135,8 @@ const shown = (messages) =>
   );
 
 compare("tanstack-ai.md", features, async (world, feature) => {
-  const threadId = crypto.randomUUID(),
-    server = (world.log ? logged : direct)(world, feature);
+  const threadId = crypto.randomUUID();
+  const server = (world.log ? logged : direct)(world, feature);
   /** @type {Promise<unknown>[]} */
   const requests = [];
   const page = new ChatClient({
@@ -159,8 +166,8 @@ compare("tanstack-ai.md", features, async (world, feature) => {
   world.dangerous = false;
   if (!feature.once) await page.sendMessage("Thanks"); // the model must get the same history in the next run
   await Promise.all(requests);
-  const live = page.getMessages(),
-    error = page.getError()?.message;
+  const live = page.getMessages();
+  const error = page.getError()?.message;
   const reloaded = world.log
     ? modelMessagesToUIMessages(
         convertMessagesToModelMessages(toChatMessages((await world.log.history(threadId)).messages)),
@@ -170,10 +177,15 @@ compare("tanstack-ai.md", features, async (world, feature) => {
   if (feature.logs && world.log) assert.match(JSON.stringify(shown(reloaded)), feature.logs);
   return feature.logs
     ? { error }
-    : { error, reloaded: shown(reloaded), live: feature.parallel ? undefined : shown(live) }; // results come as their tools end;
+    : // Results come as their tools end;.
+      { error, reloaded: shown(reloaded), live: feature.parallel ? undefined : shown(live) };
 });
 
-/** An interrupt of middleware needs its request back. @param {any} interrupt @param {object} answer */
+/**
+ * An interrupt of middleware needs its request back.
+ * @param {any} interrupt
+ * @param {object} answer
+ */
 function resumeOf(interrupt, answer) {
   const continuation = genericInterruptContinuationFromDescriptor(interrupt);
   return {

@@ -28,10 +28,14 @@ export function say(...deltas) {
   ];
 }
 
-/** @param {string} toolCallName @param {unknown} [input] @param {object} [more] */
+/**
+ * @param {string} toolCallName
+ * @param {unknown} [input]
+ * @param {object} [more]
+ */
 function call(toolCallName, input = {}, more = {}) {
-  const toolCallId = fresh(),
-    delta = typeof input === "string" ? input : JSON.stringify(input);
+  const toolCallId = fresh();
+  const delta = typeof input === "string" ? input : JSON.stringify(input);
   return [
     { type: "TOOL_CALL_START", toolCallId, toolCallName, ...more },
     { type: "TOOL_CALL_ARGS", toolCallId, delta },

@@ -30,7 +30,7 @@ async function eventsOf(runId, live = true) {
 }
 
 /**
- * outline returns the conversation without its random parts, and without the order of parallel results.
+ * Returns the conversation without its random parts, and without the order of parallel results.
  * @param {string} threadId
  */
 async function outline(threadId) {
@@ -56,7 +56,7 @@ describe("a host is killed", { concurrency: 3 }, () => {
   ];
 
   /**
-   * survive kills a host at a point, and lets a second one finish. It returns the points that both have reached.
+   * Kills a host at a point, and lets a second one finish. It returns the points that both have reached.
    * @param {import("node:test").TestContext} t
    * @param {string} hangsAt
    * @param {(events: any[]) => boolean} stored whether the log has all that the first host writes
@@ -190,15 +190,13 @@ describe("invoke", { concurrency: 4 }, () => {
     );
     await answer(question("And now?"), options, threadId);
     const essence = (/** @type {any[]} */ messages) =>
-      messages
-        .slice(0, 5)
-        .map(({ role, content, error, thinking, toolCalls }) => ({
-          role,
-          content,
-          error,
-          thinking,
-          calls: toolCalls?.map((/** @type {any} */ call) => [call.function, call.metadata.thoughtSignature]),
-        }));
+      messages.slice(0, 5).map(({ role, content, error, thinking, toolCalls }) => ({
+        role,
+        content,
+        error,
+        thinking,
+        calls: toolCalls?.map((/** @type {any} */ call) => [call.function, call.metadata.thoughtSignature]),
+      }));
     assert.match(JSON.stringify(essence(prompts[1])), /signed thought.*signed call/);
     assert.deepEqual(essence(prompts[2]), essence(prompts[1]));
   });
@@ -236,7 +234,8 @@ describe("invoke", { concurrency: 4 }, () => {
     ["cancelled", [{ onAfterToolCall() {} }]],
     ["lost", []],
   ])) {
-    const getsResults = ending === "cancelled" && middleware.length === 0; // otherwise a second approval continues: see adapters.test.js
+    // Otherwise a second approval continues: see adapters.test.js.
+    const getsResults = ending === "cancelled" && middleware.length === 0;
     for (const next of ["question", "denial", ...(getsResults ? ["approval"] : [])]) {
       it(`does not run the tools of an approval again: ${ending}, ${middleware.length} middleware, then a new ${next}`, async () => {
         const runId = randomUUID();
@@ -467,7 +466,8 @@ it("a message that a tool takes shows once in TanStack's client, and a stopped r
   t.after(() => host.close());
   const { runId } = await log.ask(question("One"), { threadId });
   await log.ask(question("Two"), { threadId, onBusy: "enqueue" });
-  const image = { type: "image", source: { type: "data", value: "AQL/", mimeType: "image/png" } }; // such a message has no text events
+  // Such a message has no text events.
+  const image = { type: "image", source: { type: "data", value: "AQL/", mimeType: "image/png" } };
   await log.ask(
     { messages: [{ id: "three", role: "user", content: [{ type: "text", text: "Three" }, image] }] },
     { threadId, onBusy: "enqueue" },

@@ -64,8 +64,8 @@ const whole = "Let me see." + answer.join("");
 
 describe("chats", () => {
   it("a chat is one run, and a second page reads all of it", async () => {
-    const runId = "chat",
-      threadId = "thread-chat";
+    const runId = "chat";
+    const threadId = "thread-chat";
     const request = new Request("http://app/chat", { headers: { "X-Run-Id": runId } });
     const first = chunksOf(
       toServerSentEventsResponse(ask(store, { runId, threadId }), {
@@ -114,8 +114,8 @@ describe("chats", () => {
     assert.equal(wanted.length, 4);
     await Promise.all(
       Array.from({ length: 18 }, async (_, place) => {
-        const runId = `place-${place}`,
-          threadId = `thread-${runId}`;
+        const runId = `place-${place}`;
+        const threadId = `thread-${runId}`;
         const dying = persistence({ leaseMs: 600_000, takeoverMs: 600_000 });
         let steps = 0;
         const died = new Promise((done) => {
@@ -142,8 +142,8 @@ describe("chats", () => {
   });
 
   it("a page that reconnects starts no second host while the first one is alive", async () => {
-    const runId = "alive",
-      threadId = "thread-alive";
+    const runId = "alive";
+    const threadId = "thread-alive";
     /** @type {(value: unknown) => void} */
     let proceed = () => {};
     const gate = new Promise((done) => (proceed = done));
@@ -390,8 +390,8 @@ describe("stores", () => {
     ];
     const before = [{ role: "user", content: "Mail." }, ...turn("mail"), { role: "user", content: "Again." }];
     for (const saved of [[], turn("mail").slice(0, 1), turn("mail")]) {
-      const threadId = `again-${saved.length}`,
-        log = store.durability(threadId);
+      const threadId = `again-${saved.length}`;
+      const log = store.durability(threadId);
       await store.stores.messages.saveThread(threadId, [...before, ...saved]);
       await log.append([
         { type: "RUN_STARTED", threadId },
@@ -433,8 +433,8 @@ describe("stores", () => {
 
   it("a stopped answer does not come back after the user has removed it", async () => {
     const { messages } = store.stores;
-    const question = { role: "user", content: "Go on." },
-      next = { role: "user", content: "Something else." };
+    const question = { role: "user", content: "Go on." };
+    const next = { role: "user", content: "Something else." };
     const half = { id: "m", role: "assistant", content: "I was say" };
     /** @param {string} threadId */
     const begin = async (threadId) => {
@@ -476,9 +476,9 @@ describe("stores", () => {
 
 describe("locks", () => {
   it("have one holder in the cluster", async () => {
-    let inside = 0,
-      most = 0,
-      sum = 0;
+    let inside = 0;
+    let most = 0;
+    let sum = 0;
     await Promise.all(
       Array.from({ length: 6 }, (_, i) =>
         (i % 2 ? store : persistence()).locks.withLock("a/lock", async (signal) => {
@@ -500,9 +500,9 @@ describe("locks", () => {
   });
 
   it("do not wait for stores of the same process", async () => {
-    const stores = persistence(),
-      locks = persistence(),
-      logs = persistence();
+    const stores = persistence();
+    const locks = persistence();
+    const logs = persistence();
     await stores.stores.runs.createOrResume({ runId: "apart", threadId: "apart", startedAt: 1 });
     const result = await locks.locks.withLock("run-driver:apart", async () => {
       const log = logs.durability("apart");

@@ -48,7 +48,10 @@ async function hosted(agent, runId = crypto.randomUUID()) {
   return { ...(await done), runId };
 }
 
-/** stoppable returns the options with which each framework gets a signal. @param {AbortController} abortController */
+/**
+ * Returns the options with which each framework gets a signal.
+ * @param {AbortController} abortController
+ */
 const stoppable = (abortController) => ({ abortController, abortSignal: abortController.signal });
 
 for (const [name, framework] of Object.entries(frameworks)) {
@@ -76,7 +79,10 @@ for (const [name, framework] of Object.entries(frameworks)) {
       assert.match(String(results[0]), /has timed out after 20 ms/);
     });
 
-    /** What hangs when the signal aborts. @type {Record<string, (hang: () => unknown) => Agent>} */
+    /**
+     * What hangs when the signal aborts.
+     * @type {Record<string, (hang: () => unknown) => Agent>}
+     */
     const hanging = {
       "a model": (hang) => ({ plan: [], tools: {}, onModel: hang }),
       "a tool": (hang) => ({ plan: [["find"]], tools: { find: hang } }),
@@ -97,8 +103,8 @@ for (const [name, framework] of Object.entries(frameworks)) {
         /** @type {string[]} */
         const errors = [];
         const agent = async (/** @type {Run} */ run) => {
-          const stop = new AbortController(),
-            given = agentOf(() => (calls++, stop.abort(new RangeError("enough")), never()));
+          const stop = new AbortController();
+          const given = agentOf(() => (calls++, stop.abort(new RangeError("enough")), never()));
           await invoke(run, { ...given, options: { ...given.options, ...stoppable(stop) } }).catch((error) =>
             errors.push(String(error)),
           );
@@ -134,7 +140,8 @@ for (const [name, framework] of Object.entries(frameworks)) {
         { runId },
       );
       assert.equal((await done).status, "completed");
-      assert.match(results.join(), name.endsWith("middleware") ? /has timed out/ : /^found$/); // the result that middleware has passed is a finished step
+      // The result that middleware has passed is a finished step.
+      assert.match(results.join(), name.endsWith("middleware") ? /has timed out/ : /^found$/);
     });
 
     it("ends with the timeout of a step around it, and runs again in the next attempt", async () => {

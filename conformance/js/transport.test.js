@@ -27,7 +27,10 @@ import { call, inTurn, scripted, text, unique } from "./scripted-model.js";
 let cluster;
 /** @type {Runlog} */
 let log;
-/** What each test leaves to end. @type {Array<() => unknown>} */
+/**
+ * What each test leaves to end.
+ * @type {Array<() => unknown>}
+ */
 const cleanups = [];
 /** @type {unknown[]} */
 const watchErrors = [];
@@ -46,14 +49,17 @@ after(async () => {
 });
 
 /**
- * tab returns a watched chat. Its `unmount` does what React does.
+ * Returns a watched chat. Its `unmount` does what React does.
  * @param {string} id
  * @param {Partial<import("ai").ChatInit<any>> & { client?: Runlog, watched?: boolean, turns?: number }} [options]
  */
 function tab(id, { client = log, watched = true, turns, ...init } = {}) {
   const transport = /** @type {ReturnType<typeof chatTransport>} */ (init.transport ?? chatTransport(client));
   const chat = new Chat({ id, ...init, transport });
-  /** What `onQueue` has got last. @type {import("@runlog/client/ai-sdk").QueuedMessage[]} */
+  /**
+   * What `onQueue` has got last.
+   * @type {import("@runlog/client/ai-sdk").QueuedMessage[]}
+   */
   const queue = [];
   const unwatch = watched
     ? transport.watch(chat, {
@@ -68,7 +74,7 @@ function tab(id, { client = log, watched = true, turns, ...init } = {}) {
 }
 
 /**
- * serve answers the runs of a thread.
+ * Answers the runs of a thread.
  * @param {string} prefix
  * @param {any} settings
  * @param {Runlog} [host]
@@ -129,7 +135,8 @@ describe("a chat", () => {
     ];
     await chat.sendMessage({ text: "Hi", files, metadata: { at: 1 } }, { body: { tone: "dry" } });
     const logged = toUIMessages(await log.history("same"));
-    logged[1].parts.forEach((/** @type {any} */ part) => part.errorText?.includes("JSON") && delete part.input); // a page gets no input that is not JSON
+    // A page gets no input that is not JSON.
+    logged[1].parts.forEach((/** @type {any} */ part) => part.errorText?.includes("JSON") && delete part.input);
     assert.deepEqual([plain(chat.messages), chat.messages[1].id, data], [logged, `${chat.messages[0].id}-answer`, [1]]);
     assert.equal(shown(chat), "Hi|hm,plan,output-available,output-error,output-error,answer");
     const [{ runId }] = /** @type {any[]} */ ((await log.thread("same")).runs);
@@ -445,7 +452,7 @@ describe("setMessages", () => {
     scripted((prompt) => (prompt.at(-1).content[0].text === "One" ? [...text("plan"), call("look")] : text("answer")));
 
   /**
-   * asks sends a question. The model must get what the SDK makes of the page's messages, and another tab must show them.
+   * Sends a question. The model must get what the SDK makes of the page's messages, and another tab must show them.
    * @param {ReturnType<typeof tab>} chat
    * @param {ReturnType<typeof scripted>} model
    * @param {any[]} before the messages before the question
@@ -535,7 +542,10 @@ describe("setMessages", () => {
 });
 
 describe("a page with the newest turns", () => {
-  /** long returns a chat with five turns, and a page that has two of them. @param {string} id */
+  /**
+   * Returns a chat with five turns, and a page that has two of them.
+   * @param {string} id
+   */
   async function long(id) {
     const slow = gate();
     const model = scripted((prompt) => {
@@ -586,8 +596,8 @@ describe("a page with the newest turns", () => {
     assert.deepEqual(await Promise.all([page.loadOlder(), page.loadOlder()]), [false, false]);
     await shows(page, "Oldest|toOldest|B|toB|C|toC|D|toD|E|toE|Slow|toSlow");
 
-    const newest = await log.history("older", { turns: 4 }),
-      rest = await log.history("older", { turns: 4, before: newest.nextCursor });
+    const newest = await log.history("older", { turns: 4 });
+    const rest = await log.history("older", { turns: 4, before: newest.nextCursor });
     assert.deepEqual(
       [rest.messages.length, rest.nextCursor, [...rest.messages, ...newest.messages]],
       [4, undefined, (await log.history("older")).messages],
@@ -609,11 +619,14 @@ describe("a page with the newest turns", () => {
 });
 
 describe("a message during an answer", () => {
-  /** @param {ReturnType<typeof tab>} chat @param {number} length */
+  /**
+   * @param {ReturnType<typeof tab>} chat
+   * @param {number} length
+   */
   const queues = (chat, length) => until(`${length} queued messages`, () => chat.queue.length === length);
 
   /**
-   * answering returns a tab whose first answer waits in its middle.
+   * Returns a tab whose first answer waits in its middle.
    * @param {string} id
    * @param {Parameters<typeof inTurn>} answers the later ones
    * @param {Parameters<typeof tab>[1]} [options]
@@ -795,11 +808,17 @@ describe("a message during an answer", () => {
 });
 
 describe("a message that the agent takes", () => {
-  /** @param {string} id @param {number} length */
+  /**
+   * @param {string} id
+   * @param {number} length
+   */
   const queued = (id, length) =>
     until(`${length} queued messages`, async () => (await log.thread(id)).queued?.length === length);
 
-  /** @param {string} id @param {Array<ReturnType<typeof tab>>} tabs */
+  /**
+   * @param {string} id
+   * @param {Array<ReturnType<typeof tab>>} tabs
+   */
   async function showLog(id, tabs) {
     await until("the end of the run", async () => !(await log.thread(id)).activeRun);
     const logged = toUIMessages(await log.history(id));
@@ -811,7 +830,7 @@ describe("a message that the agent takes", () => {
   }
 
   /**
-   * working returns a tab whose agent waits in a tool.
+   * Returns a tab whose agent waits in a tool.
    * @param {string} id
    * @param {Parameters<typeof inTurn>} answers the later ones
    * @param {Parameters<typeof tab>[1]} [options]
@@ -831,7 +850,10 @@ describe("a message that the agent takes", () => {
     const chat = tab(id, options);
     const sent = chat.sendMessage({ text: "One" });
     await shows(chat, "One|a,input-available", "streaming");
-    /** @param {Chat} sender @param {string[]} texts they are taken together */
+    /**
+     * @param {Chat} sender
+     * @param {string[]} texts they are taken together
+     */
     async function steer(sender, ...texts) {
       const answered = Promise.all(texts.map((text) => sender.sendMessage({ text })));
       await queued(id, texts.length);
@@ -1021,7 +1043,8 @@ describe("a call that waits for the page", () => {
 
   it("runs once if two tabs approve, and the answer stays one message", async () => {
     const { paid, tools } = paying();
-    const pay = (/** @type {number} */ n) => call("pay", { n }, { toolCallId: "call_0" }); // some providers have only this id
+    // Some providers have only this id.
+    const pay = (/** @type {number} */ n) => call("pay", { n }, { toolCallId: "call_0" });
     const rest = gate();
     serve("approve", {
       model: inTurn([...text("first"), pay(1)], [...text("second"), pay(2)], text("paid", rest)),
@@ -1078,7 +1101,10 @@ describe("a call that waits for the page", () => {
     assert.deepEqual([late.status, paid.length, await runsOf("late")], ["ready", 1, ["waiting", "completed"]]);
   });
 
-  /** What happens while a tab shows the call with 10. @type {Record<string, (other: Chat) => Promise<unknown>>} */
+  /**
+   * What happens while a tab shows the call with 10.
+   * @type {Record<string, (other: Chat) => Promise<unknown>>}
+   */
   const overtakings = {
     message: (other) => other.sendMessage({ text: "More" }),
     regenerate: (other) => other.regenerate(),
@@ -1092,21 +1118,21 @@ describe("a call that waits for the page", () => {
   for (const [way, overtake] of Object.entries(overtakings)) {
     for (const ids of ["unique", "repeated"]) {
       it(`rejects the approval of a stale tab: ${way}, ${ids} ids`, async () => {
-        const id = `stale-${way}-${ids}`,
-          host = runlog(cluster.urls),
-          amounts = [10, 900];
+        const id = `stale-${way}-${ids}`;
+        const host = runlog(cluster.urls);
+        const amounts = [10, 900];
         const serving = host.serve(
           async (run) => {
-            const euros = amounts.shift(),
-              toolCallId = ids === "unique" ? `call-${euros}` : "call";
+            const euros = amounts.shift();
+            const toolCallId = ids === "unique" ? `call-${euros}` : "call";
             await run.step("model", (step) => step.toolCall(toolCallId, "pay", { euros }));
             run.interrupt(`about-${toolCallId}`, { toolCallId });
           },
           { prefix: id, onEnd() {} },
         );
         cleanups.push(() => host.close().then(() => serving));
-        const stale = tab(id, { watched: false }),
-          other = tab(id);
+        const stale = tab(id, { watched: false });
+        const other = tab(id);
         await stale.sendMessage({ text: "Pay" });
         await shows(other, "Pay|approval-requested");
         await overtake(other);
@@ -1250,9 +1276,9 @@ describe("old messages", () => {
       "a step": [done, { type: "step-start" }],
     })) {
       it(`an approval after ${place} is asked again, and its tool runs once: ${way}`, async () => {
-        const id = crypto.randomUUID(),
-          messages = stored(...before, asking),
-          kept = place === "a text" ? "" : "output-available,";
+        const id = crypto.randomUUID();
+        const messages = stored(...before, asking);
+        const kept = place === "a text" ? "" : "output-available,";
         let paid = 0;
         if (way === "imported")
           await (
@@ -1280,8 +1306,8 @@ describe("old messages", () => {
 
   for (const watched of [true, false]) {
     it(`do not come back through regenerate after a deletion (watched: ${watched})`, async () => {
-      const id = crypto.randomUUID(),
-        chat = tab(id, { watched });
+      const id = crypto.randomUUID();
+      const chat = tab(id, { watched });
       serve(id, { model: scripted(() => text("answer")) });
       await chat.sendMessage({ text: "Private" });
       await shows(tab(id), "Private|answer");
@@ -1294,8 +1320,8 @@ describe("old messages", () => {
 
   for (const way of ["unwatched", "loading", "loaded", "begun again", "approval"]) {
     it(`do not come back after a deletion: ${way}`, async () => {
-      const id = crypto.randomUUID(),
-        messages = stored(asking);
+      const id = crypto.randomUUID();
+      const messages = stored(asking);
       serve(id, { model: scripted(() => text("answer")) });
       await tab(id, { messages, watched: false }).sendMessage({ text: "Hi" });
       await log.deleteThread(id);

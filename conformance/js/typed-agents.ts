@@ -1,4 +1,5 @@
-// What the compiler must accept, and what it must refuse. It also reports a line with @ts-expect-error that has no error.
+// What the compiler must accept, and what it must refuse. It also reports a line with @ts-expect-error that has no
+// error.
 import {
   type AgentContext,
   type History,
@@ -181,8 +182,8 @@ export const earlier = {
   ownMessages: (run: ServeContext, rows: Array<Record<string, any>>, widened: { role: string }): History["messages"] =>
     run.messages.concat(rows, widened),
   async columns(name: string) {
-    const thread = await log.thread("t"),
-      run: RunInfo | null = await log.run("r");
+    const thread = await log.thread("t");
+    const run: RunInfo | null = await log.run("r");
     for await (const row of log.runs())
       void [row[name], thread[name], run?.[name], thread.activeRun?.[name], thread.interrupts[0][name]];
     for await (const row of log.threads()) void row.summary?.[name];

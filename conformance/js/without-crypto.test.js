@@ -33,7 +33,7 @@ const needed = readFileSync(`${import.meta.dirname}/../../docs/howto/chat.md`, "
   .filter((name) => name in globalThis);
 
 /**
- * start loads the package in a context that has only the language, timers, and what the manual demands.
+ * Loads the package in a context that has only the language, timers, and what the manual demands.
  * @param {object} [globals]
  * @param {string} [prelude]
  * @returns {any}
@@ -62,7 +62,12 @@ async function cashier(run) {
   run.interrupt("approve-1", { toolCallId: "pay-1", expects: "approval" });
 }
 
-/** chunksOf returns what a transport streams for a list. @param {any} transport @param {string} chatId @param {any[]} messages */
+/**
+ * Returns what a transport streams for a list.
+ * @param {any} transport
+ * @param {string} chatId
+ * @param {any[]} messages
+ */
 async function chunksOf(transport, chatId, messages) {
   const chunks = [];
   for await (const chunk of await transport.sendMessages({ chatId, messages })) chunks.push(chunk);
@@ -94,13 +99,13 @@ for (const [name, globals] of Object.entries(runtimes)) {
       void host.serve(cashier);
       /** @type {string[]} */
       const urls = [];
-      const { runlog, chatTransport } = start(globals),
-        chatId = crypto.randomUUID();
+      const { runlog, chatTransport } = start(globals);
+      const chatId = crypto.randomUUID();
       const client = runlog(cluster.urls, {
         fetch: (/** @type {string} */ url, /** @type {RequestInit} */ init) => (urls.push(url), fetch(url, init)),
       });
-      const transport = chatTransport(client),
-        file = randomBytes(6000).toString("base64");
+      const transport = chatTransport(client);
+      const file = randomBytes(6000).toString("base64");
       const question = {
         id: "m1",
         role: "user",
@@ -132,9 +137,9 @@ for (const [name, globals] of Object.entries(runtimes)) {
     });
 
     it("each ask has its own run, also if Math.random repeats itself", async () => {
-      const { runlog, randomUUID } = start(globals, sameNumbers),
-        client = runlog(cluster.urls),
-        input = { nonce: crypto.randomUUID() };
+      const { runlog, randomUUID } = start(globals, sameNumbers);
+      const client = runlog(cluster.urls);
+      const input = { nonce: crypto.randomUUID() };
       const runs = await Promise.all([1, 2, 3].map(() => client.ask(input, { agent: "nobody" })));
       assert.equal(new Set(runs.map(({ runId }) => runId)).size, 3);
       assert.match(randomUUID(), /^[\da-f]{8}-[\da-f]{4}-4[\da-f]{3}-[89ab][\da-f]{3}-[\da-f]{12}$/);

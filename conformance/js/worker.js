@@ -4,7 +4,10 @@ import { runlog } from "@runlog/client";
 const log = runlog("http://node.test", { leaseMs: 2000, takeoverMs: 600_000 });
 const sleep = (/** @type {number} */ ms) => new Promise((done) => setTimeout(done, ms));
 
-/** The step of the first host takes `ms`. @param {number} ms */
+/**
+ * The step of the first host takes `ms`.
+ * @param {number} ms
+ */
 const agentFor = (ms) => (/** @type {import("@runlog/client").RecordContext} */ run) =>
   run.step("model", () => sleep(run.takenOver ? 0 : ms));
 

@@ -1,4 +1,5 @@
-// The package in workerd, the runtime of Cloudflare Workers. There, timers and requests end with the request that has made them.
+// The package in workerd, the runtime of Cloudflare Workers. There, timers and requests end with the request that has
+// made them.
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { cpSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
@@ -21,8 +22,8 @@ before(async () => {
   cluster = await startCluster({ single: true, flags: [allowLoopback] });
   log = runlog(cluster.urls);
   address = `127.0.0.1:${await freePorts()}`;
-  const { dir } = cluster,
-    here = import.meta.dirname;
+  const { dir } = cluster;
+  const here = import.meta.dirname;
   for (const name of ["index.js", "src"]) cpSync(join(here, "../../js", name), join(dir, name), { recursive: true });
   writeFileSync(
     join(dir, "worker.js"),

@@ -22,7 +22,7 @@ const resultsIn = async (run, api = "openai") =>
     /paid \d|denied|bank|is_error|No result|was interrupted/g,
   );
 
-/** asking plays a run whose model makes some calls, and that asks about some of them. `amounts` has the euros of each id. */
+/** Plays a run whose model makes some calls, and that asks about some of them. `amounts` has the euros of each id. */
 async function asking(amounts, { api = "openai", about = Object.keys(amounts), threadId = crypto.randomUUID() } = {}) {
   const { url } = mock.script({
     turns: [
@@ -32,8 +32,8 @@ async function asking(amounts, { api = "openai", about = Object.keys(amounts), t
       },
     ],
   });
-  const effects = [],
-    next = (agent, input = question()) => play(agent, { threadId, input });
+  const effects = [];
+  const next = (agent, input = question()) => play(agent, { threadId, input });
   await next(async (run) => {
     await apis[api].ask({ url, fetch: fetchFor(run) }, true, [apis[api].question("Pay.")]);
     for (const id of about) run.interrupt(id.slice(0, 3), { toolCallId: id in amounts ? id : undefined });
@@ -43,8 +43,8 @@ async function asking(amounts, { api = "openai", about = Object.keys(amounts), t
 
 for (const api of Object.keys(apis)) {
   it(`the history for ${api} has the results that the run has given so far, on each host`, async () => {
-    const { next, charge, effects } = await asking({ "a.1": 5, "a.2": 5 }, { api }),
-      seen = [];
+    const { next, charge, effects } = await asking({ "a.1": 5, "a.2": 5 }, { api });
+    const seen = [];
     const agent = async (run, stop) => {
       seen.push(await resultsIn(run, api));
       await run.step("pay", (step) => (step.text("I pay."), charge({ euros: 5 })));
@@ -53,9 +53,9 @@ for (const api of Object.keys(apis)) {
       assert.doesNotMatch(JSON.stringify(await historyFor(run, api)), /I pay/);
       if (!run.takenOver) await stop();
     };
-    const { runId } = await next(agent, answers({ "a.1": false, "a.2": true })),
-      before = ["denied", "No result"],
-      after = ["denied", "paid 5"];
+    const { runId } = await next(agent, answers({ "a.1": false, "a.2": true }));
+    const before = ["denied", "No result"];
+    const after = ["denied", "paid 5"];
     assert.deepEqual(
       [(await play(agent, { runId })).error, seen, effects],
       [undefined, [before, after, before, after], [5]],
@@ -88,8 +88,8 @@ for (const [what, about, input, args, context, wanted] of [
 it("no tool runs after a refusal, and the first unclear answer gives a warning", async (t) => {
   const warn = t.mock.method(console, "warn", () => {});
   for (const { payload, means } of JSON.parse(readFileSync(new URL("../answers.json", import.meta.url), "utf8"))) {
-    const { next, charge, effects } = await asking({ a: 5 }),
-      resume = [{ interruptId: "a", status: "resolved", payload }];
+    const { next, charge, effects } = await asking({ a: 5 });
+    const resume = [{ interruptId: "a", status: "resolved", payload }];
     const { result } = await next(
       async (run) => [await charge({ euros: 5 }).catch(({ code }) => code), ...(await resultsIn(run))],
       { resume },
@@ -140,8 +140,8 @@ it("a tool answers a call whose id the thread has had before", async () => {
 });
 
 it("a question can name a call by an id that is too long for the log", async () => {
-  const long = "b".repeat(1020),
-    { next, charge } = await asking({ a: 5, [long]: 5 }, { about: [long] });
+  const long = "b".repeat(1020);
+  const { next, charge } = await asking({ a: 5, [long]: 5 }, { about: [long] });
   assert.deepEqual(
     (await next(async (run) => (await charge({ euros: 5 }), resultsIn(run)), answers({ bbb: true }))).result,
     ["No result", "paid 5"],
@@ -149,8 +149,8 @@ it("a question can name a call by an id that is too long for the log", async () 
 });
 
 it("a tool has its effect once if its run fails, and is retried or answered again", async () => {
-  const { next, charge, effects } = await asking({ a: 5 }),
-    seen = [];
+  const { next, charge, effects } = await asking({ a: 5 });
+  const seen = [];
   const agent = async (run) => {
     seen.push([await charge({ euros: 3 }, { toolCallId: "a" }), ...(await resultsIn(run))]);
     throw new Error("the provider is down");
@@ -171,8 +171,8 @@ it("a tool does not run while its question is open", async () => {
 });
 
 it("a tool runs neither in the run that asks, nor before the last approval", async () => {
-  const { next, charge, effects } = await asking({ a: 7 }),
-    { url } = mock.script({ turns: [{ calls: [{ id: "a", name: "charge", args: { euros: 5 } }] }] });
+  const { next, charge, effects } = await asking({ a: 7 });
+  const { url } = mock.script({ turns: [{ calls: [{ id: "a", name: "charge", args: { euros: 5 } }] }] });
   await next(async (run) => {
     const [
       {
@@ -198,8 +198,8 @@ it("a tool runs neither in the run that asks, nor before the last approval", asy
 });
 
 it("an id names the earlier call beside an equal new one, and only once", async () => {
-  const { next, charge, effects } = await asking({ a: 5 }),
-    { url } = mock.script({ turns: [{ calls: [{ name: "charge", args: { euros: 5 } }] }] });
+  const { next, charge, effects } = await asking({ a: 5 });
+  const { url } = mock.script({ turns: [{ calls: [{ name: "charge", args: { euros: 5 } }] }] });
   const { error } = await next(
     async (run) => {
       await apis.openai.ask({ url, fetch: fetchFor(run) }, true, []);
@@ -215,8 +215,8 @@ it("an id names the earlier call beside an equal new one, and only once", async 
 });
 
 it("a late approval ends the history with a note, and no later run repeats the call", async () => {
-  const { next, charge, effects } = await asking({ a: 5 }),
-    pay = () => charge({ euros: 5 }, { toolCallId: "a" });
+  const { next, charge, effects } = await asking({ a: 5 });
+  const pay = () => charge({ euros: 5 }, { toolCallId: "a" });
   await next((run) => run.step("chat", (step) => step.text("It is for pizza.")));
   const { error } = await next(
     async (run) => {
@@ -233,9 +233,9 @@ it("a late approval ends the history with a note, and no later run repeats the c
 });
 
 it("a tool keeps the step and the key that commit 55acc7f4 has given it", async () => {
-  const { next } = await asking({ a: 5 }),
-    keys = [],
-    charge = durableTool("charge", (_, { key }) => keys.push(key));
+  const { next } = await asking({ a: 5 });
+  const keys = [];
+  const charge = durableTool("charge", (_, { key }) => keys.push(key));
   const name = `call:charge:${hash("sha256", '{"euros":5}').slice(0, 8)}`;
   const { runId } = await next(
     (run, stop) => run.step(name, ({ key }) => (keys.push(key), stop())),
@@ -255,9 +255,9 @@ it("an open question about a call without arguments does not stop other calls", 
 });
 
 it("the newest answer counts after a denial or a failure", async () => {
-  const { next } = await asking({ a: 5 }, { api: "anthropic" }),
-    seen = [],
-    keys = [];
+  const { next } = await asking({ a: 5 }, { api: "anthropic" });
+  const seen = [];
+  const keys = [];
   const charge = durableTool("charge", (_, { key }) => (keys.push(key) === 1 ? assert.fail("bank") : "paid 5"));
   for (const approved of [false, false, true, true, false]) {
     await next(
@@ -292,8 +292,8 @@ it("an agent can answer a call by itself, and read histories in parallel", async
 });
 
 it("equal calls need their ids if an earlier run has begun one", async () => {
-  const { next, charge, effects } = await asking({ a: 5, b: 5 }),
-    both = answers({ a: true, b: true });
+  const { next, charge, effects } = await asking({ a: 5, b: 5 });
+  const both = answers({ a: true, b: true });
   await next(() => charge({ euros: 5 }).then(assert.fail), both);
   assert.equal((await next(() => charge({ euros: 5 }), both)).error.code, "ambiguous_call");
   await next(() => Promise.all(["a", "b"].map((toolCallId) => charge({ euros: 5 }, { toolCallId }))), both);
@@ -345,8 +345,8 @@ it("an approval survives each crash, and a framework goes on after it", async ()
 
 for (const { ids, runs } of JSON.parse(readFileSync(new URL("../two-interrupts.json", import.meta.url), "utf8"))) {
   it(`with ${ids} ids in two turns, the runs ${JSON.stringify(runs)} each pay what they approve`, async () => {
-    const threadId = crypto.randomUUID(),
-      paid = [];
+    const threadId = crypto.randomUUID();
+    const paid = [];
     const charge = durableTool("charge", ({ euros }) => (paid.push(euros), "paid"));
     for (const euros of [10, 900]) {
       const { url } = mock.script({

@@ -1,5 +1,6 @@
-// Plays recorded traffic of real providers in both languages. RUNLOG_CORPUS names a folder with providers/recordings.ndjson.gz.
-// Each line there is {file, exchanges: [{format, path, request, status, contentType, body}]}.
+// Plays recorded traffic of real providers in both languages. RUNLOG_CORPUS names a folder with
+// providers/recordings.ndjson.gz. Each line there is {file, exchanges: [{format, path, request, status, contentType,
+// body}]}.
 import assert from "node:assert/strict";
 import { existsSync, readFileSync } from "node:fs";
 import process from "node:process";
@@ -8,8 +9,8 @@ import { gunzipSync } from "node:zlib";
 import { differences, framesIn } from "./traffic/content.js";
 import { play, startPlayers } from "./traffic/players.js";
 
-const corpus = `${process.env.RUNLOG_CORPUS}/providers/recordings.ndjson.gz`,
-  players = startPlayers();
+const corpus = `${process.env.RUNLOG_CORPUS}/providers/recordings.ndjson.gz`;
+const players = startPlayers();
 
 /** What a body shows by a word, and the line that the transcript then needs. */
 const signs = [
@@ -24,7 +25,7 @@ const signs = [
   [/"(inlineData|image_generation_call)"/, /"url":"data:/],
 ];
 
-/** totalIn returns the tokens of an answer, if the provider has added them up. */
+/** Returns the tokens of an answer, if the provider has added them up. */
 const totalIn = (frames) =>
   frames
     .map(
@@ -35,14 +36,14 @@ const totalIn = (frames) =>
     )
     .findLast(Boolean);
 
-/** textIn returns the usual places of an answer's text. */
+/** Returns the usual places of an answer's text. */
 const textIn = (frames) =>
   frames
     .flatMap(({ choices, candidates, content, delta, output, type }) => {
-      const choice = choices?.find(({ index }) => !index),
-        parts =
-          candidates?.[0]?.content?.parts ??
-          output?.filter((item) => item.type === "message").flatMap((item) => item.content);
+      const choice = choices?.find(({ index }) => !index);
+      const parts =
+        candidates?.[0]?.content?.parts ??
+        output?.filter((item) => item.type === "message").flatMap((item) => item.content);
       return (
         (choice?.delta ?? choice?.message)?.content ??
         parts ??
@@ -55,9 +56,9 @@ const textIn = (frames) =>
     .join("");
 
 async function check(exchange, player) {
-  const { status, body, format, request, path } = exchange,
-    { first, second, usage, lines, history } = await play([exchange], player),
-    [reply] = first.replies;
+  const { status, body, format, request, path } = exchange;
+  const { first, second, usage, lines, history } = await play([exchange], player);
+  const [reply] = first.replies;
   assert.deepEqual(second, { requests: [], replies: [reply] }, "a second host differs");
   const frames = status === 200 ? framesIn(body) : [];
   if (status !== 200) assert.deepEqual(reply, { status, body });
@@ -105,10 +106,10 @@ it("plays the corpus", { skip: !existsSync(corpus) && "RUNLOG_CORPUS has no reco
     .map((line) => JSON.parse(line))
     .filter(({ file }) => file.match(process.env.ONLY));
   const all = recordings.flatMap(({ file, exchanges }) =>
-      exchanges.map((exchange, at) => ({ name: `${file}#${at}`, exchange })),
-    ),
-    rest = all.values(),
-    wrong = [];
+    exchanges.map((exchange, at) => ({ name: `${file}#${at}`, exchange })),
+  );
+  const rest = all.values();
+  const wrong = [];
   await Promise.all(
     Array.from({ length: 6 }, async () => {
       for (const { name, exchange } of rest) {

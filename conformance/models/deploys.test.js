@@ -28,8 +28,8 @@ const kinds = {
 };
 
 function draw(seed) {
-  const next = random(seed),
-    pick = (list) => list[Math.floor(next() * list.length)];
+  const next = random(seed);
+  const pick = (list) => list[Math.floor(next() * list.length)];
   const edit = Object.keys(edits)[seed % Object.keys(edits).length];
   const job = {
     items: [..."abcd"].slice(0, pick([3, 4])),
@@ -43,7 +43,7 @@ function draw(seed) {
   return { edit, job, next, stopAt: 1 + Math.floor(next() * 2 * steps) };
 }
 
-/** agentOf returns the code of a job. It awaits `point` at the start and the end of each step, and in each request. */
+/** Returns the code of a job. It awaits `point` at the start and the end of each step, and in each request. */
 function agentOf({ items, stages, isRecursive, limit, wording, sharesNames }, point) {
   const provider = async (_, { body }) => {
     await point();
@@ -84,7 +84,7 @@ function agentOf({ items, stages, isRecursive, limit, wording, sharesNames }, po
   };
 }
 
-/** deploy stops a job, checks the edited code, and lets that code continue. */
+/** Stops a job, checks the edited code, and lets that code continue. */
 async function deploy(log, { edit, job, next, stopAt }) {
   const controller = new AbortController();
   let points = 0;
@@ -100,7 +100,7 @@ async function deploy(log, { edit, job, next, stopAt }) {
   return { diverged, reordered, ...(await (await log.record(after, { runId, waitMs: 30_000 })).done) };
 }
 
-/** judge checks the laws, and returns what has happened. */
+/** Checks the laws, and returns what has happened. */
 function judge({ edit, job }, { diverged, reordered, result, error }) {
   const keepsOrder = edit === "no edit" || edit === "a reworded prompt";
   if (keepsOrder || !job.sharesNames) assert.deepEqual(reordered, []);
@@ -123,8 +123,8 @@ function judge({ edit, job }, { diverged, reordered, result, error }) {
 
 it("each item gets its own result, or check has said why not", { concurrency: 60 }, async (t) => {
   t.mock.method(console, "warn", () => {});
-  const log = runlog(cluster.url, { leaseMs: 60_000, takeoverMs: 600_000 }),
-    seen = new Set();
+  const log = runlog(cluster.url, { leaseMs: 60_000, takeoverMs: 600_000 });
+  const seen = new Set();
   t.after(() => log.close());
   await Promise.all(
     Array.from({ length: Number(process.env.DEPLOY_SEEDS ?? 60) }, (_, seed) => {

@@ -68,8 +68,8 @@ for (const [language, player] of Object.entries(startPlayers())) {
     }
 
     it("shows a page of the AI SDK the sources, and that it must not run a built-in tool", async () => {
-      const { runId: threadId } = await play(habits["a search between two texts"].exchanges, player),
-        history = await cluster.log.history(threadId);
+      const { runId: threadId } = await play(habits["a search between two texts"].exchanges, player);
+      const history = await cluster.log.history(threadId);
       for (const parts of [
         framesIn(await (await resumeResponse(cluster.log, threadId)).text()),
         toUIMessages(history)[1].parts,
@@ -89,8 +89,8 @@ for (const [language, player] of Object.entries(startPlayers())) {
     });
 
     it("gives a shell its result in the next run", async () => {
-      const [call, result] = habits["a shell that the program runs"].exchanges,
-        { runId: threadId } = await play([call], player);
+      const [call, result] = habits["a shell that the program runs"].exchanges;
+      const { runId: threadId } = await play([call], player);
       await play([result], player, player, threadId);
       assert.match(
         (await cluster.log.history(threadId)).messages.find(({ role }) => role === "tool").content,
@@ -99,11 +99,11 @@ for (const [language, player] of Object.entries(startPlayers())) {
     });
 
     it("stores no unfinished poll inside a step, whose next attempt would get it again", async () => {
-      const { exchanges, lines } = habits["an answer from the background"],
-        played = await play(
-          exchanges.map((one) => ({ ...one, inStep: true })),
-          player,
-        );
+      const { exchanges, lines } = habits["an answer from the background"];
+      const played = await play(
+        exchanges.map((one) => ({ ...one, inStep: true })),
+        player,
+      );
       assert.deepEqual(
         [(await recordsOf(played.runId)).flatMap(({ value }) => value?.body.status ?? []), played.lines],
         [["queued", "completed", "completed"], lines],
@@ -147,8 +147,8 @@ for (const [language, player] of Object.entries(startPlayers())) {
         ...chunk({ content: "a" }),
         trace: createHash("shake128", { outputLength: 800 }).update(`${at}`).digest("base64"),
       }));
-      const { first } = await play([streamed("openai", chunks)], player),
-        got = framesIn(first.replies[0].body);
+      const { first } = await play([streamed("openai", chunks)], player);
+      const got = framesIn(first.replies[0].body);
       assert.deepEqual(
         [got.length < 5, got.map(({ choices }) => choices[0].delta.content).join("")],
         [true, "a".repeat(500)],

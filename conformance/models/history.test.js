@@ -6,8 +6,8 @@ import { cluster, mock, play, recordsOf } from "./stage.js";
 import { runlog } from "@runlog/client";
 import { fetchFor, historyFor } from "@runlog/client/models";
 
-const model = "m",
-  question = (content) => ({ messages: [{ id: crypto.randomUUID(), role: "user", content }] });
+const model = "m";
+const question = (content) => ({ messages: [{ id: crypto.randomUUID(), role: "user", content }] });
 const hello = () =>
   Response.json({ choices: [{ message: { role: "assistant", content: "Hello.", reasoning: "own" } }] });
 const problem = (status, code) =>
@@ -16,7 +16,7 @@ const problem = (status, code) =>
     { status, headers: { "content-type": "application/problem+json" } },
   );
 
-/** asking returns an agent that sends its history to a provider. */
+/** Returns an agent that sends its history to a provider. */
 const asking = (provider) => async (run) => {
   const body = JSON.stringify({ model, ...(await historyFor(run, "openai", { model })) });
   await (
@@ -28,24 +28,24 @@ const asking = (provider) => async (run) => {
 };
 
 /**
- * hostFor starts a new host, and returns a function that plays a turn. That reports the round trips from the claim until the
- * model is asked. The append of the first token is one more. The requests in `together` wait for each other, so they are one
- * trip, or the turn never ends.
+ * Starts a new host, and returns a function that plays a turn. That reports the round trips from the claim until the
+ * model is asked. The append of the first token is one more. The requests in `together` wait for each other, so they
+ * are one trip, or the turn never ends.
  */
 function hostFor(t, threadId) {
-  const agent = crypto.randomUUID(),
-    page = runlog(cluster.url);
+  const agent = crypto.randomUUID();
+  const page = runlog(cluster.url);
   let seen;
   const host = runlog(cluster.url, {
     async fetch(url, init) {
-      const name = new URL(url).pathname.split("/").at(-1),
-        turn = seen;
+      const name = new URL(url).pathname.split("/").at(-1);
+      const turn = seen;
       if (!turn || turn.prompt || /claims|lease|cancels|clock|\/events|append/.test(url)) return fetch(url, init);
       if (!turn.waiting.delete(name)) turn.trips.push(name);
       else if (turn.waiting.size > 0) await turn.all.promise;
       else turn.all.resolve(turn.trips.push("together"));
-      const response = await fetch(url, init),
-        { length } = await response.clone().text();
+      const response = await fetch(url, init);
+      const { length } = await response.clone().text();
       turn.bytes += length;
       return response;
     },
@@ -63,8 +63,8 @@ function hostFor(t, threadId) {
 }
 
 it("a later turn needs three round trips, and turn 101 on a new host four", async (t) => {
-  const turn = hostFor(t, "long"),
-    onNewHost = hostFor(t, "long");
+  const turn = hostFor(t, "long");
+  const onNewHost = hostFor(t, "long");
   await turn("Hi.");
   assert.deepEqual((await turn("More.")).trips, ["claim", "prompt"]);
   for (let n = 3; n <= 100; n++) await turn("More. ".repeat(300));
@@ -79,8 +79,8 @@ for (const [size, expected] of [
   [600_000, ["claim", "transcript", "together"]],
 ]) {
   it(`a turn after a photo of ${size} bytes needs ${expected.length + 1} round trips, and does not download it`, async (t) => {
-    const turn = hostFor(t, `photo-${size}`),
-      value = randomBytes(size).toString("base64");
+    const turn = hostFor(t, `photo-${size}`);
+    const value = randomBytes(size).toString("base64");
     await turn([{ type: "image", source: { type: "data", mimeType: "image/jpeg", value } }]);
     for (const content of ["Nice?", "Thanks."]) {
       const { trips, bytes, prompt } = await turn(content, ["prompt", "records"]);
@@ -91,9 +91,9 @@ for (const [size, expected] of [
 }
 
 it("a picture that a model has made reaches another one, until that rejects it", async () => {
-  const url = `data:image/png;base64,${randomBytes(6000).toString("base64")}`,
-    threadId = "picture",
-    hadPicture = [];
+  const url = `data:image/png;base64,${randomBytes(6000).toString("base64")}`;
+  const threadId = "picture";
+  const hadPicture = [];
   const picture = {
     type: "ACTIVITY_SNAPSHOT",
     messageId: "fox",
@@ -112,10 +112,10 @@ it("a picture that a model has made reaches another one, until that rejects it",
 });
 
 it("a retry and the run after it get an answer whose record refers to its events", async (t) => {
-  const log = runlog(cluster.url),
-    agent = crypto.randomUUID(),
-    prompts = [],
-    text = JSON.stringify({ text: "long ".repeat(250_000) });
+  const log = runlog(cluster.url);
+  const agent = crypto.randomUUID();
+  const prompts = [];
+  const text = JSON.stringify({ text: "long ".repeat(250_000) });
   const message = {
     reasoning: "own",
     tool_calls: [{ id: "save:0", type: "function", function: { name: "save", arguments: text } }],
@@ -124,8 +124,8 @@ it("a retry and the run after it get an answer whose record refers to its events
   let runs = 0;
   void log.serve(async (run) => (await ask(run), assert.notEqual(++runs, 2)), { agent, onEnd() {} });
   t.after(() => log.close());
-  const turn = async () => (await log.ask(question("Save."), { agent, threadId: agent })).runId,
-    first = await turn();
+  const turn = async () => (await log.ask(question("Save."), { agent, threadId: agent })).runId;
+  const first = await turn();
   await log.result(first);
   assert.ok((await recordsOf(first)).some(({ value }) => value?.["runlog.shared"]));
   const failing = await turn();
@@ -139,9 +139,9 @@ it("a retry and the run after it get an answer whose record refers to its events
 });
 
 it("thinking is sent only with its system prompt, also if the agent trims its messages", async (t) => {
-  const log = runlog(cluster.url),
-    agent = crypto.randomUUID(),
-    claude = mock.script({ turns: [{ reasoning: "Hm.", text: "Done." }] });
+  const log = runlog(cluster.url);
+  const agent = crypto.randomUUID();
+  const claude = mock.script({ turns: [{ reasoning: "Hm.", text: "Done." }] });
   void log.serve(
     async (run) => {
       run.messages.splice(0, run.messages.length - 1);
@@ -164,7 +164,7 @@ it("thinking is sent only with its system prompt, also if the agent trims its me
   );
 });
 
-/** historyWith returns the outcome of a run whose requests for a prompt get the answers of `refuse`, if it has one. */
+/** Returns the outcome of a run whose requests for a prompt get the answers of `refuse`, if it has one. */
 async function historyWith(refuse) {
   const log = runlog(Array(8).fill(cluster.url), {
     fetch: async (url, init) => (String(url).includes("/prompt?") && refuse(String(url))) || fetch(url, init),

@@ -1,5 +1,6 @@
 // One agent in each library. Apart from `fetch` and the tool's function, this is each library's ordinary code.
-// Each gets { url, fetch, charge, stream }, and returns the function that answers a question, or the items of a history.
+// Each gets { url, fetch, charge, stream }, and returns the function that answers a question, or the items of a
+// history.
 import process from "node:process";
 import { z } from "zod";
 
@@ -12,8 +13,8 @@ Object.assign(process.env, {
 });
 
 export const apiKey = "sk-the-secret-key";
-const model = "m",
-  description = "Charges a card";
+const model = "m";
+const description = "Charges a card";
 const schema = {
   type: "object",
   properties: { euros: { type: "number" } },
@@ -59,8 +60,8 @@ export const libraries = {
   },
 
   async "@anthropic-ai/sdk"({ charge, stream, ...where }) {
-    const client = await clients.anthropic(where),
-      { betaTool } = await import("@anthropic-ai/sdk/helpers/beta/json-schema");
+    const client = await clients.anthropic(where);
+    const { betaTool } = await import("@anthropic-ai/sdk/helpers/beta/json-schema");
     const tools = [betaTool({ name: "charge", description, inputSchema: schema, run: charge })];
     return async (system, content) =>
       (
@@ -124,7 +125,8 @@ export const libraries = {
       import("langchain"),
       import("@langchain/openai"),
     ]);
-    ChatOpenAI.prototype.getNumTokens = Object.getPrototypeOf(ChatOpenAI.prototype).getNumTokens = async () => 0; // it would download a tokenizer
+    // It would download a tokenizer.
+    ChatOpenAI.prototype.getNumTokens = Object.getPrototypeOf(ChatOpenAI.prototype).getNumTokens = async () => 0;
     const chat = new ChatOpenAI({
       model,
       apiKey,

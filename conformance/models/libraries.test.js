@@ -11,8 +11,8 @@ const calls = [
   { name: "charge", args: { euros: 7 } },
 ];
 const turns = [{ reasoning: "Two items.", text: "I pay 🍕🍕🍕.", calls }, { text: "Paid: {results}" }];
-const system = "You sell pizza.",
-  question = "Two, please.";
+const system = "You sell pizza.";
+const question = "Two, please.";
 const boundTo = (run, pay) => ({ fetch: fetchFor(run), charge: bindToRun(durableTool("charge", pay), run) });
 
 for (const [name, create] of Object.entries(libraries)) {
@@ -103,8 +103,8 @@ for (const [name, create] of Object.entries(libraries)) {
     });
 
     it("keeps the run in the async context, which the deprecated fetch needs", async () => {
-      const { url, requests } = mock.script({ turns }),
-        charged = [];
+      const { url, requests } = mock.script({ turns });
+      const charged = [];
       const answer = await create({
         url,
         fetch: durableFetch,
@@ -135,8 +135,8 @@ async function partsOf(stream) {
 /** Each returns the final result of an SDK for a conversation. */
 const apis = {
   async openai(where, stream, history = { messages: [{ role: "user", content: question }] }) {
-    const { completions } = (await clients.openai(where)).chat,
-      request = { model: "m", ...history };
+    const { completions } = (await clients.openai(where)).chat;
+    const request = { model: "m", ...history };
     if (!stream) return completions.create(request);
     const result = await completions
       .stream({ ...request, stream_options: { include_usage: true } })
@@ -145,18 +145,18 @@ const apis = {
     return result;
   },
   async responses(where, stream, history = { input: question }) {
-    const { responses } = await clients.openai(where),
-      request = { model: "m", instructions: system, tools: [{ type: "function", ...tool }], ...history };
+    const { responses } = await clients.openai(where);
+    const request = { model: "m", instructions: system, tools: [{ type: "function", ...tool }], ...history };
     return stream ? responses.stream(request).finalResponse() : responses.create(request);
   },
   async anthropic(where, stream, history = { messages: [{ role: "user", content: question }] }) {
-    const { messages } = await clients.anthropic(where),
-      request = { model: "m", max_tokens: 1000, ...history };
+    const { messages } = await clients.anthropic(where);
+    const request = { model: "m", max_tokens: 1000, ...history };
     return stream ? messages.stream(request).finalMessage() : messages.create(request);
   },
   async gemini(where, stream, { contents, ...config } = { contents: question }) {
-    const { models } = await clients.google(where),
-      request = { model: "m", contents, config };
+    const { models } = await clients.google(where);
+    const request = { model: "m", contents, config };
     return partsOf(stream ? await models.generateContentStream(request) : [await models.generateContent(request)]);
   },
 };
@@ -172,16 +172,18 @@ const plain = (value) => JSON.parse(JSON.stringify(value));
 for (const [api, ask] of Object.entries(apis)) {
   for (const stream of [true, false]) {
     describe(`${api} ${stream ? "with" : "without"} a stream`, { concurrency: true }, () => {
-      /** twice returns what the SDK gives on the first host. It checks that the next host gives the same without a request. */
+      /**
+       * Returns what the SDK gives on the first host. It checks that the next host gives the same without a request.
+       */
       async function twice(script, options = quickly) {
-        const { url, requests } = mock.script(script),
-          seen = [];
+        const { url, requests } = mock.script(script);
+        const seen = [];
         const agent = async (run, stop) => {
           seen.push(await ask({ url, fetch: fetchFor(run, options) }, stream).then(plain, failureOf));
           if (seen.length === 1) await stop();
         };
-        const { runId } = await play(agent),
-          sent = requests.length;
+        const { runId } = await play(agent);
+        const sent = requests.length;
         const run = await play(agent, { runId });
         assert.deepEqual([run.status, seen[1], requests.length], ["completed", seen[0], sent]);
         return { run, result: seen[0], sent };
@@ -196,8 +198,8 @@ for (const [api, ask] of Object.entries(apis)) {
       });
 
       it("reads the forms of gateways", async () => {
-        const faults = ["gzip", "crlf", "comments", "nulls"].map((form) => ({ form })),
-          { url } = mock.script({ faults, turns: [{ text: "Answer {n}", calls: [{ name: "look", args: {} }] }] });
+        const faults = ["gzip", "crlf", "comments", "nulls"].map((form) => ({ form }));
+        const { url } = mock.script({ faults, turns: [{ text: "Answer {n}", calls: [{ name: "look", args: {} }] }] });
         const run = await play(async (run) => {
           for (const n of [1, 2, 3, 4])
             assert.match(
@@ -253,8 +255,8 @@ for (const [api, ask] of Object.entries(apis)) {
       });
 
       it("gives the SDK a 400 as it came", async () => {
-        const faults = [{ status: 400 }],
-          { result, sent } = await twice({ faults });
+        const faults = [{ status: 400 }];
+        const { result, sent } = await twice({ faults });
         const direct = await ask(mock.script({ faults }), stream).catch(failureOf);
         assert.deepEqual([result, result.status, sent], [direct, 400, 1]);
       });
@@ -268,8 +270,8 @@ describe("the history", () => {
     { id: "s", role: "system", content: "Be brief." },
     { id: "q1", role: "user", content: [{ type: "text", text: "This one." }, picture] },
   ];
-  const url = "data:image/png;base64,AAAA",
-    id = "toolu_1_0";
+  const url = "data:image/png;base64,AAAA";
+  const id = "toolu_1_0";
   const text = (text) => ({ type: "text", text });
   const wanted = {
     openai: {
@@ -350,8 +352,8 @@ describe("the history", () => {
         { threadId: api, input: { messages: first } },
       );
 
-      const next = mock.script({ turns: [{ text: "You said: {question}" }] }),
-        seen = [];
+      const next = mock.script({ turns: [{ text: "You said: {question}" }] });
+      const seen = [];
       const agent = async (run, stop) => {
         seen.push(await historyFor(run, api));
         await ask({ url: next.url, fetch: fetchFor(run) }, true, structuredClone(seen.at(-1)));
@@ -404,8 +406,8 @@ describe("the history", () => {
 
   for (const [api, add] of Object.entries(loops)) {
     it(`for ${api} keeps the ids of earlier prompts if a provider repeats one`, async () => {
-      const same = calls.map((call) => ({ ...call, id: "call_0" })),
-        charge = durableTool("charge", ({ euros }) => `paid ${euros}`);
+      const same = calls.map((call) => ({ ...call, id: "call_0" }));
+      const charge = durableTool("charge", ({ euros }) => `paid ${euros}`);
       const { url, requests } = mock.script({ turns: [{ calls: same }, { calls: same.slice(1) }, { text: "Done." }] });
       for (const [n, stream] of [true, false, true].entries()) {
         const agent = async (run, stop) => {

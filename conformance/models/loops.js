@@ -3,8 +3,8 @@ import { durableTool } from "@runlog/client/models";
 import { clients } from "./libraries.js";
 
 export const model = "m";
-const charge = durableTool("charge", ({ euros }) => ({ paid: euros })),
-  asText = async (args) => JSON.stringify(await charge(args));
+const charge = durableTool("charge", ({ euros }) => ({ paid: euros }));
+const asText = async (args) => JSON.stringify(await charge(args));
 
 /** `ask` returns the items that a program adds to its prompt for an answer, and `answer` those for the results. */
 export const apis = {
@@ -52,8 +52,8 @@ export const apis = {
     list: "messages",
     question: (text) => ({ role: "user", content: [{ type: "text", text }] }),
     async ask(where, stream, messages) {
-      const { beta } = await clients.anthropic(where),
-        request = { model, max_tokens: 1000, messages };
+      const { beta } = await clients.anthropic(where);
+      const request = { model, max_tokens: 1000, messages };
       return [
         {
           role: "assistant",
@@ -75,8 +75,8 @@ export const apis = {
     list: "contents",
     question: (text) => ({ role: "user", parts: [{ text }] }),
     async ask(where, stream, contents) {
-      const { models } = await clients.google(where),
-        request = { model, contents };
+      const { models } = await clients.google(where);
+      const request = { model, contents };
       const chunks = stream
         ? await Array.fromAsync(await models.generateContentStream(request))
         : [await models.generateContent(request)];

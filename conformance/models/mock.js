@@ -1,13 +1,13 @@
-// A scripted model behind the wire formats of OpenAI (Chat Completions and Responses), Anthropic and Gemini. It needs no packages, so
-// the tests of Python use it, too: `node mock.js` prints its address, and ends when its input closes.
+// A scripted model behind the wire formats of OpenAI (Chat Completions and Responses), Anthropic and Gemini. It needs
+// no packages, so the tests of Python use it, too: `node mock.js` prints its address, and ends when its input closes.
 //
 //   PUT /scripts/NAME    { turns: [{ before, reasoning, text, calls: [{ name, args, id }] }], faults: [] }
 //   GET /scripts/NAME    { requests: [{ path, headers, body }] }
 //   POST /NAME/…         a request to the model. The end of the path selects the format
 //
-// A request gets the turn for the number of rounds of tool results after its last user message. The last turn repeats. Texts can
-// contain {n} (the number of the request), {question}, {system} and {results}. `before` has items, blocks or parts in the provider's own
-// form, with which the answer begins. Each request uses up one fault:
+// A request gets the turn for the number of rounds of tool results after its last user message. The last turn repeats.
+// Texts can contain {n} (the number of the request), {question}, {system} and {results}. `before` has items, blocks or
+// parts in the provider's own form, with which the answer begins. Each request uses up one fault:
 //
 //   null                       none
 //   { status, headers, body }  this answer
@@ -33,7 +33,8 @@ const typed = (frames) => frames.map((frame) => `event: ${frame.type}\ndata: ${J
 const plain = (frames, end = "\n\n") =>
   frames.map((frame) => `data: ${typeof frame === "string" ? frame : JSON.stringify(frame)}${end}`);
 
-// `read` gives the system text and the conversation as a list of { user }, { result } and {}. `answer` gives the answer in both forms.
+// `read` gives the system text and the conversation as a list of { user }, { result } and {}. `answer` gives the answer
+// in both forms.
 const chat = {
   read: ({ messages }) => ({
     system: textIn(messages.find(({ role }) => role === "system" || role === "developer")?.content),
@@ -334,7 +335,8 @@ const gemini = {
       chunks,
     };
   },
-  error: [JSON.stringify({ error: { code: 503, message: "The model is overloaded", status: "UNAVAILABLE" } }, null, 2)], // without `data:`
+  // Without `data:`.
+  error: [JSON.stringify({ error: { code: 503, message: "The model is overloaded", status: "UNAVAILABLE" } }, null, 2)],
 };
 
 const formats = [
@@ -344,10 +346,10 @@ const formats = [
   [/:(streamG|g)enerateContent$/, gemini],
 ];
 
-/** turnOf returns the turn of the script that answers a conversation. */
+/** Returns the turn of the script that answers a conversation. */
 function turnOf(turns, { system, items }, n) {
-  const asked = items.findLastIndex(({ user }) => user !== undefined),
-    after = items.slice(asked + 1);
+  const asked = items.findLastIndex(({ user }) => user !== undefined);
+  const after = items.slice(asked + 1);
   const rounds = after.filter(({ result }, i) => result !== undefined && after[i - 1]?.result === undefined).length;
   const values = {
     n,
@@ -390,8 +392,8 @@ async function answer(script, request, body, response) {
   if (!format) return send(200, { object: "list", data: [], n });
 
   const { whole, frames, chunks } = format.answer(turnOf(script.turns, format.read(body), n), n, body);
-  const isGeminiStream = pathname.endsWith(":streamGenerateContent"),
-    isStream = body.stream === true || (isGeminiStream && searchParams.get("alt") === "sse");
+  const isGeminiStream = pathname.endsWith(":streamGenerateContent");
+  const isStream = body.stream === true || (isGeminiStream && searchParams.get("alt") === "sse");
   const parts = isStream ? frames : pieces(JSON.stringify(isGeminiStream ? chunks : whole));
   if (fault.form === "gzip") response.setHeader("content-encoding", "gzip");
   response.writeHead(200, {
@@ -409,14 +411,14 @@ async function answer(script, request, body, response) {
   else if (!("hang" in fault)) response.end("error" in fault ? format.error.join("") : "");
 }
 
-/** startMock listens on a free port of loopback. */
+/** Listens on a free port of loopback. */
 export async function startMock() {
   const scripts = new Map();
   const server = createServer(async (request, response) => {
     try {
-      const [, first, name] = request.url.split(/[/?]/),
-        text = await readText(request),
-        body = text ? JSON.parse(text) : undefined;
+      const [, first, name] = request.url.split(/[/?]/);
+      const text = await readText(request);
+      const body = text ? JSON.parse(text) : undefined;
       if (first !== "scripts") return await answer(scripts.get(first), request, body, response);
       if (request.method === "PUT")
         scripts.set(name, { turns: [{ text: "Answer {n}" }], faults: [], ...body, requests: [] });
@@ -433,10 +435,10 @@ export async function startMock() {
   const url = `http://127.0.0.1:${server.address().port}`;
   return {
     url,
-    /** script returns the base URL of a new model, and the list that gets its requests. */
+    /** Returns the base URL of a new model, and the list that gets its requests. */
     script({ turns = [{ text: "Answer {n}" }], faults = [] } = {}) {
-      const name = `s${scripts.size}`,
-        requests = [];
+      const name = `s${scripts.size}`;
+      const requests = [];
       scripts.set(name, { turns, faults: [...faults], requests });
       return { url: `${url}/${name}`, requests };
     },

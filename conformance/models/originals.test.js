@@ -14,10 +14,10 @@ const calls = [
   { id: `${"long".repeat(300)}{n}`, name: "charge", args: { euros: 7 } },
 ];
 
-/** turn plays a run whose first host stops after all its work, and returns the result. */
+/** Plays a run whose first host stops after all its work, and returns the result. */
 async function turn(threadId, content, work) {
-  const results = [],
-    agent = async (run, stop) => results.push(await work(run)) === 1 && stop();
+  const results = [];
+  const agent = async (run, stop) => results.push(await work(run)) === 1 && stop();
   const { runId, error } = await play(agent, {
     threadId,
     input: { messages: [{ id: crypto.randomUUID(), role: "user", content }] },
@@ -53,9 +53,9 @@ for (const [name, api] of Object.entries(apis)) {
 
     for (const stream of [true, false]) {
       it(`gives the prompts of the SDK alone, ${stream ? "with" : "without"} a stream`, async () => {
-        const alone = mock.script({ turns }),
-          durable = mock.script({ turns }),
-          prompt = [];
+        const alone = mock.script({ turns });
+        const durable = mock.script({ turns });
+        const prompt = [];
         for (const question of ["Two, please.", "Again.", "Again."]) {
           prompt.push(api.question(question));
           await loop(api, alone, false, prompt);
@@ -91,8 +91,8 @@ for (const [name, api] of Object.entries(apis)) {
 
 for (const { what, api, turn: answer, lacks, has } of rejected) {
   it(`a history leaves out ${what}`, async () => {
-    const { url } = mock.script({ turns: [{ text: "Done.", ...answer }] }),
-      threadId = crypto.randomUUID();
+    const { url } = mock.script({ turns: [{ text: "Done.", ...answer }] });
+    const threadId = crypto.randomUUID();
     await turn(threadId, "Go.", (run) =>
       apis[api].ask({ url, fetch: fetchFor(run) }, false, [apis[api].question("Go.")]),
     );
@@ -107,8 +107,8 @@ const post = async (run, url, body) =>
 
 for (const { api, model: name, path } of addresses) {
   it(`a history finds the answers of ${name}`, async () => {
-    const { url } = mock.script({ turns: [{ before: kept[api], text: "Done." }] }),
-      threadId = crypto.randomUUID();
+    const { url } = mock.script({ turns: [{ before: kept[api], text: "Done." }] });
+    const threadId = crypto.randomUUID();
     await turn(threadId, "Go.", async (run) =>
       post(run, url + path, { anthropic_version: "1", ...(await historyFor(run, api)) }),
     );

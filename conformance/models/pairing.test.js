@@ -1,4 +1,5 @@
-// Which call a tool answers. In pairing.json, a model makes `calls`, the program `uses` the tool, and no request follows.
+// Which call a tool answers. In pairing.json, a model makes `calls`, the program `uses` the tool, and no request
+// follows.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { it } from "node:test";
@@ -29,12 +30,12 @@ async function onTwoHosts(before, after = before) {
 for (const [name, { calls, uses, id, results }] of Object.entries(cases)) {
   it(name, async () => {
     let count = 0;
-    const where = refunds(calls),
-      refund = durableTool("refund", () => `use ${count++}`),
-      run = await onTwoHosts(async (run) => {
-        await ask(run, where);
-        for (const [at, args] of uses.entries()) assert.equal(await refund(args, { toolCallId: id }), `use ${at}`);
-      });
+    const where = refunds(calls);
+    const refund = durableTool("refund", () => `use ${count++}`);
+    const run = await onTwoHosts(async (run) => {
+      await ask(run, where);
+      for (const [at, args] of uses.entries()) assert.equal(await refund(args, { toolCallId: id }), `use ${at}`);
+    });
     assert.deepEqual([resultsOf(run), count], [results, uses.length]);
   });
 }
@@ -57,13 +58,13 @@ const answers = {
 for (const [name, api] of Object.entries(apis)) {
   for (const point of ["tools", "request", "answer"]) {
     it(`the next request to ${name} pairs the results, with a takeover after the ${point}`, async () => {
-      const { url } = scripted([..."ABCD"].map((order) => ({ name: "refund", args: { order } }))),
-        effects = [];
+      const { url } = scripted([..."ABCD"].map((order) => ({ name: "refund", args: { order } })));
+      const effects = [];
       const refund = durableTool("refund", (order) => (effects.push(order), order === "B" ? "half" : "all"));
       const agent = async (run, stop) => {
         const reach = (here) => here === point && !run.takenOver && stop();
-        const prompt = [api.question("Go.")],
-          calls = await api.ask({ url, fetch: fetchFor(run) }, false, prompt);
+        const prompt = [api.question("Go.")];
+        const calls = await api.ask({ url, fetch: fetchFor(run) }, false, prompt);
         const texts = ["declined", ...(await Promise.all([..."DCB"].map((order) => refund(order)))).reverse()];
         await reach("tools");
         const late = fetchFor(run, {
@@ -108,8 +109,8 @@ it("the pairing survives each crash", async () => {
 });
 
 it("a tool keeps the step that commit e089cd4c has chosen in a tie", async () => {
-  const where = refunds(),
-    refund = durableTool("refund", (order) => `new ${order}`);
+  const where = refunds();
+  const refund = durableTool("refund", (order) => `new ${order}`);
   const run = await onTwoHosts(
     async (run) => (await ask(run, where), run.tool("c0", () => "old A")),
     async (run) => {
@@ -127,15 +128,15 @@ it("a tool keeps the step that commit e089cd4c has chosen in a tie", async () =>
 
 it("the only call keeps its step although the arguments differ on each host", async () => {
   let count = 0;
-  const where = refunds([{ when: "today" }]),
-    refund = durableTool("refund", () => `use ${count++}`);
+  const where = refunds([{ when: "today" }]);
+  const refund = durableTool("refund", () => `use ${count++}`);
   const run = await onTwoHosts(async (run) => (await ask(run, where), refund({ day: run.epoch })));
   assert.deepEqual([resultsOf(run), count], [{ c0: "use 0" }, 1]);
 });
 
 it("an id that two answers share pairs nothing", async () => {
-  const [first, second] = [refunds(), refunds([{ order: "C" }, { order: "D" }])],
-    refund = durableTool("refund", (order) => order);
+  const [first, second] = [refunds(), refunds([{ order: "C" }, { order: "D" }])];
+  const refund = durableTool("refund", (order) => order);
   const run = await onTwoHosts(async (run) => {
     await ask(run, first);
     await ask(run, second);
@@ -145,32 +146,32 @@ it("an id that two answers share pairs nothing", async () => {
 });
 
 it("a tie does not let a tool run for a call with a question", async () => {
-  const where = refunds(),
-    refund = durableTool("refund", (order) => order),
-    run = await play(async (run) => {
-      await ask(run, where);
-      run.interrupt("ok", { toolCallId: "c1" });
-      await refund("A");
-      await assert.rejects(refund("B"), { code: "not_approved" });
-    });
+  const where = refunds();
+  const refund = durableTool("refund", (order) => order);
+  const run = await play(async (run) => {
+    await ask(run, where);
+    run.interrupt("ok", { toolCallId: "c1" });
+    await refund("A");
+    await assert.rejects(refund("B"), { code: "not_approved" });
+  });
   assert.equal(run.status, "waiting", run.error);
 });
 
 it("different calls of an earlier run can tie, too", async () => {
-  const threadId = crypto.randomUUID(),
-    next = (agent) =>
-      play(agent, { threadId, input: { messages: [{ id: crypto.randomUUID(), role: "user", content: "Go." }] } });
+  const threadId = crypto.randomUUID();
+  const next = (agent) =>
+    play(agent, { threadId, input: { messages: [{ id: crypto.randomUUID(), role: "user", content: "Go." }] } });
   await next((run) => ask(run, refunds([{ order: "A" }, { euros: 5 }])));
   const { result, events } = await next(() => durableTool("refund", () => "done")({ order: "A", euros: 5 }));
   assert.deepEqual([result, events.filter(({ type }) => type === "TOOL_CALL_RESULT")], ["done", []]);
 });
 
 it("a call without an id gets its result after an equal one was declined", async () => {
-  const turn = { calls: [{ name: "refund", args: { order: "A" } }] },
-    { url } = mock.script({ turns: [turn, turn, { text: "Done." }] });
+  const turn = { calls: [{ name: "refund", args: { order: "A" } }] };
+  const { url } = mock.script({ turns: [turn, turn, { text: "Done." }] });
   const run = await onTwoHosts(async (run) => {
-    const prompt = [apis.gemini.question("Go.")],
-      where = { url, fetch: fetchFor(run) };
+    const prompt = [apis.gemini.question("Go.")];
+    const where = { url, fetch: fetchFor(run) };
     for (const tool of [() => "declined", durableTool("refund", () => "paid")])
       prompt.push(
         ...(await apis.gemini.ask(where, false, prompt)),

@@ -1,6 +1,7 @@
-// Tools that are not durable, and libraries that ignore their fetch. In plain-tools.json, a conversation has `requests`, and the
-// `results` that the visible calls must have at its end. A request has a `prompt`, and its reply has `calls`. A call is "ID ORDER", a
-// result "ID TEXT", and the id "-" stands for none. `forms` has the fields of a result as they are `sent`, and its stored `content`.
+// Tools that are not durable, and libraries that ignore their fetch. In plain-tools.json, a conversation has
+// `requests`, and the `results` that the visible calls must have at its end. A request has a `prompt`, and its reply
+// has `calls`. A call is "ID ORDER", a result "ID TEXT", and the id "-" stands for none. `forms` has the fields of a
+// result as they are `sent`, and its stored `content`.
 import assert from "node:assert/strict";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -27,7 +28,7 @@ const split = (line) =>
     .slice(1)
     .map((word) => (word === "-" ? undefined : word));
 
-/** Requests sends prompts in one format. Its tool has a new name, because a process warns only once of each. */
+/** Sends prompts in one format. Its tool has a new name, because a process warns only once of each. */
 class Requests {
   static #count = 0;
   /** By their calls. Each host must send a request to the same address. */
@@ -69,9 +70,9 @@ class Requests {
   #partOf(kind, line, fields) {
     if (kind === "user" || kind === "reply")
       return this.format === "gemini" ? { text: line } : { type: "text", text: line };
-    const [id, text] = split(line),
-      { name, args } = this.#callOf(line),
-      called = { name, arguments: JSON.stringify(args) };
+    const [id, text] = split(line);
+    const { name, args } = this.#callOf(line);
+    const called = { name, arguments: JSON.stringify(args) };
     const [call, result] = {
       openai: [
         { id, type: "function", function: called },
@@ -107,13 +108,13 @@ const resultsOf = ({ messages }) =>
     .map(({ id }) => messages.find(({ toolCallId }) => toolCallId === id)?.content ?? null);
 const resultEvents = ({ events }) => events.filter(({ type }) => type === "TOOL_CALL_RESULT");
 
-/** warningsOf returns a function that counts the warnings of a test that match. */
+/** Returns a function that counts the warnings of a test that match. */
 function warningsOf(t, pattern = /is not durable/) {
   const { mock: warn } = t.mock.method(console, "warn", () => {});
   return () => warn.calls.filter((call) => pattern.test(call.arguments[0])).length;
 }
 
-/** toEnd gives a run to new hosts until one does not stop. */
+/** Gives a run to new hosts until one does not stop. */
 async function toEnd(agent) {
   let run = await play(agent);
   while (!["completed", "failed"].includes(run.status)) run = await play(agent, { runId: run.runId });
@@ -121,7 +122,7 @@ async function toEnd(agent) {
   return run;
 }
 
-/** newThread returns a function that plays a turn, and returns the run with the messages of the thread. */
+/** Returns a function that plays a turn, and returns the run with the messages of the thread. */
 function newThread() {
   const threadId = crypto.randomUUID();
   return async (agent, input = { messages: [{ id: crypto.randomUUID(), role: "user", content: "Go" }] }) => {
@@ -134,14 +135,14 @@ function newThread() {
 for (const [name, { only, requests, results }] of Object.entries(conversations)) {
   for (const format of only ? [only] : Object.keys(paths)) {
     it(`${name}, in ${format}, with a new host after each request`, async (t) => {
-      const sender = new Requests(format),
-        warnings = warningsOf(t),
-        run = await toEnd(async (run, stop) => {
-          for (const [at, request] of requests.entries()) {
-            await sender.send(run, request);
-            if (at + 1 === run.epoch) await stop();
-          }
-        });
+      const sender = new Requests(format);
+      const warnings = warningsOf(t);
+      const run = await toEnd(async (run, stop) => {
+        for (const [at, request] of requests.entries()) {
+          await sender.send(run, request);
+          if (at + 1 === run.epoch) await stop();
+        }
+      });
       assert.deepEqual(
         [resultsOf(run), resultEvents(run).length, warnings()],
         [results, results.filter(Boolean).length, Number(results.some(Boolean))],
@@ -151,13 +152,13 @@ for (const [name, { only, requests, results }] of Object.entries(conversations))
 
   it(`${name}, and each new host skips the steps with the calls`, async (t) => {
     warningsOf(t);
-    const sender = new Requests("gemini"),
-      run = await toEnd(async (run, stop) => {
-        for (const [at, request] of requests.entries()) {
-          await run.step("ask", (step) => sender.send(step, request));
-          if (at + 1 === run.epoch) await stop();
-        }
-      });
+    const sender = new Requests("gemini");
+    const run = await toEnd(async (run, stop) => {
+      for (const [at, request] of requests.entries()) {
+        await run.step("ask", (step) => sender.send(step, request));
+        if (at + 1 === run.epoch) await stop();
+      }
+    });
     assert.deepEqual(resultsOf(run), results);
   });
 }
@@ -165,11 +166,11 @@ for (const [name, { only, requests, results }] of Object.entries(conversations))
 for (const { format, sent, content, failed } of forms) {
   it(`a result in ${format} can be ${JSON.stringify(sent).slice(0, 60)}`, async (t) => {
     warningsOf(t);
-    const sender = new Requests(format),
-      run = await toEnd(async (run) => {
-        await sender.send(run, { prompt: ["user Go"], calls: ["c0 A"] });
-        await sender.send(run, { prompt: answered, fields: sent });
-      });
+    const sender = new Requests(format);
+    const run = await toEnd(async (run) => {
+      await sender.send(run, { prompt: ["user Go"], calls: ["c0 A"] });
+      await sender.send(run, { prompt: answered, fields: sent });
+    });
     assert.deepEqual(
       resultEvents(run).map((event) => [event.content, event.metadata?.failed]),
       [[content, failed]],
@@ -178,30 +179,30 @@ for (const { format, sent, content, failed } of forms) {
 }
 
 it("the first result stays if a tool runs again, beside a durable one", async (t) => {
-  const sender = new Requests(),
-    warnings = warningsOf(t),
-    run = await toEnd(async (run, stop) => {
-      await sender.send(run, { prompt: ["user Go"], calls: ["c0 A", "c1 B"] });
-      await run.tool("c1", () => "b");
-      await sender.send(run, {
-        prompt: ["user Go", "call c0 A", "call c1 B", `result c0 parcel ${run.epoch}`, "result c1 changed"],
-      });
-      if (!run.takenOver) await stop();
+  const sender = new Requests();
+  const warnings = warningsOf(t);
+  const run = await toEnd(async (run, stop) => {
+    await sender.send(run, { prompt: ["user Go"], calls: ["c0 A", "c1 B"] });
+    await run.tool("c1", () => "b");
+    await sender.send(run, {
+      prompt: ["user Go", "call c0 A", "call c1 B", `result c0 parcel ${run.epoch}`, "result c1 changed"],
     });
+    if (!run.takenOver) await stop();
+  });
   assert.deepEqual([resultsOf(run), resultEvents(run).length, warnings()], [["parcel 1", "b"], 2, 1]);
 });
 
 it("a plain tool gets the id of a call that a durable tool has answered", async (t) => {
   warningsOf(t);
-  const sender = new Requests(),
-    ship = durableTool(sender.tool, () => "a"),
-    run = await toEnd(async (run, stop) => {
-      await sender.send(run, { prompt: ["user One"], calls: ["c0 A"] });
-      await ship({ order: "A" }, { toolCallId: "c0" });
-      await sender.send(run, { prompt: ["user Two"], calls: ["c0 B"] });
-      if (!run.takenOver) await stop();
-      await sender.send(run, { prompt: ["user Two", "call c0 B", "result c0 b"] });
-    });
+  const sender = new Requests();
+  const ship = durableTool(sender.tool, () => "a");
+  const run = await toEnd(async (run, stop) => {
+    await sender.send(run, { prompt: ["user One"], calls: ["c0 A"] });
+    await ship({ order: "A" }, { toolCallId: "c0" });
+    await sender.send(run, { prompt: ["user Two"], calls: ["c0 B"] });
+    if (!run.takenOver) await stop();
+    await sender.send(run, { prompt: ["user Two", "call c0 B", "result c0 b"] });
+  });
   assert.deepEqual(resultsOf(run), ["a", "b"]);
 });
 
@@ -209,14 +210,14 @@ it("this host and that of the last release continue each other's runs", async (t
   const dir = mkdtempSync(join(tmpdir(), "runlog-released-"));
   t.after(() => rmSync(dir, { recursive: true }));
   unpackRelease(15, dir, "js");
-  const released = { ...(await import(join(dir, "js/index.js"))), ...(await import(join(dir, "js/models.js"))) },
-    present = { runlog, fetchFor };
-  const sender = new Requests(),
-    warnings = warningsOf(t),
-    runId = crypto.randomUUID();
+  const released = { ...(await import(join(dir, "js/index.js"))), ...(await import(join(dir, "js/models.js"))) };
+  const present = { runlog, fetchFor };
+  const sender = new Requests();
+  const warnings = warningsOf(t);
+  const runId = crypto.randomUUID();
   for (const host of [released, present, released]) {
-    const log = host.runlog(cluster.url),
-      leaving = new AbortController();
+    const log = host.runlog(cluster.url);
+    const leaving = new AbortController();
     sender.fetchFor = host.fetchFor;
     const { done } = await log.record(
       async (run) => {
@@ -236,9 +237,9 @@ it("this host and that of the last release continue each other's runs", async (t
 });
 
 it("the requests inside a tool give no results, and a tool that still works keeps its call", async (t) => {
-  const sender = new Requests(),
-    warnings = warningsOf(t),
-    prompt = ["user Go", "call c0 A", "call c1 B", "result c0 soon", "result c1 soon"];
+  const sender = new Requests();
+  const warnings = warningsOf(t);
+  const prompt = ["user Go", "call c0 A", "call c1 B", "result c0 soon", "result c1 soon"];
   const run = await toEnd(async (run) => {
     await sender.send(run, { prompt: ["user Go"], calls: ["c0 A", "c1 B"] });
     await run.tool("c0", async (step) => {
@@ -246,8 +247,8 @@ it("the requests inside a tool give no results, and a tool that still works keep
       await sender.send(step, { prompt: ["user Go", "call c2 C", "result c2 secret"] });
       return "a";
     });
-    const mayEnd = Promise.withResolvers(),
-      late = run.tool("c1", () => mayEnd.promise);
+    const mayEnd = Promise.withResolvers();
+    const late = run.tool("c1", () => mayEnd.promise);
     await sender.send(run, { prompt });
     mayEnd.resolve("b");
     await late;
@@ -256,9 +257,9 @@ it("the requests inside a tool give no results, and a tool that still works keep
 });
 
 it("a declined call needs no warning, and the program can still change its mind", async (t) => {
-  const sender = new Requests(),
-    warnings = warningsOf(t),
-    ship = durableTool(sender.tool, () => "shipped");
+  const sender = new Requests();
+  const warnings = warningsOf(t);
+  const ship = durableTool(sender.tool, () => "shipped");
   const run = await toEnd(async (run, stop) => {
     await sender.send(run, { prompt: ["user Go"], calls: ["c0 A"] });
     await sender.send(run, { prompt: ["user Go", "call c0 A", "result c0 declined"] });
@@ -270,10 +271,10 @@ it("a declined call needs no warning, and the program can still change its mind"
 
 for (const format of Object.keys(paths)) {
   it(`only a decision gives a call with a question its result, in ${format}`, async (t) => {
-    const sender = new Requests(format),
-      warnings = warningsOf(t),
-      next = newThread(),
-      calls = ["c0 A", "c1 B", "c2 C"];
+    const sender = new Requests(format);
+    const warnings = warningsOf(t);
+    const next = newThread();
+    const calls = ["c0 A", "c1 B", "c2 C"];
     const tell = (run, ...texts) =>
       sender.send(run, {
         prompt: ["user Go", ...calls.map((one) => `call ${one}`), ...texts.map((text, at) => `result c${at} ${text}`)],
@@ -314,8 +315,8 @@ it("a tool can still run after a request has given its call a placeholder", asyn
 });
 
 it("a later turn stores no made-up result", async () => {
-  const sender = new Requests(),
-    next = newThread();
+  const sender = new Requests();
+  const next = newThread();
   await next((run) => sender.send(run, { prompt: ["user Go"], calls: ["c0 A"] }));
   assert.deepEqual(resultsOf(await next((run) => sender.send(run, { prompt: [...answered, "user Again"] }))), [null]);
 });

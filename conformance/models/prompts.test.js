@@ -9,7 +9,7 @@ import { apiKey } from "./libraries.js";
 
 const echo = { turns: [{ text: "{question} ({n})" }] };
 
-/** asker returns a function that asks a script with the SDK of OpenAI. */
+/** Returns a function that asks a script with the SDK of OpenAI. */
 const asker =
   (model) =>
   async (owner, content, system = "Be brief") => {
@@ -27,7 +27,7 @@ const asker =
     ).content;
   };
 
-/** hosts runs one step with each function in turn. All but the last host stop just before the step ends. */
+/** Runs one step with each function in turn. All but the last host stop just before the step ends. */
 async function hosts(...versions) {
   let run;
   for (const [at, work] of versions.entries()) {
@@ -42,8 +42,8 @@ async function hosts(...versions) {
 
 describe("a changed prompt", { concurrency: true }, () => {
   it("is sent if the old reply was cut off", async () => {
-    const model = mock.script({ ...echo, faults: [{ hang: 2 }] }),
-      ask = asker(model);
+    const model = mock.script({ ...echo, faults: [{ hang: 2 }] });
+    const ask = asker(model);
     const run = await hosts(
       (step) => Promise.race([ask(step, "old"), until("the request", () => model.requests.length)]),
       (step) => ask(step, "new"),
@@ -85,9 +85,9 @@ describe("a changed prompt", { concurrency: true }, () => {
     ["old", "new", "old"],
   ]) {
     it(`binds later hosts to the reply that a step has used: ${words}`, async () => {
-      const model = mock.script(echo),
-        ask = asker(model),
-        [other, used] = words.slice(-2);
+      const model = mock.script(echo);
+      const ask = asker(model);
+      const [other, used] = words.slice(-2);
       const asks = words.slice(0, -1).map((word) => (step) => ask(step, word));
       const acts = (word) => (step) => ask(step, word).then((text) => step.step("send", () => text));
       assert.match((await hosts(...asks, acts(used), acts(used))).result, new RegExp(`^${used}`));
@@ -114,8 +114,8 @@ describe("a changed prompt", { concurrency: true }, () => {
     child: (step) => step.defer("clean", {}, { agent: "nobody" }),
   })) {
     it(`diverges after a ${what}`, async () => {
-      const model = mock.script(echo),
-        job = (word) => (step) => asker(model)(step, word).then(() => act(step));
+      const model = mock.script(echo);
+      const job = (word) => (step) => asker(model)(step, word).then(() => act(step));
       const { error } = await hosts(job("old"), job("new"));
       assert.deepEqual([error.code, model.requests.length], ["steps_diverged", 1]);
       assert.match(error.message, /The prompt has changed, and a later step may have used the old reply/);
@@ -134,8 +134,8 @@ describe("a changed prompt", { concurrency: true }, () => {
   });
 
   it("diverges outside steps", async () => {
-    const ask = asker(mock.script(echo)),
-      { runId } = await play((run, stop) => ask(run, "old").then(stop));
+    const ask = asker(mock.script(echo));
+    const { runId } = await play((run, stop) => ask(run, "old").then(stop));
     assert.match(
       (await play((run) => ask(run, "new"), { runId })).error.message,
       /The prompt has changed, and the request is not inside a step/,

@@ -15,8 +15,8 @@ import { crashTest } from "@runlog/client/testing";
 import { until } from "../../js/tests/stage.js";
 import { apiKey, clients } from "./libraries.js";
 
-const echo = { turns: [{ text: "For {question}" }] },
-  users = ["Ann", "Bob", "Cem"];
+const echo = { turns: [{ text: "For {question}" }] };
+const users = ["Ann", "Bob", "Cem"];
 const say = async ({ url }, content, fetch = durableFetch) =>
   (
     await (
@@ -26,7 +26,7 @@ const say = async ({ url }, content, fetch = durableFetch) =>
 const chatWith = ({ url }, maxConcurrency) =>
   new ChatOpenAI({ model: "m", apiKey, maxConcurrency, configuration: { baseURL: url, fetch: durableFetch } });
 
-/** newQueue begins each job in the context of the first one. */
+/** Begins each job in the context of the first one. */
 function newQueue() {
   const jobs = [];
   const work = async () => {
@@ -40,12 +40,12 @@ function barrier(count) {
   return () => (--count === 0 && resolve(), promise);
 }
 
-/** together serves some users at the same time, and returns the result and the conversation of each. */
+/** Serves some users at the same time, and returns the result and the conversation of each. */
 function together(names, answer) {
-  const { log } = cluster,
-    agent = crypto.randomUUID(),
-    begun = barrier(names.length),
-    ended = barrier(names.length);
+  const { log } = cluster;
+  const agent = crypto.randomUUID();
+  const begun = barrier(names.length);
+  const ended = barrier(names.length);
   void log.serve(
     async (run) => (
       await begun(),
@@ -76,9 +76,9 @@ for (const maxConcurrency of [undefined, 1, 2]) {
 }
 
 it("LangChain's queue keeps the step of a request, and keeps others out of the run", async (t) => {
-  const warn = t.mock.method(console, "warn", () => {}),
-    chat = chatWith(mock.script(echo), 1),
-    begun = Promise.withResolvers();
+  const warn = t.mock.method(console, "warn", () => {});
+  const chat = chatWith(mock.script(echo), 1);
+  const begun = Promise.withResolvers();
   const outside = begun.promise.then(() => chat.invoke("nobody"));
   const run = await play((run) =>
     Promise.all([
@@ -102,8 +102,8 @@ it("a run that fails during the delay of a request frees its place in the queue"
 });
 
 it("a cancelled run with many jobs frees its place in the queue", { timeout: 30_000 }, async () => {
-  const model = mock.script({ ...echo, faults: [{ hang: 2 }] }),
-    chat = chatWith(model, 1);
+  const model = mock.script({ ...echo, faults: [{ hang: 2 }] });
+  const chat = chatWith(model, 1);
   const { status } = await play(async ({ runId }) => {
     const answers = Promise.allSettled(Array.from({ length: 30 }, (_, n) => chat.invoke(`page ${n}`)));
     while (model.requests.length === 0) await sleep(25);
@@ -117,8 +117,8 @@ it("a cancelled run with many jobs frees its place in the queue", { timeout: 30_
 });
 
 it("a bound job, fetch or tool stays in its run", async () => {
-  const model = mock.script(echo),
-    add = newQueue();
+  const model = mock.script(echo);
+  const add = newQueue();
   assert.deepEqual(await together(users, (user) => add(bindToRun(() => say(model, `dear ${user}`)))), ownAnswers);
   const caller = mock.script({ turns: [{ calls: [{ name: "greet", args: {} }] }] });
   const results = await together(users, (user) => {
@@ -134,16 +134,16 @@ it("a bound job, fetch or tool stays in its run", async () => {
 });
 
 it("a prompt may have the question of another run", async () => {
-  const model = mock.script(echo),
-    [[result]] = await together(["Ann", "Continue"], async (user) =>
-      user === "Ann" ? say(model, user).then(() => say(model, "Continue")) : "idle",
-    );
+  const model = mock.script(echo);
+  const [[result]] = await together(["Ann", "Continue"], async (user) =>
+    user === "Ann" ? say(model, user).then(() => say(model, "Continue")) : "idle",
+  );
   assert.equal(result, "For Continue");
 });
 
 it("fetchFor and bindToRun name their run also inside the job of another run", async () => {
-  const caller = mock.script({ turns: [{ calls: [{ name: "greet", args: {} }] }] }),
-    add = newQueue();
+  const caller = mock.script({ turns: [{ calls: [{ name: "greet", args: {} }] }] });
+  const add = newQueue();
   const results = await together(users, (user, run) =>
     add(
       async () => (
@@ -186,8 +186,8 @@ it("crashTest finds a step that uses the fetch of its run", async () => {
 });
 
 it("a request or a tool is rejected after its run has left the memory", async () => {
-  const model = mock.script(echo),
-    pay = durableTool("pay", assert.fail);
+  const model = mock.script(echo);
+  const pay = durableTool("pay", assert.fail);
   const {
     result: { fetch, tool, held },
   } = await play((run) => ({ fetch: fetchFor(run), tool: bindToRun(pay, run), held: new WeakRef(run.signal) }));
@@ -199,8 +199,8 @@ it("a request or a tool is rejected after its run has left the memory", async ()
 });
 
 it("each request in the context of an ended run is refused, with the reason", { timeout: 30_000 }, async () => {
-  const model = mock.script(echo),
-    over = Promise.withResolvers();
+  const model = mock.script(echo);
+  const over = Promise.withResolvers();
   let worker;
   await play(async () => {
     await say(model, "Ann");
@@ -227,9 +227,9 @@ it("a run that fails during the delay of a bound tool frees its place in the que
 });
 
 it("a queue that an agent imports causes a warning, and is followed after the first request", async (t) => {
-  const warn = t.mock.method(console, "warn", () => {}),
-    model = mock.script(echo),
-    require = createRequire(import.meta.resolve("@langchain/core/messages"));
+  const warn = t.mock.method(console, "warn", () => {});
+  const model = mock.script(echo);
+  const require = createRequire(import.meta.resolve("@langchain/core/messages"));
   delete require.cache[require.resolve("p-queue")];
   const asked = barrier(users.length);
   let queue;

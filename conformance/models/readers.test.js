@@ -20,19 +20,19 @@ const requests = {
   gemini: ["/models/m:streamGenerateContent?alt=sse", { contents: [{ role: "user", parts: [{ text: "Go." }] }] }],
 };
 
-/** randomOf returns a function that gives whole numbers below its argument. */
+/** Returns a function that gives whole numbers below its argument. */
 function randomOf(seed) {
   seed += seedOffset;
   return (below) => Math.floor(((seed = (Math.imul(seed, 1664525) + 1013904223) >>> 0) / 2 ** 32) * below);
 }
 
-/** read gives a stream to the reader in pieces of the sizes that `size` returns. */
+/** Gives a stream to the reader in pieces of the sizes that `size` returns. */
 async function read(format, stream, size = () => Infinity) {
-  const [path, body] = requests[format],
-    { request } = await readRequest(mock.url + path, { method: "POST", body: JSON.stringify(body) });
-  const bytes = new TextEncoder().encode(stream),
-    chunks = [],
-    heard = { TEXT: "", REASONING: "", calls: [] };
+  const [path, body] = requests[format];
+  const { request } = await readRequest(mock.url + path, { method: "POST", body: JSON.stringify(body) });
+  const bytes = new TextEncoder().encode(stream);
+  const chunks = [];
+  const heard = { TEXT: "", REASONING: "", calls: [] };
   for (let at = 0; at < bytes.length; at += chunks.at(-1).length) chunks.push(bytes.subarray(at, at + size()));
   const speaker = { say: ({ kind, text }) => text && (heard[kind] += text) };
   const response = new Response(ReadableStream.from(chunks), { headers: { "content-type": "text/event-stream" } });
@@ -64,9 +64,9 @@ for (const format of Object.keys(requests)) {
   describe(format, () => {
     it("is read alike in all pieces, with all line ends, and after it was rebuilt", async () => {
       for (let seed = 1; seed <= seeds; seed++) {
-        const random = randomOf(seed),
-          { turn, stream } = await generated(format, random),
-          whole = await read(format, stream);
+        const random = randomOf(seed);
+        const { turn, stream } = await generated(format, random);
+        const whole = await read(format, stream);
         assert.deepEqual(
           whole.heard,
           {
@@ -93,8 +93,8 @@ for (const format of Object.keys(requests)) {
 
     it("gives no answer with a part missing, wherever the stream ends", async () => {
       for (let seed = 1; seed <= seeds; seed++) {
-        const random = randomOf(seed),
-          { turn, stream } = await generated(format, random);
+        const random = randomOf(seed);
+        const { turn, stream } = await generated(format, random);
         for (const end of [
           0,
           random(stream.length),
@@ -110,8 +110,8 @@ for (const format of Object.keys(requests)) {
     it("can rebuild each damaged stream that it accepts", async () => {
       const values = [null, 7, "x", [], [null], {}, true];
       for (let seed = 1; seed <= 4 * seeds; seed++) {
-        const random = randomOf(seed),
-          { stream } = await generated(format, randomOf(1 + (seed % 3)));
+        const random = randomOf(seed);
+        const { stream } = await generated(format, randomOf(1 + (seed % 3)));
         const damage = (name, value) =>
           name !== "" && random(150) === 0 ? structuredClone(values[random(values.length)]) : value;
         const damaged = stream.replace(
@@ -127,8 +127,8 @@ for (const format of Object.keys(requests)) {
 }
 
 const sse = (...frames) => frames.map((frame) => `data: ${JSON.stringify(frame)}\n\n`).join("");
-const chunk = (delta, more) => ({ id: "c", choices: [{ index: 0, delta, ...more }] }),
-  stop = chunk({}, { finish_reason: "stop" });
+const chunk = (delta, more) => ({ id: "c", choices: [{ index: 0, delta, ...more }] });
+const stop = chunk({}, { finish_reason: "stop" });
 const deltaOf = async (...chunks) => (await read("chat", sse(...chunks, stop))).answer.frames[0].choices[0].delta;
 
 describe("real servers", () => {

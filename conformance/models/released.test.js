@@ -23,15 +23,15 @@ const content = [
 
 for (const stream of [false, true]) {
   it(`an old host gets notes for files, and a new one continues its run, with stream: ${stream}`, async () => {
-    const { url, requests } = mock.script({ turns: [{ text: "Answer-{n}" }] }),
-      threadId = crypto.randomUUID();
+    const { url, requests } = mock.script({ turns: [{ text: "Answer-{n}" }] });
+    const threadId = crypto.randomUUID();
     const asking = (id) => ({ threadId, input: { messages: [{ id, role: "user", content }] } });
     async function answer(run, { fetchFor, historyFor }) {
       const ask = await libraries["OpenAI Agents"]({ url, fetch: fetchFor(run), stream, charge: () => "" });
       await ask("Be brief.", (await historyFor(run, "openai-agents")).input);
     }
-    const log = released.runlog(cluster.url),
-      leaving = new AbortController();
+    const log = released.runlog(cluster.url);
+    const leaving = new AbortController();
     const { runId, done } = await log.record(
       async (run) => {
         await answer(run, released);

@@ -25,8 +25,8 @@ for (const [name, generate] of Object.entries({
 }
 
 it("the job of the guide keeps each text", async (t) => {
-  const warn = t.mock.method(console, "warn", () => {}),
-    AsyncFunction = (async () => {}).constructor;
+  const warn = t.mock.method(console, "warn", () => {});
+  const AsyncFunction = (async () => {}).constructor;
   const { code } = blocksOf("docs/howto/steps.md", []).find(({ code }) => code.includes("generateText("));
   const job = new AsyncFunction("run", "topics", "generateText", "model", `${code}; return reports;`);
   const { result } = await play((run) => job(run, ["tides", "bees"], generateText, modelAt(script())));

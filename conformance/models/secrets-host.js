@@ -1,5 +1,5 @@
-// A host in which two tenants and a caller outside runs share a limiter, a thread pool and a connection. Each has a secret word.
-// The first tenant is the first to use each shared thing, so that its async context is the one that stays.
+// A host in which two tenants and a caller outside runs share a limiter, a thread pool and a connection. Each has a
+// secret word. The first tenant is the first to use each shared thing, so that its async context is the one that stays.
 import { connect } from "node:net";
 import process from "node:process";
 import { createInterface } from "node:readline";
@@ -10,10 +10,10 @@ import { OpenAI } from "openai";
 import PQueue from "p-queue-9";
 
 const { server, baseURL, databasePort, agent, words, isBound } = JSON.parse(process.argv[2]);
-const shared = new OpenAI({ baseURL, apiKey: "none", maxRetries: 0 }),
-  limiter = new PQueue({ concurrency: 1 });
+const shared = new OpenAI({ baseURL, apiKey: "none", maxRetries: 0 });
+const limiter = new PQueue({ concurrency: 1 });
 
-/** lazy returns a service with callbacks. `open` gets the receiver of the answers, and returns the function that sends. */
+/** Returns a service with callbacks. `open` gets the receiver of the answers, and returns the function that sends. */
 function lazy(open) {
   const callbacks = [];
   let send;
@@ -50,13 +50,16 @@ const ask = async (openai, content) =>
 const note = durableTool("note", ({ word }) => `Noted ${word}`);
 const arrivals = new Map();
 
-/** arrival returns the promise that a caller has added its jobs in a round, with its resolver. */
+/** Returns the promise that a caller has added its jobs in a round, with its resolver. */
 function arrival(round, word) {
   if (!arrivals.has(round + word)) arrivals.set(round + word, Promise.withResolvers());
   return arrivals.get(round + word);
 }
 
-/** share uses each shared thing after the caller before, and while the first job of the round still has its place in the limiter. */
+/**
+ * Uses each shared thing after the caller before, and while the first job of the round still has its place in the
+ * limiter.
+ */
 async function share(round, word, job) {
   const before = words[words.indexOf(word) - 1];
   if (before) await arrival(round, before).promise;
@@ -68,12 +71,15 @@ async function share(round, word, job) {
 }
 
 function work(owner, round, word) {
-  const openai = shared.withOptions({ fetch: isBound ? fetchFor(owner) : durableFetch }),
-    tool = isBound ? bindToRun(note, owner) : note;
+  const openai = shared.withOptions({ fetch: isBound ? fetchFor(owner) : durableFetch });
+  const tool = isBound ? bindToRun(note, owner) : note;
   return share(round, word, async (text) => [await ask(openai, text), await tool({ word: text })]);
 }
 
-/** The first tenant has opened the connection in this step, and the outside caller's callback throws while the step runs. */
+/**
+ * The first tenant has opened the connection in this step, and the outside caller's callback throws while the step
+ * runs.
+ */
 async function openConnection() {
   await new Promise((done) => query("open", done));
   arrival("open", "").resolve();
@@ -94,8 +100,8 @@ void runlog(server).serve(
   { agent, result: true },
 );
 
-const outside = words.at(-1),
-  answers = [];
+const outside = words.at(-1);
+const answers = [];
 await arrival("open", "").promise;
 query(outside, (row) => {
   throw new Error(`${row} has an overdue invoice`);

@@ -1,4 +1,5 @@
-// The words of one user never reach the log of another, whatever the runs of a host share. secrets-host.js is that host.
+// The words of one user never reach the log of another, whatever the runs of a host share. secrets-host.js is that
+// host.
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -13,11 +14,11 @@ import { eventsOf } from "../../js/tests/hosts.js";
 import { kill, until } from "../../js/tests/stage.js";
 import { cluster, mock, recordsOf } from "./stage.js";
 
-const { log } = cluster,
-  words = ["apricot", "bramble", "outlander"];
-const source = join(import.meta.dirname, "secrets-host.js"),
-  folder = mkdtempSync(join(tmpdir(), "runlog-secrets-")),
-  bundle = join(folder, "host.mjs");
+const { log } = cluster;
+const words = ["apricot", "bramble", "outlander"];
+const source = join(import.meta.dirname, "secrets-host.js");
+const folder = mkdtempSync(join(tmpdir(), "runlog-secrets-"));
+const bundle = join(folder, "host.mjs");
 const database = createServer((socket) => socket.on("error", () => {}).pipe(socket)).listen(0, "127.0.0.1");
 await Promise.all([
   once(database, "listening"),
@@ -28,11 +29,11 @@ after(() => {
   rmSync(folder, { recursive: true });
 });
 
-/** start starts a host, and a run for each of the two tenants. */
+/** Starts a host, and a run for each of the two tenants. */
 async function start(t, program, isBound) {
-  const agent = crypto.randomUUID(),
-    { url: baseURL, requests } = mock.script({ turns: [{ text: "For {question}" }] }),
-    output = { stdout: "", stderr: "" };
+  const agent = crypto.randomUUID();
+  const { url: baseURL, requests } = mock.script({ turns: [{ text: "For {question}" }] });
+  const output = { stdout: "", stderr: "" };
   const host = spawn(process.execPath, [
     program,
     JSON.stringify({ server: cluster.url, baseURL, databasePort: database.address().port, agent, words, isBound }),

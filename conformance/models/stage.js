@@ -7,8 +7,8 @@ import { provideBinary } from "../../js/tests/stage.js";
 import { startMock } from "./mock.js";
 
 // Some libraries call out by themselves. Such a request must fail the tests, and must not leave the machine.
-const { fetch } = globalThis,
-  foreign = [];
+const { fetch } = globalThis;
+const foreign = [];
 globalThis.fetch = (input, init) => {
   const { hostname, protocol } = new URL(input.url ?? input);
   return hostname === "127.0.0.1" || protocol === "data:"
@@ -27,10 +27,13 @@ after(async () => {
 const read = async (path) => (await fetch(`${cluster.url}/v1/runs/${path}`)).json();
 export const recordsOf = async (runId) => (await read(`${runId}/records`)).records.map(({ event }) => event.event);
 
-/** play runs an agent on a new host. With the `runId` of a run that was given up, it takes that over. `stop` gives the run up. */
+/**
+ * Runs an agent on a new host. With the `runId` of a run that was given up, it takes that over. `stop` gives the run
+ * up.
+ */
 export async function play(agent, options) {
-  const log = runlog(cluster.url, { fetch }),
-    controller = new AbortController();
+  const log = runlog(cluster.url, { fetch });
+  const controller = new AbortController();
   const stop = () => (controller.abort(), new Promise(() => {}));
   const { runId, done } = await log.record((run) => agent(run, stop), {
     signal: controller.signal,
@@ -47,7 +50,7 @@ export async function play(agent, options) {
   return { ...outcome, runId, messages, events: events.map(({ event }) => event), records };
 }
 
-/** said returns a transcript as lines. */
+/** Returns a transcript as lines. */
 export const said = ({ messages }) =>
   messages.flatMap(({ role, content, toolCalls = [] }) => [
     ...(content ? [`${role}: ${content}`] : []),

@@ -25,7 +25,7 @@ const calling = (...args) => ({
   turns: [{ calls: args.map((args) => ({ name: "charge", args })) }, { text: "{results}" }],
 });
 
-/** deploy runs one agent to its end, gives the run up, and lets another one take it over. */
+/** Runs one agent to its end, gives the run up, and lets another one take it over. */
 async function deploy(before, after = before) {
   const { runId } = await play(async (run, stop) => (await before(run), stop()));
   return play(after, { runId });
@@ -36,7 +36,7 @@ async function until(isTrue) {
 }
 
 describe("a new host finds each answer", { concurrency: true }, () => {
-  /** judges asks in the given order, each one without waiting for the others. */
+  /** Asks in the given order, each one without waiting for the others. */
   const judges =
     (model, order, extra = "") =>
     async (run) =>
@@ -45,14 +45,14 @@ describe("a new host finds each answer", { concurrency: true }, () => {
       );
 
   it("of parallel calls in another order", async () => {
-    const model = mock.script(echo),
-      run = await deploy(judges(model, ["j1", "j2", "j3"]), judges(model, ["j3", "j1", "j2"]));
+    const model = mock.script(echo);
+    const run = await deploy(judges(model, ["j1", "j2", "j3"]), judges(model, ["j3", "j1", "j2"]));
     assert.deepEqual([run.result, model.requests.length], [{ j1: "j1", j2: "j2", j3: "j3" }, 3]);
   });
 
   it("also with a clock in their prompts", async () => {
-    const model = mock.script(echo),
-      run = await deploy(judges(model, ["kind", "harsh"], " 10:00"), judges(model, ["harsh", "kind"], " 10:05"));
+    const model = mock.script(echo);
+    const run = await deploy(judges(model, ["kind", "harsh"], " 10:00"), judges(model, ["harsh", "kind"], " 10:05"));
     assert.deepEqual([run.result, model.requests.length], [{ kind: "kind", harsh: "harsh" }, 2]);
   });
 
@@ -61,8 +61,8 @@ describe("a new host finds each answer", { concurrency: true }, () => {
       ["", ""],
       [" 10:00", " 10:05"],
     ]) {
-      const model = mock.script(echo),
-        run = await deploy(judges(model, ["kind"], times[0]), judges(model, ["harsh", "kind"], times[1]));
+      const model = mock.script(echo);
+      const run = await deploy(judges(model, ["kind"], times[0]), judges(model, ["harsh", "kind"], times[1]));
       assert.deepEqual([run.result, model.requests.length], [{ kind: "kind", harsh: "harsh" }, 2]);
     }
   });
@@ -78,16 +78,16 @@ describe("a new host finds each answer", { concurrency: true }, () => {
       [`classify ${digits}`, `reply ${digits}`],
       [`classify ${letters}`, `answer ${letters}`],
     ]) {
-      const model = mock.script(echo),
-        run = await deploy(inRow(model, `classify ${digits}`, `answer ${digits}`), inRow(model, ...prompts));
+      const model = mock.script(echo);
+      const run = await deploy(inRow(model, `classify ${digits}`, `answer ${digits}`), inRow(model, ...prompts));
       assert.deepEqual(run.result, [`classify ${digits} (1)`, `answer ${digits} (2)`]);
     }
   });
 
   it("and does not trust the order of two changed calls, which timers can reverse", async () => {
     for (const before of [["kind", "harsh"], ["kind"]]) {
-      const model = mock.script(echo),
-        run = await deploy(inRow(model, ...before), inRow(model, "very harsh", "very kind"));
+      const model = mock.script(echo);
+      const run = await deploy(inRow(model, ...before), inRow(model, "very harsh", "very kind"));
       assert.deepEqual(
         [run.status, run.error.code, model.requests.length],
         ["failed", "steps_diverged", before.length],
@@ -96,14 +96,14 @@ describe("a new host finds each answer", { concurrency: true }, () => {
   });
 
   it("of calls that differ only in numbers, with a clock and in any order", async () => {
-    const model = mock.script(echo),
-      run = await deploy(
-        judges(model, ["1", "2", "3"], " 2030-01-01T23:59:59.1Z"),
-        judges(model, ["3", "1", "2"], " 2030-01-02T00:00:07.5Z"),
-      );
+    const model = mock.script(echo);
+    const run = await deploy(
+      judges(model, ["1", "2", "3"], " 2030-01-01T23:59:59.1Z"),
+      judges(model, ["3", "1", "2"], " 2030-01-02T00:00:07.5Z"),
+    );
     assert.deepEqual([run.result, model.requests.length], [{ 1: "1", 2: "2", 3: "3" }, 3]);
-    const other = mock.script(echo),
-      reversed = await deploy(inRow(other, "1 at 9:59", "2 at 9:59"), judges(other, ["2", "1"], " at 10:05"));
+    const other = mock.script(echo);
+    const reversed = await deploy(inRow(other, "1 at 9:59", "2 at 9:59"), judges(other, ["2", "1"], " at 10:05"));
     assert.deepEqual([reversed.result, other.requests.length], [{ 1: "1", 2: "2" }, 2]);
   });
 
@@ -116,8 +116,8 @@ describe("a new host finds each answer", { concurrency: true }, () => {
         ["page 2", "page 1"],
       ],
     ]) {
-      const model = mock.script(echo),
-        run = await deploy(inRow(model, ...before), inRow(model, ...after));
+      const model = mock.script(echo);
+      const run = await deploy(inRow(model, ...before), inRow(model, ...after));
       assert.deepEqual(
         [run.status, run.error.code, model.requests.length],
         ["failed", "steps_diverged", before.length],
@@ -126,24 +126,24 @@ describe("a new host finds each answer", { concurrency: true }, () => {
   });
 
   it("of a loop with a clock by their order, and says so", async (t) => {
-    const warn = t.mock.method(console, "warn", () => {}),
-      model = mock.script(echo);
+    const warn = t.mock.method(console, "warn", () => {});
+    const model = mock.script(echo);
     const run = await deploy(inRow(model, "10:00", "10:01"), inRow(model, "11:00", "11:01"));
     assert.deepEqual(run.result, ["10:00 (1)", "10:01 (2)"]);
     assert.match(warn.mock.calls.map((call) => call.arguments).join(), /differ only in their times/);
   });
 
   it("with a signature that fits into an append only once", async () => {
-    const signature = "S".repeat(1_200_000),
-      answer = {
-        type: "message",
-        content: [
-          { type: "thinking", thinking: "Hm.", signature },
-          { type: "text", text: "Done." },
-        ],
-      };
-    const fetchIn = (run) => fetchFor(run, { fetch: async () => Response.json(answer) }),
-      isWhole = [];
+    const signature = "S".repeat(1_200_000);
+    const answer = {
+      type: "message",
+      content: [
+        { type: "thinking", thinking: "Hm.", signature },
+        { type: "text", text: "Done." },
+      ],
+    };
+    const fetchIn = (run) => fetchFor(run, { fetch: async () => Response.json(answer) });
+    const isWhole = [];
     await deploy(async (run) =>
       isWhole.push(
         (await (await fetchIn(run)(`${mock.url}/messages`, post(bodyOf("")))).json()).content?.[0].signature ===
@@ -158,8 +158,8 @@ describe("a new host finds each answer", { concurrency: true }, () => {
       ["It is 10:00.", 1],
       ["It is 10:05.", 0],
     ]) {
-      const model = mock.script({ turns: [{ reasoning: "Hm.", text: "Done." }] }),
-        client = await clients.anthropic(model);
+      const model = mock.script({ turns: [{ reasoning: "Hm.", text: "Done." }] });
+      const client = await clients.anthropic(model);
       const say = (run, system, ...messages) =>
         client
           .withOptions({ fetch: fetchFor(run) })
@@ -188,9 +188,9 @@ describe("a new host finds each answer", { concurrency: true }, () => {
   });
 
   it("in the next attempt of a step around it", async () => {
-    const model = mock.script(calling({ euros: 5 })),
-      keys = [],
-      charge = durableTool("charge", (_, { key }) => keys.push(key));
+    const model = mock.script(calling({ euros: 5 }));
+    const keys = [];
+    const charge = durableTool("charge", (_, { key }) => keys.push(key));
     const run = await play((run) =>
       run.step(
         "order",
@@ -206,8 +206,8 @@ describe("a new host finds each answer", { concurrency: true }, () => {
   });
 
   it("or says that it cannot tell", async () => {
-    const model = mock.script(echo),
-      run = await deploy(judges(model, ["kind", "harsh"]), judges(model, ["harsh", "kind"], " and brief"));
+    const model = mock.script(echo);
+    const run = await deploy(judges(model, ["kind", "harsh"]), judges(model, ["harsh", "kind"], " and brief"));
     assert.deepEqual([run.status, run.error.code], ["failed", "steps_diverged"]);
     assert.match(run.error.message, /Put each call or branch into a step/);
   });
@@ -215,8 +215,8 @@ describe("a new host finds each answer", { concurrency: true }, () => {
 
 describe("a failure", { concurrency: true }, () => {
   it("waits as long as the provider says", async () => {
-    const hour = new Date(Date.now() + 3_600_000).toUTCString(),
-      details = [{ "@type": "type.googleapis.com/google.rpc.RetryInfo", retryDelay: "3600s" }];
+    const hour = new Date(Date.now() + 3_600_000).toUTCString();
+    const details = [{ "@type": "type.googleapis.com/google.rpc.RetryInfo", retryDelay: "3600s" }];
     const faults = [
       { headers: { "retry-after": "3600" } },
       { headers: { "retry-after-ms": "3600000", "retry-after": "1" } },
@@ -224,8 +224,8 @@ describe("a failure", { concurrency: true }, () => {
       { body: [{ error: { details } }] },
     ];
     for (const fault of faults) {
-      const model = mock.script({ faults: [{ status: 429, ...fault }] }),
-        controller = new AbortController();
+      const model = mock.script({ faults: [{ status: 429, ...fault }] });
+      const controller = new AbortController();
       const run = await play(async (run) => {
         const asked = fetchFor(run)(`${model.url}/chat/completions`, post(bodyOf(""), { signal: controller.signal }));
         await until(async () => (await recordsOf(run.runId)).some(({ retry }) => retry));
@@ -260,8 +260,8 @@ describe("a failure", { concurrency: true }, () => {
       [200, 1, { body: { error: { code: "400" } } }],
       [200, 1, { body: { error: { code: "image_parse_error" } } }],
     ];
-    const fetchIn = (run) => fetchFor(run, { retry: { attempts: 2, delayMs: 0 } }),
-      models = cases.map(([status, , more]) => mock.script({ faults: [{ status, ...more }] }));
+    const fetchIn = (run) => fetchFor(run, { retry: { attempts: 2, delayMs: 0 } });
+    const models = cases.map(([status, , more]) => mock.script({ faults: [{ status, ...more }] }));
     await play((run) =>
       Promise.all(models.map(({ url }) => fetchIn(run)(`${url}/chat/completions`, post(bodyOf(""))))),
     );
@@ -273,8 +273,8 @@ describe("a failure", { concurrency: true }, () => {
 
   it("is not replayed by a retry of the run", async (t) => {
     t.mock.method(console, "error", () => {});
-    const model = mock.script({ ...calling({ euros: 5 }), faults: [null, { status: 503 }] }),
-      { log } = cluster;
+    const model = mock.script({ ...calling({ euros: 5 }), faults: [null, { status: 503 }] });
+    const { log } = cluster;
     let charged = 0;
     const answer = await libraries.openai({
       url: model.url,
@@ -293,8 +293,8 @@ describe("a failure", { concurrency: true }, () => {
 
   it("stores no key", async () => {
     const model = mock.script({ faults: [{ status: 401, body: `${apiKey} and AIza/secret+key are wrong` }] });
-    const fetchIn = (run) => fetchFor(run, { retry: { attempts: 2, delayMs: 0 } }),
-      init = post({ contents: [] }, { headers: { authorization: `Bearer ${apiKey}` } });
+    const fetchIn = (run) => fetchFor(run, { retry: { attempts: 2, delayMs: 0 } });
+    const init = post({ contents: [] }, { headers: { authorization: `Bearer ${apiKey}` } });
     const address = `${model.url}/models/m:generateContent?key=${encodeURIComponent("AIza/secret+key")}`;
     const run = await play(async (run) => [
       await (await fetchIn(run)(address, init)).text(),
@@ -317,11 +317,9 @@ describe("a failure", { concurrency: true }, () => {
   });
 
   it("follows from timeoutMs", async () => {
-    const signals = [],
-      hang = (_, { signal }) =>
-        new Promise(
-          (_, reject) => (signals.push(signal), signal.addEventListener("abort", () => reject(signal.reason))),
-        );
+    const signals = [];
+    const hang = (_, { signal }) =>
+      new Promise((_, reject) => (signals.push(signal), signal.addEventListener("abort", () => reject(signal.reason))));
     const fetchIn = (run) => fetchFor(run, { fetch: hang, timeoutMs: 5, retry: { attempts: 2, delayMs: 0 } });
     const run = await play(
       async (run) => (await fetchIn(run)(`${mock.url}/chat/completions`, post(bodyOf("")))).status,
@@ -341,8 +339,8 @@ describe("a stream that has not ended", { concurrency: true }, () => {
   it("has live text, and an abort withdraws it on each host", async () => {
     const model = mock.script(hanging);
     const run = await deploy(async (run) => {
-      const { runId, takenOver, step } = run,
-        client = await clients.openai({ url: model.url, fetch: fetchFor(run) });
+      const { runId, takenOver, step } = run;
+      const client = await clients.openai({ url: model.url, fetch: fetchFor(run) });
       const controller = new AbortController();
       const stream = await client.chat.completions.create(
         { ...bodyOf(""), stream: true },
@@ -357,8 +355,8 @@ describe("a stream that has not ended", { concurrency: true }, () => {
   });
 
   it("ends with a cancel of the run, and nothing follows", async () => {
-    const model = mock.script(hanging),
-      ended = Promise.withResolvers();
+    const model = mock.script(hanging);
+    const ended = Promise.withResolvers();
     const run = await play(async (run) => {
       const response = await fetchFor(run)(`${model.url}/chat/completions`, post({ ...bodyOf(""), stream: true }));
       void untilLive(run.runId).then(() => cluster.log.cancel(run.runId));
@@ -380,9 +378,9 @@ describe("a stream that has not ended", { concurrency: true }, () => {
 
 describe("a request", () => {
   it("is known at the addresses of Azure, Vertex AI and OpenRouter, in each form", async () => {
-    const model = mock.script(),
-      contents = [{ role: "user", parts: [{ text: "Go." }] }],
-      { messages } = bodyOf("");
+    const model = mock.script();
+    const contents = [{ role: "user", parts: [{ text: "Go." }] }];
+    const { messages } = bodyOf("");
     const requests = () => [
       [`${model.url}/openai/deployments/d/chat/completions?api-version=2024-10-21`, post({ messages })],
       [
@@ -409,8 +407,8 @@ describe("a request", () => {
   });
 
   it("to Bedrock is a step, or is refused outside steps", async () => {
-    const model = mock.script(),
-      claude = { anthropic_version: "bedrock-2023-05-31", messages: [{ role: "user", content: "Go." }] };
+    const model = mock.script();
+    const claude = { anthropic_version: "bedrock-2023-05-31", messages: [{ role: "user", content: "Go." }] };
     const statusOf = async (owner, action, body = claude) =>
       (await fetchFor(owner)(`${model.url}/model/anthropic.claude-v1%3A0/${action}`, post(body))).status;
     const run = await deploy(async (run) => [
@@ -449,14 +447,14 @@ describe("a request", () => {
 
   it("is one step if durableFetch is the global fetch", async (t) => {
     t.mock.method(globalThis, "fetch", async (input, init) => durableFetch(input, { ...init }));
-    const model = mock.script(),
-      run = await play(() => ask(null, model, "", fetch));
+    const model = mock.script();
+    const run = await play(() => ask(null, model, "", fetch));
     assert.deepEqual([said(run), run.records.filter(({ step }) => step).length], [["assistant: Answer 1"], 1]);
   });
 
   it("in a tool, or with silent, only counts its tokens", async () => {
-    const model = mock.script(calling({})),
-      inner = mock.script(calling({ euros: 1 }));
+    const model = mock.script(calling({}));
+    const inner = mock.script(calling({ euros: 1 }));
     const run = await deploy(async (run) => {
       await ask(run, mock.script(), "Write a title.", fetchFor(run, { silent: true }));
       await ask(run, model, "");
@@ -475,11 +473,12 @@ const resultsOf = ({ messages }) =>
   );
 
 it("the tools of parallel agents get their own calls among equal ones", async (t) => {
-  const now = performance.now.bind(performance),
-    began = now();
-  t.mock.method(performance, "now", () => began + (now() - began) / 100); // so the first tool is not late on a slow machine
-  const model = mock.script(calling({ euros: 5 })),
-    charge = durableTool("charge", (_, step, { agent }) => agent);
+  const now = performance.now.bind(performance);
+  const began = now();
+  // So the first tool is not late on a slow machine.
+  t.mock.method(performance, "now", () => began + (now() - began) / 100);
+  const model = mock.script(calling({ euros: 5 }));
+  const charge = durableTool("charge", (_, step, { agent }) => agent);
   const run = await deploy((run) =>
     Promise.all(
       ["a", "b"].map(async (agent) => {
@@ -499,8 +498,8 @@ it("the tools of parallel agents get their own calls among equal ones", async (t
 
 describe("a tool", { concurrency: true }, () => {
   it("finds its call although a schema has changed the arguments", async () => {
-    const model = mock.script(calling({ euros: 5, day: "1" }, { euros: 7, day: "2" }, { euros: 7, day: "2" })),
-      charge = durableTool("charge", ({ note }) => note);
+    const model = mock.script(calling({ euros: 5, day: "1" }, { euros: 7, day: "2" }, { euros: 7, day: "2" }));
+    const charge = durableTool("charge", ({ note }) => note);
     const run = await deploy(async (run) => {
       await ask(run, model, "");
       await Promise.all([
@@ -516,11 +515,11 @@ describe("a tool", { concurrency: true }, () => {
   it("gives no call its result if it cannot tell the calls of two answers apart", async () => {
     let charged = 0;
     const models = ["a", "b"].map((note) => mock.script(calling({ euros: 5, note })));
-    const charge = durableTool("charge", () => ++charged),
-      run = await deploy(async (run) => {
-        for (const model of models) await ask(run, model, model.url);
-        return `${await charge({ euros: 5 })} ${await charge({ euros: 5 })}`;
-      });
+    const charge = durableTool("charge", () => ++charged);
+    const run = await deploy(async (run) => {
+      for (const model of models) await ask(run, model, model.url);
+      return `${await charge({ euros: 5 })} ${await charge({ euros: 5 })}`;
+    });
     assert.deepEqual([run.result, resultsOf(run), charged], ["1 2", {}, 2]);
   });
 
@@ -596,8 +595,8 @@ describe("the history has a note for an attachment that the provider has rejecte
   for (const [api, send] of Object.entries(sdks)) {
     it(`in the form ${api}, and keeps it after an outage`, async (t) => {
       t.mock.method(console, "error", () => {});
-      const { url, requests } = mock.script({ faults: [null, { status: 503 }, { status: 400 }] }),
-        fetchIn = (run) => fetchFor(run, { retry: { attempts: 1 } });
+      const { url, requests } = mock.script({ faults: [null, { status: 503 }, { status: 400 }] });
+      const fetchIn = (run) => fetchFor(run, { retry: { attempts: 1 } });
       for (const [n, content] of [
         [image("GOOD")],
         [image("BAD-BAD")],
@@ -648,8 +647,8 @@ describe("the history has a note for an attachment that the provider has rejecte
   }
 
   it("but not if only a request without it fails", async () => {
-    const model = mock.script(),
-      titles = mock.script({ faults: Array(3).fill({ status: 404 }) });
+    const model = mock.script();
+    const titles = mock.script({ faults: Array(3).fill({ status: 404 }) });
     const agent = async (run) => {
       await sdks.openai({ url: model.url, fetch: fetchFor(run) }, await historyFor(run, "openai"));
       await ask(run, titles, "Write a title.").catch(() => {});
@@ -666,8 +665,8 @@ describe("the history has a note for an attachment that the provider has rejecte
   };
   for (const [reaction, react] of Object.entries(reactions)) {
     it(`if the agent catches the error and ${reaction}`, async () => {
-      const model = mock.script({ faults: [{ status: 400 }] }),
-        other = mock.script();
+      const model = mock.script({ faults: [{ status: 400 }] });
+      const other = mock.script();
       const agent = async (run) =>
         void (await sdks
           .openai({ url: model.url, fetch: fetchFor(run) }, await historyFor(run, "openai"))
@@ -700,8 +699,8 @@ it("names mistakes", async () => {
 });
 
 it("the example of the manual answers two turns", async (t) => {
-  const model = mock.script(calling({ euros: 5 })),
-    { log } = cluster;
+  const model = mock.script(calling({ euros: 5 }));
+  const { log } = cluster;
   const env = { ...process.env, RUNLOG_SERVER: cluster.url, OPENAI_BASE_URL: model.url, OPENAI_API_KEY: apiKey };
   const host = spawn(process.execPath, ["--input-type=module", "-e", firstBlock("docs/howto/models.md", "js", [])], {
     env,

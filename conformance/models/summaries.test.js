@@ -1,14 +1,15 @@
-// A summary never makes a chat worse. Each drawn chat is played with and without `summarize`. CHATS=20 plays so many seeds with
-// each theme and agent, from the seed FIRST on.
+// A summary never makes a chat worse. Each drawn chat is played with and without `summarize`. CHATS=20 plays so many
+// seeds with each theme and agent, from the seed FIRST on.
 //
-// A drawn chat has PDFs, photos, voice, screenshots, reasoning, built-in tools and long loops in real sizes. It runs with
-// and without `summarize`, in each format of `historyFor` and with the AI SDK. The scripted models count tokens and bytes
-// themselves, and reject missing reasoning and invalid signatures. `aboveChars` is half of their context, and these laws
-// hold:
+// A drawn chat has PDFs, photos, voice, screenshots, reasoning, built-in tools and long loops in real sizes. It runs
+// with and without `summarize`, in each format of `historyFor` and with the AI SDK. The scripted models count tokens
+// and bytes themselves, and reject missing reasoning and invalid signatures. `aboveChars` is half of their context, and
+// these laws hold:
 //
 //   - A turn that succeeds without the option also succeeds with it.
-//   - Below a tenth of the model's limits, both chats send the same requests, unless the agent transforms its prompt. That
-//     includes leaving out reasoning: a summary counts all of it, because the node cannot know what the agent will send.
+//   - Below a tenth of the model's limits, both chats send the same requests, unless the agent transforms its prompt.
+//     That includes leaving out reasoning: a summary counts all of it, because the node cannot know what the agent will
+//     send.
 //   - If each turn is below a quarter of these limits, the chat never stops.
 import assert from "node:assert/strict";
 import process from "node:process";
@@ -39,8 +40,8 @@ function withOwnLoop(format) {
         method: "POST",
         body: JSON.stringify({ model: "m", max_tokens: 1000, [provider.list]: prompt }),
       });
-      const body = await response.json(),
-        { call } = model;
+      const body = await response.json();
+      const { call } = model;
       assert.ok(response.ok, body.error?.message);
       if (!call) return;
       prompt.push(...provider.added(body), provider.result(call.id, shown(await run.tool(call.id, () => call.result))));
@@ -72,11 +73,11 @@ const agents = {
   },
 };
 
-/** play returns the model and the error of each turn, and the number of summaries. */
+/** Returns the model and the error of each turn, and the number of summaries. */
 async function play({ provider, answer, rejects }, chat, summarizes) {
-  const log = runlog(cluster.url, { leaseMs: 120_000 }),
-    id = crypto.randomUUID(),
-    turns = [];
+  const log = runlog(cluster.url, { leaseMs: 120_000 });
+  const id = crypto.randomUUID();
+  const turns = [];
   let summaries = 0;
   const summarize = {
     aboveChars: (limits.tokens * 4) / 2,
@@ -105,7 +106,7 @@ async function play({ provider, answer, rejects }, chat, summarizes) {
   return { turns, summaries };
 }
 
-/** fillOfTurn returns the part of the limits that one turn takes as its agent sends it. */
+/** Returns the part of the limits that one turn takes as its agent sends it. */
 const fillOfTurn = ({ files, results, thinks, says }) =>
   fillOf([files, results.map(shown), " ".repeat(thinks + says + 300 * results.length)]);
 
@@ -114,15 +115,15 @@ async function checkLaws(agent, chat) {
     chat.every((turn) => fillOfTurn(turn) < 1 / 4),
     "each drawn turn is small",
   );
-  const plain = await play(agent, chat, false),
-    short = await play(agent, chat, true);
+  const plain = await play(agent, chat, false);
+  const short = await play(agent, chat, true);
   let isSmall = true;
   for (const [n, { model, error }] of short.turns.entries()) {
-    const without = plain.turns[n],
-      where = `after ${chat
-        .slice(0, n + 1)
-        .map(({ kind }) => kind)
-        .join(", ")}`;
+    const without = plain.turns[n];
+    const where = `after ${chat
+      .slice(0, n + 1)
+      .map(({ kind }) => kind)
+      .join(", ")}`;
     assert.ok(!error || without.error, `${where}, only the chat with summaries fails: ${error}`);
     assert.ok(!error, `${where}, the chat stops: ${error}`);
     isSmall &&= without.model.fill < 1 / 10 && !chat[n].transforms;

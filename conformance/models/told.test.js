@@ -33,9 +33,9 @@ const requests = {
 for (const [path, request] of Object.entries(requests)) {
   it(`a step shows both sides of ${path}, with and without a stream`, async () => {
     const { url } = mock.script({
-        turns: [{ reasoning: "Hm.", text: "I pay.", calls: [{ name: "pay", args: { euros: 1 } }] }],
-      }),
-      isGemini = path.endsWith(":");
+      turns: [{ reasoning: "Hm.", text: "I pay.", calls: [{ name: "pay", args: { euros: 1 } }] }],
+    });
+    const isGemini = path.endsWith(":");
     const run = await play(async (run) => {
       await send(storing(run), `${url}/${path}${isGemini ? "generateContent" : ""}`, request);
       await send(storing(run), `${url}/${path}${isGemini ? "streamGenerateContent?alt=sse" : ""}`, {

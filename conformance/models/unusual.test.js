@@ -8,7 +8,7 @@ import { durableTool, fetchFor } from "@runlog/client/models";
 
 const cases = JSON.parse(readFileSync(new URL("unusual.json", import.meta.url), "utf8"));
 
-/** ask returns the status that the library gets, and the number of requests. */
+/** Returns the status that the library gets, and the number of requests. */
 async function ask(run, { path, body, frames }) {
   let requests = 0;
   const text = frames?.map((frame) => `data: ${JSON.stringify(frame)}\n\n`).join("") ?? JSON.stringify(body);

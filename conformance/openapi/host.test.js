@@ -26,18 +26,18 @@ const commands = {
 const messages = [{ id: "u", role: "user", content: "One ticket" }];
 
 /**
- * openShop starts a node and the services. Each call gets its own number as the answer.
+ * Starts a node and the services. Each call gets its own number as the answer.
  * @param {import("node:test").TestContext} t
  * @param {string} slow the service whose first call the test answers itself
  */
 async function openShop(t, slow) {
   const cluster = await startCluster({ single: true });
-  const calls = [],
-    hosts = [];
+  const calls = [];
+  const hosts = [];
   let held;
   const services = createServer(async (request, answer) => {
-    const service = request.url.slice(1),
-      [value, key] = await json(request);
+    const service = request.url.slice(1);
+    const [value, key] = await json(request);
     calls.push({ service, value, key, number: calls.length + 1 });
     if (service === slow && !held) held = answer;
     else answer.end(String(calls.length));
@@ -61,12 +61,14 @@ async function openShop(t, slow) {
     held: () => until(`a call of ${slow}`, () => held),
     ask: (runId, input = { messages }) => send("POST", "", { runId, threadId: "t", agent: "shop", input }),
     start(kind) {
-      const [program, ...args] = commands[kind],
-        env = { ...process.env, SHOP: `http://127.0.0.1:${services.address().port}` };
+      const [program, ...args] = commands[kind];
+      const env = { ...process.env, SHOP: `http://127.0.0.1:${services.address().port}` };
       hosts.push(spawn(program, [...args, ...cluster.urls], { env, stdio: ["ignore", "ignore", "inherit"] }));
       return hosts.at(-1);
     },
-    /** Only the slow step has run twice, with one key. Each step got the result before it, and readers see one answer. */
+    /**
+     * Only the slow step has run twice, with one key. Each step got the result before it, and readers see one answer.
+     */
     async completes(id) {
       assert.equal(await status(id), "completed");
       const names = ["model", "charge", "mail"];
@@ -92,7 +94,8 @@ test("the guide's host passes ruff and mypy", () => {
   mkdirSync("generated", { recursive: true });
   writeFileSync(files[0], source);
   withPython("ruff", "check", "--no-cache", "--isolated", "--select", "E4,E7,E9,F,B", ...files);
-  withPython("mypy", "--strict", "--cache-dir", resolve("generated/mypy"), ...files); // python/check can run at the same time
+  // python/check can run at the same time
+  withPython("mypy", "--strict", "--cache-dir", resolve("generated/mypy"), ...files);
 });
 
 test("the guide's host gives its model no untrusted instruction", async (t) => {
@@ -109,7 +112,7 @@ for (const [first, second] of [
   ["guide", "package"],
   ["package", "guide"],
 ]) {
-  /** failAndReplace lets the run r fail in the slow step, and then changes the host. */
+  /** Lets the run r fail in the slow step, and then changes the host. */
   const failAndReplace = async (shop) => {
     const host = shop.start(first);
     (await shop.held()).writeHead(500).end();
@@ -120,8 +123,8 @@ for (const [first, second] of [
 
   for (const step of ["model", "charge", "mail"]) {
     test(`${second} takes over from ${first} in the step ${step}`, async (t) => {
-      const shop = await openShop(t, step),
-        host = shop.start(first);
+      const shop = await openShop(t, step);
+      const host = shop.start(first);
       await shop.ask("r");
       await shop.held();
       await kill(host);
@@ -141,8 +144,8 @@ for (const [first, second] of [
   }
 
   test(`${second} uses the same keys for a second approval after ${first} has failed`, async (t) => {
-    const shop = await openShop(t, "mail"),
-      approval = { resume: [{ interruptId: "q", status: "resolved", payload: true }] };
+    const shop = await openShop(t, "mail");
+    const approval = { resume: [{ interruptId: "q", status: "resolved", payload: true }] };
     await shop.send("POST", "/asks/events", [
       { type: "RUN_STARTED", threadId: "t", input: { messages } },
       { type: "RUN_FINISHED", outcome: { type: "interrupt", interrupts: [{ id: "q", reason: "approval" }] } },

@@ -5,22 +5,26 @@ import { after, afterEach, test } from "node:test";
 import { startCluster } from "../../js/tests/stage.js";
 import { accessible, closePages, cluster, darkAndNarrow, open, stop, until } from "./stage.js";
 
-const node = await startCluster({ secure: true, single: true, binary: cluster.binary }),
-  [url] = node.urls;
+const node = await startCluster({ secure: true, single: true, binary: cluster.binary });
+const [url] = node.urls;
 after(async () => {
   await node.stop();
   await stop();
 });
 afterEach(closePages);
 
-/** @param {string} method @param {string} path @param {object} [body] */
+/**
+ * @param {string} method
+ * @param {string} path
+ * @param {object} [body]
+ */
 async function api(method, path, body) {
   const answer = await node.fetch(url + path, {
-      method,
-      body: JSON.stringify(body),
-      headers: { authorization: `Bearer ${node.root}` },
-    }),
-    json = await answer.json();
+    method,
+    body: JSON.stringify(body),
+    headers: { authorization: `Bearer ${node.root}` },
+  });
+  const json = await answer.json();
   assert.ok(answer.ok, `${path}: ${JSON.stringify(json)}`);
   return json;
 }
@@ -34,7 +38,10 @@ const visit = (path, credential = node.root) =>
       void (await page.addInitScript((value) => sessionStorage.setItem("runlog.credential", value), credential)),
   });
 
-/** @param {string} runId @param {object} [options] */
+/**
+ * @param {string} runId
+ * @param {object} [options]
+ */
 const ask = (runId, options) => api("POST", "/v1/runs", { runId, keepWaiting: true, input: {}, ...options });
 
 test("the page shows the queues, and pauses and resumes agents", async () => {
@@ -43,9 +50,9 @@ test("the page shows the queues, and pauses and resumes agents", async () => {
   await ask("unnamed");
   await api("PATCH", `/v1/agents/${encodeURIComponent(agent)}`, { concurrency: 1 });
   await api("POST", "/v1/claims", { holder: "host-a", agent, leaseMs: 600_000 });
-  const { page, errors } = await visit("/ui/agents"),
-    row = page.locator(`tr[data-agent="${agent}"]`),
-    unnamed = page.locator('tr[data-agent=""]');
+  const { page, errors } = await visit("/ui/agents");
+  const row = page.locator(`tr[data-agent="${agent}"]`);
+  const unnamed = page.locator('tr[data-agent=""]');
   await row.getByText("2 for a limit").waitFor();
   assert.match(await row.locator("td").nth(2).innerText(), /^1\s+at most 1$/);
   await unnamed.getByText("no host").waitFor();
@@ -88,8 +95,8 @@ test("the page shows the schedules of a prefix, page by page", async () => {
     ),
   );
   await api("PUT", "/v1/schedules/beta:often", { cron: "@every 1s", agent: "often" });
-  const { page, errors } = await visit("/ui/agents"),
-    row = (/** @type {string} */ id) => page.locator(`tr[data-schedule-id="${id}"]`);
+  const { page, errors } = await visit("/ui/agents");
+  const row = (/** @type {string} */ id) => page.locator(`tr[data-schedule-id="${id}"]`);
   assert.match(await row("acme:100").innerText(), /agent digest.*0 7 29 2 \*\s+Europe\/Berlin(.*?2[89] Feb \d{4}){3}/s);
   await row("acme:101").getByText("paused").waitFor();
   await page.getByRole("button", { name: "Next schedules" }).click();
@@ -123,8 +130,8 @@ test("the page offers only what a key may do", async () => {
 });
 
 test("with UUIDs, each row shows its agent and what it waits for, also on a phone", async () => {
-  const runId = `uuid-${crypto.randomUUID()}`,
-    agent = "refunds";
+  const runId = `uuid-${crypto.randomUUID()}`;
+  const agent = "refunds";
   await ask(runId, {
     agent,
     threadId: crypto.randomUUID(),
@@ -140,8 +147,8 @@ test("with UUIDs, each row shows its agent and what it waits for, also on a phon
     body,
     headers: { authorization: `Bearer ${node.root}`, "run-epoch": "1" },
   });
-  const { page, errors } = await visit("/ui/?prefix=uuid-"),
-    row = page.locator(`tr[data-run-id="${runId}"]`);
+  const { page, errors } = await visit("/ui/?prefix=uuid-");
+  const row = page.locator(`tr[data-run-id="${runId}"]`);
   await row.getByText("waits for a decision").waitFor();
   for (const width of [1280, 700, 390]) {
     await page.setViewportSize({ width, height: 800 });

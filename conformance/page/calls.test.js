@@ -22,7 +22,11 @@ import {
 after(stop);
 afterEach(closePages);
 
-/** Waits until the calls of a page have these labels, by id. Times are left out. @param {Page} page @param {Record<string, string>} wanted */
+/**
+ * Waits until the calls of a page have these labels, by id. Times are left out.
+ * @param {Page} page
+ * @param {Record<string, string>} wanted
+ */
 async function labelled(page, wanted) {
   const labels = () =>
     page
@@ -42,10 +46,16 @@ const asks = (...interrupts) => ({
   type: "RUN_FINISHED",
   outcome: { type: "interrupt", interrupts: interrupts.map((asked) => ({ reason: "approval", ...asked })) },
 });
-/** @param {string} interruptId @param {unknown} payload */
+/**
+ * @param {string} interruptId
+ * @param {unknown} payload
+ */
 const decision = (interruptId, payload) => ({ interruptId, status: "resolved", payload });
 
-/** The message of LangChain's HumanInTheLoopMiddleware. @param {[name: string, args: string, allowed?: string[]][]} calls */
+/**
+ * The message of LangChain's HumanInTheLoopMiddleware.
+ * @param {[name: string, args: string, allowed?: string[]][]} calls
+ */
 function review(...calls) {
   const requests = calls.map(
     ([name, args]) => `{"name": "${name}", "args": ${args}, "description": "Check <b>${name}</b>"}`,
@@ -58,14 +68,14 @@ function review(...calls) {
 }
 
 test("a thread labels each call by what has happened to it", async () => {
-  const threadId = "labels",
-    lost = await Writer.create("lost", { threadId });
+  const threadId = "labels";
+  const lost = await Writer.create("lost", { threadId });
   await lost.add(...call("forgotten", "search", "{}"), { type: "RUN_ERROR", message: "down" });
   const asking = await Writer.create("asking", { threadId });
   await asking.add(...call("found", "search", "{}"));
   await applied();
-  const { page, errors } = await open(`/ui/threads/${threadId}`),
-    before = { forgotten: "without a result", found: "" };
+  const { page, errors } = await open(`/ui/threads/${threadId}`);
+  const before = { forgotten: "without a result", found: "" };
   await labelled(page, { ...before, found: "running" });
   await asking.add(
     result("found", "order 7"),
@@ -112,8 +122,8 @@ test("a thread labels each call by what has happened to it", async () => {
 });
 
 test("a call that repeats the id of a denied one has its own label", async () => {
-  const threadId = "repeated",
-    first = await Writer.create("first", { threadId });
+  const threadId = "repeated";
+  const first = await Writer.create("first", { threadId });
   await first.add(
     ...call("c", "refund", '{"euros":900}'),
     asks({ id: "i-1", toolCallId: "c", metadata: { "runlog.expects": "approval" } }),
@@ -132,8 +142,8 @@ test("a call that repeats the id of a denied one has its own label", async () =>
 });
 
 test("a tool that goes on after a no is not labelled as denied", async () => {
-  const threadId = "wrapping",
-    first = await Writer.create("asks-itself", { threadId });
+  const threadId = "wrapping";
+  const first = await Writer.create("asks-itself", { threadId });
   await first.add(...call("order", "order", "{}"), asks({ id: "wrap", toolCallId: "order", message: "Gift wrap?" }));
   const second = await Writer.create("goes-on", { threadId, input: { resume: [decision("wrap", false)] } });
   await second.add(result("order", "ordered without paper"));
@@ -142,9 +152,9 @@ test("a tool that goes on after a no is not labelled as denied", async () => {
 });
 
 test("the card of LangChain's middleware shows each call, and Approve covers all", async () => {
-  const threadId = "review",
-    run = await Writer.create("reviewed", { threadId }),
-    args = '{"order": 12345678901234567890, "note": "a \\" ] }"}';
+  const threadId = "review";
+  const run = await Writer.create("reviewed", { threadId });
+  const args = '{"order": 12345678901234567890, "note": "a \\" ] }"}';
   await run.add(
     ...call("look", "search", "{}"),
     ...call("pay", "refund", args),
@@ -152,8 +162,8 @@ test("the card of LangChain's middleware shows each call, and Approve covers all
     asks({ id: "all", message: review(["refund", args], ["email", '{"to": ["ana"]}']) }),
   );
   await applied();
-  const { page, errors } = await open(`/ui/threads/${threadId}`),
-    card = page.locator(".question");
+  const { page, errors } = await open(`/ui/threads/${threadId}`);
+  const card = page.locator(".question");
   await labelled(page, { look: "without a result", pay: "waits for approval", mail: "waits for approval" });
   assert.equal(await card.locator(".asked").textContent(), "Run all 2 calls: refund, email?");
   assert.deepEqual(
@@ -174,8 +184,8 @@ test("the card of LangChain's middleware shows each call, and Approve covers all
 });
 
 test("LangChain's decisions label each of two equal calls", async () => {
-  const threadId = "decisions",
-    run = await Writer.create("twice", { threadId });
+  const threadId = "decisions";
+  const run = await Writer.create("twice", { threadId });
   await run.add(
     ...call("one", "refund", "{}"),
     ...call("two", "refund", "{}"),

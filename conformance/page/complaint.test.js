@@ -9,7 +9,12 @@ const log = runlog(cluster.urls);
 const pixel = "data:image/gif;base64,R0lGODlhAQABAIAAAP8AAAAAACwAAAAAAQABAAACAkQBADs=";
 const plans = ['{"euros":', '{"euros":9}'];
 
-/** @param {string} runId @param {string} id of the message @param {string} content @param {import("../../js/index.js").AskOptions} [options] */
+/**
+ * @param {string} runId
+ * @param {string} id of the message
+ * @param {string} content
+ * @param {import("../../js/index.js").AskOptions} [options]
+ */
 async function say(runId, id, content, options) {
   await log.ask(
     { messages: [{ id, role: "user", content }] },
@@ -74,8 +79,8 @@ test("an id leads to the newest branch, its other version and its runs", async (
   await page.keyboard.press("Enter");
   await page.waitForURL(/q=chat-7/);
   await page.getByRole("link", { name: "thread chat-7" }).click();
-  const shown = page.getByRole("log"),
-    newest = shown.locator("article", { hasText: "You said: Refund 900 euros" });
+  const shown = page.getByRole("log");
+  const newest = shown.locator("article", { hasText: "You said: Refund 900 euros" });
   await shown.filter({ hasText: /Version 2 of 2.*view begins here.*Refund 900 euros.*You said/s }).waitFor();
   assert.doesNotMatch(await shown.innerText(), /10 euros/);
   assert.ok(
@@ -99,8 +104,8 @@ test("the lists hide the children that have not failed, and lead from a user to 
     ["/ui/runs", 4],
     ["/ui/threads", 1],
   ])) {
-    const { page } = await open(path),
-      saves = page.getByRole("link", { name: "agent saver" });
+    const { page } = await open(path);
+    const saves = page.getByRole("link", { name: "agent saver" });
     await saves.first().waitFor();
     assert.deepEqual([await saves.count(), await page.getByRole("link", { name: "agent support" }).count()], [1, own]);
     await page.getByRole("button", { name: "Children" }).click();
@@ -126,8 +131,8 @@ test("a retry from a step first lists what may run again, also after a plain ret
   await assert.rejects(log.result("broken"));
   await assert.rejects(log.result((await log.retry("broken")).runId));
   await applied();
-  const { page, errors } = await open("/ui/runs/broken?tab=steps"),
-    button = page.locator('[data-step="plan#1"]').getByRole("button", { name: "Retry from here" });
+  const { page, errors } = await open("/ui/runs/broken?tab=steps");
+  const button = page.locator('[data-step="plan#1"]').getByRole("button", { name: "Retry from here" });
   /** @type {string[]} */
   const asked = [];
   page.on("dialog", (dialog) => (asked.push(dialog.message()) === 1 ? dialog.dismiss() : dialog.accept()));
@@ -151,8 +156,8 @@ test("a finished tool offers no retry, because the node rejects it", async () =>
   await log.ask({}, { runId: "forecast", agent: "forecaster" });
   await assert.rejects(log.result("forecast"));
   await applied();
-  const { page } = await open("/ui/runs/forecast?tab=steps"),
-    steps = page.locator("li[data-step]");
+  const { page } = await open("/ui/runs/forecast?tab=steps");
+  const steps = page.locator("li[data-step]");
   const from = String(await steps.filter({ hasText: "weather" }).getAttribute("data-step"));
   await assert.rejects(
     log.retry("forecast", { from, force: true }),
@@ -179,8 +184,8 @@ test("a conversation marks each failed turn, until a retry continues it", async 
   const { page, errors } = await open("/ui/threads/chat-8", { prepare: darkAndNarrow });
   isDown = true;
   await assert.rejects(turn("three"));
-  const shown = page.getByRole("log"),
-    marks = shown.locator("[data-failed-run]");
+  const shown = page.getByRole("log");
+  const marks = shown.locator("[data-failed-run]");
   await shown
     .filter({
       hasText: /Message one.*turn failed.*<b>No quota.*Message two.*Gladly.*Message three.*turn failed.*No quota/s,
@@ -245,8 +250,8 @@ test("a failed model call is one step, and names have no hashes", async () => {
   const run = await Writer.create("overloaded");
   await run.add(...records, { type: "RUN_ERROR", message: "failed" });
   await applied();
-  const { page } = await open("/ui/runs/overloaded?tab=steps"),
-    names = page.locator("li[data-step] .what");
+  const { page } = await open("/ui/runs/overloaded?tab=steps");
+  const names = page.locator("li[data-step] .what");
   await names.first().waitFor();
   assert.deepEqual(await names.allTextContents(), [
     "model",

@@ -1,14 +1,14 @@
 // @ts-check
-// Draws the Mermaid blocks of the manual, for the binary. "npm run diagrams" writes the files. A page whose block has no
-// drawing fails the tests of gateway/internal/manual.
+// Draws the Mermaid blocks of the manual, for the binary. "npm run diagrams" writes the files. A page whose block has
+// no drawing fails the tests of gateway/internal/manual.
 import { createHash } from "node:crypto";
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { chromium } from "playwright-core";
 import { launchOptions } from "../browser/chromium.mjs";
 
-const docs = join(import.meta.dirname, "../../docs"),
-  to = join(import.meta.dirname, "../../gateway/internal/manual/diagrams");
+const docs = join(import.meta.dirname, "../../docs");
+const to = join(import.meta.dirname, "../../gateway/internal/manual/diagrams");
 
 /** The font is that of `.diagram svg` in manual.css. */
 const config = {
@@ -30,7 +30,10 @@ const config = {
   },
 };
 
-/** Runs in the browser. It removes Mermaid's colours, because manual.css has light and dark ones. @param {{id: string, code: string, config: object}} diagram */
+/**
+ * Runs in the browser. It removes Mermaid's colours, because manual.css has light and dark ones.
+ * @param {{id: string, code: string, config: object}} diagram
+ */
 async function draw({ id, code, config }) {
   const { mermaid } = /** @type {any} */ (globalThis);
   mermaid.initialize(config);
@@ -47,8 +50,8 @@ const blocks = readdirSync(docs, { recursive: true, encoding: "utf8" })
   );
 const browser = await chromium.launch(launchOptions);
 try {
-  const page = await browser.newPage(),
-    drawings = new Map();
+  const page = await browser.newPage();
+  const drawings = new Map();
   await page.addScriptTag({ path: join(import.meta.dirname, "node_modules/@mermaid-js/tiny/dist/mermaid.tiny.js") });
   for (const code of blocks) {
     const hash = createHash("sha256").update(code).digest("hex").slice(0, 12);

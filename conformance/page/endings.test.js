@@ -7,7 +7,10 @@ import { accessible, api, applied, closePages, darkAndNarrow, open, post, stop, 
 after(stop);
 afterEach(closePages);
 
-/** Returns the next run of an agent. @param {string} agent */
+/**
+ * Returns the next run of an agent.
+ * @param {string} agent
+ */
 const claim = async (agent) =>
   (
     await post(
@@ -17,7 +20,11 @@ const claim = async (agent) =>
     )
   ).runs[0];
 
-/** @param {string} id @param {string} route @param {unknown} body */
+/**
+ * @param {string} id
+ * @param {string} route
+ * @param {unknown} body
+ */
 const asHost = (id, route, body) => post(`/v1/runs/${encodeURIComponent(id)}/${route}`, body, { "Run-Epoch": "1" });
 
 test("a run shows its timeout and its deferred children, and a retry after their start needs a confirmation", async () => {

@@ -31,24 +31,34 @@ afterEach(closePages);
 /** @param {string} content */
 const asking = (content) => ({ messages: [{ id: "question", role: "user", content }] });
 
-/** @param {string} model @param {number} inputTokens @param {number} outputTokens */
+/**
+ * @param {string} model
+ * @param {number} inputTokens
+ * @param {number} outputTokens
+ */
 const finished = (model, inputTokens, outputTokens) => ({
   type: "RUN_FINISHED",
   usage: [{ provider: "example", model, inputTokens, outputTokens }],
 });
 
-/** The texts that a run's page marks, and whether the first one can be seen. @param {Page} page */
+/**
+ * The texts that a run's page marks, and whether the first one can be seen.
+ * @param {Page} page
+ */
 const highlighted = (page) =>
   page.evaluate(() => {
-    const ranges = /** @type {Range[]} */ ([...(CSS.highlights.get("hit") ?? [])]),
-      { x, y } = ranges[0].getBoundingClientRect();
+    const ranges = /** @type {Range[]} */ ([...(CSS.highlights.get("hit") ?? [])]);
+    const { x, y } = ranges[0].getBoundingClientRect();
     return {
       texts: ranges.map(String),
       seen: document.elementFromPoint(x + 2, y + 4) === ranges[0].startContainer.parentElement,
     };
   });
 
-/** The text of each cell that has one. @param {import("playwright-core").Locator} row */
+/**
+ * The text of each cell that has one.
+ * @param {import("playwright-core").Locator} row
+ */
 const cells = async (row) =>
   (await row.locator("td").allInnerTexts()).map((text) => text.replace(/\s+/g, " ").trim()).filter(Boolean);
 
@@ -120,8 +130,8 @@ for (const prepare of [undefined, darkAndNarrow]) {
 }
 
 test("a hit leads to a message without an id", async () => {
-  const run = await Writer.create("no-ids", { grammar: "lenient" }),
-    [start, content, end] = message("", "");
+  const run = await Writer.create("no-ids", { grammar: "lenient" });
+  const [start, content, end] = message("", "");
   await run.add(
     ...call("c", "look", "{}"),
     { ...result("c", "a decoy"), messageId: undefined },
@@ -192,8 +202,8 @@ test("a thread shows its sums, leads to its charts, and is downloaded", async ()
   });
 
   await page.getByRole("link", { name: "By tool and model" }).click();
-  const tools = page.getByRole("table", { name: "Tools" }),
-    names = () => tools.locator(".id").allInnerTexts();
+  const tools = page.getByRole("table", { name: "Tools" });
+  const names = () => tools.locator(".id").allInnerTexts();
   await tools.getByRole("img", { name: "1 not failed, 1 failed" }).waitFor();
   await page.getByRole("table", { name: "Tokens" }).getByRole("img", { name: "1200 input, 80 output" }).waitFor();
   assert.deepEqual(await page.locator(".figures dd").allInnerTexts(), ["2", "5", "1 (20 %)", "1,500", "100"]);
@@ -235,7 +245,8 @@ test("snippets, titles and the names of tools and models stay text", async () =>
 
 test("an imported run has the durations of its timestamps, or none", async () => {
   const events = [{ type: "RUN_STARTED" }, ...call("c", "fetch", "{}"), result("c", "done"), { type: "RUN_FINISHED" }];
-  const files = { timed: events.map((e, i) => ({ ...e, timestamp: 1_770_000_000 + 4 * i })), bare: events }; // seconds, as LlamaIndex writes them
+  // seconds, as LlamaIndex writes them
+  const files = { timed: events.map((e, i) => ({ ...e, timestamp: 1_770_000_000 + 4 * i })), bare: events };
   for (const [name, list] of Object.entries(files)) {
     writeFileSync(
       join(cluster.dir, name),
@@ -248,8 +259,8 @@ test("an imported run has the durations of its timestamps, or none", async () =>
   });
   await applied();
 
-  const { page, url, errors } = await open("/ui/runs?prefix=old-"),
-    { runs } = await api("/v1/runs?prefix=old-&order=asc");
+  const { page, url, errors } = await open("/ui/runs?prefix=old-");
+  const { runs } = await api("/v1/runs?prefix=old-&order=asc");
   const [timed, bare] = ["timed", "bare"].map(
     (file) => runs.find((/** @type {any} */ r) => r.metadata.import.file === file).runId,
   );
@@ -269,8 +280,8 @@ test("an imported run has the durations of its timestamps, or none", async () =>
 // This test is the last one, because it moves all runs to the archive.
 test("the page says what the archive has, and why it cannot be read", async () => {
   await (await Writer.create("cold", { input: asking("Nobody has read this yet.") })).add({ type: "RUN_FINISHED" });
-  const { page, url } = await open("/ui/cluster"),
-    folder = join(cluster.dir, "archive");
+  const { page, url } = await open("/ui/cluster");
+  const folder = join(cluster.dir, "archive");
   await page.getByRole("heading", { name: "The archive is off" }).waitFor();
   await api("/v1/cluster/archive", { method: "PUT", body: '{"enabled":true,"keepLocalMs":0}' });
   await until("all runs in packs", async () => (await api("/v1/cluster/archive")).waitingRuns === 0);

@@ -10,8 +10,8 @@ import { accessible, closePages, cluster, darkAndNarrow, open, stop, until } fro
 /** @typedef {import("../../js/index.js").ServeContext} Context */
 
 // With one node, each read has all writes.
-const node = await startCluster({ secure: true, single: true, binary: cluster.binary }),
-  [url] = node.urls;
+const node = await startCluster({ secure: true, single: true, binary: cluster.binary });
+const [url] = node.urls;
 const host = runlog(url, {
   access: node.root,
   fetch: node.fetch,
@@ -19,7 +19,10 @@ const host = runlog(url, {
   leaseMs: 600_000,
   takeoverMs: 600_000,
 });
-/** The agent of each thread. @type {Map<string, (run: Context) => unknown>} */
+/**
+ * The agent of each thread.
+ * @type {Map<string, (run: Context) => unknown>}
+ */
 const agents = new Map();
 const serving = host.serve((run) => agents.get(run.threadId)?.(run), { agent: "support", onEnd() {} });
 
@@ -33,22 +36,34 @@ afterEach(closePages);
 
 const markup = `<img src=x onerror="window.hacked=1">`;
 
-/** @param {string} path @param {object} [body] @param {{method?: string, access?: string}} [options] */
+/**
+ * @param {string} path
+ * @param {object} [body]
+ * @param {{method?: string, access?: string}} [options]
+ */
 async function api(path, body, { method = body ? "POST" : "GET", access = node.root } = {}) {
   const answer = await node.fetch(url + path, {
-      method,
-      body: JSON.stringify(body),
-      headers: { authorization: `Bearer ${access}` },
-    }),
-    json = await answer.json();
+    method,
+    body: JSON.stringify(body),
+    headers: { authorization: `Bearer ${access}` },
+  });
+  const json = await answer.json();
   assert.ok(answer.ok, `${path}: ${JSON.stringify(json)}`);
   return json;
 }
 
-/** @param {string} sub @param {import("../../js/index.js").Grant["may"]} may */
+/**
+ * @param {string} sub
+ * @param {import("../../js/index.js").Grant["may"]} may
+ */
 const ticket = (sub, ...may) => host.ticket([{ may, prefix: "" }], { sub });
 
-/** Begins a thread, and returns its first run. @param {string} threadId @param {(run: Context) => unknown} agent @param {{access?: string, metadata?: object}} [options] */
+/**
+ * Begins a thread, and returns its first run.
+ * @param {string} threadId
+ * @param {(run: Context) => unknown} agent
+ * @param {{access?: string, metadata?: object}} [options]
+ */
 async function ask(threadId, agent, { access, metadata } = {}) {
   agents.set(threadId, agent);
   const input = { messages: [{ id: "question", role: "user", content: `Help with ${threadId}` }] };
@@ -60,7 +75,11 @@ async function ask(threadId, agent, { access, metadata } = {}) {
 /** @param {string} runId */
 const ended = (runId) => until(`the end of ${runId}`, async () => (await api(`/v1/runs/${runId}`)).ended && runId);
 
-/** @param {string} path @param {string} [credential] @param {(page: Page) => Promise<unknown>} [more] */
+/**
+ * @param {string} path
+ * @param {string} [credential]
+ * @param {(page: Page) => Promise<unknown>} [more]
+ */
 const visit = (path, credential = node.root, more) =>
   open(path, {
     url,
@@ -70,10 +89,18 @@ const visit = (path, credential = node.root, more) =>
     },
   });
 
-/** @param {Page} page @param {string} name */
+/**
+ * @param {Page} page
+ * @param {string} name
+ */
 const step = (page, name) => page.locator(`.steps > [data-step="${name}"]`);
 
-/** Waits until a list has exactly these rows. @param {Page} page @param {string} attribute @param {string[]} ids */
+/**
+ * Waits until a list has exactly these rows.
+ * @param {Page} page
+ * @param {string} attribute
+ * @param {string[]} ids
+ */
 const listed = (page, attribute, ...ids) =>
   page.waitForFunction(
     ([name, want]) =>
@@ -84,7 +111,10 @@ const listed = (page, attribute, ...ids) =>
     [attribute, ids.sort().join()],
   );
 
-/** @param {Page} page @param {string[]} errors */
+/**
+ * @param {Page} page
+ * @param {string[]} errors
+ */
 async function staysText(page, errors) {
   assert.equal(await page.locator("main img").count(), 0);
   assert.equal(await page.evaluate("window.hacked"), undefined);
@@ -117,8 +147,8 @@ function charging() {
 }
 
 test("a failed run shows its cause and its steps, and a retry continues it", async () => {
-  const { outage, agent } = charging(),
-    id = await ended(await ask("outage", agent, { access: await ticket("customer-7", "create") }));
+  const { outage, agent } = charging();
+  const id = await ended(await ask("outage", agent, { access: await ticket("customer-7", "create") }));
   const { page, errors } = await visit("/ui/runs?threadId=outage");
   await page.locator("td.error", { hasText: `429 PRIVATE ${markup}` }).waitFor();
   await page.getByText("768 cached").waitFor();
@@ -268,7 +298,10 @@ test("a step that another host runs again has an attempt on each host", async (t
   assert.deepEqual(errors, []);
 });
 
-/** An agent that asks about one call for each question, and then says what it got. @param {{[id: string]: object}} questions */
+/**
+ * An agent that asks about one call for each question, and then says what it got.
+ * @param {{[id: string]: object}} questions
+ */
 const asking = (questions) => async (/** @type {Context} */ run) => {
   if (run.input.resume) return run.step("model", (model) => model.text("Thank you."));
   await run.step("model", (model) =>
@@ -278,7 +311,10 @@ const asking = (questions) => async (/** @type {Context} */ run) => {
     run.interrupt(id, { message: `Refund ${id}? ${markup}`, toolCallId: `call-${id}`, ...details });
 };
 
-/** @param {Page} page @param {string} id */
+/**
+ * @param {Page} page
+ * @param {string} id
+ */
 const question = (page, id) => page.locator(`[data-interrupt-id="${id}"]`);
 
 test("an approval does not count for a question that has replaced the shown one", async () => {
@@ -297,7 +333,8 @@ test("an arriving interrupt leaves the focus on Approve, and takes no click that
   const { page, errors } = await visit("/ui/interrupts?prefix=focus:");
   const approve = (/** @type {string} */ id) => question(page, id).getByRole("button", { name: "Approve" });
   await approve("mine").focus();
-  // The page sees one interrupt go and one come at once, so it moves the card between them. Its buttons then rest for ever.
+  // The page sees one interrupt go and one come at once, so it moves the card between them. Its buttons then rest for
+  // ever.
   await page.evaluate(() => {
     const now = performance.now();
     performance.now = () => now;
@@ -327,8 +364,8 @@ for (const [list, before] of Object.entries({ short: 1, full: 48 })) {
       Array.from({ length }, (_, i) => name + i);
     const arrive = (/** @type {string[]} */ ids) =>
       ask(`${list}:${ids[0]}`, asking(Object.fromEntries(ids.map((id) => [id, {}])))).then(ended);
-    const shown = names("shown", before),
-      late = names("late", 5);
+    const shown = names("shown", before);
+    const late = names("late", 5);
     await arrive(["oldest"]);
     await arrive(shown);
     const { page, errors } = await visit(`/ui/interrupts?prefix=${list}:`);
@@ -426,8 +463,8 @@ test("only a credential with write gets the buttons of a restricted question", a
 
 test("metadata, agent and time filter all four views, and a thread gets a title", async () => {
   const say = (/** @type {Context} */ run) => run.step("model", (model) => model.text("a haystack"));
-  const pro = await ended(await ask("meta:pro", say, { metadata: { plan: markup, seats: 5 } })),
-    free = await ended(await ask("meta:free", say, { metadata: { plan: "free" } }));
+  const pro = await ended(await ask("meta:pro", say, { metadata: { plan: markup, seats: 5 } }));
+  const free = await ended(await ask("meta:free", say, { metadata: { plan: "free" } }));
   await api("/v1/threads/meta:pro", { metadata: { pinned: true } }, { method: "PATCH" });
   const { page, errors } = await visit(`/ui/runs/${pro}`);
   await page.getByRole("link", { name: `plan ${markup}` }).click();

@@ -9,8 +9,8 @@ import { accessible, applied, cluster, darkAndNarrow, open, post, stop, Writer }
 after(stop);
 
 test("a job shows its input, its result, the instructions of its model, and the tokens of its children", async () => {
-  const agent = "accounting-for-the-northern-branches-of-the-company",
-    log = runlog(cluster.urls);
+  const agent = "accounting-for-the-northern-branches-of-the-company";
+  const log = runlog(cluster.urls);
   const message = {
     role: "assistant",
     content: "I will pay it.",
@@ -55,7 +55,8 @@ test("a job shows its input, its result, the instructions of its model, and the 
   assert.ok(
     await page.getByRole("link", { name: `agent ${agent}` }).evaluate((link) => link.scrollWidth <= link.clientWidth),
   );
-  for (const late of ["svg.timeline", "[data-child-run-id]"]) await page.locator(late).first().waitFor(); // they move the steps
+  // They move the steps.
+  for (const late of ["svg.timeline", "[data-child-run-id]"]) await page.locator(late).first().waitFor();
   await page.locator('[data-step^="model"] button').click();
   await page.locator("[data-instructions]", { hasText: "Never pay <b>twice</b>." }).waitFor();
   await page.locator("[data-tools]", { hasText: "pay" }).waitFor();
@@ -87,8 +88,8 @@ test("the steps of a job have the whole page until it has a message", async (t) 
   await applied();
 
   const { page, errors } = await open("/ui/runs/stock");
-  const step = page.locator('li[data-step^="count"]'),
-    share = () => page.getByRole("tabpanel").evaluate((panel) => panel.clientWidth / innerWidth);
+  const step = page.locator('li[data-step^="count"]');
+  const share = () => page.getByRole("tabpanel").evaluate((panel) => panel.clientWidth / innerWidth);
   await step.waitFor();
   assert.ok((await share()) > 0.9);
   assert.ok(await page.getByText("Nothing was said yet").isHidden());
@@ -105,7 +106,11 @@ test("the steps of a job have the whole page until it has a message", async (t) 
   assert.deepEqual(errors, []);
 });
 
-/** Opens a page, and returns the part of its width that the panel has when a text is shown. @param {string} path @param {string} text */
+/**
+ * Opens a page, and returns the part of its width that the panel has when a text is shown.
+ * @param {string} path
+ * @param {string} text
+ */
 async function panelShare(path, text) {
   await applied();
   const { page, errors } = await open(path);

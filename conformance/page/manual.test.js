@@ -6,7 +6,10 @@ import { accessible, darkAndNarrow, open, stop } from "./stage.js";
 
 after(stop);
 
-/** Presses Tab until an element has the focus. @param {import("playwright-core").Locator} target */
+/**
+ * Presses Tab until an element has the focus.
+ * @param {import("playwright-core").Locator} target
+ */
 async function tabTo(target) {
   for (let presses = 0; !(await target.evaluate((element) => element === document.activeElement)); presses++) {
     assert.ok(presses < 20, `Tab does not reach ${target}`);
@@ -16,7 +19,10 @@ async function tabTo(target) {
 
 test("the keyboard leads from the web UI through the search to a section of the manual", async () => {
   const { page, errors } = await open("/ui/");
-  /** @param {string} name @param {string} address */
+  /**
+   * @param {string} name
+   * @param {string} address
+   */
   const follow = async (name, address) => {
     await tabTo(page.getByRole("link", { name, exact: true }));
     await page.keyboard.press("Enter");
@@ -52,7 +58,10 @@ function faults() {
   ];
 }
 
-/** Runs in the browser, and returns the lines of code whose text differs from that in a page's HTML. @param {string} html */
+/**
+ * Runs in the browser, and returns the lines of code whose text differs from that in a page's HTML.
+ * @param {string} html
+ */
 function changedLines(html) {
   const linesOf = (/** @type {Document} */ root) =>
     [...root.querySelectorAll("code[data-language] > span")].map((line) => line.textContent);

@@ -50,8 +50,8 @@ test("the list shows new runs and what becomes of them", async () => {
 });
 
 test("a live run is at each moment what the API returns, also when ids are used again and the leader is killed", async (t) => {
-  const leader = await cluster.leader(),
-    node = leader % 3; // not the leader
+  const leader = await cluster.leader();
+  const node = leader % 3; // not the leader
   const ready = (/** @type {string} */ url) =>
     until(`${url} is ready`, () =>
       fetch(`${url}/readyz`).then(
@@ -76,8 +76,8 @@ test("a live run is at each moment what the API returns, also when ids are used 
     }
     await run.add({ type: "RUN_FINISHED" });
   })();
-  let ended = false,
-    compared = 0;
+  let ended = false;
+  let compared = 0;
   written.finally(() => {
     ended = true;
   });
@@ -110,15 +110,15 @@ test("the slider, the keys and the address show the run at any offset", async ()
     headers: { "Run-Epoch": String(run.epoch) },
     body: '[{"type":"STATE_DELTA","delta":[{"op":"add","path":"/id","value":12345678901234567890}]},{"type":"RUN_FINISHED"}]',
   });
-  const section = page.locator("section[data-run-id=past]"),
-    slider = page.getByRole("slider", { name: "Offset" });
+  const section = page.locator("section[data-run-id=past]");
+  const slider = page.getByRole("slider", { name: "Offset" });
   await page.locator("section[data-status=completed]").waitFor();
   await page.getByRole("tabpanel").getByText("12345678901234567890").waitFor();
 
   const { tail } = await api("/v1/runs/past");
   assert.equal(await slider.getAttribute("max"), String(tail));
-  const width = async () => (await slider.boundingBox())?.width,
-    widest = await width();
+  const width = async () => (await slider.boundingBox())?.width;
+  const widest = await width();
   for (const at of [0, 1, 3, 6, 9, tail - 1]) {
     await slider.fill(String(at));
     await page.locator(`section[data-offset="${at}"]`).waitFor();
@@ -155,7 +155,8 @@ test("the slider, the keys and the address show the run at any offset", async ()
   await page.keyboard.press("End");
   const takeover = page.locator('[data-takeover-epoch="2"]');
   await takeover.filter({ hasText: /host-b took over at epoch 2 after .* of silence/ }).waitFor();
-  await timeline.click({ position: { x: 0, y: 40 } }); // which event is at the next pixel depends on the speed of the writes
+  // Which event is at the next pixel depends on the speed of the writes.
+  await timeline.click({ position: { x: 0, y: 40 } });
   await until("the beginning", async () => Number(await section.getAttribute("data-offset")) <= 1);
   assert.deepEqual(errors, []);
 });
@@ -181,8 +182,8 @@ test("a withdrawn answer leaves a mark, and is there before that moment", async 
 
   // One page has followed the events. The other one gets the withdrawal from the node's outline.
   for (const { page, errors } of [live, await open("/ui/runs/withdrawn?tab=events")]) {
-    const mark = page.locator('[data-withdrawn-id="m"]'),
-      log = page.getByRole("log");
+    const mark = page.locator('[data-withdrawn-id="m"]');
+    const log = page.getByRole("log");
     await mark.waitFor();
     await log.getByText("host-b").waitFor(); // the name is in no event, so it can come later
     assert.equal(await same(page, "withdrawn"), 11);
@@ -207,12 +208,12 @@ test("a withdrawn answer leaves a mark, and is there before that moment", async 
 
 test("texts stay texts, and cause no request", async () => {
   const evil = `<script>window.hacked = 1</script><img src="http://127.0.0.1:9/p.png" onerror="window.hacked = 1"><iframe src="http://127.0.0.1:9/"></iframe><style>body{display:none}</style>`;
-  const id = `evil ${evil.slice(0, 60)}`,
-    run = await Writer.create(id, {
-      threadId: `thread ${evil.slice(0, 90)}`,
-      holder: evil.slice(0, 80),
-      input: { messages: [{ id: "u", role: "user", content: `**as written** ${evil}` }] },
-    });
+  const id = `evil ${evil.slice(0, 60)}`;
+  const run = await Writer.create(id, {
+    threadId: `thread ${evil.slice(0, 90)}`,
+    holder: evil.slice(0, 80),
+    input: { messages: [{ id: "u", role: "user", content: `**as written** ${evil}` }] },
+  });
   await run.add(
     ...message(
       "m",
@@ -244,8 +245,8 @@ test("texts stay texts, and cause no request", async () => {
 });
 
 test("a hidden tab keeps no connection open, and catches up", async () => {
-  const run = await Writer.create("hidden"),
-    { page, url } = await open("/ui/runs/hidden");
+  const run = await Writer.create("hidden");
+  const { page, url } = await open("/ui/runs/hidden");
   const tails = async () =>
     Number((await (await fetch(`${url}/metrics`)).text()).match(/^runlog_gateway_open_tails (\d+)/m)?.[1]);
   const hide = (/** @type {boolean} */ hidden) =>
@@ -300,9 +301,9 @@ test("the copied command prints what the page shows", async () => {
 });
 
 test("a secure node gets the key or ticket that somebody enters", async (t) => {
-  const secure = await startCluster({ secure: true, binary: cluster.binary }),
-    url = secure.urls[0],
-    key = secure.root;
+  const secure = await startCluster({ secure: true, binary: cluster.binary });
+  const url = secure.urls[0];
+  const key = secure.root;
   t.after(secure.stop);
   const page = await session.newPage();
   const ask = async (/** @type {string} */ path, /** @type {object} */ data) =>

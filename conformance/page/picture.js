@@ -1,16 +1,21 @@
 // @ts-check
-// Writes docs/web-page.png: a run whose first host is killed in a tool call. With arguments, this program is such a host.
+// Writes docs/web-page.png: a run whose first host is killed in a tool call. With arguments, this program is such a
+// host.
 import { fork } from "node:child_process";
 import { once } from "node:events";
 import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { runlog } from "../../js/index.js";
 
-const [holder, ...urls] = process.argv.slice(2),
-  agent = "on-call",
-  runId = "checkout-7731";
+const [holder, ...urls] = process.argv.slice(2);
+const agent = "on-call";
+const runId = "checkout-7731";
 
-/** @param {import("../../js/index.js").Step} step @param {string} text @param {number} inputTokens */
+/**
+ * @param {import("../../js/index.js").Step} step
+ * @param {string} text
+ * @param {number} inputTokens
+ */
 async function say(step, text, inputTokens) {
   for (const word of text.split(/(?= )/)) step.text(await sleep(120, word));
   step.usage({ model: "large-1", inputTokens, cachedInputTokens: 1024, outputTokens: text.length });

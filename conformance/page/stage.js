@@ -12,8 +12,8 @@ export const cluster = await startCluster({ archive: true });
 const browser = await chromium.launch(launchOptions);
 
 /**
- * All pages share this session, so that they share its cache. It waits for three minutes, like `until`. It has no motion,
- * because a colour that is changing has no defined contrast.
+ * All pages share this session, so that they share its cache. It waits for three minutes, like `until`. It has no
+ * motion, because a colour that is changing has no defined contrast.
  */
 export const session = await browser.newContext({
   viewport: { width: 1280, height: 800 },
@@ -32,7 +32,9 @@ export async function stop() {
 
 /**
  * Sends a request to the first node that can answer it.
- * @param {string} path @param {RequestInit} [init] @returns {Promise<any>}
+ * @param {string} path
+ * @param {RequestInit} [init]
+ * @returns {Promise<any>}
  */
 export const api = (path, init) =>
   until(path, async () => {
@@ -47,7 +49,11 @@ export const api = (path, init) =>
     return null;
   });
 
-/** @param {string} path @param {unknown} body @param {Record<string, string>} [headers] */
+/**
+ * @param {string} path
+ * @param {unknown} body
+ * @param {Record<string, string>} [headers]
+ */
 export const post = (path, body, headers) => api(path, { method: "POST", body: JSON.stringify(body), headers });
 
 /** Waits until the first node has applied all writes. A page that does not follow changes shows only these. */
@@ -60,13 +66,19 @@ const leaseMs = 600_000;
 export class Writer {
   seq = 0;
 
-  /** @param {string} id @param {number} epoch */
+  /**
+   * @param {string} id
+   * @param {number} epoch
+   */
   constructor(id, epoch) {
     this.path = `/v1/runs/${encodeURIComponent(id)}`;
     this.epoch = epoch;
   }
 
-  /** @param {string} id @param {object} [options] */
+  /**
+   * @param {string} id
+   * @param {object} [options]
+   */
   static async create(id, options) {
     const run = await post(
       "/v1/runs",
@@ -86,7 +98,10 @@ export class Writer {
     });
   }
 
-  /** Another host takes over. @param {string} holder */
+  /**
+   * Another host takes over.
+   * @param {string} holder
+   */
   async takeOver(holder) {
     const lease = await post(
       `${this.path}/lease`,
@@ -98,21 +113,31 @@ export class Writer {
   }
 }
 
-/** @param {string} id @param {string} text */
+/**
+ * @param {string} id
+ * @param {string} text
+ */
 export const message = (id, text) => [
   { type: "TEXT_MESSAGE_START", messageId: id, role: "assistant" },
   { type: "TEXT_MESSAGE_CONTENT", messageId: id, delta: text },
   { type: "TEXT_MESSAGE_END", messageId: id },
 ];
 
-/** @param {string} id @param {string} name @param {string} args */
+/**
+ * @param {string} id
+ * @param {string} name
+ * @param {string} args
+ */
 export const call = (id, name, args) => [
   { type: "TOOL_CALL_START", toolCallId: id, toolCallName: name },
   { type: "TOOL_CALL_ARGS", toolCallId: id, delta: args },
   { type: "TOOL_CALL_END", toolCallId: id },
 ];
 
-/** @param {string} id @param {string} content */
+/**
+ * @param {string} id
+ * @param {string} content
+ */
 export const result = (id, content) => ({
   type: "TOOL_CALL_RESULT",
   toolCallId: id,
@@ -120,7 +145,10 @@ export const result = (id, content) => ({
   content,
 });
 
-/** Gives a page the dark colours and the width of a phone. @param {import("playwright-core").Page} page */
+/**
+ * Gives a page the dark colours and the width of a phone.
+ * @param {import("playwright-core").Page} page
+ */
 export async function darkAndNarrow(page) {
   await page.emulateMedia({ colorScheme: "dark" });
   await page.setViewportSize({ width: 390, height: 844 });
@@ -128,13 +156,14 @@ export async function darkAndNarrow(page) {
 
 /**
  * Opens a page of a node. errors has what must not be there: errors of scripts, and requests to others.
- * @param {string} path @param {{node?: number, url?: string, prepare?: (page: import("playwright-core").Page) => Promise<void>}} [options]
+ * @param {string} path
+ * @param {{node?: number, url?: string, prepare?: (page: import("playwright-core").Page) => Promise<void>}} [options]
  */
 export async function open(path, { node = 0, url = cluster.urls[node], prepare } = {}) {
   const page = await session.newPage();
   /** @type {string[]} */
-  const errors = [],
-    requests = /** @type {string[]} */ ([]);
+  const errors = [];
+  const requests = /** @type {string[]} */ ([]);
   page.on("pageerror", (e) => errors.push(String(e)));
   page.on(
     "console",
@@ -149,7 +178,10 @@ export async function open(path, { node = 0, url = cluster.urls[node], prepare }
   return { page, url, errors, requests };
 }
 
-/** Checks that axe finds nothing serious, and that the page does not scroll sideways. @param {import("playwright-core").Page} page */
+/**
+ * Checks that axe finds nothing serious, and that the page does not scroll sideways.
+ * @param {import("playwright-core").Page} page
+ */
 export async function accessible(page) {
   if (await page.evaluate(() => !("axe" in globalThis))) await page.evaluate(axe.source);
   const { violations } = await page.evaluate(() =>
@@ -167,7 +199,10 @@ export async function accessible(page) {
   );
 }
 
-/** Clicks "Download as Markdown", and returns the file. @param {import("playwright-core").Page} page */
+/**
+ * Clicks "Download as Markdown", and returns the file.
+ * @param {import("playwright-core").Page} page
+ */
 export async function download(page) {
   const [file] = await Promise.all([
     page.waitForEvent("download"),
@@ -176,7 +211,10 @@ export async function download(page) {
   return { name: file.suggestedFilename(), text: readFileSync(await file.path(), "utf8") };
 }
 
-/** What a run's page shows. @param {import("playwright-core").Page} page */
+/**
+ * What a run's page shows.
+ * @param {import("playwright-core").Page} page
+ */
 const shown = (page) =>
   page.evaluate(() => {
     const run = /** @type {HTMLElement} */ (document.querySelector("section[data-run-id]"));
@@ -196,12 +234,14 @@ const shown = (page) =>
 
 /**
  * Compares a run's page with the API at the offset that the page names. The texts must have no Markdown.
- * @param {import("playwright-core").Page} page @param {string} id @returns {Promise<number>} the offset
+ * @param {import("playwright-core").Page} page
+ * @param {string} id
+ * @returns {Promise<number>} the offset
  */
 export async function same(page, id) {
-  const got = await shown(page),
-    at = `?at=${got.offset}&minOffset=${got.offset}`,
-    path = `/v1/runs/${encodeURIComponent(id)}`;
+  const got = await shown(page);
+  const at = `?at=${got.offset}&minOffset=${got.offset}`;
+  const path = `/v1/runs/${encodeURIComponent(id)}`;
   const [run, transcript, tools] = await Promise.all([
     api(path + at),
     api(`${path}/transcript${at}`),

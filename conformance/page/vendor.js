@@ -4,8 +4,8 @@
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 
-const from = join(import.meta.dirname, "node_modules"),
-  to = join(import.meta.dirname, "../../ui/libraries");
+const from = join(import.meta.dirname, "node_modules");
+const to = join(import.meta.dirname, "../../ui/libraries");
 
 /** The files of the libraries: the name in ui/libraries, and the name in node_modules. */
 const files = Object.entries({

@@ -21,7 +21,11 @@ afterEach(closePages);
 
 const markup = "<img src=x onerror=alert(1)>";
 
-/** @param {string} runId @param {string} content @param {object} options */
+/**
+ * @param {string} runId
+ * @param {string} content
+ * @param {object} options
+ */
 const ask = (runId, content, options) =>
   post(
     "/v1/runs",
@@ -48,7 +52,10 @@ test("the list and the page of a run say why it waits", async () => {
   await ask("queued", "It was due on Monday", { agent: "a&b", threadId: "order", onBusy: "enqueue" });
   await applied();
   const { page, url, errors } = await open("/ui/");
-  /** Waits until the list has exactly these runs. @param {string[]} ids */
+  /**
+   * Waits until the list has exactly these runs.
+   * @param {string[]} ids
+   */
   const listed = (...ids) =>
     page.waitForFunction(
       (want) =>
@@ -104,7 +111,13 @@ test("a thread shows its queue, and follows it", async () => {
   assert.deepEqual(errors, []);
 });
 
-/** Sends a request of a host. Its answer can be empty. @param {string} runId @param {number} epoch @param {string} what @param {unknown} body */
+/**
+ * Sends a request of a host. Its answer can be empty.
+ * @param {string} runId
+ * @param {number} epoch
+ * @param {string} what
+ * @param {unknown} body
+ */
 const asHost = (runId, epoch, what, body) =>
   post(`/v1/runs/${encodeURIComponent(runId)}/${what}`, body, {
     "Run-Epoch": String(epoch),
@@ -208,8 +221,8 @@ test("the list cancels all runs of its filter, and repeats a request that fails"
   const {
     runs: [working],
   } = await claim("mailer");
-  const { page, errors } = await open("/ui/?agent=mailer"),
-    dialog = page.getByRole("dialog");
+  const { page, errors } = await open("/ui/?agent=mailer");
+  const dialog = page.getByRole("dialog");
   await page.getByRole("button", { name: "Cancel all…" }).click();
   await dialog.getByRole("heading", { name: "Cancel 6 runs?" }).waitFor();
   await page.keyboard.press("Escape");
@@ -249,8 +262,8 @@ test("a cancel of the list says how many questions stay open, and can cancel the
     ]);
   }
   await ask("bill-3", "Pay it", { agent: "billing" });
-  const { page, errors } = await open("/ui/?agent=billing"),
-    dialog = page.getByRole("dialog");
+  const { page, errors } = await open("/ui/?agent=billing");
+  const dialog = page.getByRole("dialog");
   await page.getByRole("button", { name: "Cancel all…" }).click();
   await dialog.getByText("2 interrupts stay open.").waitFor();
   await accessible(page);
@@ -278,8 +291,8 @@ test("the list retries all runs of its filter, and names those that the cluster 
   }
   await post("/v1/runs/job-2/retry", {});
   await ask("later", "Never mind", { threadId: "job-3" });
-  const { page, errors } = await open("/ui/?prefix=job-&status=failed"),
-    dialog = page.getByRole("dialog");
+  const { page, errors } = await open("/ui/?prefix=job-&status=failed");
+  const dialog = page.getByRole("dialog");
   await page.getByRole("button", { name: "Retry all…" }).click();
   assert.equal(await page.getByRole("button", { name: "Cancel all…" }).count(), 0);
   await dialog.getByRole("button", { name: "Retry 3 runs" }).click();

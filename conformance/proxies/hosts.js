@@ -9,7 +9,8 @@ import { kill } from "../../js/tests/stage.js";
 
 /**
  * @typedef {{ runId: string, status?: string }} Report the end of a run, or without a status the effect of its step
- * @typedef {(url: string, agent: string, report: (report: Report) => void) => () => Promise<unknown>} Host starts, and returns what stops it
+ * @typedef {(url: string, agent: string, report: (report: Report) => void) => () => Promise<unknown>} Host starts, and
+ *   returns what stops it
  */
 
 const python = resolve(import.meta.dirname, "../../python");

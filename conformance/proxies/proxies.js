@@ -12,9 +12,10 @@ process.setMaxListeners(30); // each proxy ends at the exit
 const howto = (name) => readFileSync(new URL(`../../docs/howto/${name}`, import.meta.url), "utf8");
 
 /**
- * The configuration of each proxy, and its command. The commands switch off all that a proxy would do by itself: admin ports,
- * telemetry and version checks.
- * @type {Record<string, { documented: string, command: (config: string, save: (text: string, name?: string) => string) => string[] }>}
+ * The configuration of each proxy, and its command. The commands switch off all that a proxy would do by itself: admin
+ * ports, telemetry and version checks.
+ * @type {Record<string, { documented: string, command: (config: string, save: (text: string, name?: string) => string)
+ *   => string[] }>}
  */
 export const proxies = {
   nginx: {
@@ -55,14 +56,15 @@ export const proxies = {
 };
 
 /**
- * startProxy resolves when a proxy passes requests on to a cluster.
+ * Resolves when a proxy passes requests on to a cluster.
  * @param {string} name
  * @param {Cluster} cluster
- * @param {{ config?: string, path?: string }} [options] another configuration than that of the manual, and where it has the nodes
+ * @param {{ config?: string, path?: string }} [options] another configuration than that of the manual, and where it has
+ *   the nodes
  */
 export async function startProxy(name, cluster, { config = proxies[name].documented, path = "" } = {}) {
-  const address = `127.0.0.1:${await freePorts()}`,
-    dir = mkdtempSync(join(cluster.dir, name));
+  const address = `127.0.0.1:${await freePorts()}`;
+  const dir = mkdtempSync(join(cluster.dir, name));
   const local = config
     .replace(/(?<=listen )80\b|:80\b/g, address)
     .replace(/10\.0\.0\.(\d):4437/g, (_, n) => new URL(cluster.urls[n - 1]).host);
@@ -71,8 +73,8 @@ export async function startProxy(name, cluster, { config = proxies[name].documen
     (text, file = "config") => (writeFileSync(join(dir, file), text), join(dir, file)),
   );
   const env = { PATH: process.env.PROXY_PATH, LD_LIBRARY_PATH: process.env.PROXY_LIBRARIES, HOME: dir };
-  const child = spawn(program, flags, { cwd: dir, env }),
-    url = `http://${address}${path}`;
+  const child = spawn(program, flags, { cwd: dir, env });
+  const url = `http://${address}${path}`;
   process.once("exit", () => child.kill("SIGKILL"));
   let output = "";
   for (const stream of [child.stdout, child.stderr])

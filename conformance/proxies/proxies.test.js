@@ -1,4 +1,5 @@
-// Hosts and readers behind the real nginx, HAProxy, Caddy and Traefik. SILENT=leader lets the leader go silent, and not a follower.
+// Hosts and readers behind the real nginx, HAProxy, Caddy and Traefik. SILENT=leader lets the leader go silent, and not
+// a follower.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { after, before, it } from "node:test";
@@ -20,7 +21,7 @@ const question = () => ({
 const median = (/** @type {number[]} */ times) => times.toSorted((a, b) => a - b)[times.length >> 1];
 
 /**
- * behind returns the address of a proxy that stops with the test.
+ * Returns the address of a proxy that stops with the test.
  * @param {import("node:test").TestContext} t
  * @param {string} name
  * @param {Parameters<typeof startProxy>[2]} [options]
@@ -32,13 +33,13 @@ async function behind(t, name, options) {
 }
 
 /**
- * callsAChild fails unless an agent can call another one. The id of a child has a slash.
+ * Fails unless an agent can call another one. The id of a child has a slash.
  * @param {string} url
  */
 async function callsAChild(url) {
-  const log = runlog(url),
-    agent = `parent-${crypto.randomUUID()}`,
-    child = `child-${crypto.randomUUID()}`;
+  const log = runlog(url);
+  const agent = `parent-${crypto.randomUUID()}`;
+  const child = `child-${crypto.randomUUID()}`;
   const serving = [
     log.serve((run) => run.call("child", {}, { agent: child }), { agent, result: true }),
     log.serve((run) => run.step("work", (step) => (step.text("x".repeat(2 << 20)), run.runId)), { agent: child }),
@@ -86,13 +87,22 @@ it("the defaults of HAProxy do not slow a busy host down", async (t) => {
   assert.ok(usual < 2 * single + 100, `a step takes ${usual} ms, and ${single} ms with single requests`);
 });
 
-/** Office is a host, a user and three live readers at one address. A proxy gives the readers to different nodes. */
+/** A host, a user and three live readers at one address. A proxy gives the readers to different nodes. */
 class Office {
-  /** How long each run has taken from its question to its end. @type {Array<Promise<number>>} */
+  /**
+   * How long each run has taken from its question to its end.
+   * @type {Array<Promise<number>>}
+   */
   runs = [];
-  /** The runs in which the step has had its effect. @type {string[]} */
+  /**
+   * The runs in which the step has had its effect.
+   * @type {string[]}
+   */
   effects = [];
-  /** The texts that each reader has got. @type {string[][]} */
+  /**
+   * The texts that each reader has got.
+   * @type {string[][]}
+   */
   readers = [[], [], []];
   #user;
   #stopHost;
@@ -102,7 +112,11 @@ class Office {
   /** @type {Promise<unknown>[]} */
   #loops = [];
 
-  /** @param {string} language of the host @param {string} proxy @param {string} url */
+  /**
+   * @param {string} language of the host
+   * @param {string} proxy
+   * @param {string} url
+   */
   constructor(language, proxy, url) {
     this.name = `${language}-${proxy}`;
     this.#user = runlog(url);
@@ -112,8 +126,8 @@ class Office {
   }
 
   async open() {
-    const threadId = this.name,
-      { signal } = this.#stop;
+    const threadId = this.name;
+    const { signal } = this.#stop;
     await this.ask();
     this.#loops.push(
       ...this.readers
@@ -126,10 +140,10 @@ class Office {
     await this.read();
   }
 
-  /** ask starts a run of one step, and resolves with its time. */
+  /** Starts a run of one step, and resolves with its time. */
   ask() {
-    const began = performance.now(),
-      runId = `${this.name}-${this.runs.length}`;
+    const began = performance.now();
+    const runId = `${this.name}-${this.runs.length}`;
     const ended = new Promise((done) => this.#ends.set(runId, done));
     const run = Promise.all([
       ended,
@@ -142,7 +156,7 @@ class Office {
     return run;
   }
 
-  /** read resolves when each reader has as many texts as there are runs. */
+  /** Resolves when each reader has as many texts as there are runs. */
   read() {
     return until(`the readers of ${this.name}`, () => this.readers.every((texts) => texts.length >= this.runs.length));
   }
@@ -154,7 +168,8 @@ class Office {
 }
 
 /**
- * rounds starts a run in each office twice a second. It resolves with the times of each office when it has started the last ones.
+ * Starts a run in each office twice a second. It resolves with the times of each office when it has started the last
+ * ones.
  * @param {Office[]} offices
  * @param {number} count
  */
@@ -170,8 +185,8 @@ it("hosts and readers go on while a node is silent", async (t) => {
     await Promise.all(Object.keys(proxies).map(async (name) => [name, await behind(t, name)])),
   );
   await Promise.all(Object.values(urls).map(callsAChild));
-  const leader = await cluster.leader(),
-    silent = process.env.SILENT === "leader" ? leader : (leader % 3) + 1;
+  const leader = await cluster.leader();
+  const silent = process.env.SILENT === "leader" ? leader : (leader % 3) + 1;
   // The office at a healthy node shows how fast the machine is in each moment.
   const offices = [new Office("JavaScript", "direct", cluster.urls[silent % 3])];
   for (const [name, url] of Object.entries(urls)) {
@@ -192,8 +207,8 @@ it("hosts and readers go on while a node is silent", async (t) => {
   for (const [i, office] of [...offices.entries()].slice(1)) {
     await t.test(office.name, async (t) => {
       const [was, is] = [median(usual[i]), median(later[i])];
-      const load = median(later[0]) / median(usual[0]),
-        longest = Math.max(...later[i]);
+      const load = median(later[0]) / median(usual[0]);
+      const longest = Math.max(...later[i]);
       t.diagnostic(
         `${was.toFixed(0)} ms before, ${is.toFixed(0)} ms after: ratio ${(is / was).toFixed(2)}, or ${(is / was / load).toFixed(2)} at equal load. Longest: ${longest.toFixed(0)} ms`,
       );

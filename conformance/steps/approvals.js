@@ -14,13 +14,15 @@ import { checkAgreement, textOf } from "./promises.js";
  * @property {string} [lostAt] the gate at which its host is killed. No other host comes
  * @property {string} [cancelledAt]
  * @property {string} [killedAt] a gate of the last run at which one more host is killed
- * @property {string[]} [ran] the functions that the run calls: label, attempt, and the number of the run that gives the key
+ * @property {string[]} [ran] the functions that the run calls: label, attempt, and the number of the run that gives the
+ *   key
  * @property {Record<string, string>} [got] what steps return. "pay 2" is the result of the second call of that function
  *
  * @typedef {object} Approval
  * @property {Turn[]} turns
  * @property {string[]} sees the results of "pay" in the conversation that the last agent gets
- * @property {string[]} [seesBeside] the same if the last run does not follow the others, but the question. The default is `sees`
+ * @property {string[]} [seesBeside] the same if the last run does not follow the others, but the question. The default
+ *   is `sees`
  * @property {string[]} shows the results of "pay" in the branch at the end
  * @property {boolean} [unnamed] the question does not name the call
  */
@@ -260,7 +262,7 @@ export const approvals = {
 };
 
 /**
- * playApproval plays a thread. If the language stays the same, its last run also has a kill before the first step and one
+ * Plays a thread. If the language stays the same, its last run also has a kill before the first step and one
  * after the last.
  * @param {import("./play.js").Stage} stage
  * @param {Approval} scenario
@@ -300,7 +302,10 @@ export const playApproval = (stage, { turns, sees, seesBeside = sees, shows, unn
 const resultsOf = (messages) =>
   messages.filter(({ role }) => role === "tool").map(({ content }) => textOf({ value: content }));
 
-/** @param {Thread} thread @param {boolean | undefined} unnamed */
+/**
+ * @param {Thread} thread
+ * @param {boolean | undefined} unnamed
+ */
 async function askForApproval(thread, unnamed) {
   const run = await thread.ask();
   const { epoch } = await thread.send("POST", `/v1/runs/${run.id}/lease`, { holder: "test" });
@@ -319,7 +324,12 @@ async function askForApproval(thread, unnamed) {
   return run;
 }
 
-/** breakOff plays a run that opens the question again. @param {Run} run @param {Turn} turn @param {Host} host */
+/**
+ * Plays a run that opens the question again.
+ * @param {Run} run
+ * @param {Turn} turn
+ * @param {Host} host
+ */
 async function breakOff(run, { program, lostAt, cancelledAt }, host) {
   if (lostAt) {
     const job = run.start(host, "dies", program).openAll(lostAt);
@@ -336,14 +346,22 @@ async function breakOff(run, { program, lostAt, cancelledAt }, host) {
   }
 }
 
-/** @param {Run} run @param {Turn} turn @param {Host} host @param {(string | undefined)[]} kills */
+/**
+ * @param {Run} run
+ * @param {Turn} turn
+ * @param {Host} host
+ * @param {(string | undefined)[]} kills
+ */
 async function complete(run, { program }, host, kills) {
   const whole = [history, pause("start"), ...program, step("answer"), pause("end")];
   for (const gate of kills) if (gate) await run.killAt(host, whole, gate);
   await run.done(run.start(host, "lives", whole).openAll());
 }
 
-/** attemptsOf describes the calls of functions as the table does. @param {Run} run */
+/**
+ * Describes the calls of functions as the table does.
+ * @param {Run} run
+ */
 async function attemptsOf(run) {
   const { runs } = run.thread;
   const names = (await Promise.all(runs.map((it) => it.records()))).flat().flatMap(({ begin }) => begin ?? []);

@@ -7,8 +7,8 @@ import { approved, fail, model, tool } from "./program.js";
 /** @import { Thread } from "./play.js" */
 
 const decide = (/** @type {unknown} */ payload) => ({ resume: [{ interruptId: "ok", status: "resolved", payload }] });
-const yes = decide({ approved: true }),
-  edited = decide({ approved: true, editedArgs: { euros: 900 } });
+const yes = decide({ approved: true });
+const edited = decide({ approved: true, editedArgs: { euros: 900 } });
 const call = (/** @type {string} */ delta) => ({
   type: "TOOL_CALL_CHUNK",
   toolCallId: "pay",
@@ -20,17 +20,27 @@ const asks = {
   outcome: { type: "interrupt", interrupts: [{ id: "ok", reason: "approval", toolCallId: "pay" }] },
 };
 
-/** write plays a run without a host. @param {Thread} thread @param {object} options @param {object[]} events */
+/**
+ * Plays a run without a host.
+ * @param {Thread} thread
+ * @param {object} options
+ * @param {object[]} events
+ */
 async function write(thread, options, ...events) {
-  const { path } = await thread.ask(options),
-    { epoch } = await thread.send("POST", `${path}/lease`, { holder: "test" });
+  const { path } = await thread.ask(options);
+  const { epoch } = await thread.send("POST", `${path}/lease`, { holder: "test" });
   await thread.send("POST", `${path}/events`, events, { "Run-Epoch": String(epoch) });
 }
 
-/** callsAfter returns the calls that the agent of a decision gets. @param {Thread} thread @param {Host} host @param {object} decision */
+/**
+ * Returns the calls that the agent of a decision gets.
+ * @param {Thread} thread
+ * @param {Host} host
+ * @param {object} decision
+ */
 async function callsAfter(thread, host, decision) {
-  const run = await thread.ask(decision),
-    job = run.start(host, "lives", [approved]).openAll();
+  const run = await thread.ask(decision);
+  const job = run.start(host, "lives", [approved]).openAll();
   await run.done(job);
   return job.all("got", "approved")[0].value;
 }
@@ -52,8 +62,8 @@ const scenarios = {
   async "an approved call of a replaced branch fails the run, and can be denied"(thread, host) {
     await write(thread, {}, call("{}"), asks);
     await write(thread, { newBranch: true }, { type: "RUN_FINISHED" });
-    const run = await thread.ask(yes),
-      job = run.start(host, "lives", [approved, tool("pay")]).openAll();
+    const run = await thread.ask(yes);
+    const job = run.start(host, "lives", [approved, tool("pay")]).openAll();
     await run.ended("failed", "interrupt_outdated");
     assert.deepEqual(job.all("began"), []);
     assert.deepEqual(await callsAfter(thread, host, decide({ approved: false })), []);
@@ -69,14 +79,17 @@ const scenarios = {
     await write(thread, {}, call('{"euros":10}'), asks);
     const first = await thread.ask(edited);
     await first.done(first.start(host, "lives", [model("edit", "pay"), tool("pay"), fail]).openAll(), "failed");
-    const second = await thread.ask(yes),
-      job = second.start(host, "lives", [tool("pay")]).openAll();
+    const second = await thread.ask(yes);
+    const job = second.start(host, "lives", [tool("pay")]).openAll();
     await second.done(job);
     assert.deepEqual(job.all("began"), []);
   },
 };
 
-/** @param {Host} host @returns {Array<[string, (stage: import("./play.js").Stage) => Promise<void>]>} */
+/**
+ * @param {Host} host
+ * @returns {Array<[string, (stage: import("./play.js").Stage) => Promise<void>]>}
+ */
 export const approvedCallsOf = (host) =>
   Object.entries(scenarios).map(([name, test]) => [
     `${host}: ${name}`,

@@ -13,7 +13,11 @@ for (const language of /** @type {const} */ (["JavaScript", "Python"])) {
     async (t) => {
       const cluster = await startCluster({ single: true });
       t.after(() => cluster.stop());
-      /** @param {string} path @param {object} [body] @param {Record<string, string>} [headers] */
+      /**
+       * @param {string} path
+       * @param {object} [body]
+       * @param {Record<string, string>} [headers]
+       */
       async function send(path, body, headers) {
         const answer = await fetch(
           `${cluster.urls[0]}/v1${path}`,
@@ -26,7 +30,10 @@ for (const language of /** @type {const} */ (["JavaScript", "Python"])) {
         if (!answer.ok) assert.fail(`${path}: ${await answer.text()}`);
         return /** @type {any} */ (await answer.json());
       }
-      /** @param {string} runId @param {object} [members] */
+      /**
+       * @param {string} runId
+       * @param {object} [members]
+       */
       const ask = (runId, members) =>
         send("/runs", {
           runId,
@@ -34,7 +41,10 @@ for (const language of /** @type {const} */ (["JavaScript", "Python"])) {
           takeoverMs: 600_000,
           ...members,
         });
-      /** @param {string} runId @param {string[]} messages */
+      /**
+       * @param {string} runId
+       * @param {string[]} messages
+       */
       async function answered(runId, messages) {
         const run = await until(`the end of ${runId}`, () =>
           send(`/runs/${runId}`).then((run) => run.status !== "running" && run),
@@ -49,8 +59,8 @@ for (const language of /** @type {const} */ (["JavaScript", "Python"])) {
       await until("the level of claims", async () => (await send("/access")).level >= 8);
 
       // The test is the host of the run that the others wait for.
-      const queued = { threadId: "chat", onBusy: "enqueue" },
-        limit = { key: "one", max: 1 };
+      const queued = { threadId: "chat", onBusy: "enqueue" };
+      const limit = { key: "one", max: 1 };
       await ask("first", { threadId: "chat", limit });
       await send("/runs/first/lease", { holder: "test", leaseMs: 600_000 });
       await ask("second", queued);

@@ -18,7 +18,11 @@ let cluster;
 /** @type {import("./play.js").Stage} */
 let stage;
 
-/** @param {string} method @param {string} path @param {object} [body] */
+/**
+ * @param {string} method
+ * @param {string} path
+ * @param {object} [body]
+ */
 const send = (method, path, body) =>
   fetch(`${cluster.urls[0]}/v1${path}`, {
     method,

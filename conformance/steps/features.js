@@ -1,12 +1,16 @@
-// The features of the three packages. Each row has a function or a value of JavaScript, and where Python and Go have it.
+// The features of the three packages. Each row has a function or a value of JavaScript, and where Python and Go have
+// it.
 //
-// An option needs no entry if all packages give it the same name, apart from case, "_" and "Ms". The first name for Go is the
-// feature itself, and the others are the types with its options. `signal` is a task's cancel in Python, and a context in Go.
+// An option needs no entry if all packages give it the same name, apart from case, "_" and "Ms". The first name for Go
+// is the feature itself, and the others are the types with its options. `signal` is a task's cancel in Python, and a
+// context in Go.
 import { optionNames } from "../../js/src/options/names.js";
 
 /**
- * @typedef {string | { uses: string, how: string }} Place a name, or the usual way of that language with the names that it uses
- * @typedef {[javaScript: string, python: Place, go: Place, options?: Record<string, { python?: Place, go?: Place }>]} Feature
+ * @typedef {string | { uses: string, how: string }} Place a name, or the usual way of that language with the names that
+ *   it uses
+ * @typedef {[javaScript: string, python: Place, go: Place, options?: Record<string, { python?: Place, go?: Place }>]}
+ *   Feature
  */
 
 /** @type {(uses: string, how: string) => Place} */

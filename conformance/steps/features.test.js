@@ -1,4 +1,5 @@
-// Compares the table of features with the real packages. A new method or option of JavaScript fails here until the others have it.
+// Compares the table of features with the real packages. A new method or option of JavaScript fails here until the
+// others have it.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
@@ -24,7 +25,10 @@ const allIn = (text, pattern) => [...text.matchAll(pattern)].map(([, name]) => n
 /** @param {string} name */
 const plain = (name) => name.replace(/Ms$/, "").replaceAll("_", "").toLowerCase();
 
-/** goNames returns the names of a package, with the fields of its structs and the parameters of its functions. @param {string} path */
+/**
+ * Returns the names of a package, with the fields of its structs and the parameters of its functions.
+ * @param {string} path
+ */
 function goNames(path) {
   const text = outputOf("go", "doc", "-all", `./${path}`);
   const functions = [...text.matchAll(/^func (?:\(\w+ \*?(\w+)(?:\[.*?\])?\) )?(\w+)(?:\[.*?\])?\((.*)/gm)].flatMap(
@@ -42,7 +46,7 @@ function goNames(path) {
 }
 
 /**
- * wrongIn returns the features that a package lacks, and those that it has although the table says otherwise.
+ * Returns the features that a package lacks, and those that it has although the table says otherwise.
  * @param {"python" | "go"} language
  * @param {string[]} names
  */
@@ -73,7 +77,8 @@ function wrongIn(language, names) {
 /** @param {string} feature */
 function optionsOf(feature) {
   const all = /** @type {Record<string, readonly string[] | undefined>} */ (optionNames);
-  if (["run.tail", "run.history", "run.usage"].includes(feature)) return []; // the options are those of `log.tail`, `log.history` and `step.usage`
+  // The options are those of `log.tail`, `log.history` and `step.usage`.
+  if (["run.tail", "run.history", "run.usage"].includes(feature)) return [];
   return (all[feature.replace(/.*\./, "")] ?? []).filter((option) => option !== "signal");
 }
 

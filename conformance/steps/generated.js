@@ -1,5 +1,6 @@
-// The programs of the simulation's generator, with real hosts that take turns and are killed. A user answers their questions,
-// sends messages, cancels, and retries after each failure. The seed decides the program and the choices, but not the timing.
+// The programs of the simulation's generator, with real hosts that take turns and are killed. A user answers their
+// questions, sends messages, cancels, and retries after each failure. The seed decides the program and the choices, but
+// not the timing.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { resolve } from "node:path";
@@ -18,8 +19,10 @@ import { returns, sleep as takes } from "./program.js";
  */
 
 /**
- * generate returns the jobs of the seeds from `first` on.
- * @param {number} first @param {number} count @returns {{ seed: number, job: Generated }[]}
+ * Returns the jobs of the seeds from `first` on.
+ * @param {number} first
+ * @param {number} count
+ * @returns {{ seed: number, job: Generated }[]}
  */
 export function generate(first, count) {
   const flags = ["-first", String(first), "-count", String(count), "-without", "crash"];
@@ -35,13 +38,22 @@ export function generate(first, count) {
     .map((line) => JSON.parse(line));
 }
 
-/** Script translates a generated job for the hosts, and decides at its gates what their functions do. */
+/** Translates a generated job for the hosts, and decides at its gates what their functions do. */
 class Script {
-  /** The instructions by their labels. `deferred`: it belongs to a deferred child. @type {Map<string, Generated>} */
+  /**
+   * The instructions by their labels. `deferred`: it belongs to a deferred child.
+   * @type {Map<string, Generated>}
+   */
   instructions = new Map();
-  /** The programs that follow an approval, by the id of the question. @type {Map<string, Program>} */
+  /**
+   * The programs that follow an approval, by the id of the question.
+   * @type {Map<string, Program>}
+   */
   answered = new Map();
-  /** How often a function was told to fail, by its label. @type {Map<string, number>} */
+  /**
+   * How often a function was told to fail, by its label.
+   * @type {Map<string, number>}
+   */
   failures = new Map();
   /** Outages are over. */
   repaired = false;
@@ -49,13 +61,19 @@ class Script {
   budget = Infinity;
   #prefix;
 
-  /** @param {Job} job gets the messages of all runs @param {string} prefix makes the keys of limits unique */
+  /**
+   * @param {Job} job gets the messages of all runs
+   * @param {string} prefix makes the keys of limits unique
+   */
   constructor(job, prefix) {
     this.job = job;
     this.#prefix = prefix;
   }
 
-  /** translate returns the input of a job, and the options of its run. @param {Generated} job */
+  /**
+   * Returns the input of a job, and the options of its run.
+   * @param {Generated} job
+   */
   translate({ label, limit, timeoutMs, program, answered }, deferred = false) {
     if (answered) this.answered.set(program.at(-1).label, [...this.#program(answered, deferred), returns(label)]);
     const input = this.inputOf([...this.#program(program, deferred), returns(label)]);
@@ -65,7 +83,11 @@ class Script {
   /** @param {Program} program */
   inputOf = (program) => ({ forwardedProps: { job: this.job.number, program } });
 
-  /** @param {Generated[] | undefined} program @param {boolean} deferred @returns {Program} */
+  /**
+   * @param {Generated[] | undefined} program
+   * @param {boolean} deferred
+   * @returns {Program}
+   */
   #program(program = [], deferred) {
     return program.map((generated) => {
       this.instructions.set(generated.label, { ...generated, deferred });
@@ -84,13 +106,19 @@ class Script {
     });
   }
 
-  /** allow opens this many gates from now on. @param {number} budget */
+  /**
+   * Opens this many gates from now on.
+   * @param {number} budget
+   */
   allow(budget) {
     this.budget = budget;
     this.job.decide((label) => this.#verdict(label));
   }
 
-  /** @param {string} label @returns {Verdict} */
+  /**
+   * @param {string} label
+   * @returns {Verdict}
+   */
   #verdict(label) {
     const { fails, flaky = 0, outage, hangs, deferred } = this.instructions.get(label);
     if (!deferred && this.budget-- <= 0) return "hold";
@@ -102,14 +130,24 @@ class Script {
   }
 }
 
-/** User follows a job until nothing more can happen. */
+/** Follows a job until nothing more can happen. */
 class User {
-  /** The runs that were answered. @type {Set<string>} */
+  /**
+   * The runs that were answered.
+   * @type {Set<string>}
+   */
   #answered = new Set();
-  /** The exceptions of the failed runs. @type {string[]} */
+  /**
+   * The exceptions of the failed runs.
+   * @type {string[]}
+   */
   #failures = [];
 
-  /** @param {Office} office @param {Script} script @param {Run} run */
+  /**
+   * @param {Office} office
+   * @param {Script} script
+   * @param {Run} run
+   */
   constructor(office, script, run) {
     this.office = office;
     this.script = script;
@@ -117,7 +155,10 @@ class User {
     this.run = run;
   }
 
-  /** @param {string} what @returns {Promise<any[]>} */
+  /**
+   * @param {string} what
+   * @returns {Promise<any[]>}
+   */
   async #list(what) {
     return (
       await this.run.thread.send("GET", `/v1/${what}?prefix=${this.office.prefix}&limit=1000&consistency=linearizable`)
@@ -130,7 +171,7 @@ class User {
   /** Whether a run has not ended. */
   isBusy = async () => (await this.#list("threads")).some(({ activeRuns }) => activeRuns.length > 0);
 
-  /** act does what there is to do, and reports whether it has done anything. */
+  /** Does what there is to do, and reports whether it has done anything. */
   async act() {
     const question = (await this.questions()).find(({ runId }) => !this.#answered.has(runId));
     if (question) await this.#approve(question);
@@ -151,7 +192,7 @@ class User {
     }
   }
 
-  /** retry repairs the outages, and continues a failed run. Some jobs can never complete. */
+  /** Repairs the outages, and continues a failed run. Some jobs can never complete. */
   async #retry() {
     const { status, error } = await this.run.read();
     if (status !== "failed" || this.#failures.length === 4) return false;
@@ -175,7 +216,7 @@ class User {
     return true;
   }
 
-  /** finish acts until all runs have ended. */
+  /** Acts until all runs have ended. */
   async finish() {
     for (const end = Date.now() + 300_000; ; await sleep(500)) {
       const wasBusy = await this.isBusy();
@@ -185,12 +226,15 @@ class User {
   }
 }
 
-/** checkSteps checks the promises for each step. A retry has a deferred child of its own, whose steps begin again. @param {Script} script */
+/**
+ * Checks the promises for each step. A retry has a deferred child of its own, whose steps begin again.
+ * @param {Script} script
+ */
 function checkSteps({ job, instructions, failures }) {
   for (const [label, { op, once, deferred, child }] of instructions) {
     if (deferred) continue;
-    const began = job.all("began", label),
-      values = job.all("got", label).flatMap(({ value }) => (value === undefined ? [] : JSON.stringify(value)));
+    const began = job.all("began", label);
+    const values = job.all("got", label).flatMap(({ value }) => (value === undefined ? [] : JSON.stringify(value)));
     assert.ok(new Set(began.map(({ key }) => key)).size <= 1, `${label} has one key`);
     assert.ok(!once || began.length <= 1 + (failures.get(label) ?? 0), `${label} must not run again`);
     assert.ok(new Set(values.filter((value) => !value.includes("interrupted"))).size <= 1, `${label} has one result`);
@@ -198,7 +242,12 @@ function checkSteps({ job, instructions, failures }) {
   }
 }
 
-/** checkHeard checks that one inbox has got a message, or that it had its turn. @param {Job} job @param {Run} message @param {boolean} completed */
+/**
+ * Checks that one inbox has got a message, or that it had its turn.
+ * @param {Job} job
+ * @param {Run} message
+ * @param {boolean} completed
+ */
 async function checkHeard(job, message, completed) {
   const { takenBy } = await message.end();
   const inboxes = new Set(
@@ -213,11 +262,15 @@ async function checkHeard(job, message, completed) {
   );
 }
 
-/** @param {import("./play.js").Stage} stage @param {{ seed: number, job: Generated }} generated @param {Host[]} hosts */
+/**
+ * @param {import("./play.js").Stage} stage
+ * @param {{ seed: number, job: Generated }} generated
+ * @param {Host[]} hosts
+ */
 export const playGenerated = (stage, { seed, job: generated }, hosts) =>
   play(stage, async (thread) => {
-    const next = random(seed),
-      below = (/** @type {number} */ n) => Math.floor(next() * n);
+    const next = random(seed);
+    const below = (/** @type {number} */ n) => Math.floor(next() * n);
     const office = new Office(thread, hosts[0]);
     const script = new Script(office.child([]).job, office.prefix);
     const { input, ...options } = script.translate(generated);
@@ -234,8 +287,8 @@ export const playGenerated = (stage, { seed, job: generated }, hosts) =>
     const messages = [];
     const kills = 1 + below(2);
     for (let n = 0; n < kills; n++) {
-      const calls = script.job.all("called").length,
-        host = serve(n, "dies");
+      const calls = script.job.all("called").length;
+      const host = serve(n, "dies");
       script.allow(1 + below(5));
       for (let ticks = 0; script.budget >= 0 && ticks < 10; ticks += script.job.all("called").length > calls ? 1 : 0.25)
         await sleep(300);

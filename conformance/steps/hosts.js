@@ -25,7 +25,7 @@ const hosts = "conformance/steps/hosts";
 const cache = join(process.env.XDG_CACHE_HOME ?? join(homedir(), ".cache"), "runlog/steps");
 
 /**
- * buildHosts returns the command of each host. The addresses of the nodes must follow its arguments.
+ * Returns the command of each host. The addresses of the nodes must follow its arguments.
  * @param {string} dir for the Go program
  * @param {Language[]} languages
  * @returns {Record<string, Command>}
@@ -47,8 +47,10 @@ export function buildHosts(dir, languages) {
 }
 
 /**
- * releasedHosts returns the commands of the hosts of a release.
- * @param {number} release @param {string} dir gets its files @param {Language[]} languages
+ * Returns the commands of the hosts of a release.
+ * @param {number} release
+ * @param {string} dir gets its files
+ * @param {Language[]} languages
  * @returns {Record<string, Command>}
  */
 export function releasedHosts(release, dir, languages) {
@@ -62,7 +64,10 @@ export function releasedHosts(release, dir, languages) {
   };
 }
 
-/** oldAnswerer returns the command of a host that only serves, with the old package. @param {"JavaScript" | "Python"} language */
+/**
+ * Returns the command of a host that only serves, with the old package.
+ * @param {"JavaScript" | "Python"} language
+ */
 export function oldAnswerer(language) {
   const old = unpackOld();
   return language === "Python"
@@ -70,15 +75,23 @@ export function oldAnswerer(language) {
     : inJavaScript(old, "answer.js", pathToFileURL(join(old, "js/index.js")).href);
 }
 
-/** strictHost returns the command of hosts/strict.py, with the Python package below a folder. @param {string} root @returns {Command} */
+/**
+ * Returns the command of hosts/strict.py, with the Python package below a folder.
+ * @param {string} root
+ * @returns {Command}
+ */
 export const strictHost = (root) => ({ ...inPython(root, "strict.py"), args: [join(repository, hosts, "strict.py")] });
 
-/** @param {string} root @param {string} main its package @param {string} binary */
+/**
+ * @param {string} root
+ * @param {string} main its package
+ * @param {string} binary
+ */
 function buildGo(root, main, binary) {
   execFileSync("go", ["build", "-buildvcs=false", "-o", binary, main], { cwd: root, stdio: "inherit" });
 }
 
-/** unpackOld returns the folder with the old packages and hosts. They never change, so it is made once. */
+/** Returns the folder with the old packages and hosts. They never change, so it is made once. */
 function unpackOld() {
   const old = join(cache, `${oldPackages}-${oldHosts}`);
   if (existsSync(old)) return old;
@@ -101,7 +114,9 @@ function unpackOld() {
   return old;
 }
 
-/** Much of the suite's time goes into starts. So hosts load no certificates, and Python compiles each module only once. */
+/**
+ * Much of the suite's time goes into starts. So hosts load no certificates, and Python compiles each module only once.
+ */
 const quickStart = {
   NODE_EXTRA_CA_CERTS: "",
   SSL_CERT_FILE: "",
@@ -117,10 +132,17 @@ const inJavaScript = (root, file, ...args) => ({
   env: quickStart,
 });
 
-/** The interpreter of each environment. @type {Record<string, string>} */
+/**
+ * The interpreter of each environment.
+ * @type {Record<string, string>}
+ */
 const pythons = {};
 
-/** @param {string} root @param {string} file @returns {Command} */
+/**
+ * @param {string} root
+ * @param {string} file
+ * @returns {Command}
+ */
 function inPython(root, file, environment = "oldest") {
   const command = [environment, "sh", "-c", "command -v python"];
   const python = (pythons[environment] ??= execFileSync(join(repository, "python/check"), command, {

@@ -9,7 +9,10 @@ const agent = "refunds";
 const question = step("ok", { asks: true });
 const members = { order: 7, euros: 30 };
 
-/** seenBy returns what each host of a run has got, without the program. @param {Asked} asked */
+/**
+ * Returns what each host of a run has got, without the program.
+ * @param {Asked} asked
+ */
 const seenBy = ({ job }) =>
   job
     .all("got", "inputs")
@@ -19,7 +22,10 @@ const seenBy = ({ job }) =>
 
 const first = [7, 30, 1, false];
 
-/** asks lets a run come to its question. @param {Promise<Asked>} asking */
+/**
+ * Lets a run come to its question.
+ * @param {Promise<Asked>} asking
+ */
 async function asks(asking) {
   const asked = await asking;
   asked.job.openAll();
@@ -28,8 +34,11 @@ async function asks(asking) {
 }
 
 /**
- * answer approves the question of a run. The input has no member `messages`.
- * @param {Office} office @param {Pick<Asked, "run">} asked @param {import("./program.js").Program} program @param {object} [own]
+ * Approves the question of a run. The input has no member `messages`.
+ * @param {Office} office
+ * @param {Pick<Asked, "run">} asked
+ * @param {import("./program.js").Program} program
+ * @param {object} [own]
  */
 const answer = (office, { run }, program, own) =>
   office.askIn(run.thread, program, { ...approval("ok"), members: { messages: undefined, ...own } });
@@ -72,8 +81,8 @@ export const firstInputs = {
   },
 
   async "that of a child is the input of its call"(office) {
-    const host = office.serve(),
-      { job, input } = office.child([question]);
+    const host = office.serve();
+    const { job, input } = office.child([question]);
     const { run } = await office.ask([call("child", { input: { ...input, order: 8, euros: 1 } })], { members });
     const answered = await answer(office, await asks(run.child().then((run) => ({ run, job }))), [inputs]);
     await run.ended("completed");

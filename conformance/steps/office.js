@@ -9,15 +9,19 @@ import { step } from "./program.js";
  * @import { Job, Service } from "./processes.js"
  * @import { Program } from "./program.js"
  * @typedef {{ run: Run, job: Job }} Asked `job` gets the messages of all hosts of the run
- * @typedef {Queueing & { agent?: string, content?: string, resume?: object[], members?: object, versions?: Record<string, Program> }} Options
+ * @typedef {Queueing & { agent?: string, content?: string, resume?: object[], members?: object, versions?:
+ *   Record<string, Program> }} Options
  */
 
-/** Office has the runs and the hosts of one scenario. The ids of its threads begin with the id of the first one. */
+/** Has the runs and the hosts of one scenario. The ids of its threads begin with the id of the first one. */
 export class Office {
   #thread;
   #threads = 0;
 
-  /** @param {Thread} thread @param {Host} host */
+  /**
+   * @param {Thread} thread
+   * @param {Host} host
+   */
   constructor(thread, host) {
     this.#thread = thread;
     this.stage = thread.stage;
@@ -29,12 +33,21 @@ export class Office {
     return `${this.#thread.id}.`;
   }
 
-  /** ask creates a run in a thread of its own. Its gates are closed. @param {Program} program @param {Options} [options] */
+  /**
+   * Creates a run in a thread of its own. Its gates are closed.
+   * @param {Program} program
+   * @param {Options} [options]
+   */
   ask(program, options) {
     return this.askIn(new Thread(this.#thread.stage, `${this.prefix}${this.#threads++}`), program, options);
   }
 
-  /** @param {Thread} thread @param {Program} program @param {Options} [options] @returns {Promise<Asked>} */
+  /**
+   * @param {Thread} thread
+   * @param {Program} program
+   * @param {Options} [options]
+   * @returns {Promise<Asked>}
+   */
   async askIn(thread, program, { versions, ...options } = {}) {
     const job = thread.stage.processes.expect(thread.nextWord);
     const run = await thread.ask({ ...options, forwardedProps: { job: job.number, program, versions } });
@@ -43,14 +56,23 @@ export class Office {
     return { run, job };
   }
 
-  /** say queues a message behind a run. If it gets its turn, its gates are open. @param {Run} run @param {string} content @param {Options} [options] @param {Program} [program] */
+  /**
+   * Queues a message behind a run. If it gets its turn, its gates are open.
+   * @param {Run} run
+   * @param {string} content
+   * @param {Options} [options]
+   * @param {Program} [program]
+   */
   async say({ thread }, content, options, program = [step("turn")]) {
     const asked = await this.askIn(thread, program, { content, onBusy: "enqueue", ...options });
     asked.job.openAll();
     return asked;
   }
 
-  /** child returns the input for a call, and the job of the run that the call creates. Its gates are closed. @param {Program} program */
+  /**
+   * Returns the input for a call, and the job of the run that the call creates. Its gates are closed.
+   * @param {Program} program
+   */
   child(program) {
     const { stage, nextWord } = this.#thread;
     const job = stage.processes.expect(nextWord);
@@ -58,7 +80,10 @@ export class Office {
     return { job, input: { forwardedProps: { job: job.number, program } } };
   }
 
-  /** @param {Partial<Service>} [options] @param {import("./processes.js").Fate} [fate] */
+  /**
+   * @param {Partial<Service>} [options]
+   * @param {import("./processes.js").Fate} [fate]
+   */
   serve(options, fate = "lives", host = this.host) {
     return this.#thread.assign(host, fate, {
       serve: { prefix: this.prefix, concurrency: 1000, leaseMs: 600_000, maxTakeovers: 5, ...options },
@@ -66,7 +91,7 @@ export class Office {
   }
 
   /**
-   * expire shortens the leases of dead hosts, and reports whether all runs have ended. Hosts have long leases, because a
+   * Shortens the leases of dead hosts, and reports whether all runs have ended. Hosts have long leases, because a
    * short one also expires when the machine is busy.
    * @param {string[]} holders
    */
@@ -82,20 +107,29 @@ export class Office {
   }
 }
 
-/** stop drains a host. @param {Job} host */
+/**
+ * Drains a host.
+ * @param {Job} host
+ */
 export const stop = (host) => drain(host, 60_000);
 
-/** cutOff drains a host, and gives its steps no time. @param {Job} host */
+/**
+ * Drains a host, and gives its steps no time.
+ * @param {Job} host
+ */
 export const cutOff = (host) => drain(host, 1);
 
-/** @param {Job} host @param {number} withinMs */
+/**
+ * @param {Job} host
+ * @param {number} withinMs
+ */
 async function drain(host, withinMs) {
   host.drain(withinMs);
   assert.equal((await host.message("done")).status, "served");
 }
 
 /**
- * withEnoughTime doubles a time until something happens within it. A busy machine can need seconds for any request.
+ * Doubles a time until something happens within it. A busy machine can need seconds for any request.
  * @template T
  * @param {(ms: number) => Promise<T | false | undefined>} attempt returns a falsy value if the time was too short
  * @returns {Promise<T>}
@@ -111,7 +145,10 @@ export async function withEnoughTime(attempt) {
 /** @param {string} interruptId */
 export const approval = (interruptId) => ({ resume: [{ interruptId, status: "resolved", payload: true }] });
 
-/** contentsOf returns the texts of a run's own messages. @param {Run} run */
+/**
+ * Returns the texts of a run's own messages.
+ * @param {Run} run
+ */
 export const contentsOf = async (run) => (await run.messages()).flatMap(({ content }) => content || []);
 
 /** @param {Job} job */

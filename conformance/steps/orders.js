@@ -1,5 +1,5 @@
-// Random programs of parallel and raced steps, whose hosts are killed at random points. The next host must repeat the order
-// of their results. Go does not promise that, so the programs of ./generated.js do not depend on it.
+// Random programs of parallel and raced steps, whose hosts are killed at random points. The next host must repeat the
+// order of their results. Go does not promise that, so the programs of ./generated.js do not depend on it.
 import { random } from "../../js/tests/stage.js";
 import { play } from "./play.js";
 import { model, parallel, pause, race, step, tool } from "./program.js";
@@ -20,7 +20,10 @@ function randomProgram(below, sharedNames) {
   /** @type {string[]} */
   const calls = [];
 
-  /** @param {number} depth @param {string} branch makes the names of a branch its own */
+  /**
+   * @param {number} depth
+   * @param {string} branch makes the names of a branch its own
+   */
   const randomStep = (depth, branch) => {
     const label = `s${++labels}`;
     const options = {
@@ -35,7 +38,11 @@ function randomProgram(below, sharedNames) {
     return tool(label, options);
   };
 
-  /** @param {number} depth @param {string} branch @returns {Instruction} */
+  /**
+   * @param {number} depth
+   * @param {string} branch
+   * @returns {Instruction}
+   */
   const instruction = (depth, branch) => {
     const kind = depth === 0 || labels > 14 ? "step" : ["step", "parallel", "race"][below(3)];
     if (kind === "step") return randomStep(depth, branch);
@@ -44,7 +51,11 @@ function randomProgram(below, sharedNames) {
     return race(`r${++labels}`, ...branches.map((name) => [randomStep(0, name), ...sequence(depth - 1, name)]));
   };
 
-  /** @param {number} depth @param {string} branch @returns {Program} */
+  /**
+   * @param {number} depth
+   * @param {string} branch
+   * @returns {Program}
+   */
   const sequence = (depth, branch) => Array.from({ length: 1 + below(2) }, () => instruction(depth, branch));
 
   const body = [...sequence(2, ""), ...sequence(2, "")];
@@ -52,7 +63,7 @@ function randomProgram(below, sharedNames) {
 }
 
 /**
- * playOrders lets three hosts die, and a fourth one end the run. The seed decides the program and the choices. Which gates
+ * Lets three hosts die, and a fourth one end the run. The seed decides the program and the choices. Which gates
  * are there to choose from also depends on timing.
  * @param {import("./play.js").Stage} stage
  * @param {number} seed
@@ -61,7 +72,8 @@ function randomProgram(below, sharedNames) {
 export function playOrders(stage, seed, hosts) {
   const next = random(seed);
   const below = (/** @type {number} */ n) => Math.floor(next() * n);
-  // JavaScript starts nested branches depth first, and Python level by level. So they would count a shared name differently.
+  // JavaScript starts nested branches depth first, and Python level by level. So they would count a shared name
+  // differently.
   const program = randomProgram(below, hosts.length === 1);
   return play(stage, async (thread) => {
     const run = await thread.ask();

@@ -1,7 +1,7 @@
 // Random parallel programs fail in an outage, and are retried after its repair.
 //
-// The law: unchanged code never diverges in a retry, and no finished effect runs again. Also, a retry completes unless its
-// response names the failures that it keeps.
+// The law: unchanged code never diverges in a retry, and no finished effect runs again. Also, a retry completes unless
+// its response names the failures that it keeps.
 import assert from "node:assert/strict";
 import { setTimeout as delay } from "node:timers/promises";
 import { random, until } from "../../js/tests/stage.js";
@@ -29,11 +29,17 @@ import {
  * @import { Instruction, Program } from "./program.js"
  */
 
-/** Outage makes the program of a seed, and decides at its gates. */
+/** Makes the program of a seed, and decides at its gates. */
 class Outage {
-  /** The steps that fail until the repair. @type {Set<string>} */
+  /**
+   * The steps that fail until the repair.
+   * @type {Set<string>}
+   */
   broken = new Set();
-  /** The steps with `repeat: false`. @type {Set<string>} */
+  /**
+   * The steps with `repeat: false`.
+   * @type {Set<string>}
+   */
   once = new Set();
   /** Whether a branch throws a failure on after another step. Its failure looks handled until it ends the agent. */
   compensates = false;
@@ -43,7 +49,11 @@ class Outage {
   #job;
   #isGo;
 
-  /** @param {number} seed @param {Job} job gets the messages of all runs @param {Host} host */
+  /**
+   * @param {number} seed
+   * @param {Job} job gets the messages of all runs
+   * @param {Host} host
+   */
   constructor(seed, job, host) {
     this.#next = random(seed);
     this.#job = job;
@@ -66,7 +76,10 @@ class Outage {
     return Math.floor(this.#next() * count);
   }
 
-  /** @template T @param {T[]} choices */
+  /**
+   * @template T
+   * @param {T[]} choices
+   */
   #pick(...choices) {
     return choices[this.#below(choices.length)];
   }
@@ -76,12 +89,19 @@ class Outage {
     return `${kind}${++this.#labels}`;
   }
 
-  /** @param {number} depth @param {number} least @returns {Program} */
+  /**
+   * @param {number} depth
+   * @param {number} least
+   * @returns {Program}
+   */
   #sequence(depth, least = 1) {
     return Array.from({ length: least + this.#below(2) }, () => this.#part(depth)).flat();
   }
 
-  /** @param {number} depth @returns {Program} */
+  /**
+   * @param {number} depth
+   * @returns {Program}
+   */
   #part(depth) {
     const leaves = [
       () => [this.#step(0.1)],
@@ -123,21 +143,31 @@ class Outage {
     return uncaught(call(label, { input: this.inputOf([...this.#sequence(depth), returns(label)]) }));
   }
 
-  /** @param {number} depth @param {boolean} fails @returns {Instruction} */
+  /**
+   * @param {number} depth
+   * @param {boolean} fails
+   * @returns {Instruction}
+   */
   #branches(depth, fails) {
     const branches = Array.from({ length: 2 + this.#below(2) }, () => this.#sequence(depth));
     if (fails) branches.splice(this.#below(branches.length), 0, [this.#step(1)]);
     return this.#pick(parallel, eager, group, group)(...branches);
   }
 
-  /** Go cannot replay a race of functions. @returns {Instruction} */
+  /**
+   * Go cannot replay a race of functions.
+   * @returns {Instruction}
+   */
   #race() {
     const racer = this.#isGo || this.#below(3) === 0 ? this.#call(0) : this.#step(0.4);
     const kind = this.#isGo ? timeout : this.#pick(race, timeout, storedRace);
     return kind(this.#label("race"), [racer, this.#step(0.1)], [this.#nap(), this.#step(0.1)]);
   }
 
-  /** @param {number} depth @returns {Instruction} */
+  /**
+   * @param {number} depth
+   * @returns {Instruction}
+   */
   #fallback(depth) {
     const rethrows = this.#below(3) === 0;
     this.compensates ||= rethrows;
@@ -145,7 +175,11 @@ class Outage {
   }
 }
 
-/** retry confirms a retry if the cluster asks for that. @param {Run} run @param {boolean} retryKept */
+/**
+ * Confirms a retry if the cluster asks for that.
+ * @param {Run} run
+ * @param {boolean} retryKept
+ */
 async function retry(run, retryKept) {
   try {
     return await run.retry({ retryKept });
@@ -155,7 +189,11 @@ async function retry(run, retryKept) {
   }
 }
 
-/** checkEffects checks that no function begins after its step has returned. @param {Job} job @param {Outage} outage */
+/**
+ * Checks that no function begins after its step has returned.
+ * @param {Job} job
+ * @param {Outage} outage
+ */
 function checkEffects(job, outage) {
   /** @type {Map<string, unknown>} */
   const results = new Map();
@@ -169,8 +207,9 @@ function checkEffects(job, outage) {
 }
 
 /**
- * untilAllHaveEnded waits for the children, too. One that goes on can still fail because of the outage.
- * @param {Thread} thread @param {string} prefix
+ * Waits for the children, too. One that goes on can still fail because of the outage.
+ * @param {Thread} thread
+ * @param {string} prefix
  */
 function untilAllHaveEnded(thread, prefix) {
   return until("the end of all runs", async () => {
@@ -179,7 +218,11 @@ function untilAllHaveEnded(thread, prefix) {
   });
 }
 
-/** @param {Stage} stage @param {number} seed @param {Host} language */
+/**
+ * @param {Stage} stage
+ * @param {number} seed
+ * @param {Host} language
+ */
 export const playOutage = (stage, seed, language) =>
   play(stage, async (thread) => {
     const office = new Office(thread, language);

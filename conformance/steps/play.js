@@ -12,23 +12,29 @@ import { stepsOf } from "./program.js";
  * @import { Assignment, Fate, Job, Processes, Service } from "./processes.js"
  * @import { Program } from "./program.js"
  * @typedef {{ urls: string[], processes: Processes }} Stage
- * @typedef {{ onBusy?: string, startAt?: number, timeoutMs?: number, takeoverMs?: number, limit?: { key: string, max: number } }} Queueing
+ * @typedef {{ onBusy?: string, startAt?: number, timeoutMs?: number, takeoverMs?: number, limit?: { key: string, max:
+ *   number } }} Queueing
  * @typedef {{ epoch: number, begin?: string, step?: string, cancelled?: string, [member: string]: unknown }} StepRecord
  */
 
-/** If a host misses a cancel, it learns of it when it renews its lease. If the lease has expired, the cluster ends the run without it. */
+/**
+ * If a host misses a cancel, it learns of it when it renews its lease. If the lease has expired, the cluster ends the
+ * run without it.
+ */
 export const shortLeaseMs = 8000;
 
 /**
- * The suite sends many thousands of requests, and `fetch` needs several times as long for each. The agent closes an idle
- * connection before the node does, because a request could cross that close.
+ * The suite sends many thousands of requests, and `fetch` needs several times as long for each. The agent closes an
+ * idle connection before the node does, because a request could cross that close.
  */
 const agent = new Agent({ keepAlive: true, timeout: 10_000 });
 
 /**
- * answerTo sends a request again if the node closes the connection without an answer. It closes a new connection after 5 s
+ * Sends a request again if the node closes the connection without an answer. It closes a new connection after 5 s
  * without a request, and a busy test process can need longer to write one.
- * @param {string} url @param {import("node:http").RequestOptions} options @param {string | undefined} body
+ * @param {string} url
+ * @param {import("node:http").RequestOptions} options
+ * @param {string | undefined} body
  * @returns {Promise<any>}
  */
 async function answerTo(url, options, body) {
@@ -41,22 +47,32 @@ async function answerTo(url, options, body) {
   }
 }
 
-/** problemOf returns why the cluster refuses a request. @param {Promise<unknown>} request @returns {Promise<any>} */
+/**
+ * Returns why the cluster refuses a request.
+ * @param {Promise<unknown>} request
+ * @returns {Promise<any>}
+ */
 export const problemOf = (request) =>
   request.then(
     () => assert.fail("the request was accepted"),
     (error) => error.problem ?? Promise.reject(error),
   );
 
-/** @param {string} runId @param {string} name */
+/**
+ * @param {string} runId
+ * @param {string} name
+ */
 export const keyOf = (runId, name) => createHash("sha256").update(`${runId}\0${name}`).digest("hex").slice(0, 32);
 
-/** localNameOf returns the name of a step's records inside its scope, without the number. @param {import("./program.js").Step} step */
+/**
+ * Returns the name of a step's records inside its scope, without the number.
+ * @param {import("./program.js").Step} step
+ */
 export const localNameOf = ({ op, name }) =>
   `${op === "tool" ? "tool:" : ""}${name.replace(/[%/#]/g, encodeURIComponent)}#`;
 
 /**
- * play calls a test with a new thread. If the test fails, its error tells what each host has done.
+ * Calls a test with a new thread. If the test fails, its error tells what each host has done.
  * @param {Stage} stage
  * @param {(thread: Thread) => Promise<void>} test
  */
@@ -90,18 +106,31 @@ const storyOf = ({ process, messages }) =>
     .join("; ")}`;
 
 export class Thread {
-  /** The jobs of the runs that agents create. @type {Job[]} */
+  /**
+   * The jobs of the runs that agents create.
+   * @type {Job[]}
+   */
   children = [];
-  /** The jobs whose processes must be killed. @type {Job[]} */
+  /**
+   * The jobs whose processes must be killed.
+   * @type {Job[]}
+   */
   mortal = [];
   /** @type {Map<string, number>} */
   #calls = new Map();
   /** @type {(error: Error) => void} */
   #crashed = () => {};
-  /** It rejects if the process of one of the jobs ends by itself. @type {Promise<never>} */
+  /**
+   * It rejects if the process of one of the jobs ends by itself.
+   * @type {Promise<never>}
+   */
   crash = new Promise((_, reject) => (this.#crashed = reject));
 
-  /** @param {Stage} stage @param {string} [id] @param {Run[]} [runs] gets the runs that the test creates */
+  /**
+   * @param {Stage} stage
+   * @param {string} [id]
+   * @param {Run[]} [runs] gets the runs that the test creates
+   */
   constructor(stage, id = randomUUID(), runs = []) {
     this.id = id;
     this.runs = runs;
@@ -109,13 +138,21 @@ export class Thread {
     this.crash.catch(() => {});
   }
 
-  /** nextWord returns the result of a step's function. It is different in each call: "pay 1", "pay 2". @param {string} label */
+  /**
+   * Returns the result of a step's function. It is different in each call: "pay 1", "pay 2".
+   * @param {string} label
+   */
   nextWord = (label) => {
     this.#calls.set(label, (this.#calls.get(label) ?? 0) + 1);
     return `${label} ${this.#calls.get(label)}`;
   };
 
-  /** assign gives a job to a host. @param {Host} host @param {Fate} fate @param {Assignment | { serve: Service }} assignment */
+  /**
+   * Gives a job to a host.
+   * @param {Host} host
+   * @param {Fate} fate
+   * @param {Assignment | { serve: Service }} assignment
+   */
   assign(host, fate, assignment) {
     const job = this.stage.processes.assign(host, fate, assignment, this.nextWord);
     job.process.crash.catch(this.#crashed);
@@ -123,7 +160,11 @@ export class Thread {
     return job;
   }
 
-  /** ask creates a run without a host. @param {{ runId?: string, resume?: object[], parentRunId?: string, agent?: string, forwardedProps?: object, members?: object, content?: string } & Queueing} [options] */
+  /**
+   * Creates a run without a host.
+   * @param {{ runId?: string, resume?: object[], parentRunId?: string, agent?: string, forwardedProps?: object,
+   *   members?: object, content?: string } & Queueing} [options]
+   */
   async ask({
     resume,
     forwardedProps,
@@ -144,7 +185,13 @@ export class Thread {
     return run;
   }
 
-  /** @param {string} method @param {string} path @param {unknown} [body] @param {Record<string, string>} [headers] @returns {Promise<any>} */
+  /**
+   * @param {string} method
+   * @param {string} path
+   * @param {unknown} [body]
+   * @param {Record<string, string>} [headers]
+   * @returns {Promise<any>}
+   */
   async send(method, path, body, headers) {
     const answer = await answerTo(this.stage.urls[0] + path, { method, headers }, JSON.stringify(body));
     const content = await text(answer);
@@ -157,19 +204,31 @@ export class Thread {
 export class Run {
   /** @type {Job[]} */
   jobs = [];
-  /** The steps of all programs of the run, by their labels. @type {Map<string, import("./program.js").Step>} */
+  /**
+   * The steps of all programs of the run, by their labels.
+   * @type {Map<string, import("./program.js").Step>}
+   */
   steps = new Map();
-  /** Of a retry. @type {string[]} */
+  /**
+   * Of a retry.
+   * @type {string[]}
+   */
   keptFailures = [];
 
-  /** @param {Thread} thread @param {string} id */
+  /**
+   * @param {Thread} thread
+   * @param {string} id
+   */
   constructor(thread, id) {
     this.thread = thread;
     this.id = id;
     this.path = `/v1/runs/${encodeURIComponent(id)}`;
   }
 
-  /** @param {string} [below] @param {string} [query] */
+  /**
+   * @param {string} [below]
+   * @param {string} [query]
+   */
   read(below = "", query = "") {
     return this.thread.send("GET", `${this.path}${below}?consistency=linearizable${query}`);
   }
@@ -194,7 +253,7 @@ export class Run {
   }
 
   /**
-   * start gives the run to a host. Its gates are closed.
+   * Gives the run to a host. Its gates are closed.
    * @param {Host} host
    * @param {Fate} fate
    * @param {Program} program
@@ -207,7 +266,11 @@ export class Run {
     return job;
   }
 
-  /** reach waits until a host is at a gate, the log has its start records, and readers have the live text of that step. @param {Job} job @param {string} label */
+  /**
+   * Waits until a host is at a gate, the log has its start records, and readers have the live text of that step.
+   * @param {Job} job
+   * @param {string} label
+   */
   async reach(job, label) {
     await job.message("gate", label);
     await this.#untilState("the start records", async () => this.#hasBegins(job));
@@ -216,7 +279,10 @@ export class Run {
     await this.#untilEvent(`the text ${word}`, ({ type, delta }) => type === "TEXT_MESSAGE_CONTENT" && delta === word);
   }
 
-  /** hasBegins reports whether each function that a job has called has its start record. A step need not wait for that. @param {Job} job */
+  /**
+   * Reports whether each function that a job has called has its start record. A step need not wait for that.
+   * @param {Job} job
+   */
   async #hasBegins(job) {
     const called = job
       .all("began")
@@ -230,7 +296,10 @@ export class Run {
     );
   }
 
-  /** @param {string} what @param {(event: any) => boolean} is */
+  /**
+   * @param {string} what
+   * @param {(event: any) => boolean} is
+   */
   async #untilEvent(what, is, from = 0) {
     for (;;) {
       const events = await this.#eventsFrom(from, what);
@@ -239,7 +308,12 @@ export class Run {
     }
   }
 
-  /** eventsFrom waits for the next events. A parent is silent while its children work. @param {number} from @param {string} what @returns {Promise<any[]>} */
+  /**
+   * Waits for the next events. A parent is silent while its children work.
+   * @param {number} from
+   * @param {string} what
+   * @returns {Promise<any[]>}
+   */
   async #eventsFrom(from, what) {
     for (let minutes = 0; minutes < 3; minutes++) {
       const { events } = await this.thread.send("GET", `${this.path}/events?from=${from}&waitMs=60000`);
@@ -248,13 +322,19 @@ export class Run {
     assert.fail(`still waiting for ${what}`);
   }
 
-  /** kill ends a host with SIGKILL. The next host need not wait for the end of its lease. @param {Job} job */
+  /**
+   * Ends a host with SIGKILL. The next host need not wait for the end of its lease.
+   * @param {Job} job
+   */
   async kill(job, takeoverMs = 600_000) {
     await job.process.kill(job);
     await this.free(job.epoch, takeoverMs);
   }
 
-  /** free ends a lease, and stores nothing in the run. @param {number} epoch */
+  /**
+   * Ends a lease, and stores nothing in the run.
+   * @param {number} epoch
+   */
   async free(epoch, takeoverMs = 600_000) {
     await this.thread.send("DELETE", `${this.path}/lease?takeoverMs=${takeoverMs}`, undefined, {
       "Run-Epoch": String(epoch),
@@ -262,8 +342,11 @@ export class Run {
   }
 
   /**
-   * killAt lets a host work until it is at a gate, and kills it.
-   * @param {Host} host @param {Program} program @param {string} label @param {{ maxTakeovers?: number }} [options]
+   * Lets a host work until it is at a gate, and kills it.
+   * @param {Host} host
+   * @param {Program} program
+   * @param {string} label
+   * @param {{ maxTakeovers?: number }} [options]
    */
   async killAt(host, program, label, options) {
     const job = this.start(host, "dies", program, options).openAll(label);
@@ -272,7 +355,7 @@ export class Run {
     return job;
   }
 
-  /** steal takes the run from its host, which lives on, and frees it for the next one. */
+  /** Takes the run from its host, which lives on, and frees it for the next one. */
   async steal() {
     const { epoch } = await this.thread.send("POST", `${this.path}/lease`, {
       holder: "test",
@@ -282,7 +365,10 @@ export class Run {
     await this.free(epoch);
   }
 
-  /** retry returns the run that continues this one. It has no host yet. @param {{ force?: boolean, from?: string, retryKept?: boolean }} [options] */
+  /**
+   * Returns the run that continues this one. It has no host yet.
+   * @param {{ force?: boolean, from?: string, retryKept?: boolean }} [options]
+   */
   async retry(options) {
     const { runId, keptFailures } = await this.thread.send("POST", `${this.path}/retry`, options);
     const run = new Run(this.thread, runId);
@@ -295,7 +381,7 @@ export class Run {
     return this.thread.send("POST", `${this.path}/cancel`, { withinMs });
   }
 
-  /** end waits for the end of the run, and returns its state. */
+  /** Waits for the end of the run, and returns its state. */
   async end() {
     const state = await this.read();
     if (state.ended) return state;
@@ -307,7 +393,11 @@ export class Run {
     return this.read();
   }
 
-  /** ended waits for the end of the run, and checks it. @param {string} status @param {string} [code] of its error */
+  /**
+   * Waits for the end of the run, and checks it.
+   * @param {string} status
+   * @param {string} [code] of its error
+   */
   async ended(status, code) {
     const state = await this.end();
     assert.deepEqual(
@@ -318,12 +408,18 @@ export class Run {
     return state;
   }
 
-  /** failure returns the record of the exception that has ended the agent. @returns {Promise<any>} */
+  /**
+   * Returns the record of the exception that has ended the agent.
+   * @returns {Promise<any>}
+   */
   async failure() {
     return (await this.records()).find((record) => record.failure)?.failure;
   }
 
-  /** questions returns the statuses of the questions of the run's thread. @returns {Promise<string[]>} */
+  /**
+   * Returns the statuses of the questions of the run's thread.
+   * @returns {Promise<string[]>}
+   */
   async questions() {
     const { interrupts } = await this.thread.send(
       "GET",
@@ -332,19 +428,30 @@ export class Run {
     return interrupts.map((/** @type {any} */ { status }) => status);
   }
 
-  /** asleep waits until the run has no host, and waits for this. @param {"time" | "message" | "calls"} what */
+  /**
+   * Waits until the run has no host, and waits for this.
+   * @param {"time" | "message" | "calls"} what
+   */
   asleep(what) {
     return this.#untilState(`a wait for ${what}`, async (state) => state.wait?.for === what);
   }
 
-  /** recorded waits for a step record with this member. @param {"begin" | "step"} kind @param {string} name */
+  /**
+   * Waits for a step record with this member.
+   * @param {"begin" | "step"} kind
+   * @param {string} name
+   */
   recorded(kind, name) {
     return this.#untilState(`the record ${kind} ${name}`, async () =>
       (await this.records()).some((record) => record[kind] === name),
     );
   }
 
-  /** untilState checks a condition after each append. @param {string} what @param {(state: any) => Promise<boolean>} is */
+  /**
+   * Checks a condition after each append.
+   * @param {string} what
+   * @param {(state: any) => Promise<boolean>} is
+   */
   async #untilState(what, is) {
     for (;;) {
       const state = await this.read();
@@ -354,7 +461,10 @@ export class Run {
     }
   }
 
-  /** children returns the runs that this one has called. @returns {Promise<Run[]>} */
+  /**
+   * Returns the runs that this one has called.
+   * @returns {Promise<Run[]>}
+   */
   async children() {
     const { runs } = await this.thread.send(
       "GET",
@@ -365,12 +475,15 @@ export class Run {
     );
   }
 
-  /** child waits for the first run that this one calls. */
+  /** Waits for the first run that this one calls. */
   child() {
     return until("a child", async () => (await this.children())[0]);
   }
 
-  /** done waits for the end of a job that ends the run. @param {Job} job */
+  /**
+   * Waits for the end of a job that ends the run.
+   * @param {Job} job
+   */
   async done(job, status = "completed") {
     const told = status === "waiting" && job.process.host.endsWith("Go") ? "completed" : status;
     assert.equal((await job.message("done")).status, told);

@@ -3,9 +3,10 @@
 // The test and a process exchange lines of JSON. The test sends an Assignment with the number of its `job`,
 // `{ job, release: true }`, or `{ id, word }` as the answer to a message with an `id`. The process sends Messages.
 //
-// `{ job, serve }` makes the process serve with a new client, and `{ job, drain: { withinMs } }` drains that client. The process
-// says `draining` when no new step can start, and `done` when it serves no more. A run that it claims has its own `job` and its
-// `program` in `input.forwardedProps`. If `versions` there has the `version` of the host, the host performs that program instead.
+// `{ job, serve }` makes the process serve with a new client, and `{ job, drain: { withinMs } }` drains that client.
+// The process says `draining` when no new step can start, and `done` when it serves no more. A run that it claims has
+// its own `job` and its `program` in `input.forwardedProps`. If `versions` there has the `version` of the host, the
+// host performs that program instead.
 //
 // Starting a process costs more than a job. So jobs share processes, and one SIGKILL ends all jobs of a process.
 import { spawn } from "node:child_process";
@@ -15,8 +16,10 @@ import { kill } from "../../js/tests/stage.js";
 
 /**
  * @import { Command, Host } from "./hosts.js"
- * @typedef {{ runId: string, program: import("./program.js").Program, leaseMs: number, maxTakeovers: number }} Assignment
- * @typedef {{ agent?: string, prefix: string, concurrency: number, leaseMs: number, maxTakeovers: number, version?: string, result?: boolean, declared?: boolean,
+ * @typedef {{ runId: string, program: import("./program.js").Program, leaseMs: number, maxTakeovers: number }}
+ *   Assignment
+ * @typedef {{ agent?: string, prefix: string, concurrency: number, leaseMs: number, maxTakeovers: number, version?:
+ *   string, result?: boolean, declared?: boolean,
  *   summarize?: { aboveChars: number, keepChars?: number } }} Service
  *
  * @typedef {"pass" | "fail" | "hold"} Verdict what happens at a gate
@@ -30,7 +33,8 @@ import { kill } from "../../js/tests/stage.js";
  * @property {string} key began: the function of a step was called
  * @property {number} attempt began
  * @property {string} word began: what the test has answered
- * @property {unknown} [value] got: a step has returned. A text of more than 100,000 characters is replaced by `{ bytes }`
+ * @property {unknown} [value] got: a step has returned. A text of more than 100,000 characters is replaced by
+ *   `{ bytes }`
  * @property {string} [error] got, done
  * @property {boolean} [interrupted] got
  * @property {string} [code] got: of the error
@@ -46,13 +50,19 @@ import { kill } from "../../js/tests/stage.js";
 /** How long a test waits for the next message. */
 const patienceMs = 120_000;
 
-/** Job is what the test knows of the work of one host on one run. */
+/** What the test knows of the work of one host on one run. */
 export class Job {
   /** @type {Message[]} */
   messages = [];
-  /** The gates at which the host waits. @type {Map<string, Message>} */
+  /**
+   * The gates at which the host waits.
+   * @type {Map<string, Message>}
+   */
   held = new Map();
-  /** The process that has reached each gate. Another one can have claimed the run since then. @type {Map<string, HostProcess>} */
+  /**
+   * The process that has reached each gate. Another one can have claimed the run since then.
+   * @type {Map<string, HostProcess>}
+   */
   #askers = new Map();
   #changes = new EventEmitter().setMaxListeners(0);
   /** @type {(label: string) => Verdict} */
@@ -89,13 +99,16 @@ export class Job {
     this.#changes.emit("message");
   }
 
-  /** @param {Message["kind"]} kind @param {string} [label] */
+  /**
+   * @param {Message["kind"]} kind
+   * @param {string} [label]
+   */
   all(kind, label) {
     return this.messages.filter((message) => message.kind === kind && (label === undefined || message.label === label));
   }
 
   /**
-   * until waits for a condition. It fails if the job ends before.
+   * Waits for a condition. It fails if the job ends before.
    * @template T
    * @param {string} what
    * @param {() => T} is
@@ -114,7 +127,10 @@ export class Job {
     }
   }
 
-  /** @param {Message["kind"]} kind @param {string} [label] */
+  /**
+   * @param {Message["kind"]} kind
+   * @param {string} [label]
+   */
   message(kind, label) {
     return this.until(`${kind} ${label ?? ""}`, () => this.all(kind, label)[0]);
   }
@@ -125,25 +141,37 @@ export class Job {
     this.held.delete(label);
   }
 
-  /** pass opens one gate, and waits until the agent has the result of that step. @param {string} label */
+  /**
+   * Opens one gate, and waits until the agent has the result of that step.
+   * @param {string} label
+   */
   async pass(label) {
     await this.message("gate", label);
     this.open(label);
     if (this.all("began", label).length > 0) await this.message("got", label);
   }
 
-  /** fail makes the function of a step throw at its gate. @param {string} label */
+  /**
+   * Makes the function of a step throw at its gate.
+   * @param {string} label
+   */
   async fail(label) {
     await this.until(`gate ${label}`, () => this.held.has(label));
     this.open(label, "fail");
   }
 
-  /** openAll opens the gates from now on. @param {string[]} except */
+  /**
+   * Opens the gates from now on.
+   * @param {string[]} except
+   */
   openAll(...except) {
     return this.decide((label) => (except.includes(label) ? "hold" : "pass"));
   }
 
-  /** decide asks a function about each gate from now on. @param {(label: string) => Verdict} verdictOf */
+  /**
+   * Asks a function about each gate from now on.
+   * @param {(label: string) => Verdict} verdictOf
+   */
   decide(verdictOf) {
     this.#verdictOf = verdictOf;
     for (const label of [...this.held.keys()]) this.#judge(label);
@@ -166,16 +194,24 @@ export class Job {
   }
 }
 
-/** HostProcess is one process of a host. */
+/** One process of a host. */
 class HostProcess {
   /** @type {Map<number, Job>} */
   jobs = new Map();
-  /** The jobs that are not ready for the kill. @type {Set<Job>} */
+  /**
+   * The jobs that are not ready for the kill.
+   * @type {Set<Job>}
+   */
   living = new Set();
   /** What the process has written to its standard error. */
   log = "";
 
-  /** @param {Host} host @param {Command} command @param {string[]} urls @param {Map<number, Job>} claimable */
+  /**
+   * @param {Host} host
+   * @param {Command} command
+   * @param {string[]} urls
+   * @param {Map<number, Job>} claimable
+   */
   constructor(host, { program, args, env }, urls, claimable) {
     this.host = host;
     this.child = spawn(program, [...args, ...urls], { stdio: "pipe", env: { ...process.env, ...env } });
@@ -188,7 +224,10 @@ class HostProcess {
       (claimed ?? this.jobs.get(job))?.receive(message);
     });
     this.closed = once(this.child, "close");
-    /** It rejects if the process ends by itself. @type {Promise<never>} */
+    /**
+     * It rejects if the process ends by itself.
+     * @type {Promise<never>}
+     */
     this.crash = new Promise(
       (_, reject) =>
         void this.closed.then(([code, signal]) => {
@@ -204,7 +243,10 @@ class HostProcess {
     this.child.stdin.write(`${JSON.stringify(message)}\n`);
   }
 
-  /** kill resolves when the process is dead. That happens when all its jobs have asked for it. @param {Job} job */
+  /**
+   * Resolves when the process is dead. That happens when all its jobs have asked for it.
+   * @param {Job} job
+   */
   kill(job) {
     this.living.delete(job);
     if (this.living.size === 0) this.child.kill("SIGKILL");
@@ -213,25 +255,35 @@ class HostProcess {
 }
 
 /**
- * Fate says which process a job gets. `lives`: one that is never killed. `dies`: one that is killed soon. `alone`: its own.
- * `cut`: as `dies`, and it reaches the cluster through a Cutter.
+ * Fate says which process a job gets. `lives`: one that is never killed. `dies`: one that is killed soon. `alone`: its
+ * own. `cut`: as `dies`, and it reaches the cluster through a Cutter.
  * @typedef {"lives" | "dies" | "alone" | "cut"} Fate
  */
 
-/** Processes starts the processes of hosts when jobs need them. */
+/** Starts the processes of hosts when jobs need them. */
 export class Processes {
   #commands;
   #urls;
   #cutter;
   /** @type {HostProcess[]} */
   #all = [];
-  /** The processes that take jobs, by host and fate. @type {Map<string, HostProcess>} */
+  /**
+   * The processes that take jobs, by host and fate.
+   * @type {Map<string, HostProcess>}
+   */
   #taking = new Map();
-  /** The jobs of the runs that any process may claim. @type {Map<number, Job>} */
+  /**
+   * The jobs of the runs that any process may claim.
+   * @type {Map<number, Job>}
+   */
   #claimable = new Map();
   #jobs = 0;
 
-  /** @param {Record<string, Command>} commands @param {string[]} urls @param {string} [cutter] its address */
+  /**
+   * @param {Record<string, Command>} commands
+   * @param {string[]} urls
+   * @param {string} [cutter] its address
+   */
   constructor(commands, urls, cutter = "") {
     this.#cutter = cutter;
     this.#commands = commands;
@@ -268,7 +320,10 @@ export class Processes {
     return job;
   }
 
-  /** expect returns the job of a run that a host will claim. @param {(label: string) => string} nextWord */
+  /**
+   * Returns the job of a run that a host will claim.
+   * @param {(label: string) => string} nextWord
+   */
   expect(nextWord) {
     const job = new Job(++this.#jobs, undefined, nextWord);
     this.#claimable.set(job.number, job);

@@ -11,7 +11,7 @@ export const interruptedResult = '{"status":"interrupted","reason":"host_lost"}'
 export const cancelledResult = '{"status":"interrupted","reason":"cancelled"}';
 
 /**
- * textOf returns what a step has given to its caller, or a tool to readers, in the same form for all languages.
+ * Returns what a step has given to its caller, or a tool to readers, in the same form for all languages.
  * @param {{ value?: unknown, error?: string, interrupted?: boolean }} outcome
  */
 export function textOf({ value, error, interrupted }) {
@@ -20,12 +20,16 @@ export function textOf({ value, error, interrupted }) {
   return (error ?? (typeof value === "string" ? value : JSON.stringify(value))).replace(/^\w*Error: /, "failed: ");
 }
 
-/** @param {Run} run @param {Message["kind"]} kind @param {string} label */
+/**
+ * @param {Run} run
+ * @param {Message["kind"]} kind
+ * @param {string} label
+ */
 const told = (run, kind, label) =>
   run.jobs.flatMap((job) => job.all(kind, label).map((message) => ({ ...message, epoch: job.epoch })));
 
 /**
- * checkPromises checks a run that has ended without a failure.
+ * Checks a run that has ended without a failure.
  * @param {Run} run
  */
 export async function checkPromises(run) {
@@ -98,14 +102,20 @@ export async function checkPromises(run) {
   );
 }
 
-/** @param {any[]} events @param {(string | undefined)[]} words */
+/**
+ * @param {any[]} events
+ * @param {(string | undefined)[]} words
+ */
 function inOrderOfText(events, words) {
   const place = (/** @type {string | undefined} */ word) =>
     events.findIndex(({ type, delta }) => type === "TEXT_MESSAGE_CONTENT" && [word, `${word}.`].includes(delta));
   return words.toSorted((a, b) => place(a) - place(b));
 }
 
-/** checkAgreement checks that all hosts have got the same results, and have chosen the same branches. @param {Run} run */
+/**
+ * Checks that all hosts have got the same results, and have chosen the same branches.
+ * @param {Run} run
+ */
 export function checkAgreement(run) {
   /** @type {Map<string, unknown>} */
   const first = new Map();
@@ -122,7 +132,7 @@ export function checkAgreement(run) {
 }
 
 /**
- * checkStep compares the attempts at one step with the log. It returns how the step has ended.
+ * Compares the attempts at one step with the log. It returns how the step has ended.
  * @param {Run} run
  * @param {import("./program.js").Step} step
  * @param {StepRecord[]} records

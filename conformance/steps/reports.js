@@ -1,4 +1,5 @@
-// What a host stores beside the results of steps: the cause of a failure, progress, tokens, start records and the return value.
+// What a host stores beside the results of steps: the cause of a failure, progress, tokens, start records and the
+// return value.
 import assert from "node:assert/strict";
 import { until } from "../../js/tests/stage.js";
 import { stop } from "./office.js";
@@ -10,12 +11,18 @@ import { call, fail, quick, returns, spent, step } from "./program.js";
  * @import { Cutter } from "./waits/cutter.js"
  */
 
-/** The usage of some model calls, which have this number of input tokens together. @type {(calls: number, inputTokens: number) => object[]} */
+/**
+ * The usage of some model calls, which have this number of input tokens together.
+ * @type {(calls: number, inputTokens: number) => object[]}
+ */
 const usageOf = (calls, inputTokens) => [
   { provider: "p", model: "m", inputTokens, outputTokens: calls, cachedInputTokens: 2 * calls },
 ];
 
-/** tokensOf returns the members of a usage that the hosts report. @param {any} [holder] */
+/**
+ * Returns the members of a usage that the hosts report.
+ * @param {any} [holder]
+ */
 const tokensOf = (holder) =>
   holder?.usage?.map((/** @type {any} */ { provider, model, inputTokens, outputTokens, cachedInputTokens }) => ({
     provider,
@@ -100,8 +107,8 @@ export const reports = {
   },
 
   async "run.usage adds the children that have ended, and is stored"(office) {
-    const below = office.child([step("a", { tokens: 1000 })]),
-      child = office.child([step("a", { tokens: 100 }), call("below", below)]);
+    const below = office.child([step("a", { tokens: 1000 })]);
+    const child = office.child([step("a", { tokens: 100 }), call("below", below)]);
     const { run, job } = await office.ask([
       step("a", { tokens: 10 }),
       spent("before"),
@@ -168,7 +175,8 @@ export const reports = {
         );
         writes.push(line.writes - before);
       }
-      assert.ok(writes[0] < 2 * n && writes[1] > 2 * n, `${writes} appends`); // on a busy machine, a few steps are not quick
+      // On a busy machine, a few steps are not quick.
+      assert.ok(writes[0] < 2 * n && writes[1] > 2 * n, `${writes} appends`);
     } finally {
       await host.process.kill(host);
     }
@@ -202,8 +210,8 @@ export const reports = {
     const asking = office.child([step("ok", { asks: true, needs: "write", expects: "approval" })]);
     const { run } = await office.ask([call("child", asking)]);
     asking.job.openAll();
-    const host = office.serve(),
-      child = await run.child();
+    const host = office.serve();
+    const child = await run.child();
     assert.deepEqual((await child.ended("waiting")).outcome.interrupts[0].metadata, {
       "runlog.needs": "write",
       "runlog.expects": "approval",

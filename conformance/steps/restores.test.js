@@ -22,8 +22,10 @@ const program = [model("quote"), model("think"), model("pay")];
 const pasts = { "no host": [], "no finished step": ["quote"], "finished steps": ["quote", "think"] };
 
 /**
- * reachPayment starts a host that allows only one takeover. Hosts with different fates have different processes.
- * @param {Run} run @param {Host} host @param {import("./processes.js").Fate} fate
+ * Starts a host that allows only one takeover. Hosts with different fates have different processes.
+ * @param {Run} run
+ * @param {Host} host
+ * @param {import("./processes.js").Fate} fate
  */
 async function reachPayment(run, host, fate) {
   const job = run.start(host, fate, program, { maxTakeovers: 1 }).openAll("pay");
@@ -56,7 +58,8 @@ async function survive(t, hosts, build) {
   const cases = [];
   for (const host of hosts) {
     for (const [past, gates] of Object.entries(pasts)) {
-      if (host === "old JavaScript" && gates.length === 0) continue; // it counts the skip, and the node cannot prevent that
+      // It counts the skip, and the node cannot prevent that.
+      if (host === "old JavaScript" && gates.length === 0) continue;
       const run = await new Thread(stage).ask();
       cases.push({ name: `${host}, ${past}`, host, run, gates });
     }

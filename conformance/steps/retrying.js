@@ -182,7 +182,13 @@ export const chains = {
   },
 };
 
-/** @param {Run} run @param {Try} one @param {Program} program @param {Host} host @param {string} status */
+/**
+ * @param {Run} run
+ * @param {Try} one
+ * @param {Program} program
+ * @param {Host} host
+ * @param {string} status
+ */
 async function playTry(run, { held = [], fails = [], passes = [], lostAt, killedAt }, program, host, status) {
   if (killedAt) await run.killAt(host, program, killedAt);
   const job = run.start(host, lostAt ? "dies" : "lives", program).openAll(...held, ...fails, lostAt ?? "");
@@ -196,7 +202,12 @@ async function playTry(run, { held = [], fails = [], passes = [], lostAt, killed
   return run.ended("lost");
 }
 
-/** @param {import("./play.js").Stage} stage @param {Chain} chain @param {Host} first @param {Host} later */
+/**
+ * @param {import("./play.js").Stage} stage
+ * @param {Chain} chain
+ * @param {Host} first
+ * @param {Host} later
+ */
 export const playChain = (stage, { tries, conversation }, first, later) =>
   play(stage, async (thread) => {
     /** @type {Program} */
@@ -244,7 +255,10 @@ export const playChain = (stage, { tries, conversation }, first, later) =>
     }
   });
 
-/** Retries that a host claims. @type {import("./waits/sleeps.js").Scenarios} */
+/**
+ * Retries that a host claims.
+ * @type {import("./waits/sleeps.js").Scenarios}
+ */
 export const claimedRetries = {
   async "two retries at once make one run, and it has the first input"(office) {
     const { run, job } = await office.ask([history, step("a"), nap("nap", 1), answer, nap("rest", 1)]);

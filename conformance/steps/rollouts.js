@@ -9,7 +9,10 @@ import { changed, step } from "./program.js";
 const oldCode = [step("charge"), step("deliver")];
 const newCode = [changed("stock", [step("check")], []), ...oldCode];
 
-/** begun returns a run whose first host had the new code, and has died in the last step. @param {Office} office */
+/**
+ * Returns a run whose first host had the new code, and has died in the last step.
+ * @param {Office} office
+ */
 async function begun(office) {
   const { run, job } = await office.ask(newCode, { versions: { old: oldCode } });
   await run.killAt(office.host, newCode, "deliver");
@@ -21,7 +24,8 @@ export const rollouts = {
   async "the run waits for a host with the new code, also if that host is full"(office) {
     const { run, job } = await begun(office);
     const busy = await office.ask([step("work")]);
-    const { epoch } = await run.thread.send("POST", `${run.path}/lease`, { holder: "test", leaseMs: 600_000 }); // until the new host is full
+    // Until the new host is full.
+    const { epoch } = await run.thread.send("POST", `${run.path}/lease`, { holder: "test", leaseMs: 600_000 });
     const newHost = office.serve({ concurrency: 1 });
     await busy.job.message("gate");
     await run.free(epoch);

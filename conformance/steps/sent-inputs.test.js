@@ -1,5 +1,5 @@
-// Hosts of this version and of the last release get the input of a run as it was sent. They often read it from RUN_STARTED,
-// so the node must add nothing there: see docs/adr/0008-json-bytes.md.
+// Hosts of this version and of the last release get the input of a run as it was sent. They often read it from
+// RUN_STARTED, so the node must add nothing there: see docs/adr/0008-json-bytes.md.
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { mkdirSync } from "node:fs";
@@ -29,7 +29,10 @@ after(() => stage.processes.stop().then(cluster.stop));
 
 const messages = [{ id: "u", role: "user", content: "Hello" }];
 
-/** fieldsSeen returns the names in each input and first input that the hosts of a job have got. @param {Job} job */
+/**
+ * Returns the names in each input and first input that the hosts of a job have got.
+ * @param {Job} job
+ */
 const fieldsSeen = (job) =>
   job
     .all("got", "inputs")
@@ -39,8 +42,8 @@ const sent = "forwardedProps,messages";
 /** @type {Record<string, (office: Office) => Promise<void>>} */
 const scenarios = {
   async "a claim and a takeover"(office) {
-    const first = office.serve(),
-      { run, job } = await office.ask([inputs, step("work")]);
+    const first = office.serve();
+    const { run, job } = await office.ask([inputs, step("work")]);
     await job.message("gate", "work");
     await cutOff(first);
     await run.free((await run.read()).epoch);
@@ -53,16 +56,16 @@ const scenarios = {
   },
 
   async "an input that is too large for a claim"(office) {
-    const host = office.serve(),
-      { run, job } = await office.ask([inputs], { content: "word ".repeat(1 << 20) });
+    const host = office.serve();
+    const { run, job } = await office.ask([inputs], { content: "word ".repeat(1 << 20) });
     await run.ended("completed");
     await stop(host);
     assert.deepEqual(fieldsSeen(job), [sent, sent]);
   },
 
   async "a retry, and its copy of a deferred child"(office) {
-    const host = office.serve(),
-      child = office.child([inputs]);
+    const host = office.serve();
+    const child = office.child([inputs]);
     const { run, job } = await office.ask([
       inputs,
       defer("later", { input: { ...child.input, messages } }, { on: ["completed"] }),
@@ -78,8 +81,8 @@ const scenarios = {
   },
 
   async "a child"(office) {
-    const host = office.serve(),
-      { job, input } = office.child([inputs]);
+    const host = office.serve();
+    const { job, input } = office.child([inputs]);
     const { run } = await office.ask([call("child", { input: { ...input, messages } })]);
     await run.ended("completed");
     await stop(host);
@@ -87,8 +90,8 @@ const scenarios = {
   },
 
   async "a resume"(office) {
-    const host = office.serve(),
-      { run, job } = await office.ask([step("ok", { asks: true })]);
+    const host = office.serve();
+    const { run, job } = await office.ask([step("ok", { asks: true })]);
     job.openAll();
     await run.ended("waiting");
     const resumed = await office.askIn(run.thread, [inputs], approval("ok"));
@@ -111,10 +114,10 @@ const scenarios = {
   },
 
   async "a schedule"(office) {
-    const host = office.serve(),
-      { job, input } = office.child([inputs]);
-    const operator = new Thread(stage),
-      path = `/v1/schedules/${office.prefix}often`;
+    const host = office.serve();
+    const { job, input } = office.child([inputs]);
+    const operator = new Thread(stage);
+    const path = `/v1/schedules/${office.prefix}often`;
     await operator.send("PUT", path, { cron: "@every 1s", input: { ...input, messages } });
     await job.message("got", "inputs");
     await operator.send("DELETE", path);
@@ -165,7 +168,10 @@ describe("the input as it was sent", { concurrency: true }, () => {
     /** @type {Map<string, string>} */
     const runs = new Map();
 
-    /** askEverywhere sends new keys first to each node with each package, and repeats all keys so far. @param {string} phase */
+    /**
+     * Sends new keys first to each node with each package, and repeats all keys so far.
+     * @param {string} phase
+     */
     async function askEverywhere(phase) {
       const logs = mixed.urls.flatMap((url) => packages.map((open) => open(url)));
       const ask = async (/** @type {typeof logs[0]} */ log, /** @type {string} */ key) =>

@@ -22,8 +22,8 @@ export const servings = {
   },
 
   async "tenants take turns, so the only job of one does not wait behind the backlogs of others"(office) {
-    const agent = `${office.prefix}agent`,
-      asked = [await office.ask([step("work")], { agent })];
+    const agent = `${office.prefix}agent`;
+    const asked = [await office.ask([step("work")], { agent })];
     for (const id of ["a:1", "a:2", "a:3", "b:1", "b:2", "small:1"])
       asked.push(
         await office.askIn(new Thread(asked[0].run.thread.stage, office.prefix + id), [step("work")], { agent }),

@@ -58,7 +58,10 @@ const old = (language) => `old ${language}`;
 /** @type {(language: Language) => Host} */
 const later = STEPS_LATER === "old" ? old : (language) => language;
 
-/** The first and the later host of a run. @type {[Host, Host][]} */
+/**
+ * The first and the later host of a run.
+ * @type {[Host, Host][]}
+ */
 const pairs = languages.flatMap((first, n) => {
   const all = STEPS_PAIRS === "all";
   const next = all ? languages : [...new Set([first, languages[(n + 1) % languages.length]])];
@@ -95,9 +98,11 @@ after(async () => {
 });
 
 /**
- * group runs cases with processes of their own. A kill waits until all jobs of its process are ready for it. So more cases
+ * Runs cases with processes of their own. A kill waits until all jobs of its process are ready for it. So more cases
  * at once need fewer starts, and cases that wait long before a kill must not share a group with quick ones.
- * @param {string} title @param {number} concurrency @param {Iterable<Case>} cases
+ * @param {string} title
+ * @param {number} concurrency
+ * @param {Iterable<Case>} cases
  */
 function group(title, concurrency, cases) {
   const chosen = [...cases].filter(([name]) => new RegExp(STEPS_ONLY).test(`${title}: ${name}`));
@@ -113,7 +118,11 @@ function group(title, concurrency, cases) {
   });
 }
 
-/** inEachLanguage returns the cases of tables whose hosts claim their runs. @param {Record<string, typeof reports>} tables @returns {Generator<Case>} */
+/**
+ * Returns the cases of tables whose hosts claim their runs.
+ * @param {Record<string, typeof reports>} tables
+ * @returns {Generator<Case>}
+ */
 function* inEachLanguage(tables) {
   for (const [subject, table] of Object.entries(tables)) {
     for (const [name, test] of Object.entries(table)) {
@@ -126,7 +135,11 @@ function* inEachLanguage(tables) {
   }
 }
 
-/** @param {(first: Host, next: Host) => Iterable<Case>} casesOf @param {[Host, Host][]} chosen @returns {Generator<Case>} */
+/**
+ * @param {(first: Host, next: Host) => Iterable<Case>} casesOf
+ * @param {[Host, Host][]} chosen
+ * @returns {Generator<Case>}
+ */
 function* inPairs(casesOf, chosen = pairs) {
   for (const [first, next] of chosen)
     for (const [name, test] of casesOf(first, next)) yield [`${first}, then ${next}: ${name}`, test];
@@ -135,10 +148,18 @@ function* inPairs(casesOf, chosen = pairs) {
 /** @param {import("./deploys.js").Deploy} scenario */
 const waits = ({ missing, slow }) => missing !== undefined || slow;
 
-/** Whether a pair also gets the scenarios in which the first language hardly matters. @param {Host} first @param {Host} next */
+/**
+ * Whether a pair also gets the scenarios in which the first language hardly matters.
+ * @param {Host} first
+ * @param {Host} next
+ */
 const inFull = (first, next) => first === next.replace("old ", "") || STEPS_PAIRS === "all";
 
-/** @param {Host} first @param {Host} next @returns {Generator<Case>} */
+/**
+ * @param {Host} first
+ * @param {Host} next
+ * @returns {Generator<Case>}
+ */
 function* slowDeploys(first, next) {
   for (const [name, scenario] of Object.entries(deploys)) {
     if (waits(scenario) && (inFull(first, next) || name === "a step is renamed"))
@@ -146,7 +167,11 @@ function* slowDeploys(first, next) {
   }
 }
 
-/** @param {Host} first @param {Host} next @returns {Generator<Case>} */
+/**
+ * @param {Host} first
+ * @param {Host} next
+ * @returns {Generator<Case>}
+ */
 function* kills(first, next) {
   const isOld = first.startsWith("old");
   for (const [name, test] of Object.entries(stops)) {
@@ -165,13 +190,22 @@ function* kills(first, next) {
     yield [`the retry of a run: ${name}`, (stage) => playChain(stage, chain, first, next)];
 }
 
-/** @param {Host} first @param {Host} next @returns {Generator<Case>} */
+/**
+ * @param {Host} first
+ * @param {Host} next
+ * @returns {Generator<Case>}
+ */
 function* forEveryPair(first, next) {
   yield* takeoversOf(first, next, true);
   yield ["errors have the same cause", (stage) => playCauses(stage, first, next)];
 }
 
-/** @param {Host} first @param {Host} next @param {boolean} everyPair @returns {Generator<Case>} */
+/**
+ * @param {Host} first
+ * @param {Host} next
+ * @param {boolean} everyPair
+ * @returns {Generator<Case>}
+ */
 function* takeoversOf(first, next, everyPair) {
   for (const [name, scenario] of Object.entries(takeovers)) {
     if (
@@ -201,7 +235,10 @@ function* orders() {
   }
 }
 
-/** The oldest Python has no TaskGroup. @returns {Generator<Case>} */
+/**
+ * The oldest Python has no TaskGroup.
+ * @returns {Generator<Case>}
+ */
 function* outages() {
   for (let seed = 0; seed < Number(STEPS_SEEDS); seed++) {
     for (const language of languages) {
@@ -213,7 +250,11 @@ function* outages() {
   }
 }
 
-/** @param {Host} first @param {Host} next @returns {Case[]} */
+/**
+ * @param {Host} first
+ * @param {Host} next
+ * @returns {Case[]}
+ */
 function cutsOf(first, next) {
   const seed = STEPS_WAITS === "all" ? undefined : cutPairs.findIndex((pair) => pair[0] === first && pair[1] === next);
   return Object.entries(cuts).map(([name, scenario]) => [
@@ -222,7 +263,11 @@ function cutsOf(first, next) {
   ]);
 }
 
-/** @param {Host} first @param {Host} next @returns {Case[]} */
+/**
+ * @param {Host} first
+ * @param {Host} next
+ * @returns {Case[]}
+ */
 function summariesOf(first, next) {
   return Object.entries(summaries).map(([name, test]) => [
     name,

@@ -24,7 +24,10 @@ const shop = [
 const linesOf = (messages) => messages.map(({ role, content }) => `${role}: ${textOf({ value: content })}`);
 const beforeCharge = ["user: Hello", "assistant: plan 1.", "tool: email 1"];
 
-/** @param {string} gate @returns {Stop} */
+/**
+ * @param {string} gate
+ * @returns {Stop}
+ */
 const pausedAt = (gate) => async (thread, first, later) => {
   const run = await thread.ask();
   const paused = run
@@ -32,7 +35,8 @@ const pausedAt = (gate) => async (thread, first, later) => {
     .openAll(gate, "watch");
   await run.reach(paused, gate);
   paused.process.child.kill("SIGSTOP");
-  await sleep(shortLeaseMs / 3 + 50); // until then, the host may rely on its lease and begin a step that can be repeated
+  // Until then, the host may rely on its lease and begin a step that can be repeated.
+  await sleep(shortLeaseMs / 3 + 50);
   await run.free(paused.epoch);
   const next = run.start(later, "lives", shop).openAll("last");
   await run.reach(next, "last");
@@ -48,7 +52,11 @@ const pausedAt = (gate) => async (thread, first, later) => {
   await checkPromises(run);
 };
 
-/** @param {string} gate @param {string[]} lines @returns {Stop} */
+/**
+ * @param {string} gate
+ * @param {string[]} lines
+ * @returns {Stop}
+ */
 const cancelledAt = (gate, lines) => async (thread, host) => {
   const run = await thread.ask();
   const job = run.start(host, "lives", shop, { leaseMs: shortLeaseMs }).openAll(gate);
@@ -59,7 +67,11 @@ const cancelledAt = (gate, lines) => async (thread, host) => {
   assert.deepEqual(linesOf(await run.messages()), lines);
 };
 
-/** @param {string} gate @param {string[]} lines @returns {Stop} */
+/**
+ * @param {string} gate
+ * @param {string[]} lines
+ * @returns {Stop}
+ */
 const lostAt = (gate, lines) => async (thread, first, later) => {
   const run = await thread.ask();
   const job = run.start(first, "dies", shop).openAll(gate);
@@ -72,7 +84,11 @@ const lostAt = (gate, lines) => async (thread, first, later) => {
   assert.deepEqual(linesOf(reader.all("history")[0].messages), [...lines, "user: Hello"]);
 };
 
-/** @param {Run} run @param {Host} host @param {string[]} lines */
+/**
+ * @param {Run} run
+ * @param {Host} host
+ * @param {string[]} lines
+ */
 async function checkTooManyTakeovers(run, host, lines) {
   const last = run.start(host, "lives", shop, { maxTakeovers: 1 }).openAll();
   const { error } = await run.done(last, "failed");

@@ -1,4 +1,5 @@
-// Hosts with the option `summarize`. The function `write` reports its messages to the job of its host, and is the step "summary".
+// Hosts with the option `summarize`. The function `write` reports its messages to the job of its host, and is the step
+// "summary".
 import assert from "node:assert/strict";
 import { until } from "../../js/tests/stage.js";
 import { approval, cutOff, stop } from "./office.js";
@@ -13,11 +14,15 @@ import { history, model, prompt, step } from "./program.js";
 
 /** Two of the turns below fit, and one stays after a summary. */
 const summarize = { aboveChars: 3000, keepChars: 1500 };
-const roomy = { aboveChars: 100_000 },
-  tight = { aboveChars: 1 };
+const roomy = { aboveChars: 100_000 };
+const tight = { aboveChars: 1 };
 const answer = [history, prompt, model("answer")];
 
-/** chat creates a run whose input has so many earlier turns. @param {Office} office @param {number} turns */
+/**
+ * Creates a run whose input has so many earlier turns.
+ * @param {Office} office
+ * @param {number} turns
+ */
 function chat(office, turns, program = answer) {
   const messages = Array.from({ length: turns + 1 }, (_, n) => [
     { id: `q${n}`, role: "user", content: `Q${n}` },
@@ -26,7 +31,10 @@ function chat(office, turns, program = answer) {
   return office.ask(program, { members: { messages: messages.flat().slice(0, -1) } });
 }
 
-/** seenBy returns the user's messages in each conversation that a job has reported. A summary is "S". @param {Job} job */
+/**
+ * Returns the user's messages in each conversation that a job has reported. A summary is "S".
+ * @param {Job} job
+ */
 const seenBy = (job) =>
   job.all("history").map(({ messages }) =>
     messages
@@ -35,15 +43,22 @@ const seenBy = (job) =>
       .join(" "),
   );
 
-/** begun waits until the log has the start of a step. @param {Run} run @param {string} name */
+/**
+ * Waits until the log has the start of a step.
+ * @param {Run} run
+ * @param {string} name
+ */
 const begun = (run, name) =>
   until(`${name} has begun`, async () => JSON.stringify(await run.records()).includes(`"${name}"`));
 
-/** `next` is the language of a later host. @type {Record<string, (office: Office, next: Host) => Promise<void>>} */
+/**
+ * `next` is the language of a later host.
+ * @type {Record<string, (office: Office, next: Host) => Promise<void>>}
+ */
 export const summaries = {
   async "a long thread catches up, and only hosts with the option see that"(office, next) {
-    const { run, job } = await chat(office, 5),
-      host = office.serve({ summarize }).openAll();
+    const { run, job } = await chat(office, 5);
+    const host = office.serve({ summarize }).openAll();
     job.openAll();
     const { usage } = await run.ended("completed");
     assert.deepEqual(
@@ -66,8 +81,8 @@ export const summaries = {
     assert.doesNotMatch(JSON.stringify(await ordinary.run.records()), /%summary/);
     await stop(host);
 
-    const plain = office.serve({}, "lives", next),
-      last = await office.say(run, "Q7", {}, [history]);
+    const plain = office.serve({}, "lives", next);
+    const last = await office.say(run, "Q7", {}, [history]);
     await last.run.ended("completed");
     await last.job.message("history"); // the program has no gate, so its report can come after the run's end
     assert.deepEqual(seenBy(last.job), ["Q0 Q1 Q2 Q3 Q4 Q5 Q6 Q7"]);
@@ -81,8 +96,8 @@ export const summaries = {
       { id: "a0", role: "assistant", content: "a".repeat(50_000) },
       { id: "q1", role: "user", content: "Q1" },
     ];
-    const { run, job } = await office.ask(answer, { members: { messages } }),
-      host = office.serve({ summarize }).openAll();
+    const { run, job } = await office.ask(answer, { members: { messages } });
+    const host = office.serve({ summarize }).openAll();
     job.openAll();
     await run.ended("completed");
     assert.deepEqual([seenBy(host), seenBy(job)], [[`[left out: document ${bill.source.value}]`], ["S Q1", "S Q1"]]);
@@ -102,8 +117,8 @@ export const summaries = {
       await cutOff(host);
       assert.deepEqual([job.all("history")[n + 1].messages, seenBy(host)], [job.all("history")[0].messages, []]);
     }
-    const { epoch } = await run.read(),
-      plain = office.serve({}, "lives", next);
+    const { epoch } = await run.read();
+    const plain = office.serve({}, "lives", next);
     await until("a host without the option has given the run back", async () => {
       const state = await run.read();
       return state.epoch > epoch && state.lease?.state !== "held";
@@ -119,8 +134,8 @@ export const summaries = {
       [summarize, "S Q2 Q3"],
       [roomy, "Q0 Q1 Q2 Q3"],
     ])) {
-      const { run, job } = await chat(office, 3),
-        first = office.serve({ summarize });
+      const { run, job } = await chat(office, 3);
+      const first = office.serve({ summarize });
       await begun(run, "%summary#1");
       await cutOff(first);
       job.openAll();
@@ -151,8 +166,8 @@ export const summaries = {
   },
 
   async "no summary in a run that has begun, or that answers a question"(office, next) {
-    const { run, job } = await chat(office, 3, [history, step("ask", { asks: true })]),
-      plain = office.serve();
+    const { run, job } = await chat(office, 3, [history, step("ask", { asks: true })]);
+    const plain = office.serve();
     await begun(run, "ask#1");
     await cutOff(plain);
     job.openAll();

@@ -167,7 +167,7 @@ export const takeovers = {
 export const orderOf = ({ program, order }) => order ?? gatesOf(program);
 
 /**
- * playTakeover kills the first host at a gate. If the language stays the same, one more host is killed after the program.
+ * Kills the first host at a gate. If the language stays the same, one more host is killed after the program.
  * @param {import("./play.js").Stage} stage
  * @param {Takeover} scenario
  * @param {string} gate

@@ -18,22 +18,29 @@ const release = lastRelease();
 const languages = allLanguages.filter((language) => process.env.STEPS_LANGUAGES?.includes(language) ?? true);
 const chatsOfAHost = Number(process.env.STEPS_CHATS ?? 2);
 
-/** Chat is a user who asks one agent, and reads each answer live. */
+/** A user who asks one agent, and reads each answer live. */
 class Chat {
   turns = 0;
 
-  /** @param {Log} log @param {Thread} thread @param {string} agent */
+  /**
+   * @param {Log} log
+   * @param {Thread} thread
+   * @param {string} agent
+   */
   constructor(log, thread, agent) {
     this.log = log;
     this.thread = thread;
     this.agent = agent;
   }
 
-  /** turn checks one answer. @param {Promise<unknown>} [paid] the payment takes until then */
+  /**
+   * Checks one answer.
+   * @param {Promise<unknown>} [paid] the payment takes until then
+   */
   async turn(paid) {
     const { log, thread, agent } = this;
-    const n = this.turns + 1,
-      pay = `pay-${n}`;
+    const n = this.turns + 1;
+    const pay = `pay-${n}`;
     const program = [history, model("plan", pay), tool(pay, { once: true }), nap("rest", 10), model("answer")];
     const job = thread.stage.processes.expect(thread.nextWord).openAll(pay);
     void Promise.resolve(paid).then(() => job.openAll());
@@ -54,7 +61,10 @@ class Chat {
   }
 }
 
-/** @param {import("node:test").TestContext} t @param {boolean} holdLevel */
+/**
+ * @param {import("node:test").TestContext} t
+ * @param {boolean} holdLevel
+ */
 async function upgrade(t, holdLevel) {
   const present = provideBinary();
   const old = releasedBinary(release);
@@ -87,7 +97,10 @@ async function upgrade(t, holdLevel) {
     await until("a whole turn of each chat", () => chats.every(({ turns }, i) => turns > before[i] + 1));
   }
 
-  /** @param {string} binary @param {string[]} flags */
+  /**
+   * @param {string} binary
+   * @param {string[]} flags
+   */
   async function roll(binary, ...flags) {
     for (const node of [1, 2, 3]) {
       await nextTurns();

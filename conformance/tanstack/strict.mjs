@@ -8,7 +8,8 @@ async function* frames(body) {
   for await (const piece of body.pipeThrough(new TextDecoderStream())) {
     text += piece;
     for (let end; (end = text.indexOf("\n\n")) >= 0; text = text.slice(end + 2)) {
-      let name, data;
+      let name;
+      let data;
       for (const line of text.slice(0, end).split("\n")) {
         if (line.startsWith(":")) continue;
         if (line.startsWith("event:")) name = line.slice(6).trim();
@@ -26,15 +27,15 @@ async function* frames(body) {
 // readRecords returns the chunks of a stream from its start until it is closed. It reconnects after each
 // window.
 export async function* readRecords(url) {
-  let offset = "-1",
-    cursor,
-    last = 0;
+  let offset = "-1";
+  let cursor;
+  let last = 0;
   for (;;) {
     const query = new URLSearchParams({ offset, live: "sse", ...(cursor && { cursor }) });
     const r = await fetch(`${url}?${query}`);
     if (r.status !== 200) throw new Error(`${r.status} ${await r.text()}`);
-    let controls = 0,
-      open = false; // true after a data event until its control event
+    let controls = 0;
+    let open = false; // true after a data event until its control event
     for await (const { name, data } of frames(r.body)) {
       if (name === "data") {
         if (open) throw new Error("two data events and no control between");

@@ -8,7 +8,10 @@ trace.setGlobalTracerProvider(new BasicTracerProvider());
 
 export const tracer = trace.getTracer("test");
 
-/** report makes a span of the program, and prints where it belongs. @param {string} name */
+/**
+ * Makes a span of the program, and prints where it belongs.
+ * @param {string} name
+ */
 export function report(name) {
   const span = tracer.startSpan(name);
   span.end();

@@ -6,7 +6,7 @@ import { runlog } from "../../js/index.js";
 import { freePorts, kill, startCluster, until } from "../../js/tests/stage.js";
 import { tracer } from "./sdk.js";
 
-/** start runs a program until the end of the test, and adds the JSON of its lines to a list. */
+/** Runs a program until the end of the test, and adds the JSON of its lines to a list. */
 function start(t, lines, program, ...args) {
   const child = spawn(program, args, {
     stdio: ["pipe", "pipe", "inherit"],
@@ -20,14 +20,14 @@ function start(t, lines, program, ...args) {
 const valueOf = (span, key) => Object.values(span.attributes.find((one) => one.key === key)?.value ?? {})[0];
 
 it("a request with a takeover, a sleep and a child in Python is one trace", async (t) => {
-  const address = `127.0.0.1:${await freePorts()}`,
-    received = [],
-    own = [];
+  const address = `127.0.0.1:${await freePorts()}`;
+  const received = [];
+  const own = [];
   start(t, received, process.env.COLLECTOR, address);
   const cluster = await startCluster({ flags: ["--traces", `http://${address}`, "--trace-runs"] });
   t.after(() => cluster.stop());
-  const [url] = cluster.urls,
-    log = runlog(url);
+  const [url] = cluster.urls;
+  const log = runlog(url);
   const { runId, request } = await tracer.startActiveSpan("request", async (span) => ({
     ...(await log.ask({ messages: [{ id: "q", role: "user", content: "Tell a secret" }] }, { agent: "planner" })),
     request: span.spanContext(),

@@ -16,7 +16,7 @@ const newId = () => crypto.getRandomValues(new Uint32Array(4)).join("-"); // ran
 
 let ticket; // the server gives the page access to this conversation
 
-/** ask sends a request with the ticket, and gets a new ticket if the old one has expired. It shows why a request fails. */
+/** Sends a request with the ticket, and gets a new ticket if the old one has expired. It shows why a request fails. */
 async function ask(path, init) {
   let answer;
   for (let tickets = 0; ; tickets++) {
@@ -33,7 +33,7 @@ async function ask(path, init) {
   return answer;
 }
 
-/** reasonOf reads the text of an error, or of a problem of a node. */
+/** Reads the text of an error, or of a problem of a node. */
 async function reasonOf(answer) {
   const reason = await answer.text();
   return answer.headers.get("Content-Type")?.includes("json") ? JSON.parse(reason).detail : reason;
@@ -43,7 +43,7 @@ const post = (path, body, headers) => ask(path, { method: "POST", body: JSON.str
 
 let running; // the id of the run that answers
 
-/** show returns the element of a message, and makes it if it is new. */
+/** Returns the element of a message, and makes it if it is new. */
 function show({ id, role = "assistant", content = "" }) {
   const known = document.getElementById("m-" + id);
   if (known) return known;
@@ -51,7 +51,7 @@ function show({ id, role = "assistant", content = "" }) {
   return log.appendChild(item);
 }
 
-/** question returns the element of a question of the agent. The answer is the input of the next run. */
+/** Returns the element of a question of the agent. The answer is the input of the next run. */
 function question({ id, message }) {
   const box = Object.assign(document.createElement("p"), { id: "q-" + id, textContent: message + " " });
   for (const [label, approved] of [
@@ -71,7 +71,7 @@ const outbox = JSON.parse(sessionStorage.getItem(key) ?? "[]");
 const save = () => sessionStorage.setItem(key, JSON.stringify(outbox));
 let queued = []; // the messages that wait in the cluster, from all tabs
 
-/** showQueue shows the messages that have not had their turn. */
+/** Shows the messages that have not had their turn. */
 function showQueue() {
   const waiting = new Map(
     [...queued, ...outbox]
@@ -85,7 +85,7 @@ function showQueue() {
   );
 }
 
-/** showWaiting shows what waits in a thread: messages for the agent, and questions for the user. */
+/** Shows what waits in a thread: messages for the agent, and questions for the user. */
 function showWaiting(state) {
   queued = state.queued.flatMap(({ messages }) => messages);
   showQueue();
@@ -95,7 +95,7 @@ function showWaiting(state) {
   );
 }
 
-/** read returns the state of the thread. It tries until it succeeds. */
+/** Returns the state of the thread. It tries until it succeeds. */
 async function read(query) {
   for (; ; await pause(1000)) {
     const state = await ask(`${thread}?consistency=linearizable&${query}`)
@@ -106,7 +106,7 @@ async function read(query) {
 }
 
 let refreshed = Promise.resolve();
-/** refresh reads one state after the other, so that an old one never replaces a new one. */
+/** Reads one state after the other, so that an old one never replaces a new one. */
 const refresh = () => (refreshed = refreshed.then(() => read("messages=false&limit=1")).then(showWaiting));
 
 const events = {
@@ -136,7 +136,7 @@ function ended() {
 }
 
 /**
- * follow shows the events after a cursor. The browser reconnects by itself, until the ticket has expired. A hidden tab has no
+ * Shows the events after a cursor. The browser reconnects by itself, until the ticket has expired. A hidden tab has no
  * stream, because all tabs share six connections with HTTP/1.1.
  */
 function follow(cursor) {
@@ -162,13 +162,13 @@ function follow(cursor) {
   };
 }
 
-/** start creates a run. The same key never makes two runs, so the request can be repeated. */
+/** Creates a run. The same key never makes two runs, so the request can be repeated. */
 const start = (key, onBusy, input) =>
   post("/v1/runs", { threadId, input, onBusy, takeoverMs: 60_000 }, { "Idempotency-Key": key });
 
 let sending = false;
 
-/** send gives the messages of the outbox to the cluster, in their order. During an answer, they join the queue. */
+/** Gives the messages of the outbox to the cluster, in their order. During an answer, they join the queue. */
 async function send() {
   if (sending) return;
   sending = true;
@@ -202,5 +202,6 @@ say.onsubmit = (event) => {
   say.reset();
   send();
 };
-say.querySelector("button").disabled = false; // before this, the browser would send the form itself and leave the conversation
+// Before this, the browser would send the form itself and leave the conversation.
+say.querySelector("button").disabled = false;
 halt.onclick = () => running && post(`/v1/runs/${encodeURIComponent(running)}/cancel`, {});

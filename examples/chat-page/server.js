@@ -19,7 +19,7 @@ const files = { "/": ["index.html", "text/html"], "/page.js": ["page.js", "text/
 let problem; // why this process cannot answer
 
 /**
- * ticket answers a page with a credential for one conversation, valid for an hour. Check here whether the user may see the
+ * Answers a page with a credential for one conversation, valid for an hour. Check here whether the user may see the
  * conversation. The nodes check tickets only if they have access control.
  */
 async function ticket(thread, response) {
@@ -37,7 +37,7 @@ async function ticket(thread, response) {
 }
 
 /**
- * pass sends a request of the page to one node after another. With its headers, the node can refuse the requests of other
+ * Sends a request of the page to one node after another. With its headers, the node can refuse the requests of other
  * websites.
  */
 async function pass(request, response) {

@@ -1,4 +1,5 @@
-// An agent with a tool. Its model follows a script: replace `model` with an adapter of TanStack AI, such as openaiText().
+// An agent with a tool. Its model follows a script: replace `model` with an adapter of TanStack AI, such as
+// openaiText().
 import { setTimeout as sleep } from "node:timers/promises";
 import { invoke } from "@runlog/client/tanstack";
 import { chat, toolDefinition } from "@tanstack/ai";
@@ -10,7 +11,7 @@ const order = toolDefinition({
   needsApproval: true,
 }).server(async ({ dish }) => ({ ordered: dish }));
 
-/** agent answers a run. Each call of the model and of a tool is a step, so the next host repeats no finished one. */
+/** Answers a run. Each call of the model and of a tool is a step, so the next host repeats no finished one. */
 export const agent = (run) => invoke(run, chat, { adapter: model, tools: [order] });
 
 const model = {

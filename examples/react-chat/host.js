@@ -14,7 +14,7 @@ const log = runlog(nodes, {
 
 let problem; // why this process cannot answer
 
-/** serve answers runs. Other processes can do the same. If one dies, another one finishes its answers. */
+/** Answers runs. Other processes can do the same. If one dies, another one finishes its answers. */
 export async function serve() {
   try {
     await log.serve(agent, { onEnd: ({ runId, status, error }) => console.log(runId, status, error ?? "") });
@@ -24,11 +24,11 @@ export async function serve() {
   }
 }
 
-/** drain lets the work in progress finish, and leaves the rest to other hosts. */
+/** Lets the work in progress finish, and leaves the rest to other hosts. */
 export const drain = () => log.drain();
 
 /**
- * ticket answers a page with a credential for one conversation, valid for an hour. Check here whether the user may see the
+ * Answers a page with a credential for one conversation, valid for an hour. Check here whether the user may see the
  * conversation. The nodes check tickets only if they have access control.
  */
 export async function ticket(request, response) {

@@ -1,4 +1,5 @@
-// Models that need no key. Like real ones, they say something else on each call. You can replace them with any model of the AI SDK.
+// Models that need no key. Like real ones, they say something else on each call. You can replace them with any model of
+// the AI SDK.
 import { randomInt } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 
@@ -22,7 +23,7 @@ export const researcherModel = scripted((instructions, questions) => {
 });
 
 /**
- * scripted returns a model that streams a text word by word.
+ * Returns a model that streams a text word by word.
  * @param {(instructions: string, questions: string[]) => string} reply
  * @returns {Model}
  */

@@ -15,7 +15,7 @@ for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.e
  */
 const kill = (child, signal) => child.kill(signal) && once(child, "exit");
 
-/** startCluster runs `runlog dev`. Inside the repository, it builds the program first. */
+/** Runs `runlog dev`. Inside the repository, it builds the program first. */
 export async function startCluster() {
   const repository = join(folder, "../..");
   const builds = !process.env.RUNLOG_BINARY && existsSync(join(repository, "cmd/runlog"));
@@ -42,7 +42,7 @@ export class Hosts {
     this.#processes = this.#start();
   }
 
-  /** kill ends all hosts like a power failure. */
+  /** Ends all hosts like a power failure. */
   kill() {
     return Promise.all(this.#processes.map((host) => kill(host, "SIGKILL")));
   }

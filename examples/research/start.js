@@ -22,7 +22,11 @@ function say(content) {
   );
 }
 
-/** scoutsOf returns the children of a run. @param {string} callerRunId @returns {Promise<import("@runlog/client").RunInfo[]>} */
+/**
+ * Returns the children of a run.
+ * @param {string} callerRunId
+ * @returns {Promise<import("@runlog/client").RunInfo[]>}
+ */
 const scoutsOf = async (callerRunId) =>
   (
     await (

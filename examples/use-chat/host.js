@@ -1,4 +1,5 @@
-// The host answers the questions of all pages. Any number of hosts can run. If one dies, another one continues its answers.
+// The host answers the questions of all pages. Any number of hosts can run. If one dies, another one continues its
+// answers.
 import { agentOf } from "./agent.js";
 import { log } from "./log.js";
 import { model } from "./model.js";

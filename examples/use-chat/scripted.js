@@ -31,7 +31,7 @@ const advice = () =>
   ].join(" ");
 
 /**
- * reply decides what the model says, and which tool it calls.
+ * Decides what the model says, and which tool it calls.
  * @param {Prompt} prompt
  * @returns {{ text: string, toolName?: string, input?: object }}
  */
@@ -60,7 +60,7 @@ function reply(prompt) {
 }
 
 /**
- * modelOf returns a model that streams a script word by word.
+ * Returns a model that streams a script word by word.
  * @param {typeof reply} script
  * @returns {Model}
  */

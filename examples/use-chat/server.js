@@ -4,7 +4,7 @@ import { createServer } from "vite";
 import { log, nodes } from "./log.js";
 
 /**
- * ticket answers a page with a credential for one conversation, valid for an hour. Check here whether the user may see the
+ * Answers a page with a credential for one conversation, valid for an hour. Check here whether the user may see the
  * conversation. The nodes check tickets only if they have access control.
  * @type {import("vite").Connect.SimpleHandleFunction}
  */
@@ -26,7 +26,8 @@ async function ticket(request, response) {
 
 /**
  * @param {number} port
- * @param {{ kill(): void, drain(): Promise<void> }} host `kill` is for the button of the page. A real application has no such route
+ * @param {{ kill(): void, drain(): Promise<void> }} host `kill` is for the button of the page. A real application has
+ *   no such route
  */
 export async function servePage(port, host) {
   /** @type {import("vite").Plugin} */

@@ -24,7 +24,7 @@ try {
   process.exit(1);
 }
 
-/** startCluster runs `runlog dev` on the six ports after the page's port. It returns the addresses of the nodes. */
+/** Runs `runlog dev` on the six ports after the page's port. It returns the addresses of the nodes. */
 async function startCluster() {
   const inRepository = existsSync("../../cmd/runlog");
   if (inRepository) execFileSync("go", ["build", "-o", "bin/", "./cmd/runlog"], { cwd: "../..", stdio: "inherit" });
@@ -44,7 +44,7 @@ async function startCluster() {
 }
 
 /**
- * install installs the packages. Each node serves the version of `@runlog/client` that matches it.
+ * Installs the packages. Each node serves the version of `@runlog/client` that matches it.
  * @param {string[]} nodes
  */
 async function install(nodes) {
@@ -69,7 +69,7 @@ async function install(nodes) {
   }
 }
 
-/** startHost runs host.js, and starts it again when it was killed. */
+/** Runs host.js, and starts it again when it was killed. */
 function startHost() {
   let drains = false;
   const start = () =>

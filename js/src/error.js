@@ -1,4 +1,4 @@
-/** RunlogError is a refusal of runlog or of this package. `code` says which one. */
+/** A refusal of runlog or of this package. `code` says which one. */
 export class RunlogError extends Error {
   /**
    * @param {string} code
@@ -16,7 +16,7 @@ export class RunlogError extends Error {
 }
 
 /**
- * hasCode reports whether an error is a RunlogError with one of these codes.
+ * Reports whether an error is a RunlogError with one of these codes.
  * @param {unknown} error
  * @param {...string} codes
  * @returns {error is RunlogError}
@@ -26,7 +26,7 @@ export function hasCode(error, ...codes) {
 }
 
 /**
- * fallback returns a function for `catch`. It gives a value in place of the errors with these codes.
+ * Returns a function for `catch`. It gives a value in place of the errors with these codes.
  * @type {<T>(value: T, ...codes: string[]) => (error: unknown) => T | Promise<never>}
  */
 export const fallback =

@@ -13,7 +13,7 @@ export const timeoutCode = "step_timeout";
 const recordSource = "runlog.record";
 
 /**
- * interruptedResult returns the result of a tool that was cut off or has timed out, and must not run again.
+ * Returns the result of a tool that was cut off or has timed out, and must not run again.
  * @param {string} [code] of its record
  */
 export const interruptedResult = (code) =>
@@ -29,7 +29,7 @@ export const isStepRecord = (event) => event?.type === "RAW" && event.source ===
 export const stepRecord = (event) => ({ type: "RAW", source: recordSource, event });
 
 /**
- * withdrawal returns the END that removes a message or a tool call from the transcript.
+ * Returns the END that removes a message or a tool call from the transcript.
  * @param {Kind | "CALL"} kind
  * @param {string} id
  */
@@ -44,8 +44,9 @@ export function withdrawal(kind, id) {
 export const isWithdrawal = ({ metadata }) => metadata?.["runlog.withdrawn"] === true;
 
 /**
- * callEvents returns the events of a complete tool call.
- * @param {{ parentMessageId: string, toolCallId: string, toolCallName: string, args: unknown, metadata?: Metadata }} call
+ * Returns the events of a complete tool call.
+ * @param {{ parentMessageId: string, toolCallId: string, toolCallName: string, args: unknown, metadata?: Metadata }}
+ *   call
  */
 export const callEvents = ({ parentMessageId, toolCallId, toolCallName, args, metadata }) => [
   { type: "TOOL_CALL_START", toolCallId, toolCallName, parentMessageId, metadata },
@@ -54,7 +55,7 @@ export const callEvents = ({ parentMessageId, toolCallId, toolCallName, args, me
 ];
 
 /**
- * resultEvent returns the result of a call. A string is stored as it is, and every other value as JSON.
+ * Returns the result of a call. A string is stored as it is, and every other value as JSON.
  * @param {string} toolCallId
  * @param {unknown} value
  * @param {Metadata} [metadata]
@@ -75,8 +76,14 @@ export function resultEvent(toolCallId, value, metadata, exact) {
   };
 }
 
-/** The type of the activity with a summary. In a short conversation, it is the member of the metadata that marks the summary. */
+/**
+ * The type of the activity with a summary. In a short conversation, it is the member of the metadata that marks the
+ * summary.
+ */
 export const summaryType = "runlog.summary";
 
-/** hasSummary reports whether a summary replaces the older messages of a conversation. @param {any[]} messages */
+/**
+ * Reports whether a summary replaces the older messages of a conversation.
+ * @param {any[]} messages
+ */
 export const hasSummary = (messages) => messages.some(({ metadata }) => metadata?.[summaryType]);

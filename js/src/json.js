@@ -1,9 +1,15 @@
 // Reads and compares JSON whose form is not certain.
 
-/** @param {unknown} value @returns {value is Record<string, any>} */
+/**
+ * @param {unknown} value
+ * @returns {value is Record<string, any>}
+ */
 export const isObject = (value) => typeof value === "object" && value !== null && !Array.isArray(value);
 
-/** parsed returns the value of a text, if that is JSON. @param {string} text */
+/**
+ * Returns the value of a text, if that is JSON.
+ * @param {string} text
+ */
 export function parsed(text) {
   try {
     return JSON.parse(text);
@@ -12,7 +18,10 @@ export function parsed(text) {
   }
 }
 
-/** canonical returns JSON with sorted members, so equal values have the same text. @param {unknown} value */
+/**
+ * Returns JSON with sorted members, so equal values have the same text.
+ * @param {unknown} value
+ */
 export const canonical = (value) =>
   JSON.stringify(value, (_, member) =>
     typeof member === "bigint"

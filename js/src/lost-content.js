@@ -2,7 +2,7 @@
 import { warnOnce } from "./warnings.js";
 
 /**
- * lossWatcher returns a replacer for one call of `JSON.stringify`. It changes nothing, and warns once about each kind of object.
+ * Returns a replacer for one call of `JSON.stringify`. It changes nothing, and warns once about each kind of object.
  * @param {string} what names the value
  * @returns {(key: string, member: unknown) => unknown}
  */
@@ -11,8 +11,8 @@ export function lossWatcher(what) {
   return (key, member) => {
     if (typeof member !== "object" || member === null || Array.isArray(member) || ArrayBuffer.isView(member))
       return member;
-    const where = () => (key ? `the member ${JSON.stringify(key)} of ${what}` : what),
-      type = emptiedTypeOf(member);
+    const where = () => (key ? `the member ${JSON.stringify(key)} of ${what}` : what);
+    const type = emptiedTypeOf(member);
     if (type) {
       warnOnce(
         `${where()} has the type ${type}, whose content JSON drops. Use plain objects, arrays and texts`,
@@ -32,7 +32,7 @@ export function lossWatcher(what) {
 }
 
 /**
- * emptiedTypeOf names a Map, a Response, an Error and the like. Such objects have a tag, and their content is no member.
+ * Names a Map, a Response, an Error and the like. Such objects have a tag, and their content is no member.
  * @param {object} value
  */
 function emptiedTypeOf(value) {
@@ -45,7 +45,7 @@ function emptiedTypeOf(value) {
 }
 
 /**
- * lostGettersOf names the public getters that JSON does not read. It calls none, because they can throw, or begin work.
+ * Names the public getters that JSON does not read. It calls none, because they can throw, or begin work.
  * @param {object} value
  */
 function lostGettersOf(value) {

@@ -23,7 +23,10 @@ export const fromBase64 = (text) =>
 
 /** @typedef {{ is: (value: any) => boolean, json: (value: any) => unknown, value: (json: any) => unknown }} Type */
 
-/** Every step keeps these types. The names are stored. @type {Record<string, Type>} */
+/**
+ * Every step keeps these types. The names are stored.
+ * @type {Record<string, Type>}
+ */
 const basic = {
   bigint: { is: (value) => typeof value === "bigint", json: String, value: BigInt },
   Buffer: {
@@ -39,7 +42,10 @@ const basic = {
   },
 };
 
-/** The tools of a framework also keep these, because its code uses their results before they become JSON. @type {Record<string, Type>} */
+/**
+ * The tools of a framework also keep these, because its code uses their results before they become JSON.
+ * @type {Record<string, Type>}
+ */
 const all = {
   ...basic,
   Date: {
@@ -74,11 +80,11 @@ const all = {
   ),
 };
 
-const basicEntries = Object.entries(basic),
-  allEntries = Object.entries(all);
+const basicEntries = Object.entries(basic);
+const allEntries = Object.entries(all);
 
 /**
- * encode returns the JSON of a value. Bytes become base64, and a BigInt a string with its digits.
+ * Returns the JSON of a value. Bytes become base64, and a BigInt a string with its digits.
  * @param {unknown} value
  * @param {boolean} [exact] also keeps the types that a framework needs
  * @param {string} [what] names the value in the warning about a part that loses its content
@@ -86,11 +92,14 @@ const basicEntries = Object.entries(basic),
  */
 export function encode(value, exact, what) {
   if (typeof value === "string") return { json: JSON.stringify(value) };
-  const known = exact ? allEntries : basicEntries,
-    watch = what ? lossWatcher(what) : undefined;
+  const known = exact ? allEntries : basicEntries;
+  const watch = what ? lossWatcher(what) : undefined;
   /** @type {Types} */
   const types = [];
-  /** The objects that are being written, the outermost first. @type {Array<{ key: string, written: unknown, own: unknown }>} */
+  /**
+   * The objects that are being written, the outermost first.
+   * @type {Array<{ key: string, written: unknown, own: unknown }>}
+   */
   const open = [];
   const json =
     JSON.stringify(value, function (key, /** @type {any} */ member) {
@@ -109,8 +118,8 @@ export function encode(value, exact, what) {
 }
 
 /**
- * decode returns the value that `encode` has got. It changes `parsed`. It ignores types that it does not know, and those that do
- * not fit the JSON: anybody can write the metadata of a message.
+ * Returns the value that `encode` has got. It changes `parsed`. It ignores types that it does not know, and those that
+ * do not fit the JSON: anybody can write the metadata of a message.
  * @param {unknown} parsed
  * @param {unknown} [types]
  * @returns {any}
@@ -120,8 +129,8 @@ export function decode(parsed, types) {
   for (const entry of Array.isArray(types) ? [...types].reverse() : []) {
     try {
       const [name, ...path] = entry;
-      const keys = ["value", ...path],
-        last = keys.pop();
+      const keys = ["value", ...path];
+      const last = keys.pop();
       const holder = keys.reduce(
         (/** @type {any} */ outer, key) => (Object.hasOwn(outer, key) ? outer[key] : undefined),
         root,
@@ -135,7 +144,8 @@ export function decode(parsed, types) {
 }
 
 /**
- * plainJson returns a copy of a value for another run, whose host may use another language. It refuses what would lose its content.
+ * Returns a copy of a value for another run, whose host may use another language. It refuses what would lose its
+ * content.
  * @param {string} what
  * @param {unknown} value
  * @returns {unknown}
@@ -158,7 +168,7 @@ export function plainJson(what, value) {
 }
 
 /**
- * warnOfEmptied warns once about each kind of object in a value whose content JSON drops.
+ * Warns once about each kind of object in a value whose content JSON drops.
  * @param {string} what
  * @param {unknown} value
  */

@@ -5,7 +5,7 @@ const maxWarnings = 1000;
 const warned = new Set();
 
 /**
- * warnOnce reports a probable mistake that the package cannot refuse, because working programs may have it.
+ * Reports a probable mistake that the package cannot refuse, because working programs may have it.
  * @param {string} text
  * @param {string} [kind] only the first warning of each kind is written
  */

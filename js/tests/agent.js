@@ -1,7 +1,7 @@
 // An agent that says the same each time it runs.
 
 /**
- * turns yields a run with texts, a tool call and reasoning. `cut` is the length of the deltas: a second execution may
+ * Yields a run with texts, a tool call and reasoning. `cut` is the length of the deltas: a second execution may
  * divide a text differently.
  * @param {{ runId: string, cut?: number, words?: number }} options
  */

@@ -14,7 +14,7 @@ after(() => cluster.stop());
 /** @typedef {(most: number) => number} Pick returns a number from 0 to most-1 */
 
 /**
- * walk returns a random run with texts, calls and chunks that are open at the same time.
+ * Returns a random run with texts, calls and chunks that are open at the same time.
  * @param {Pick} pick
  */
 function walk(pick) {
@@ -59,7 +59,8 @@ function walk(pick) {
 }
 
 /**
- * again returns the run as a second execution may send it: texts are divided and mixed differently, and some notices are missing.
+ * Returns the run as a second execution may send it: texts are divided and mixed differently, and some notices are
+ * missing.
  * @param {Pick} pick
  * @param {any[]} events
  */
@@ -84,7 +85,10 @@ function again(pick, events) {
   return sent;
 }
 
-/** @param {any[]} log @param {any[]} sent */
+/**
+ * @param {any[]} log
+ * @param {any[]} sent
+ */
 async function align(log, sent) {
   const result = [...log];
   const alignment = new Alignment(async (from) => log.slice(from, from + 7), {
@@ -106,13 +110,21 @@ async function align(log, sent) {
   }
 }
 
-/** @param {string} path @param {unknown} body @param {Record<string, string>} [headers] */
+/**
+ * @param {string} path
+ * @param {unknown} body
+ * @param {Record<string, string>} [headers]
+ */
 async function post(path, body, headers) {
   const response = await fetch(cluster.urls[0] + path, { method: "POST", body: JSON.stringify(body), headers });
   return { ok: response.ok, ...(await response.json()) };
 }
 
-/** @param {string} runId @param {any[]} log @param {any[]} sent */
+/**
+ * @param {string} runId
+ * @param {any[]} log
+ * @param {any[]} sent
+ */
 async function replay(runId, log, sent) {
   await post("/v1/runs", { runId, holder: "h", started: false });
   const epoch = { "Run-Epoch": "1" };

@@ -10,7 +10,8 @@ import { random, startCluster, until } from "./stage.js";
 
 /**
  * @typedef {{ route: string, body: string, port?: number }} Request
- * @typedef {"before" | "after" | "half" | number | undefined} Fault when the connection breaks, or the status of the answer
+ * @typedef {"before" | "after" | "half" | number | undefined} Fault when the connection breaks, or the status of the
+ *   answer
  * @typedef {import("../index.js").Runlog} Runlog
  */
 
@@ -23,7 +24,7 @@ const shared = "POST /v1/append";
 const single = "POST /v1/runs/*/events";
 
 /**
- * behindProxy returns a client, and the list of its requests.
+ * Returns a client, and the list of its requests.
  * @param {import("node:test").TestContext} t
  * @param {(request: Request) => Fault | Promise<Fault>} [fault]
  */
@@ -76,7 +77,7 @@ async function behindProxy(t, fault = () => undefined) {
 }
 
 /**
- * startRuns starts runs, 20 at a time. Their agents wait for `go`, which resolves with the outcomes.
+ * Starts runs, 20 at a time. Their agents wait for `go`, which resolves with the outcomes.
  * @param {Runlog} log
  * @param {number} count
  * @param {(run: any, i: number) => Promise<unknown>} agent
@@ -111,7 +112,10 @@ async function startRuns(log, count, agent) {
 
 const numbers = [0, 1, 2, 3, 4];
 
-/** counting makes five appends, and the end of its run is one more. @param {any} run */
+/**
+ * Makes five appends, and the end of its run is one more.
+ * @param {any} run
+ */
 async function counting(run) {
   for (const value of numbers)
     await run.step("count", (/** @type {any} */ step) => step.emit({ type: "CUSTOM", name: run.runId, value }));
@@ -120,7 +124,8 @@ async function counting(run) {
 /** @param {Awaited<ReturnType<typeof startRuns>>} started */
 async function assertAllCount({ runs, go }) {
   assert.deepEqual(new Set((await go()).map(({ status }) => status)), new Set(["completed"]));
-  await (await fetch(`${cluster.urls[0]}/v1/runs?limit=1&consistency=linearizable`)).text(); // the node may be a follower
+  // The node may be a follower.
+  await (await fetch(`${cluster.urls[0]}/v1/runs?limit=1&consistency=linearizable`)).text();
   for (const { runId } of runs) {
     const { events } = await (await fetch(`${cluster.urls[0]}/v1/runs/${runId}/events`)).json();
     const counted = events
@@ -134,8 +139,8 @@ async function assertAllCount({ runs, go }) {
 }
 
 it("400 runs need few connections and requests", async (t) => {
-  // The counts must not depend on the speed of the machine. So no request counts as slow, and a retry after a time limit
-  // may cost one request and one connection.
+  // The counts must not depend on the speed of the machine. So no request counts as slow, and a retry after a time
+  // limit may cost one request and one connection.
   const { setTimeout } = globalThis;
   const patient = (/** @type {() => void} */ call, /** @type {number} */ ms, /** @type {any[]} */ ...rest) =>
     setTimeout(call, ms === slowMs ? 600_000 : ms, ...rest);

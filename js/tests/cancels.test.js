@@ -25,8 +25,8 @@ const agents = {
 
 for (const [agent, create] of Object.entries(agents)) {
   it(`keeps the place of a ${agent} until the time of the cancel is over`, async () => {
-    const { log } = cluster,
-      { runId } = await log.ask({}, { agent, limit: { key: agent, max: 1 } });
+    const { log } = cluster;
+    const { runId } = await log.ask({}, { agent, limit: { key: agent, max: 1 } });
     /** @type {string | undefined} */
     let status;
     await new Promise(
@@ -43,8 +43,8 @@ for (const [agent, create] of Object.entries(agents)) {
 }
 
 it("keeps the place while the run cannot be read", async (t) => {
-  const agent = "unread",
-    { runId } = await cluster.log.ask({}, { agent, limit: { key: agent, max: 1 } });
+  const agent = "unread";
+  const { runId } = await cluster.log.ask({}, { agent, limit: { key: agent, max: 1 } });
   let isBusy = false;
   const log = new Runlog(cluster.url, {
     leaseMs: 5000,

@@ -1,4 +1,5 @@
-// A host whose agents leave errors unhandled. node:test has its own listeners for those, so this needs a process of its own.
+// A host whose agents leave errors unhandled. node:test has its own listeners for those, so this needs a process of its
+// own.
 import { closeSync } from "node:fs";
 import { runlog } from "../index.js";
 import { gate, options } from "./gate.js";
@@ -13,8 +14,8 @@ const throwSoon = () =>
 const agents = {
   async "awaits waits late"(run) {
     const order = () => run.inbox("go", { waitMs: Infinity }).catch(() => Promise.reject(new Error("no order")));
-    const first = order(),
-      second = order();
+    const first = order();
+    const second = order();
     await first;
     await second;
   },

@@ -13,7 +13,7 @@ let functions = 0;
 const work = () => void functions++;
 
 /**
- * shop returns one version of an agent.
+ * Returns one version of an agent.
  * @param {Agent} first is its code after the order
  * @returns {Agent}
  */
@@ -48,8 +48,8 @@ after(() => cluster.stop());
 describe("check", { concurrency: true }, () => {
   /** @param {Agent} agent */
   const divergedOf = async (agent, options = {}) => {
-    const before = await states(),
-      { checked, diverged } = await cluster.log.check(agent, { agent: "shop", ...options });
+    const before = await states();
+    const { checked, diverged } = await cluster.log.check(agent, { agent: "shop", ...options });
     assert.deepEqual([await states(), functions], [before, 0], "it writes nothing, and calls no function");
     return { checked, diverged, steps: diverged.map(({ runId, step }) => `${runId} ${step}`) };
   };
@@ -119,9 +119,9 @@ describe("check", { concurrency: true }, () => {
 });
 
 it("gives a declared agent its inputs after an answer", async () => {
-  const agent = defineAgent("refunds"),
-    host = runlog(cluster.url),
-    threadId = "refund";
+  const agent = defineAgent("refunds");
+  const host = runlog(cluster.url);
+  const threadId = "refund";
   /** @type {Agent} */
   const refund = async (run) =>
     run.input.resume ? run.sleep(`${run.input.order} ${run.firstInput.order}`, 3_600_000) : run.interrupt("ok");
@@ -136,8 +136,8 @@ it("gives a declared agent its inputs after an answer", async () => {
 });
 
 it("counts the runs that it leaves out, and warns if that is all of them", async (t) => {
-  const warn = t.mock.method(console, "warn", () => {}),
-    log = runlog(cluster.url, { tenant: "a" });
+  const warn = t.mock.method(console, "warn", () => {});
+  const log = runlog(cluster.url, { tenant: "a" });
   const leftOut = async (options = {}) => (await log.check(old, options)).leftOut;
   assert.deepEqual(
     [

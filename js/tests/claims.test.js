@@ -43,7 +43,7 @@ function gate() {
 }
 
 /**
- * spied returns a client whose requests to a path pass through a function.
+ * Returns a client whose requests to a path pass through a function.
  * @param {string} path
  * @param {(body: any, send: () => Promise<Response>, init: RequestInit) => Promise<Response>} spy
  * @param {import("../index.js").Options} [options]
@@ -88,8 +88,8 @@ describe("ask", () => {
   });
 
   it("sends the agent, the time and the limit", async () => {
-    const startAt = new Date(Date.now() + 3_600_000),
-      limit = { key: "user-7", max: 2 };
+    const startAt = new Date(Date.now() + 3_600_000);
+    const limit = { key: "user-7", max: 2 };
     const run = await log.run((await log.ask({}, { agent: "later", startAt, limit })).runId);
     assert.deepEqual([run?.agent, run?.limit, run?.wait], ["later", limit, { for: "time", until: startAt.getTime() }]);
   });
@@ -134,8 +134,8 @@ describe("ask", () => {
 describe("serve", () => {
   it("with idleMs works off a backlog, and then resolves", async () => {
     const asked = await Promise.all(Array.from({ length: 20 }, () => log.ask(question("?"), { agent: "idle" })));
-    let now = 0,
-      most = 0;
+    let now = 0;
+    let most = 0;
     await runlog(cluster.urls).serve(
       async (run) => {
         most = Math.max(most, ++now);
@@ -195,8 +195,8 @@ describe("serve", () => {
 
   it("is not idle while it has a run", async () => {
     const first = await log.ask(question("?"), { agent: "slow" });
-    let claims = 0,
-      second = "";
+    let claims = 0;
+    let second = "";
     await spied("/v1/claims", (_, send) => (claims++, send())).serve(
       (run) =>
         run.step("wait", async () => {
@@ -241,8 +241,8 @@ describe("serve", () => {
   for (const how of ["close", "drain", "signal"]) {
     it(`gives back a run whose answer is on its way at a ${how}`, async () => {
       const { runId } = await log.ask(question("?"), { agent: how });
-      const given = gate(),
-        stop = new AbortController();
+      const given = gate();
+      const stop = new AbortController();
       const host = spied("/v1/claims", async ({ max }, send, { signal }) => {
         const answer = await send();
         if (max === 0) return answer;

@@ -1,5 +1,5 @@
-// A read with `live: false` gives all events or throws, also if its node stops or its run is deleted. The last release ends such a
-// response normally.
+// A read with `live: false` gives all events or throws, also if its node stops or its run is deleted. The last release
+// ends such a response normally.
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { runlog } from "../index.js";
@@ -25,16 +25,23 @@ for (const [nodes, program] of Object.entries({
     before(async () => void (cluster = await startCluster({ binary: program() })));
     after(() => cluster.stop());
 
-    /** @param {string} runId @param {object} last its last event */
+    /**
+     * @param {string} runId
+     * @param {object} last its last event
+     */
     async function writeLongRun(runId, last) {
       const writer = new Nodes(cluster.urls);
       for (const [n, event] of [{ type: "RUN_STARTED" }, ...Array(count - 2).fill(padding), last].entries()) {
-        const headers = { "Producer-Id": "test", "Producer-Epoch": "0", "Producer-Seq": String(n) }; // an election can make it repeat a request
+        // An election can make it repeat a request.
+        const headers = { "Producer-Id": "test", "Producer-Epoch": "0", "Producer-Seq": String(n) };
         await writer.json(`/v1/runs/${runId}/events`, { method: "POST", json: [event], headers });
       }
     }
 
-    /** Returns a `fetch` that acts when the first response has begun, and before anybody reads it. @param {() => Promise<unknown>} act */
+    /**
+     * Returns a `fetch` that acts when the first response has begun, and before anybody reads it.
+     * @param {() => Promise<unknown>} act
+     */
     function fetchWith(act) {
       /** @type {Promise<unknown> | undefined} */
       let acted;
@@ -47,7 +54,7 @@ for (const [nodes, program] of Object.entries({
       );
     }
 
-    /** stopFirstNode resolves when the node has begun to stop. It starts again by itself. */
+    /** Resolves when the node has begun to stop. It starts again by itself. */
     async function stopFirstNode() {
       process.kill(/** @type {number} */ (cluster.pidOf(1)), "SIGTERM");
       await until("a node that stops", async () => !(await isFirstNodeReady()));
@@ -77,8 +84,8 @@ for (const [nodes, program] of Object.entries({
       const source = (async function* () {
         yield { type: "RUN_FINISHED" };
       })();
-      const hold = /** @type {any} */ ({ runId: "taken", epoch: 2 }),
-        events = [];
+      const hold = /** @type {any} */ ({ runId: "taken", epoch: 2 });
+      const events = [];
       for await (const event of afterEarlierHosts(
         source,
         new Nodes(cluster.urls, { fetch: fetchWith(stopFirstNode) }),

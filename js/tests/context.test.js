@@ -7,7 +7,7 @@ import { random } from "./stage.js";
 const contextOf = (object) => Object.assign(new Context(), { objects: { object } });
 
 /**
- * overlapping runs tools that change one object at the same time. It returns their records in the order of their ends.
+ * Runs tools that change one object at the same time. It returns their records in the order of their ends.
  * @param {Context} context
  * @param {() => number} next
  * @param {string} prefix of their names
@@ -39,8 +39,8 @@ it("a new host restores the changes of parallel tools that build on each other",
 
 it("a later run restores the changes in the order in which the tools have ended, also over several runs", () => {
   for (let seed = 1; seed <= 200; seed++) {
-    const next = random(seed),
-      [first, second, third] = [contextOf({}), contextOf({}), contextOf({})];
+    const next = random(seed);
+    const [first, second, third] = [contextOf({}), contextOf({}), contextOf({})];
     const byName = (/** @type {import("../src/records/past.js").Finished[]} */ all) =>
       [...all].sort((a, b) => b.step.localeCompare(a.step));
     const records = overlapping(first, next, "a");

@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { copiesOf } from "../src/cluster/copies.js";
 
-/** newCopies returns the copies of a client whose node has one attachment. */
+/** Returns the copies of a client whose node has one attachment. */
 function newCopies() {
-  const name = "0".repeat(32),
-    node = { requests: 0, json: async () => (node.requests++, { attachments: { [name]: "file" } }) };
+  const name = "0".repeat(32);
+  const node = { requests: 0, json: async () => (node.requests++, { attachments: { [name]: "file" } }) };
   const copies = copiesOf(/** @type {any} */ (node));
   const fill = (/** @type {string} */ threadId, /** @type {number} */ megabytes) =>
     copies.of(threadId).keep(crypto.randomUUID(), "A".repeat(megabytes << 20));
@@ -32,10 +32,10 @@ it("the copy of an endless thread begins again, and then leaves room for other t
 });
 
 it("an open stream of connect keeps no copy above the limit", async () => {
-  const { copies, node, fill, marked } = newCopies(),
-    { readable, writable } = copies.completing("endless", undefined);
-  const reader = readable.getReader(),
-    writer = writable.getWriter();
+  const { copies, node, fill, marked } = newCopies();
+  const { readable, writable } = copies.completing("endless", undefined);
+  const reader = readable.getReader();
+  const writer = writable.getWriter();
   for (const requests of [1, 2]) {
     void writer.write(new TextEncoder().encode(`${marked}\n`));
     assert.deepEqual([new TextDecoder().decode((await reader.read()).value), node.requests], ["file\n", requests]);

@@ -12,7 +12,7 @@ const hour = 3_600_000;
 const source = readFileSync(import.meta.filename, "utf8").split("\n");
 
 /**
- * finds fails unless the test rejects with this message, and names a line that ends with `// here`.
+ * Fails unless the test rejects with this message, and names a line that ends with `// here`.
  * @param {RegExp} message
  * @param {Parameters<typeof crashTest>} test
  */

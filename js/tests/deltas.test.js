@@ -16,9 +16,10 @@ before(async () => (cluster = await startCluster({ single: true })));
 after(() => cluster.stop());
 
 /**
- * recorded runs an agent, and returns its events.
+ * Runs an agent, and returns its events.
  * @param {(run: Run) => unknown} agent
- * @param {(body: string) => unknown} [afterAnswer] is called before the host gets an answer. If it throws, the answer is lost
+ * @param {(body: string) => unknown} [afterAnswer] is called before the host gets an answer. If it throws, the answer
+ *   is lost
  */
 async function recorded(agent, afterAnswer) {
   const log = runlog(cluster.urls, {
@@ -34,7 +35,10 @@ async function recorded(agent, afterAnswer) {
   return eventsOf(runlog(cluster.urls), runId);
 }
 
-/** @param {any[]} events @returns {string[]} */
+/**
+ * @param {any[]} events
+ * @returns {string[]}
+ */
 const deltasIn = (events) => events.flatMap(({ delta }) => delta ?? []);
 
 it("sends the first delta at once, joins those that wait, and repeats an append as it was", async () => {
@@ -125,7 +129,10 @@ it("keeps the events that an agent returns or emits", async () => {
   assert.deepEqual(deltasIn(await recorded((run) => run.step("emit", (step) => step.emit(...message)))), ["a", "b"]);
 });
 
-/** paced returns runs that share a pace. Their appends get an answer when the test says so. @param {Pace} pace */
+/**
+ * Returns runs that share a pace. Their appends get an answer when the test says so.
+ * @param {Pace} pace
+ */
 function paced(pace) {
   /** @type {{ text: string, answer: () => void, fail: (error: Error) => void }[]} */
   const appends = [];
@@ -138,8 +145,8 @@ function paced(pace) {
       });
     });
   const run = () => {
-    const outbox = new Outbox(/** @type {any} */ ({ pace, appendWhole })),
-      speaker = {};
+    const outbox = new Outbox(/** @type {any} */ ({ pace, appendWhole }));
+    const speaker = {};
     return {
       outbox,
       say: (/** @type {string} */ delta) =>

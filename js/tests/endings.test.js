@@ -55,15 +55,16 @@ async function hosted(agent, runId = crypto.randomUUID()) {
 }
 
 /**
- * served returns the last outcome of a run on a host of `serve`.
+ * Returns the last outcome of a run on a host of `serve`.
  * @param {import("node:test").TestContext} t
  * @param {(run: import("../index.js").ServeContext) => unknown} agent
- * @param {{ ask?: import("../index.js").AskOptions, serve?: import("../index.js").ServeOptions, urls?: string[] }} [options]
+ * @param {{ ask?: import("../index.js").AskOptions, serve?: import("../index.js").ServeOptions, urls?: string[] }}
+ *   [options]
  * @returns {Promise<any>}
  */
 async function served(t, agent, { ask, serve, urls = cluster.urls } = {}) {
-  const threadId = crypto.randomUUID(),
-    host = runlog(urls);
+  const threadId = crypto.randomUUID();
+  const host = runlog(urls);
   const { runId } = await log.ask({}, { threadId, ...ask });
   t.after(() => host.close());
   return new Promise((resolve) =>
@@ -109,9 +110,9 @@ describe("a timeout", { concurrency: true }, () => {
 
   it("cuts off the steps inside, and the next attempt continues them", async () => {
     for (let timeoutMs = 200; ; timeoutMs *= 4) {
-      let begun = 0,
-        unwound = false,
-        attempts = 0;
+      let begun = 0;
+      let unwound = false;
+      let attempts = 0;
       const { result, runId } = await hosted((run) =>
         run.step(
           "outer",
@@ -211,8 +212,8 @@ describe("an error", { concurrency: true }, () => {
       );
       throw new Error("no order", { cause: group });
     });
-    const all = await records(runId),
-      { failure, by } = all.at(-1);
+    const all = await records(runId);
+    const { failure, by } = all.at(-1);
     assert.deepEqual(
       [by, failure.message, failure.cause.code, all.at(-2).by],
       [["a#1", "other#1"], "no order", "card_declined", ["a#1/inner#1"]],
@@ -249,8 +250,8 @@ describe("an error", { concurrency: true }, () => {
 
 describe("an agent", { concurrency: true }, () => {
   it("that catches all errors comes to rest after a release, and nested finally blocks run", async () => {
-    let errors = 0,
-      unwound = 0;
+    let errors = 0;
+    let unwound = 0;
     await hosted(async (run, leave) => {
       /** @type {(depth: number) => Promise<unknown>} */
       const nested = (depth) =>
@@ -292,7 +293,8 @@ describe("an agent", { concurrency: true }, () => {
   it("that leaves a step behind gets a warning with its name", async (t) => {
     const warn = t.mock.method(console, "warn", () => {});
     const warning = () =>
-      warn.mock.calls.map((call) => String(call.arguments[0])).find((text) => text.includes("forgotten#1")); // other tests can warn, too
+      // Other tests can warn, too.
+      warn.mock.calls.map((call) => String(call.arguments[0])).find((text) => text.includes("forgotten#1"));
     const { status } = await hosted((run) => void run.step("forgotten", () => until("the warning", warning)));
     assert.equal(status, "completed");
     assert.match(warning() ?? "", /timeoutMs/);
@@ -316,8 +318,8 @@ describe("an agent", { concurrency: true }, () => {
 
   it("learns of a child although the node of its open request is silent", async (t) => {
     const { hostname, port } = new URL(cluster.urls[0]);
-    let polls = false,
-      silent = false;
+    let polls = false;
+    let silent = false;
     const proxy = createServer((from) => {
       const to = connect(Number(port), hostname)
         .on("data", (data) => silent || from.write(data))
@@ -330,8 +332,8 @@ describe("an agent", { concurrency: true }, () => {
     }).listen(0, "127.0.0.1");
     t.after(() => proxy.close());
     await once(proxy, "listening");
-    const agent = crypto.randomUUID(),
-      urls = [`http://127.0.0.1:${/** @type {any} */ (proxy.address()).port}`, ...cluster.urls];
+    const agent = crypto.randomUUID();
+    const urls = [`http://127.0.0.1:${/** @type {any} */ (proxy.address()).port}`, ...cluster.urls];
     const host = runlog(urls, { leaseMs: 4000 });
     const { done } = await host.record((run) =>
       Promise.race([run.call("child", {}, { agent }), run.sleep("deadline", 60_000)]),
@@ -362,8 +364,8 @@ describe("an agent", { concurrency: true }, () => {
   }
 
   it("hides only runlog's own errors from the listener of the program", async () => {
-    const prefix = crypto.randomUUID(),
-      host = startHost(new URL("careless-host.js", import.meta.url), { urls: cluster.urls, record: {}, prefix });
+    const prefix = crypto.randomUUID();
+    const host = startHost(new URL("careless-host.js", import.meta.url), { urls: cluster.urls, record: {}, prefix });
     host.child.send("listen");
     await host.reached("listens");
     await log.ask({ name: "rejects after its release" }, { threadId: prefix });
@@ -375,15 +377,15 @@ describe("an agent", { concurrency: true }, () => {
   });
 
   it("ends its process without the global hooks", async () => {
-    const prefix = crypto.randomUUID(),
-      host = startHost(new URL("careless-host.js", import.meta.url), {
-        urls: cluster.urls,
-        record: {},
-        prefix,
-        client: { globalHooks: false },
-      });
-    const exit = once(host.child, "exit"),
-      { runId } = await log.ask({ name: "crashes in a step" }, { threadId: prefix });
+    const prefix = crypto.randomUUID();
+    const host = startHost(new URL("careless-host.js", import.meta.url), {
+      urls: cluster.urls,
+      record: {},
+      prefix,
+      client: { globalHooks: false },
+    });
+    const exit = once(host.child, "exit");
+    const { runId } = await log.ask({ name: "crashes in a step" }, { threadId: prefix });
     assert.deepEqual([await exit, host.points(), (await log.run(runId))?.epoch], [[1, null], [], 1]);
   });
 });
@@ -410,9 +412,9 @@ it("a timeout cuts off the steps that a failed attempt has left behind", async (
 });
 
 it("a retry from a step replaces its result", async (t) => {
-  const answers = ['{"n":', '{"n":1}'],
-    agent = crypto.randomUUID(),
-    stop = new AbortController();
+  const answers = ['{"n":', '{"n":1}'];
+  const agent = crypto.randomUUID();
+  const stop = new AbortController();
   const serving = log.serve(async (run) => JSON.parse(await run.step("model", () => String(answers.shift()))), {
     agent,
     result: true,

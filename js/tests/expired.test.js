@@ -11,13 +11,13 @@ before(async () => void (cluster = await startCluster({ single: true, flags: [al
 after(() => cluster?.stop());
 
 /**
- * paying returns a host whose regular renewals are lost. Its payment returns when a claim has dealt with the expired lease.
+ * Returns a host whose regular renewals are lost. Its payment returns when a claim has dealt with the expired lease.
  * @param {import("node:test").TestContext} t
  */
 function paying(t) {
-  const agent = crypto.randomUUID(),
-    log = runlog(cluster.urls),
-    seen = { starts: 0, payments: 0, isRenewed: false };
+  const agent = crypto.randomUUID();
+  const log = runlog(cluster.urls);
+  const seen = { starts: 0, payments: 0, isRenewed: false };
   const host = runlog(cluster.urls, {
     leaseMs: 1000,
     async fetch(url, init) {

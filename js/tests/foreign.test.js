@@ -11,7 +11,7 @@ import { until } from "./stage.js";
 /** @typedef {import("node:http").RequestListener} Listener */
 
 /**
- * mock returns the address of a server.
+ * Returns the address of a server.
  * @param {import("node:test").TestContext} t
  * @param {Listener} answer
  */
@@ -22,7 +22,10 @@ async function mock(t, answer) {
   return `http://127.0.0.1:${/** @type {import("node:net").AddressInfo} */ (server.address()).port}`;
 }
 
-/** node answers each request of these tests. @type {Listener} */
+/**
+ * Answers each request of these tests.
+ * @type {Listener}
+ */
 const node = ({ headers }, response) =>
   headers.accept === "text/event-stream"
     ? response.setHeader("Content-Type", "text/event-stream").end('id: 0\ndata: {"type":"RUN_FINISHED"}\n\n')
@@ -50,7 +53,10 @@ const head = { runId: "r", runEpoch: 1, producerId: "p", producerEpoch: 1, produ
 const append = (/** @type {Nodes} */ nodes, events = "[]") =>
   new Appends(nodes).send(head, events, { signal: new AbortController().signal, patienceMs: Infinity });
 
-/** Each use fails unless it gets the answer of the node. @type {Record<string, (log: any) => Promise<unknown>>} */
+/**
+ * Each use fails unless it gets the answer of the node.
+ * @type {Record<string, (log: any) => Promise<unknown>>}
+ */
 const uses = {
   ask: async (log) => assert.equal((await log.ask({})).runId, "r"),
   append: async (log) => assert.equal((await append(log._nodes)).tail, 5),
@@ -89,7 +95,8 @@ describe("the page of a proxy", { concurrency: true }, () => {
 
   it("can last long at a right address", async (t) => {
     const warn = t.mock.method(console, "warn", () => {});
-    const warned = () => warn.mock.calls.some((call) => /not from a runlog node: 410/.test(String(call.arguments[0]))); // other tests can warn, too
+    // Other tests can warn, too.
+    const warned = () => warn.mock.calls.some((call) => /not from a runlog node: 410/.test(String(call.arguments[0])));
     let blocked = false;
     const log = runlog(
       await mock(t, (request, response) => (blocked && !warned() ? page(410) : node)(request, response)),
@@ -102,8 +109,8 @@ describe("the page of a proxy", { concurrency: true }, () => {
 });
 
 it("a large request fails at once if each address has a lower limit", async (t) => {
-  const limited = await mock(t, page(413)),
-    large = JSON.stringify(["x".repeat(20_000)]);
+  const limited = await mock(t, page(413));
+  const large = JSON.stringify(["x".repeat(20_000)]);
   await assert.rejects(new Nodes(limited).json("/v1/runs", { method: "POST", body: large }), {
     code: "too_large",
     message: /a proxy/,
@@ -255,7 +262,11 @@ it("a probe finds a silent node behind one address", async (t) => {
 
 it("a response may take any time, unless it is silent or its caller gives up", async (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
-  /** read gets one byte after each pause. @param {number} pauseMs @param {AbortSignal} [signal] */
+  /**
+   * Gets one byte after each pause.
+   * @param {number} pauseMs
+   * @param {AbortSignal} [signal]
+   */
   function read(pauseMs, signal) {
     const bytes = [...new TextEncoder().encode('{"runId":"Zoë 😀"}')];
     /** @type {typeof globalThis.fetch} */

@@ -8,8 +8,8 @@ import { until } from "./stage.js";
 
 /** @typedef {import("../index.js").ServeContext} Run */
 
-const [prefix, ...urls] = process.argv.slice(2),
-  log = runlog(urls, { leaseMs: 600_000 });
+const [prefix, ...urls] = process.argv.slice(2);
+const log = runlog(urls, { leaseMs: 600_000 });
 const never = () => new Promise(() => {});
 const fail = () => Promise.reject(new Error("down"));
 const { signal: lifelong } = new AbortController();
@@ -19,8 +19,8 @@ const message = {
   tool_calls: [{ id: "c", type: "function", function: { name: "look", arguments: "{}" } }],
 };
 const model = { fetch: async () => Response.json({ choices: [{ index: 0, message, finish_reason: "tool_calls" }] }) };
-const look = durableTool("look", () => "seen"),
-  unbound = createDurableFetch(model);
+const look = durableTool("look", () => "seen");
+const unbound = createDurableFetch(model);
 /** @type {(run: Run, fetch: typeof unbound) => Promise<unknown>} */
 const ask = async (run, fetch) =>
   fetch("http://model.test/v1/chat/completions", {
@@ -30,7 +30,10 @@ const ask = async (run, fetch) =>
 /** The timer stands for a connection that a step opens, and that keeps its async context. */
 const openConnection = () => void setInterval(Date.now, 3_600_000);
 
-/** takeAway gives a run to another holder. @param {Run} run */
+/**
+ * Gives a run to another holder.
+ * @param {Run} run
+ */
 const takeAway = async ({ runId }) =>
   (
     await fetch(`${urls[0]}/v1/runs/${runId}/lease`, {
@@ -39,7 +42,10 @@ const takeAway = async ({ runId }) =>
     })
   ).text();
 
-/** The agents, each with the status at which this host leaves it. @type {Record<string, [string, (run: Run) => unknown]>} */
+/**
+ * The agents, each with the status at which this host leaves it.
+ * @type {Record<string, [string, (run: Run) => unknown]>}
+ */
 const agents = {
   returns: ["completed", (run) => run.step("open", openConnection)],
   "returns events": ["completed", () => (openConnection(), [{ type: "CUSTOM", name: "n", value: 1 }].values())],
@@ -77,8 +83,8 @@ const agents = {
   "waits for a child": ["released", (run) => run.call("child", {}, { agent: "nobody" })],
 };
 
-const names = Object.keys(agents),
-  runs = 1000;
+const names = Object.keys(agents);
+const runs = 1000;
 /** @type {Array<{ name: string, parts: WeakRef<object>[] }>} */
 const seen = [];
 /** @type {Set<string>} */
@@ -112,8 +118,8 @@ for (let n = 0; n < runs; n++)
 await until("all runs have ended", () => ended === runs);
 
 setFlagsFromString("--expose-gc");
-const collect = runInNewContext("gc"),
-  held = () => seen.filter(({ parts }) => parts.some((part) => part.deref())).map(({ name }) => name);
+const collect = runInNewContext("gc");
+const held = () => seen.filter(({ parts }) => parts.some((part) => part.deref())).map(({ name }) => name);
 await until("no run is held", () => (collect(), held().length === 0)).catch(() => {}); // the report names them
 console.log(JSON.stringify({ runs: seen.length, unexpected: [...unexpected], held: held() }));
 process.exit();

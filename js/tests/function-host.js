@@ -14,7 +14,10 @@ process.on(
       workMs,
     },
   ) => {
-    /** Each step lasts until the time for the work is over. @param {import("../index.js").ServeContext} run */
+    /**
+     * Each step lasts until the time for the work is over.
+     * @param {import("../index.js").ServeContext} run
+     */
     const agent = async (run) => {
       for (let n = 0; n < 10; n++) {
         await run.step(

@@ -2,11 +2,15 @@
 import { once } from "node:events";
 import { runlog } from "../index.js";
 
-/** What `startHost` was given. @type {{ urls: string[], client?: import("../index.js").Options, stopAt?: string[], record: object } & Record<string, any>} */
+/**
+ * What `startHost` was given.
+ * @type {{ urls: string[], client?: import("../index.js").Options, stopAt?: string[], record: object } & Record<string,
+ *   any>}
+ */
 export const options = JSON.parse(process.argv[2]);
 
 /**
- * gate tells the test where the agent is. At a point of `stopAt`, it waits until the test lets it go on.
+ * Tells the test where the agent is. At a point of `stopAt`, it waits until the test lets it go on.
  * @param {string} point
  * @param {unknown} [detail]
  */
@@ -16,7 +20,7 @@ export async function gate(point, detail) {
 }
 
 /**
- * host records one run, or takes it over, and reports the outcome.
+ * Records one run, or takes it over, and reports the outcome.
  * @param {(run: import("../index.js").RecordContext) => unknown} agent
  */
 export async function host(agent) {

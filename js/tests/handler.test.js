@@ -20,7 +20,8 @@ let secure;
 /** @type {import("../index.js").Runlog} */
 let log;
 before(async () => {
-  secure = await startCluster({ single: true, secure: true, flags: [allowLoopback] }); // first, because it blocks the event loop
+  // first, because it blocks the event loop
+  secure = await startCluster({ single: true, secure: true, flags: [allowLoopback] });
   cluster = await startCluster({ single: true, flags: [allowLoopback] });
   log = runlog(cluster.urls, { leaseMs: 600_000 }); // a test hangs if it needs the end of a lease
 });
@@ -34,7 +35,7 @@ const askFor = async (/** @type {string} */ agent, client = log) =>
 const never = () => new Promise(() => {});
 
 /**
- * wakeFor returns a function that makes requests from a real wake. Its run stays ready.
+ * Returns a function that makes requests from a real wake. Its run stays ready.
  * @param {import("node:test").TestContext} t
  * @param {string} agent
  * @returns {Promise<(change?: { body?: (body: string) => string, signature?: (header: string) => string }) => Request>}
@@ -44,29 +45,29 @@ async function wakeFor(t, agent, nodes = cluster, client = log) {
   const wakes = [];
   await receive(t, nodes, agent, async (request) => (wakes.push(request), new Response()));
   await askFor(agent, client);
-  const wake = await until("a wake", () => wakes[0]),
-    text = await wake.text(),
-    header = wake.headers.get("Webhook-Signature") ?? "";
+  const wake = await until("a wake", () => wakes[0]);
+  const text = await wake.text();
+  const header = wake.headers.get("Webhook-Signature") ?? "";
   return ({ body = String, signature = String } = {}) =>
     new Request(wake.url, { method: "POST", headers: { "Webhook-Signature": signature(header) }, body: body(text) });
 }
 
 describe("a handler", { concurrency: true }, () => {
   it("completes ten steps in a process that is frozen after each answer, also during an election", async (t) => {
-    const three = await startCluster({ flags: [allowLoopback] }),
-      client = runlog(three.urls);
+    const three = await startCluster({ flags: [allowLoopback] });
+    const client = runlog(three.urls);
     const host = fork(new URL("function-host.js", import.meta.url), [JSON.stringify(three.urls)], { execArgv: [] });
     t.after(() => Promise.all([kill(host), three.stop()]));
     /** @type {number[]} */
     const steps = [];
     host.on("message", (/** @type {any} */ { began }) => began === undefined || steps.push(began));
-    let workMs = 150,
-      open = 0,
-      invocations = 0;
+    let workMs = 150;
+    let open = 0;
+    let invocations = 0;
     await receive(t, three, "frozen", async (request) => {
-      const id = ++invocations,
-        before = steps.length,
-        body = await request.text();
+      const id = ++invocations;
+      const before = steps.length;
+      const body = await request.text();
       open++;
       host.kill("SIGCONT");
       host.send({ id, body, headers: Object.fromEntries(request.headers), workMs });
@@ -88,8 +89,8 @@ describe("a handler", { concurrency: true }, () => {
   });
 
   it("refuses what is no new wake for its runs", async (t) => {
-    const root = runlog(secure.urls, { access: secure.root, fetch: secure.fetch }),
-      wake = await wakeFor(t, "signed", secure, root);
+    const root = runlog(secure.urls, { access: secure.root, fetch: secure.fetch });
+    const wake = await wakeFor(t, "signed", secure, root);
     const client = runlog(secure.urls, { access: secure.root, fetch: secure.fetch });
     let calls = 0;
     const handler = client.handler(() => void calls++, { agent: "signed", workMs: 600_000, idleMs: 0 });
@@ -132,8 +133,8 @@ describe("a handler", { concurrency: true }, () => {
   });
 
   it("works in two invocations at once, and a drain of the client ends both", async (t) => {
-    const client = runlog(cluster.urls, { leaseMs: 600_000 }),
-      wakes = await Promise.all(["short", "long", "late"].map((agent) => wakeFor(t, agent)));
+    const client = runlog(cluster.urls, { leaseMs: 600_000 });
+    const wakes = await Promise.all(["short", "long", "late"].map((agent) => wakeFor(t, agent)));
     /** @type {string[]} */
     const began = [];
     let mayEnd = false;

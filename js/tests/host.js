@@ -1,4 +1,5 @@
-// A host in a process of its own, which tests can kill and pause. Its arguments are the options of the recording as JSON.
+// A host in a process of its own, which tests can kill and pause. Its arguments are the options of the recording as
+// JSON.
 import { setTimeout as sleep } from "node:timers/promises";
 import { runlog } from "../index.js";
 import { turns } from "./agent.js";

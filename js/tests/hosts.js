@@ -6,7 +6,7 @@ import { kill, until } from "./stage.js";
 const children = new Set();
 
 /**
- * startHost starts a program that uses gate.js.
+ * Starts a program that uses gate.js.
  * @param {URL} program
  * @param {typeof import("./gate.js").options} options
  */
@@ -30,7 +30,7 @@ export function startHost(program, options) {
   };
 }
 
-/** killHosts ends the hosts that still run. */
+/** Ends the hosts that still run. */
 export const killHosts = () => Promise.all([...children].map((child) => kill(child)));
 
 /**
@@ -45,7 +45,7 @@ export async function eventsOf(log, runId) {
 }
 
 /**
- * wholeRecordsOf returns the step records of a short run.
+ * Returns the step records of a short run.
  * @param {string} url
  * @param {string} runId
  * @returns {Promise<any[]>}
@@ -55,7 +55,10 @@ export async function wholeRecordsOf(url, runId) {
   return records.map((/** @type {any} */ { event }) => event.event);
 }
 
-/** steady returns a record without the members that differ from one test to the next. @param {any} record */
+/**
+ * Returns a record without the members that differ from one test to the next.
+ * @param {any} record
+ */
 export const steady = (record) =>
   Object.fromEntries(Object.entries(record).filter(([name]) => !["host", "tookMs", "stack"].includes(name)));
 

@@ -5,13 +5,13 @@ import { basename, join } from "node:path";
 import { pathToFileURL } from "node:url";
 
 /**
- * install makes an app that has a copy of this package, and the libraries of a suite. It is deleted when the process ends.
+ * Makes an app that has a copy of this package, and the libraries of a suite. It is deleted when the process ends.
  * @param {string} suite a folder with node_modules
  */
 export function install(suite) {
-  const root = mkdtempSync(join(tmpdir(), "runlog-installed-")),
-    dir = join(root, "app"),
-    copy = join(dir, "node_modules/@runlog/client");
+  const root = mkdtempSync(join(tmpdir(), "runlog-installed-"));
+  const dir = join(root, "app");
+  const copy = join(dir, "node_modules/@runlog/client");
   process.once("exit", () => rmSync(root, { recursive: true }));
   symlinkSync(join(suite, "node_modules"), join(root, "node_modules"));
   mkdirSync(copy, { recursive: true });

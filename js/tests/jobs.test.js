@@ -9,7 +9,10 @@ let cluster;
 before(async () => (cluster = await startCluster({ single: true })));
 after(() => cluster.stop());
 
-/** @param {import("node:test").TestContext} t @param {import("../index.js").Options} [options] */
+/**
+ * @param {import("node:test").TestContext} t
+ * @param {import("../index.js").Options} [options]
+ */
 function client(t, options) {
   const log = runlog(cluster.urls, { leaseMs: 600_000, takeoverMs: 600_000, ...options });
   t.after(() => log.close());
@@ -17,8 +20,8 @@ function client(t, options) {
 }
 
 it("keepWaiting is an option of ask and of a client, but not of record", async (t) => {
-  const plain = client(t),
-    patient = client(t, { keepWaiting: true });
+  const plain = client(t);
+  const patient = client(t, { keepWaiting: true });
   for (const [log, keepWaiting, wanted] of /** @type {const} */ ([
     [plain, undefined, undefined],
     [plain, true, true],
@@ -36,8 +39,8 @@ it("keepWaiting is an option of ask and of a client, but not of record", async (
 });
 
 it("a job outlasts the window, also after its host has given it up", async (t) => {
-  const log = client(t, { takeoverMs: 1 }),
-    release = new AbortController();
+  const log = client(t, { takeoverMs: 1 });
+  const release = new AbortController();
   const job = await log.ask({}, { threadId: "job", keepWaiting: true });
   const { done } = await log.record(() => (release.abort(), new Promise(() => {})), {
     runId: job.runId,
@@ -51,8 +54,8 @@ it("a job outlasts the window, also after its host has given it up", async (t) =
 });
 
 it("a host gets the highest priority first, and a child inherits the options", async (t) => {
-  const log = client(t),
-    /** @type {unknown[]} */ order = [];
+  const log = client(t);
+  /** @type {unknown[]} */ const order = [];
   const low = await log.ask({ name: "low" }, { agent: "sorted", priority: "low", keepWaiting: true });
   await log.ask({ name: "usual" }, { agent: "sorted" });
   await log.ask({ name: "high" }, { agent: "sorted", priority: "high" });
@@ -70,8 +73,8 @@ it("a host gets the highest priority first, and a child inherits the options", a
 });
 
 it("wrong values create no run", async (t) => {
-  const log = client(t),
-    wrong = (/** @type {unknown} */ options) => /** @type {any} */ (options);
+  const log = client(t);
+  const wrong = (/** @type {unknown} */ options) => /** @type {any} */ (options);
   assert.throws(() => runlog(cluster.urls, wrong({ keepWaiting: "false" })), /keepWaiting must be true or false/);
   await assert.rejects(
     log.ask({}, wrong({ threadId: "wrong", keepWaiting: "false" })),

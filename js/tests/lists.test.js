@@ -33,14 +33,20 @@ after(async () => {
   await cluster.stop();
 });
 
-/** @template T @param {AsyncIterable<T>} rows */
+/**
+ * @template T
+ * @param {AsyncIterable<T>} rows
+ */
 async function all(rows) {
   const list = [];
   for await (const row of rows) list.push(row);
   return list;
 }
 
-/** @param {Record<string, unknown>} input @param {import("../index.js").AskOptions} [options] */
+/**
+ * @param {Record<string, unknown>} input
+ * @param {import("../index.js").AskOptions} [options]
+ */
 const answered = async (input, options) => log.result((await log.ask(input, options)).runId);
 
 it("a client gets what the agent returns, only if the host wants that", async () => {
@@ -160,10 +166,13 @@ it("sync lists a user's runs and follows them without a gap, with a filter and w
     await log.result(runId);
     return runId;
   };
-  const old = await ended("user-7/old"),
-    page = client({ access: await log.ticket([{ may: ["read"], prefix: "user-7/" }]) });
+  const old = await ended("user-7/old");
+  const page = client({ access: await log.ticket([{ may: ["read"], prefix: "user-7/" }]) });
   const readers = [log.sync({ threadPrefix: "user-7/", from: null }), page.sync({ from: "9000000000" })];
-  /** Both readers must yield the same. @param {string} last */
+  /**
+   * Both readers must yield the same.
+   * @param {string} last
+   */
   const upTo = async (last) => {
     const [items, others] = await Promise.all(
       readers.map(async (reader) => {
@@ -183,8 +192,8 @@ it("sync lists a user's runs and follows them without a gap, with a filter and w
       ["listed", old, undefined],
     ],
   );
-  const meanwhile = await ended("user-7/new"),
-    [{ next: from }] = await upTo("synced");
+  const meanwhile = await ended("user-7/new");
+  const [{ next: from }] = await upTo("synced");
   assert.equal((await upTo("ended")).at(-1)?.runId, meanwhile);
 
   assert.equal((await log.patchRun(old, { metadata: { score: 1 }, retainMs: -1 })).retainMs, -1);

@@ -5,7 +5,7 @@ import { join, resolve } from "node:path";
 export const repository = resolve(import.meta.dirname, "../..");
 
 /**
- * blocksOf returns the blocks of code in a page. The addresses of `runlog dev` become those of the nodes.
+ * Returns the blocks of code in a page. The addresses of `runlog dev` become those of the nodes.
  * @param {string} page a path from the root of the repository
  * @param {string[]} urls
  */
@@ -18,7 +18,7 @@ export function blocksOf(page, urls) {
 }
 
 /**
- * firstBlock returns the first block of a page in a language.
+ * Returns the first block of a page in a language.
  * @param {string} page
  * @param {string} language
  * @param {string[]} urls

@@ -37,7 +37,7 @@ before(async () => {
 after(() => cluster?.stop());
 
 /**
- * save writes the first program of a page into the project, and returns its path. Each page gets its own thread.
+ * Writes the first program of a page into the project, and returns its path. Each page gets its own thread.
  * @param {string} page
  * @param {string} name
  */
@@ -87,8 +87,8 @@ describe("the package from a git URL", () => {
   });
 
   it("runs the agent of the project's README, which charges once although it is killed", async (t) => {
-    const file = save("README.md", "pizza"),
-      log = runlog(cluster.urls);
+    const file = save("README.md", "pizza");
+    const log = runlog(cluster.urls);
     let printed = "";
     const start = () => {
       const host = spawn(process.execPath, [file], { stdio: ["ignore", "pipe", "inherit"] });

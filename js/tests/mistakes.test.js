@@ -19,7 +19,7 @@ after(async () => {
 });
 
 /**
- * warningsOf runs an agent twice, and returns the warnings.
+ * Runs an agent twice, and returns the warnings.
  * @param {import("node:test").TestContext} t
  * @param {(run: import("../index.js").RecordContext) => Promise<unknown>} agent
  */
@@ -74,8 +74,8 @@ it("warns of a question about a call that was not made", async (t) => {
 });
 
 it("warns of tools in an agent that returns events", async (t) => {
-  const warn = t.mock.method(console, "warn", () => {}),
-    host = runlog(cluster.urls);
+  const warn = t.mock.method(console, "warn", () => {});
+  const host = runlog(cluster.urls);
   t.after(() => host.close());
   void host.serve(
     () =>
@@ -137,8 +137,8 @@ it("warns of getters that a result loses, and calls none", async (t) => {
 });
 
 it("warns of a step that blocks the event loop, also on a single host", async (t) => {
-  const warn = t.mock.method(console, "warn", () => {}),
-    host = runlog(cluster.urls, { leaseMs: 1000, takeoverMs: 600_000 });
+  const warn = t.mock.method(console, "warn", () => {});
+  const host = runlog(cluster.urls, { leaseMs: 1000, takeoverMs: 600_000 });
   const { done } = await host.record((run) =>
     run.step("build", () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1000)),
   );
@@ -149,10 +149,13 @@ it("warns of a step that blocks the event loop, also on a single host", async (t
 
 for (const place of ["the agent", "a step"]) {
   it(`warns of a shared name that comes earlier than its record in ${place}, and goes on`, async (t) => {
-    const warn = t.mock.method(console, "warn", () => {}),
-      stop = new AbortController(),
-      name = `search in ${place}`;
-    /** @type {(work: (search: (query: string) => Promise<unknown>) => Promise<unknown>) => (run: import("../index.js").RecordContext) => Promise<unknown>} */
+    const warn = t.mock.method(console, "warn", () => {});
+    const stop = new AbortController();
+    const name = `search in ${place}`;
+    /**
+     * @type {(work: (search: (query: string) => Promise<unknown>) => Promise<unknown>) => (run:
+     *   import("../index.js").RecordContext) => Promise<unknown>}
+     */
     const agentOf = (work) => (run) => {
       const job = () => work((query) => run.step(name, () => query));
       return place === "a step" ? run.step("job", job) : job();

@@ -1,4 +1,5 @@
-// The test kit beside the tools with which a test replaces `fetch` and the time. These tests change globals, so they run one by one.
+// The test kit beside the tools with which a test replaces `fetch` and the time. These tests change globals, so they
+// run one by one.
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { provideBinary } from "./stage.js";

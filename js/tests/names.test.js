@@ -25,8 +25,8 @@ const words = [
 it("a long request has the digests of a search of its whole text", async () => {
   const chance = random(1);
   for (const ends of [[], ["a", " "], [",", "/"], ['"', "\n"]]) {
-    const pieces = [...words, ...ends],
-      prompt = Array.from({ length: 20_000 }, () => pieces[Math.floor(chance() * pieces.length)]).join("");
+    const pieces = [...words, ...ends];
+    const prompt = Array.from({ length: 20_000 }, () => pieces[Math.floor(chance() * pieces.length)]).join("");
     for (const content of ["Hello", prompt, `9:59 ${prompt}`, `10:00 ${prompt} Go on`, prompt.replace(/\d/g, "x")]) {
       const body = JSON.stringify({ model: "m", messages: [{ role: "user", content }] });
       const { request } = await readRequest("http://model.test/chat/completions", { method: "POST", body });

@@ -8,7 +8,7 @@ import { runlog } from "../index.js";
 import { until } from "./stage.js";
 
 /**
- * mock returns the address of a server, and its requests.
+ * Returns the address of a server, and its requests.
  * @param {import("node:test").TestContext} t
  * @param {import("node:http").RequestListener} [answer]
  */
@@ -61,8 +61,8 @@ it("a global dispatcher gets the requests, also if it is set later", async (t) =
   const global = /** @type {any} */ (globalThis);
   const keys = [1, 2].map((version) => Symbol.for(`undici.globalDispatcher.${version}`));
   const key = keys.findLast((it) => global[it]) ?? assert.fail("fetch has no dispatcher");
-  const plain = global[key],
-    Agent = plain.constructor;
+  const plain = global[key];
+  const Agent = plain.constructor;
   t.after(() => (global[key] = plain));
   for (const dispatcher of [
     new Agent({ connect: { timeout: 60_000 } }),

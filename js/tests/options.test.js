@@ -119,9 +119,9 @@ it("a value is not taken for another one", async (t) => {
   const ask = async (/** @type {object} */ options) => (await loose.ask({}, { agent: "nobody", ...options })).runId;
   assert.notEqual(await ask({ key: null }), await ask({ key: null }));
   await assert.rejects(ask({ key: { order: 1 } }), /key must be a string/);
-  const longAgo = new Date(86_400_000),
-    threadId = "long-ago",
-    early = await ask({ threadId, startAt: longAgo });
+  const longAgo = new Date(86_400_000);
+  const threadId = "long-ago";
+  const early = await ask({ threadId, startAt: longAgo });
   assert.equal((await log.runs({ threadId, since: longAgo }).next()).value?.runId, early);
   const run = await log.record((run) => /** @type {any} */ (run).sleep("a", 1, { unit: "s" }));
   await run.done;

@@ -5,17 +5,20 @@ import { it } from "node:test";
 import { runlog } from "../index.js";
 import { cluster, log } from "./shared-cluster.js";
 
-/** payInOutage serves a run whose payment returns while no node answers. It resolves hours later. @param {import("node:test").TestContext} t */
+/**
+ * Serves a run whose payment returns while no node answers. It resolves hours later.
+ * @param {import("node:test").TestContext} t
+ */
 async function payInOutage(t) {
-  const agent = crypto.randomUUID(),
-    outage = { lasts: false, hours: 0, effects: /** @type {string[]} */ ([]) };
+  const agent = crypto.randomUUID();
+  const outage = { lasts: false, hours: 0, effects: /** @type {string[]} */ ([]) };
   for (const clock of /** @type {Array<{ now(): number }>} */ ([Date, performance])) {
     const now = clock.now.bind(clock);
     t.mock.method(clock, "now", () => now() + outage.hours * 3600_000);
   }
-  const time = new EventTarget(),
-    later = once(time, "1"),
-    muchLater = once(time, "8");
+  const time = new EventTarget();
+  const later = once(time, "1");
+  const muchLater = once(time, "8");
   const host = runlog(cluster.urls, {
     leaseMs: 600_000,
     async fetch(url, init) {

@@ -1,13 +1,16 @@
 // The rule for posted lists, as a table. A word is a message:
 //
 //   a  of the user      a'  the same id, reworded      b<a  queued after a in its list      !s  a system message
-//   A  a reply          ?x  a call with the id x       =x   its result                      =x.2  another result with that id
+//   A a reply ?x a call with the id x =x its result =x.2 another result with that id
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { listOf } from "../src/conversation/ag-ui-list.js";
 import { followsKey, planOf } from "../src/conversation/plan.js";
 
-/** @param {string} word @returns {any} */
+/**
+ * @param {string} word
+ * @returns {any}
+ */
 function messageOf(word) {
   const [name] = word.slice(1).split(".");
   if (word[0] === "!") return { id: word, role: "system", content: word };
@@ -21,7 +24,8 @@ const messagesOf = (words = "") => words.split(" ").filter(Boolean).map(messageO
 const wordsOf = (/** @type {any[]} */ messages) => messages.map(({ id, content }) => content ?? id).join(" ");
 
 /**
- * What happens, what is known, the list, and the plan. A run has the id of its queued message, or else `newest` or `older`.
+ * What happens, what is known, the list, and the plan. A run has the id of its queued message, or else `newest` or
+ * `older`.
  * @type {Array<[string, Record<string, any>, string, Record<string, unknown>]>}
  */
 const cases = [
@@ -131,7 +135,11 @@ const cases = [
   ],
 ];
 
-/** @param {Record<string, any>} given @param {import("../src/conversation/plan.js").List} list @returns {any} */
+/**
+ * @param {Record<string, any>} given
+ * @param {import("../src/conversation/plan.js").List} list
+ * @returns {any}
+ */
 function knownOf(
   { log, older, shown, queue, edited, isDeleted, asked, kind, pending = "", status = queue ? "running" : "completed" },
   list,
@@ -142,8 +150,8 @@ function knownOf(
   const versions = [log, older]
     .map(messagesOf)
     .map((messages) => ({ branch: { messages, interrupts }, logged: messages }));
-  const [newest] = versions,
-    run = { runId: "newest", status, ended: status !== "running" };
+  const [newest] = versions;
+  const run = { runId: "newest", status, ended: status !== "running" };
   return {
     newest,
     isDeleted,

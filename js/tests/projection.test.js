@@ -32,7 +32,11 @@ after(async () => {
 /** @param {string[]} words */
 const command = (...words) => run(cluster.binary, [...words, "--server", cluster.urls.join(",")], { cwd: cluster.dir });
 
-/** write records runs in the threads of a user. Every third one asks a question. @param {string} user @param {number} count */
+/**
+ * Records runs in the threads of a user. Every third one asks a question.
+ * @param {string} user
+ * @param {number} count
+ */
 const write = (user, count) =>
   Promise.all(
     Array.from(
@@ -53,7 +57,7 @@ const write = (user, count) =>
     ),
   );
 
-/** table returns the rows of the copy. It has none before the program has made its table. */
+/** Returns the rows of the copy. It has none before the program has made its table. */
 async function table() {
   const query = `JSON.stringify(new (require("node:sqlite").DatabaseSync)("runs.db", { readOnly: true }).prepare("SELECT * FROM runs").all())`;
   const { stdout } = await run(node22, ["-p", query], { cwd: cluster.dir }).catch(() => ({ stdout: "[]" }));
@@ -62,11 +66,11 @@ async function table() {
 
 /** @param {number} count of the cluster's runs */
 async function untilEqual(count) {
-  const rows = new Set(),
-    json = (/** @type {unknown} */ value) => JSON.stringify(value ?? null);
+  const rows = new Set();
+  const json = (/** @type {unknown} */ value) => JSON.stringify(value ?? null);
   for await (const { runId: id, threadId: thread, status, metadata } of log.runs()) {
-    const usage = json((await log.run(id))?.usage),
-      messages = json((await log.transcript(id)).messages);
+    const usage = json((await log.run(id))?.usage);
+    const messages = json((await log.transcript(id)).messages);
     assert.match(usage + messages, /inputTokens.*answer \d+ for/);
     rows.add({ id, thread, status, metadata: json(metadata), usage, messages, marked: 0 });
   }
@@ -84,8 +88,8 @@ it("the copy is exact after kills, an erasure, a purge, patches and two restores
   let copy = start();
   t.after(() => kill(copy));
   for (const user of ["ana", "ben", "cem"]) {
-    const had = (await table()).size,
-      writing = write(user, 20);
+    const had = (await table()).size;
+    const writing = write(user, 20);
     await until("a further row", async () => (await table()).size > had);
     await kill(copy);
     if (user === "ben") await cluster.kill(await cluster.leader());
@@ -115,7 +119,8 @@ it("the copy is exact after kills, an erasure, a purge, patches and two restores
   await untilEqual(109);
 
   await kill(copy);
-  await cluster.restore("backup"); // the new cluster has the same id again, and gets more changes than the copy has seen
+  // The new cluster has the same id again, and gets more changes than the copy has seen.
+  await cluster.restore("backup");
   await write("newer", 15);
   copy = start();
   await untilEqual(114);

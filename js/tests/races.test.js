@@ -12,7 +12,8 @@ import { startCluster, until } from "./stage.js";
  * @typedef {Object} Script
  * @property {() => Promise<any>} inbox
  * @property {() => Promise<unknown>} nap
- * @property {() => Promise<unknown>} say a step during which a message comes. It ends when the host has decided about it
+ * @property {() => Promise<unknown>} say a step during which a message comes. It ends when the host has decided about
+ *   it
  * @typedef {(run: Run, script: Script) => Promise<unknown>} Agent
  */
 
@@ -29,7 +30,11 @@ const wrapped = async (/** @type {() => Promise<unknown>} */ wait) => ({ value: 
 const tagged = (/** @type {Promise<unknown>} */ step) => step.then((value) => ({ value })).catch(assert.ifError);
 const quick = (/** @type {Run} */ run) => run.step("quick", () => 1);
 
-/** raced lets an async function listen until another one ends. No guess sees that race. @param {Run} run @param {() => Promise<unknown>} work */
+/**
+ * Lets an async function listen until another one ends. No guess sees that race.
+ * @param {Run} run
+ * @param {() => Promise<unknown>} work
+ */
 function raced(run, work) {
   const over = new AbortController();
   return Promise.race([wrapped(() => run.inbox("inbox", { signal: over.signal })), wrapped(work)]).finally(() =>
@@ -37,7 +42,10 @@ function raced(run, work) {
   );
 }
 
-/** Agents that go on without their inbox. @type {Record<string, Agent>} */
+/**
+ * Agents that go on without their inbox.
+ * @type {Record<string, Agent>}
+ */
 const deaf = {
   "a race with a sleep": (_, { inbox, nap, say }) => Promise.race([inbox(), nap()]).then(say),
   "Promise.any with a step": (run, { inbox, say }) => Promise.any([quick(run), inbox()]).then(say),
@@ -58,7 +66,10 @@ const deaf = {
     Promise.all([inbox(), run.step("fails", () => assert.fail())]).catch(say),
 };
 
-/** Agents that get the message, and return something that has it. @type {Record<string, Agent>} */
+/**
+ * Agents that get the message, and return something that has it.
+ * @type {Record<string, Agent>}
+ */
 const hearing = {
   async "a listener with a signal beside a pause and steps"(run, { nap, say }) {
     let heard;
@@ -134,13 +145,13 @@ const hearing = {
 };
 
 /**
- * play returns whether the result has the message, and whether the run has taken it.
+ * Returns whether the result has the message, and whether the run has taken it.
  * @param {Agent} agent
  * @param {boolean} moves whether another host continues before the message comes
  */
 async function play(agent, moves) {
-  const runId = crypto.randomUUID(),
-    release = new AbortController();
+  const runId = crypto.randomUUID();
+  const release = new AbortController();
   let offered = false;
   const log = runlog(cluster.urls, {
     leaseMs: 600_000,
@@ -228,8 +239,8 @@ describe("an inbox whose signal aborts", { concurrency: true }, () => {
     for (let turns = 0; !outcomes.has("1,0"); turns += 1 + (turns >> 2)) {
       const { result } = await hosted(async (run, log) => {
         await run.step("say", () => log.ask(stop, { threadId: run.threadId, onBusy: "enqueue" }));
-        const over = new AbortController(),
-          first = run.inbox("inbox", { signal: over.signal }).catch(() => []);
+        const over = new AbortController();
+        const first = run.inbox("inbox", { signal: over.signal }).catch(() => []);
         for (let n = 0; n < turns; n++) await setImmediate();
         over.abort();
         return `${(await first).length},${(await run.inbox("next")).length}`;
@@ -242,8 +253,8 @@ describe("an inbox whose signal aborts", { concurrency: true }, () => {
 
   it("rejects at the same place after each crash", async () => {
     const { points } = await crashTest(() => async (run) => {
-      const over = new AbortController(),
-        say = (/** @type {string} */ text) => run.step("say", () => text);
+      const over = new AbortController();
+      const say = (/** @type {string} */ text) => run.step("say", () => text);
       const listening = run.inbox("inbox", { signal: over.signal }).catch((reason) => say(reason));
       await run.sleep("night", 3_600_000);
       over.abort("over");
@@ -271,8 +282,8 @@ describe("an inbox whose signal aborts", { concurrency: true }, () => {
   });
 
   it("listens again in the next attempt of its step, and in a retry of its run", async (t) => {
-    const log = runlog(cluster.urls),
-      agent = crypto.randomUUID();
+    const log = runlog(cluster.urls);
+    const agent = crypto.randomUUID();
     t.after(() => log.close());
     /** @type {(run: Run, fails: boolean) => Promise<unknown>} */
     const attempt = (run, fails) =>
@@ -304,9 +315,9 @@ describe("an inbox whose signal aborts", { concurrency: true }, () => {
 });
 
 it("a run that only listens is released with a warning, and wakes for a message", async (t) => {
-  const warn = t.mock.method(console, "warn", () => {}),
-    log = runlog(cluster.urls),
-    agent = crypto.randomUUID();
+  const warn = t.mock.method(console, "warn", () => {});
+  const log = runlog(cluster.urls);
+  const agent = crypto.randomUUID();
   t.after(() => log.close());
   void log.serve(
     async (run) => [

@@ -5,22 +5,30 @@ import { StepFailed } from "../index.js";
 import { crashTest } from "../testing.js";
 import { provideBinary, random } from "./stage.js";
 
-/** @typedef {(run: import("../index.js").ServeContext, effect: import("../testing.js").Effect) => Promise<unknown>} Part */
+/**
+ * @typedef {(run: import("../index.js").ServeContext, effect: import("../testing.js").Effect) => Promise<unknown>} Part
+ */
 
 provideBinary();
 
 const hour = 3_600_000;
 
-/** generate returns an agent, and its children by their names. @param {number} seed */
+/**
+ * Returns an agent, and its children by their names.
+ * @param {number} seed
+ */
 function generate(seed) {
   const next = random(seed);
   /** @type {Record<string, Part>} */
   const children = {};
   let count = 0;
-  /** @param {number} depth @returns {Part} */
+  /**
+   * @param {number} depth
+   * @returns {Part}
+   */
   const partOf = (depth) => {
-    const name = `part${++count}`,
-      ms = Math.ceil(next() * 9) * hour;
+    const name = `part${++count}`;
+    const ms = Math.ceil(next() * 9) * hour;
     /** @type {Part[]} */
     const simple = [
       (run, effect) => run.step(name, ({ key }) => (effect(name, key), name)),

@@ -9,7 +9,8 @@ import { refusal, startCluster, until } from "./stage.js";
 let cluster;
 /** @type {import("../index.js").Runlog} */
 let log;
-const alive = setInterval(() => {}, 1000); // the agents of these tests wait for nothing that would keep the process alive
+// The agents of these tests wait for nothing that would keep the process alive.
+const alive = setInterval(() => {}, 1000);
 before(async () => {
   cluster = await startCluster();
   log = runlog(cluster.urls);

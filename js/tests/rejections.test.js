@@ -10,22 +10,22 @@ before(async () => (cluster = await startCluster({ single: true })));
 after(() => cluster.stop());
 
 /**
- * A text that a proxy rejects. With `passes`, its first attempt reaches the node, and the answer gets lost. With `late`, that
- * attempt arrives after the next request to the same address of its run.
+ * A text that a proxy rejects. With `passes`, its first attempt reaches the node, and the answer gets lost. With
+ * `late`, that attempt arrives after the next request to the same address of its run.
  * @param {number} status
  * @param {"passes" | "stops" | "late"} first
  */
 const marked = (status, first) => `<${status} ${first} ${crypto.randomUUID()}>`.padEnd(status === 413 ? 5000 : 0);
 
 /**
- * behindProxy returns a client whose proxy rejects marked texts. After a rejection, 20 seconds pass with each renewal.
+ * Returns a client whose proxy rejects marked texts. After a rejection, 20 seconds pass with each renewal.
  * @param {import("node:test").TestContext} t
  */
 function behindProxy(t) {
-  const seen = new Set(),
-    late = new Map();
-  let skew = 0,
-    rejects = false;
+  const seen = new Set();
+  const late = new Map();
+  let skew = 0;
+  let rejects = false;
   for (const clock of [Date, performance]) {
     const real = clock.now.bind(clock);
     t.mock.method(clock, "now", () => real() + skew);
@@ -53,7 +53,8 @@ function behindProxy(t) {
     }
     throw new Error("the connection broke");
   };
-  const log = runlog(cluster.urls, { fetch: proxy, leaseMs: 1000, takeoverMs: 30_000 }); // together less than the minute of a firewall
+  // Together less than the minute of a firewall.
+  const log = runlog(cluster.urls, { fetch: proxy, leaseMs: 1000, takeoverMs: 30_000 });
   t.after(() => log.close());
   return log;
 }
@@ -66,8 +67,8 @@ const outcomeOf = (step) =>
   );
 
 it("a step has the outcome that is stored, and runs once", async (t) => {
-  const log = behindProxy(t),
-    agent = "checked";
+  const log = behindProxy(t);
+  const agent = "checked";
   /** @type {Record<string, (run: any, text: string) => Promise<unknown>>} */
   const writes = {
     step: (run, text) => run.step("work", () => text),
@@ -75,8 +76,8 @@ it("a step has the outcome that is stored, and runs once", async (t) => {
     call: (run, text) => run.call("child", { state: text }, { agent }),
     defer: (run, text) => run.defer("child", { state: text }, { agent }),
   };
-  const children = runlog(cluster.urls),
-    serving = children.serve(() => 1, { agent });
+  const children = runlog(cluster.urls);
+  const serving = children.serve(() => 1, { agent });
   t.after(() => Promise.all([children.close(), serving]));
   await Promise.all(
     Object.entries(writes).flatMap(([kind, write]) =>

@@ -4,7 +4,10 @@ import { runlog } from "../index.js";
 import { cluster, log } from "./shared-cluster.js";
 import { until } from "./stage.js";
 
-/** @param {string} id @param {string} content */
+/**
+ * @param {string} id
+ * @param {string} content
+ */
 const question = (id, content) => ({ messages: [{ id, role: "user", content }] });
 
 it("many runs and parallel steps can listen to one signal without a warning", async (t) => {
@@ -35,7 +38,10 @@ it("many runs and parallel steps can listen to one signal without a warning", as
   );
 });
 
-/** An agent that repeats the conversation. @param {import("../index.js").ServeContext} context */
+/**
+ * An agent that repeats the conversation.
+ * @param {import("../index.js").ServeContext} context
+ */
 function* echo({ runId, messages }) {
   const messageId = `${runId}-answer`;
   yield { type: "TEXT_MESSAGE_START", messageId };

@@ -12,15 +12,15 @@ before(async () => (cluster = await startCluster({ single: true })));
 after(() => cluster?.stop());
 
 /**
- * drainBeside drains a host with two addresses, some of which go silent during its first step. It returns the run, and the
+ * Drains a host with two addresses, some of which go silent during its first step. It returns the run, and the
  * requests that have waited until their own time was over.
  * @param {string[]} silent
  */
 async function drainBeside(...silent) {
-  const agent = silent.join("-"),
-    [url] = cluster.urls;
-  let began = false,
-    isSilent = false;
+  const agent = silent.join("-");
+  const [url] = cluster.urls;
+  let began = false;
+  let isSilent = false;
   /** @type {string[]} */
   const timedOut = [];
   const log = runlog(["http://first.test", "http://second.test"], {

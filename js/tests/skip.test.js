@@ -11,7 +11,7 @@ provideBinary();
 const hour = 3_600_000;
 
 /**
- * clusterOf returns a cluster that ends with a test.
+ * Returns a cluster that ends with a test.
  * @param {import("node:test").TestContext} t
  * @param {import("../testing.js").Agent} [agent] answers its runs
  */
@@ -22,7 +22,10 @@ async function clusterOf(t, agent) {
   return cluster;
 }
 
-/** @param {string} code uses testCluster in another process @param {Record<string, string>} [env] */
+/**
+ * @param {string} code uses testCluster in another process
+ * @param {Record<string, string>} [env]
+ */
 const inProcess = (code, env) =>
   promisify(execFile)(
     process.execPath,
@@ -82,8 +85,8 @@ describe("a skip", { concurrency: 3 }, () => {
   it("starts delayed runs, and ends runs at their timeout", async (t) => {
     const { log, skip } = await clusterOf(t, (run) => (run.input.sleeps ? run.sleep("long", 9 * hour) : "started"));
     await skip(24 * hour); // later times keep their distance
-    const delayed = await log.ask({}, { startAt: new Date(Date.now() + hour) }),
-      slow = await log.ask({ sleeps: true }, { timeoutMs: hour });
+    const delayed = await log.ask({}, { startAt: new Date(Date.now() + hour) });
+    const slow = await log.ask({ sleeps: true }, { timeoutMs: hour });
     await skip(hour / 2);
     assert.deepEqual(
       [(await log.run(delayed.runId))?.status, (await log.run(slow.runId))?.status],

@@ -24,14 +24,17 @@ it("thousands of calls at once need fewer than 1,024 files", async (t) => {
   assert.match(stdout, /1500/);
 });
 
-/** heldNodes answers a request only when the test does. */
+/** Answers a request only when the test does. */
 function heldNodes() {
   /** @type {{ headers: Headers, answer: (response: Response) => void }[]} */
   const sent = [];
   const nodes = new Nodes(["http://127.0.0.1:1"], {
     fetch: (_, init) => new Promise((answer) => sent.push({ headers: new Headers(init?.headers), answer })),
   });
-  /** @param {string} path @param {import("../src/cluster/nodes.js").Init} [init] */
+  /**
+   * @param {string} path
+   * @param {import("../src/cluster/nodes.js").Init} [init]
+   */
   const send = (path, init) => nodes.send(path, { method: "POST", attemptMs: 600_000, ...init }, () => "ok");
   const fill = (/** @type {Parameters<typeof send>} */ ...request) =>
     Array.from({ length: 64 }, () => send(...request));
@@ -44,8 +47,8 @@ function heldNodes() {
 }
 
 it("renewals, cancels, appends and reads pass waiting writes, and polls take no slot", async () => {
-  const { send, fill, answer } = heldNodes(),
-    stop = new AbortController();
+  const { send, fill, answer } = heldNodes();
+  const stop = new AbortController();
   const calls = [...fill("/v1/runs"), ...fill("/v1/runs/r", { method: "GET", polls: true })];
   const aborted = fill("/v1/runs", { signal: stop.signal }).map((call) => assert.rejects(call, { name: "AbortError" }));
   calls.push(
@@ -63,8 +66,8 @@ it("renewals, cancels, appends and reads pass waiting writes, and polls take no 
 });
 
 it("the wait for a slot uses no patience, and shifts no start time", async (t) => {
-  const { send, fill, answer } = heldNodes(),
-    later = Date.now() + 100_000;
+  const { send, fill, answer } = heldNodes();
+  const later = Date.now() + 100_000;
   const calls = [...fill("/v1/runs"), send("/v1/runs", { sendsClock: true })];
   t.mock.method(Date, "now", () => later);
   await answer(64);
@@ -75,8 +78,8 @@ it("the wait for a slot uses no patience, and shifts no start time", async (t) =
 });
 
 it("an outage also fails the requests that wait", async (t) => {
-  const { fill, answer } = heldNodes(),
-    later = Date.now() + 100_000;
+  const { fill, answer } = heldNodes();
+  const later = Date.now() + 100_000;
   const calls = [...fill("/v1/runs"), ...fill("/v1/runs"), ...fill("/v1/runs")].map((call) =>
     assert.rejects(call, { code: "unreachable" }),
   );

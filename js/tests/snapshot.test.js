@@ -4,7 +4,7 @@ import { NotData, apply, changesBetween, snapshot } from "../src/context/snapsho
 import { random } from "./stage.js";
 
 /**
- * changesOf returns what a function changes in an object, after a way through JSON.
+ * Returns what a function changes in an object, after a way through JSON.
  * @param {object} root
  * @param {() => unknown} change
  * @returns {import("../src/context/snapshot.js").Change[]}

@@ -27,7 +27,7 @@ export async function until(what, is) {
 }
 
 /**
- * listen returns a server that does not keep the process alive, or nothing if the port is in use.
+ * Returns a server that does not keep the process alive, or nothing if the port is in use.
  * @param {number} port
  * @returns {Promise<import("node:net").Server | undefined>}
  */
@@ -56,7 +56,7 @@ const portRanges = (async function* () {
 })();
 
 /**
- * freePorts returns the first of six free ports. No other test gets them while this process runs. They are below the ports
+ * Returns the first of six free ports. No other test gets them while this process runs. They are below the ports
  * that the kernel gives to outgoing connections.
  */
 export const freePorts = async () =>
@@ -66,7 +66,7 @@ export const freePorts = async () =>
 const runs = (child) => child.exitCode === null && child.signalCode === null;
 
 /**
- * kill ends a process, by default like a power failure. It returns when the process is gone.
+ * Ends a process, by default like a power failure. It returns when the process is gone.
  * @param {Process} child
  * @param {NodeJS.Signals} [signal]
  */
@@ -77,13 +77,16 @@ export async function kill(child, signal = "SIGKILL") {
   await gone;
 }
 
-/** The folders of the clusters that have not stopped. @type {Set<string>} */
+/**
+ * The folders of the clusters that have not stopped.
+ * @type {Set<string>}
+ */
 const clusters = new Set();
 /** @type {ReturnType<typeof setTimeout> | undefined} */
 let leftoversTimer;
 
 /**
- * endLeftovers ends a process that outlives its last cluster. Writers and readers repeat their requests without end, so one
+ * Ends a process that outlives its last cluster. Writers and readers repeat their requests without end, so one
  * that a test has left behind would keep the process alive for ever.
  */
 function endLeftovers() {
@@ -94,11 +97,11 @@ function endLeftovers() {
   setTimeout(() => process.exit(), 1000).unref();
 }
 
-/** provideBinary returns RUNLOG_BINARY, where the test kit also looks. If that is not set, it builds the program and sets it. */
+/** Returns RUNLOG_BINARY, where the test kit also looks. If that is not set, it builds the program and sets it. */
 export function provideBinary() {
   if (process.env.RUNLOG_BINARY) return process.env.RUNLOG_BINARY;
-  const dir = mkdtempSync(join(tmpdir(), "runlog-js-")),
-    binary = join(dir, "runlog");
+  const dir = mkdtempSync(join(tmpdir(), "runlog-js-"));
+  const binary = join(dir, "runlog");
   process.once("exit", () => rmSync(dir, { recursive: true, force: true }));
   execFileSync("go", ["build", "-o", binary, "./cmd/runlog"], {
     cwd: resolve(import.meta.dirname, "../.."),
@@ -108,7 +111,7 @@ export function provideBinary() {
 }
 
 /**
- * startCluster starts three nodes on free ports, and waits until they are ready. A node that is killed starts again.
+ * Starts three nodes on free ports, and waits until they are ready. A node that is killed starts again.
  * A process that has stopped all its clusters must end, or start another one, within 30 s.
  * `stop` fails if a node has ignored a name in a request.
  * @param {object} [options]
@@ -135,9 +138,9 @@ export async function startCluster({
     raft: `127.0.0.1:${port + 3 + i}`,
   }));
   const urls = members.map(({ http }) => `${secure ? "https" : "http"}://${http}`);
-  const pki = join(dir, "pki"),
-    ca = join(pki, "n1", "ca.crt"),
-    operator = join(pki, "operator.json");
+  const pki = join(dir, "pki");
+  const ca = join(pki, "n1", "ca.crt");
+  const operator = join(pki, "operator.json");
   const run = (/** @type {string[]} */ command, env = process.env) =>
     execFileSync(binary, command, { env, encoding: "utf8", stdio: "pipe" }).trim();
   const asOperator = (/** @type {string[]} */ ...command) => run(command, { ...process.env, RUNLOG_ACCESS: operator });
@@ -194,19 +197,30 @@ export async function startCluster({
           if (leader) return Number(leader.slice(1));
         }
       }),
-    /** Starts all nodes again. @param {string[]} otherFlags */
+    /**
+     * Starts all nodes again.
+     * @param {string[]} otherFlags
+     */
     async restart(otherFlags) {
       await Promise.all(nodes.map((node) => node.stop()));
       flags = otherFlags;
       nodes = startNodes();
     },
-    /** Stops a node as an operator does, and waits until it is ready again. @param {number} node from 1 to 3 @param {string} program @param {string[]} ownFlags */
+    /**
+     * Stops a node as an operator does, and waits until it is ready again.
+     * @param {number} node from 1 to 3
+     * @param {string} program
+     * @param {string[]} ownFlags
+     */
     async replace(node, program, ownFlags) {
       await nodes[node - 1].stop("SIGTERM");
       nodes[node - 1] = startNode(members[node - 1], program, ownFlags);
       await until("a ready node", () => isReady(urls[node - 1]));
     },
-    /** Replaces the data of all nodes, and starts them again. @param {string} backup a file in `dir` */
+    /**
+     * Replaces the data of all nodes, and starts them again.
+     * @param {string} backup a file in `dir`
+     */
     async restore(backup) {
       await Promise.all(nodes.map((node) => node.stop()));
       for (const { id } of members) {
@@ -215,7 +229,11 @@ export async function startCluster({
       }
       nodes = startNodes();
     },
-    /** Lets a test send an unknown name on purpose. @param {string} route @param {string} names */
+    /**
+     * Lets a test send an unknown name on purpose.
+     * @param {string} route
+     * @param {string} names
+     */
     expectIgnored: (route, names) => void expectedIgnored.push({ route, names }),
     async stop() {
       await Promise.all(nodes.map((node) => node.stop()));
@@ -257,7 +275,7 @@ function warningsOfIgnoredNames(log, expected) {
     .filter((line) => !expected.some(({ route, names }) => line.includes(`route="${route}" names=${names} `)));
 }
 
-/** Node is a process that starts again half a second after its end, until it is stopped or the tests end. */
+/** A process that starts again half a second after its end, until it is stopped or the tests end. */
 class Node {
   #stopped = false;
   #leave = () => void this.process.kill("SIGKILL");
@@ -294,7 +312,7 @@ class Node {
 }
 
 /**
- * fetchTrusting returns a `fetch` that trusts a certificate authority. Node's own `fetch` cannot learn this after the start
+ * Returns a `fetch` that trusts a certificate authority. Node's own `fetch` cannot learn this after the start
  * of the process.
  * @param {string} ca the name of the file
  * @returns {typeof fetch}
@@ -344,7 +362,7 @@ export function failingFetch(fault) {
 }
 
 /**
- * refusal returns an error answer as a node gives it.
+ * Returns an error answer as a node gives it.
  * @param {number} status
  * @param {string} code
  * @param {string} [detail]
@@ -356,7 +374,7 @@ export const refusal = (status, code, detail = code) =>
 export const seedOffset = Number(process.env.RUNLOG_SEED_OFFSET ?? 0);
 
 /**
- * random returns a repeatable sequence of numbers from 0 to 1. It adds `seedOffset` to the seed.
+ * Returns a repeatable sequence of numbers from 0 to 1. It adds `seedOffset` to the seed.
  * @param {number} seed
  */
 export function random(seed) {

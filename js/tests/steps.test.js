@@ -22,7 +22,7 @@ async function hosted(runId, agent, client = log) {
 }
 
 /**
- * twice runs an agent on a host that leaves, and then on a second one. It returns the outcome of the second.
+ * Runs an agent on a host that leaves, and then on a second one. It returns the outcome of the second.
  * @param {string} runId
  * @param {(run: Run, leave: () => unknown) => unknown} agent
  * @param {import("../index.js").Runlog} [client]
@@ -154,7 +154,11 @@ describe("a step", () => {
   it("of a failed answer does not run again after a new message", async () => {
     let effects = 0;
     const pay = (/** @type {Run} */ run) => run.tool("c", () => `paid ${++effects}`, { repeat: false });
-    /** @param {Record<string, unknown>} input @param {(run: Run) => unknown} agent @returns {Promise<any>} */
+    /**
+     * @param {Record<string, unknown>} input
+     * @param {(run: Run) => unknown} agent
+     * @returns {Promise<any>}
+     */
     const turn = async (input, agent) => (await log.record(agent, { threadId: "paid", input })).done;
     await turn(
       {},
@@ -246,7 +250,8 @@ describe("a step", () => {
 
   it("fails alone if the log refuses its live text", async () => {
     const { status, result } = await hosted("live", async (run) => {
-      await run.step("block", (step) => step.emit({ type: "TEXT_MESSAGE_START", messageId: "live-1-2" })); // the id of the next step
+      // The id of the next step.
+      await run.step("block", (step) => step.emit({ type: "TEXT_MESSAGE_START", messageId: "live-1-2" }));
       const outcomes = await Promise.allSettled(
         ["refused", "stored"].map((text) => run.step(text, (step) => step.text(text))),
       );

@@ -24,7 +24,10 @@ after(async () => {
 /** @param {import("../index.js").Options} options */
 const trusting = (options) => runlog(secure.urls, { fetch: secure.fetch, ...options });
 
-/** @param {string} messageId @param {string} delta */
+/**
+ * @param {string} messageId
+ * @param {string} delta
+ */
 const text = (messageId, delta) => [
   { type: "TEXT_MESSAGE_START", messageId },
   { type: "TEXT_MESSAGE_CONTENT", messageId, delta },
@@ -165,8 +168,8 @@ for (const [where, clients] of clusters) {
     it("TanStack AI uses ids without a tenant", async () => {
       const { log, all } = clients();
       const { stores, locks, durability } = runlogPersistence(log);
-      const runId = "run-1766400000000-x1y2z3",
-        threadId = "talk";
+      const runId = "run-1766400000000-x1y2z3";
+      const threadId = "talk";
       const record = await stores.runs.createOrResume({ runId, threadId, startedAt: 1 });
       assert.deepEqual(record, { runId, threadId, startedAt: 1, status: "running" });
       await stores.messages.saveThread(threadId, [{ role: "user", content: "Hi" }]);
@@ -203,7 +206,8 @@ it("serve also answers runs whose id has no tenant", async () => {
   const log = runlog(open.urls, { tenant: "acme" });
   const serving = log.serve(({ runId }) => text(runId, "Hi"));
   const all = runlog(open.urls);
-  const { runId } = await all.ask(question("?"), { threadId: "acme:plain" }); // an open node generates ids without a tenant
+  // An open node generates ids without a tenant.
+  const { runId } = await all.ask(question("?"), { threadId: "acme:plain" });
   await until("the answer", async () => (await all.run(runId))?.status === "completed");
   await log.close();
   await serving;

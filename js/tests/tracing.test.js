@@ -7,13 +7,16 @@ import { Spans, traceHeader } from "../src/platform/tracing.js";
 const traceId = "0af7651916cd43dd8448eb211c80319c";
 const run = { metadata: { "runlog.traceparent": `00-${traceId}-b7ad6b7169203331-01` } };
 
-/** @param {unknown} [span] @returns {object} a context that has only a span */
+/**
+ * @param {unknown} [span]
+ * @returns {object} a context that has only a span
+ */
 const contextOf = (span) => ({
   getValue: () => span,
   setValue: (/** @type {symbol} */ _, /** @type {unknown} */ value) => contextOf(value),
 });
-const storage = new AsyncLocalStorage(),
-  api = Symbol.for("opentelemetry.js.api.1");
+const storage = new AsyncLocalStorage();
+const api = Symbol.for("opentelemetry.js.api.1");
 Reflect.set(globalThis, api, {
   context: { active: () => storage.getStore() ?? contextOf(), with: storage.run.bind(storage) },
 });

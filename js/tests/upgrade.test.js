@@ -36,7 +36,10 @@ it("steps and serve wait for the end of a rolling upgrade, and agents with event
     rmSync(dir, { recursive: true });
   });
 
-  /** An agent with events records an answer, and its run is taken over. @param {string} threadId */
+  /**
+   * An agent with events records an answer, and its run is taken over.
+   * @param {string} threadId
+   */
   async function answerWithEvents(threadId) {
     const { runId } = await log.ask({ messages: [{ id: "q", role: "user", content: "Hi" }] }, { threadId });
     for (const host of [runlog(cluster.urls), runlog(cluster.urls)]) {

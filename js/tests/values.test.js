@@ -21,8 +21,8 @@ it("a step keeps bytes and BigInt, and all other values pass through JSON", () =
 });
 
 it("an exact result is the value that the tool has returned", () => {
-  const next = random(1),
-    below = (/** @type {number} */ n) => Math.floor(next() * n);
+  const next = random(1);
+  const below = (/** @type {number} */ n) => Math.floor(next() * n);
   const shared = { n: 1n };
   const leaves = [
     null,

@@ -26,7 +26,7 @@ after(async () => {
 const question = (content) => ({ messages: [{ id: crypto.randomUUID(), role: "user", content }] });
 
 /**
- * serving starts a run, and a host for it and its children.
+ * Starts a run, and a host for it and its children.
  * @param {import("node:test").TestContext} t
  * @param {(run: Context) => unknown} agent
  * @param {import("../index.js").Options} [options]
@@ -198,8 +198,8 @@ describe("steps that wait", { concurrency: true }, () => {
   });
 
   it("take no message for an agent that has returned", async (t) => {
-    let found = false,
-      returned = false;
+    let found = false;
+    let returned = false;
     const { say, end, outcomes } = await serving(
       t,
       async (run) => {

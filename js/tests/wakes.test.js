@@ -24,16 +24,17 @@ function clientOf(t) {
 }
 
 /**
- * calling starts an agent that has woken once after some steps, and then goes on with `rest`. A child ends when the test says so.
+ * Starts an agent that has woken once after some steps, and then goes on with `rest`. A child ends when the test says
+ * so.
  * @param {import("node:test").TestContext} t
  * @param {number} steps
  * @param {(run: Context) => unknown} rest
  * @param {import("../index.js").ServeOptions} [options]
  */
 async function calling(t, steps, rest, options) {
-  const log = clientOf(t),
-    host = clientOf(t),
-    threadId = crypto.randomUUID();
+  const log = clientOf(t);
+  const host = clientOf(t);
+  const threadId = crypto.randomUUID();
   const { runId } = await log.ask({}, { threadId });
   /** @type {Map<string, (value: unknown) => void>} */
   const children = new Map();
@@ -60,7 +61,10 @@ async function calling(t, steps, rest, options) {
   return { log, host, runId, children, end, released };
 }
 
-/** @param {Context} run @param {string} name */
+/**
+ * @param {Context} run
+ * @param {string} name
+ */
 const child = (run, name) => run.call(name, { name }, { agent: "child" });
 
 describe("a caller", { concurrency: true }, () => {
@@ -92,9 +96,9 @@ describe("a caller", { concurrency: true }, () => {
 describe("a long run", { concurrency: true }, () => {
   it("gets one warning if its replay is slow", async (t) => {
     const warn = t.mock.method(console, "warn", () => {});
-    const log = clientOf(t),
-      threadId = crypto.randomUUID(),
-      { runId } = await log.ask({}, { threadId });
+    const log = clientOf(t);
+    const threadId = crypto.randomUUID();
+    const { runId } = await log.ask({}, { threadId });
     void log.serve(
       async (run) => {
         if (run.takenOver) await sleep(1010);
@@ -118,28 +122,34 @@ describe("a long run", { concurrency: true }, () => {
   it("continues in a new run as the manual says, and loses no message, also if its host stops at the handover", async (t) => {
     const { code = "" } =
       blocksOf("docs/howto/queues.md", cluster.urls).find(({ code }) => code.includes("handOver")) ?? {};
-    const log = clientOf(t),
-      threadId = crypto.randomUUID();
-    let sent = 0,
-      handovers = 0;
+    const log = clientOf(t);
+    const threadId = crypto.randomUUID();
+    let sent = 0;
+    let handovers = 0;
     const send = () =>
       log.ask(
         { messages: [{ id: `m${sent}`, role: "user", content: String(sent++) }] },
         { threadId, agent: "assistant", onBusy: "enqueue" },
       );
-    /** The memory after the newest message. @type {number[]} */
+    /**
+     * The memory after the newest message.
+     * @type {number[]}
+     */
     let heard = [];
     const answer = (/** @type {any[]} */ [{ content }], /** @type {{ all?: number[] }} */ { all = [] }) => ({
       all: (heard = [...all, Number(content)]),
     });
 
     const startHost = () => {
-      const host = clientOf(t),
-        stop = new AbortController();
-      /** Messages come directly before and after the memory. The first handover finds a full queue. Two hosts stop in theirs. */
+      const host = clientOf(t);
+      const stop = new AbortController();
+      /**
+       * Messages come directly before and after the memory. The first handover finds a full queue. Two hosts stop in
+       * theirs.
+       */
       const ask = async (/** @type {object} */ input, /** @type {object} */ options) => {
-        const number = ++handovers,
-          crash = () => (stop.abort(), startHost(), new Promise(() => {}));
+        const number = ++handovers;
+        const crash = () => (stop.abort(), startHost(), new Promise(() => {}));
         await Promise.all(Array.from({ length: number === 1 ? 100 : 1 }, send));
         if (number === 2) await crash();
         const created = await host.ask(input, options);
@@ -164,15 +174,15 @@ describe("a long run", { concurrency: true }, () => {
 
 describe("a long replay", () => {
   it("gives reactions, ticks and earlier turns their time before each result, and does not block the event loop", async (t) => {
-    const log = clientOf(t),
-      threadId = crypto.randomUUID(),
-      { runId } = await log.ask({}, { threadId });
+    const log = clientOf(t);
+    const threadId = crypto.randomUUID();
+    const { runId } = await log.ask({}, { threadId });
     const tick = () => new Promise((resolve) => process.nextTick(resolve));
     void log.serve(
       async (run) => {
-        let reactions = 0,
-          late = 0,
-          hasYielded = false;
+        let reactions = 0;
+        let late = 0;
+        let hasYielded = false;
         for (let round = 1; round <= 60; round++) {
           if (round === 20) setImmediate(() => (hasYielded = true));
           void (round === 10 ? turn() : tick().then(tick).then(tick)).then(() => reactions++);

@@ -4,8 +4,8 @@ import { watchedChat } from "../src/ai-sdk/watched-chat.js";
 
 it("a chat with refs gets nothing of its earlier thread after its id has changed", () => {
   let resumes = 0;
-  const chat = { id: { value: "first" }, messages: { value: ["a"] }, resumeStream: () => resumes++ },
-    watched = watchedChat(chat);
+  const chat = { id: { value: "first" }, messages: { value: ["a"] }, resumeStream: () => resumes++ };
+  const watched = watchedChat(chat);
   for (const [id, added] of [
     ["first", "b"],
     ["second", "c"],

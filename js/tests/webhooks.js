@@ -8,7 +8,7 @@ import { text } from "node:stream/consumers";
 export const allowLoopback = "--webhook-allow=127.0.0.1/32";
 
 /**
- * subscribe makes the cluster wake an address for the runs of an agent. It does not repeat a wake that was answered.
+ * Makes the cluster wake an address for the runs of an agent. It does not repeat a wake that was answered.
  * @param {import("./stage.js").Cluster} cluster
  * @param {string} agent
  * @param {string} url
@@ -24,7 +24,7 @@ export async function subscribe({ urls, fetch, root }, agent, url) {
 }
 
 /**
- * receive gives the wakes of an agent to a function, until a test ends.
+ * Gives the wakes of an agent to a function, until a test ends.
  * @param {import("node:test").TestContext} t
  * @param {import("./stage.js").Cluster} cluster
  * @param {string} agent

@@ -1,5 +1,5 @@
-// The filters that the lists, a search and the statistics share. The page's query has those of the API, and "last" for a
-// period that ends now.
+// The filters that the lists, a search and the statistics share. The page's query has those of the API, and "last" for
+// a period that ends now.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { changesLevel, hasLevel, isUpgraded, lifetimesLevel, needsUpgrade } from "../node/caller.js";
 import { dateAndTime, duration } from "../text/words.js";
@@ -20,7 +20,10 @@ const metadata = "metadata.";
 /** The filters that every route has in an upgraded cluster, beside those for metadata. */
 const shared = { agent: "agent", since: "since", until: "until" };
 
-/** The filters that need a newer cluster. @type {{[name: string]: number | undefined}} */
+/**
+ * The filters that need a newer cluster.
+ * @type {{[name: string]: number | undefined}}
+ */
 const levels = { threadPrefix: changesLevel, minDurationMs: lifetimesLevel };
 
 /** With one of these filters, a reader asks for children, too. */
@@ -50,7 +53,11 @@ export const ofEvents = {
 export class Filters {
   #adding = false;
 
-  /** @param {URLSearchParams} query @param {Route} route @param {() => void} changed */
+  /**
+   * @param {URLSearchParams} query
+   * @param {Route} route
+   * @param {() => void} changed
+   */
   constructor(query, { labels, controlled = [], hidesChildren = false, usual }, changed) {
     this.hidesChildren = hidesChildren && hasLevel(lifetimesLevel);
     this.query = query;
@@ -66,13 +73,20 @@ export class Filters {
     return this.query.get("since") ? "" : Object.hasOwn(periods, last) ? last : this.usual;
   }
 
-  /** The words for a filter, or undefined for another parameter. @param {string} name @returns {string | undefined} */
+  /**
+   * The words for a filter, or undefined for another parameter.
+   * @param {string} name
+   * @returns {string | undefined}
+   */
   #label(name) {
     if (name.startsWith(metadata)) return `${name.slice(metadata.length)} =`;
     return new Map(Object.entries({ ...shared, ...this.labels })).get(name);
   }
 
-  /** An older node would ignore the other filters, and answer with too much. @param {string} name */
+  /**
+   * An older node would ignore the other filters, and answer with too much.
+   * @param {string} name
+   */
   #works(name) {
     if (levels[name]) return hasLevel(levels[name]);
     return isUpgraded() || Object.hasOwn(this.labels, name) || this.controlled.includes(name);
@@ -87,8 +101,8 @@ export class Filters {
 
   /** The query for a request that is sent now. */
   forRequest() {
-    const { last } = this,
-      query = new URLSearchParams(this.#named().filter(([name]) => this.#works(name)));
+    const { last } = this;
+    const query = new URLSearchParams(this.#named().filter(([name]) => this.#works(name)));
     if (last && last !== this.usual && this.#works("since"))
       query.set("since", String(Math.max(0, Date.now() - periods[last].ms)));
     if (this.hidesChildren && !this.#showsChildren) query.set("children", "failed");
@@ -109,7 +123,10 @@ export class Filters {
       @click=${() => this.set({ children: this.#showsChildren ? "failed" : "all" })}>Children</button>`;
   }
 
-  /** The query for a link to another page with the same filters. @param {{[name: string]: string}} more */
+  /**
+   * The query for a link to another page with the same filters.
+   * @param {{[name: string]: string}} more
+   */
   forLink(more) {
     return new URLSearchParams({
       ...Object.fromEntries(this.#named()),
@@ -118,7 +135,10 @@ export class Filters {
     });
   }
 
-  /** Changes the address. @param {{[name: string]: string}} values "" removes a filter */
+  /**
+   * Changes the address.
+   * @param {{[name: string]: string}} values "" removes a filter
+   */
   set(values) {
     for (const [name, value] of Object.entries(values))
       if (value) this.query.set(name, value);
@@ -149,7 +169,10 @@ export class Filters {
       ${Object.entries(periods).map(([last, { name }]) => html`<option value=${last} .selected=${last === this.last}>${last === "all" ? "Any time" : `Last ${name}`}</option>`)}</select>`;
   }
 
-  /** The button that shows the form for further filters. @param {() => void} draw */
+  /**
+   * The button that shows the form for further filters.
+   * @param {() => void} draw
+   */
   toggle(draw) {
     return isUpgraded()
       ? html`<button aria-expanded=${String(this.#adding)} @click=${() => {
@@ -161,8 +184,8 @@ export class Filters {
 
   /** Names the other filters, each with a button that removes it. */
   others() {
-    const named = this.#named().filter(([name]) => !this.controlled.includes(name)),
-      working = named.filter(([name]) => this.#works(name));
+    const named = this.#named().filter(([name]) => !this.controlled.includes(name));
+    const working = named.filter(([name]) => this.#works(name));
     const ignored = [
       ...named.map(([name]) => name).filter((name) => !this.#works(name)),
       ...(this.last && this.last !== this.usual && !this.#works("since") ? ["last"] : []),
@@ -184,8 +207,8 @@ export class Filters {
     /** @param {SubmitEvent} e */
     const submit = (e) => {
       e.preventDefault();
-      const form = new FormData(/** @type {HTMLFormElement} */ (e.target)),
-        text = (/** @type {string} */ name) => String(form.get(name) ?? "");
+      const form = new FormData(/** @type {HTMLFormElement} */ (e.target));
+      const text = (/** @type {string} */ name) => String(form.get(name) ?? "");
       const time = (/** @type {string} */ name) => text(name) && String(Math.max(0, new Date(text(name)).getTime()));
       if (text("name")) this.query.set(metadata + text("name"), text("value"));
       if (text("seconds")) this.query.set("minDurationMs", String(Math.round(1000 * Number(text("seconds")))));

@@ -4,7 +4,11 @@ import { get, isTemporary, runPath } from "../node/request.js";
 
 /** @import { Drawn } from "../types.d.ts" */
 
-/** Returns the links to them. A run also leads to its thread. @param {string} id @returns {Promise<Drawn>} */
+/**
+ * Returns the links to them. A run also leads to its thread.
+ * @param {string} id
+ * @returns {Promise<Drawn>}
+ */
 export async function linksTo(id) {
   // Most texts are no id, or none that the reader may see.
   const find = (/** @type {string} */ path) => get(path).catch((e) => (isTemporary(e) ? Promise.reject(e) : undefined));
@@ -19,6 +23,9 @@ export async function linksTo(id) {
     ${run?.runId ? link("run", id) : nothing}${[...threads].map((thread) => link("thread", thread))}</article>`;
 }
 
-/** @param {"run" | "thread"} kind @param {string} id */
+/**
+ * @param {"run" | "thread"} kind
+ * @param {string} id
+ */
 const link = (kind, id) =>
   html`<a class="hit" href="/ui/${kind}s/${encodeURIComponent(id)}"><span class="who">${kind}</span> <span class="snippet">${id}</span></a>`;

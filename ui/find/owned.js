@@ -12,13 +12,20 @@ const most = 500;
 /** @param {URLSearchParams} query */
 const metadataIn = (query) => new URLSearchParams([...query].filter(([name]) => name.startsWith("metadata.")));
 
-/** The link in a list of runs. @param {URLSearchParams} query */
+/**
+ * The link in a list of runs.
+ * @param {URLSearchParams} query
+ */
 export const toThreads = (query) =>
   metadataIn(query).size === 0
     ? nothing
     : html`<p class="filter"><a href="/ui/threads?${metadataIn(query)}">The threads of these runs</a></p>`;
 
-/** Returns the newest runs with the metadata that a list of threads asks for. @param {URLSearchParams} query @returns {Promise<Run[]>} */
+/**
+ * Returns the newest runs with the metadata that a list of threads asks for.
+ * @param {URLSearchParams} query
+ * @returns {Promise<Run[]>}
+ */
 export async function runsWithMetadata(query) {
   if (metadataIn(query).size === 0) return [];
   const filters = [...query].map(([name, value]) => [name === "prefix" ? "threadPrefix" : name, value]);
@@ -26,10 +33,14 @@ export async function runsWithMetadata(query) {
     .runs;
 }
 
-/** Shows each thread by its newest run. @param {Run[]} runs @param {{threadId: string}[]} listed these are shown already */
+/**
+ * Shows each thread by its newest run.
+ * @param {Run[]} runs
+ * @param {{threadId: string}[]} listed these are shown already
+ */
 export function threadsOf(runs, listed) {
-  const seen = new Set(listed.map((t) => t.threadId)),
-    newest = runs.filter((r) => !seen.has(r.threadId) && seen.add(r.threadId));
+  const seen = new Set(listed.map((t) => t.threadId));
+  const newest = runs.filter((r) => !seen.has(r.threadId) && seen.add(r.threadId));
   return newest.length === 0
     ? nothing
     : html`<p class="dim">These threads have a run with this metadata${runs.length === most ? `, among the newest ${most} such runs` : ""}.</p>

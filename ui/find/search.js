@@ -28,7 +28,10 @@ class Search {
   running;
   #cursor = "";
 
-  /** @param {Frame} frame @param {URLSearchParams} query */
+  /**
+   * @param {Frame} frame
+   * @param {URLSearchParams} query
+   */
   constructor(frame, query) {
     this.frame = frame;
     this.query = query;
@@ -36,8 +39,8 @@ class Search {
 
   /** Follows the cursors until there are further hits, no run remains, or somebody stops the search. */
   async continue() {
-    const wanted = this.hits.length + step,
-      { signal } = (this.running = new AbortController());
+    const wanted = this.hits.length + step;
+    const { signal } = (this.running = new AbortController());
     this.problem = undefined;
     try {
       while (this.more && this.hits.length < wanted) {
@@ -67,8 +70,8 @@ class Search {
 
 /** @param {Frame} frame */
 export function open(frame) {
-  const q = frame.query.get("q") ?? "",
-    words = wordsOf(q);
+  const q = frame.query.get("q") ?? "";
+  const words = wordsOf(q);
   if (words.length === 0) {
     frame.show(
       "Search",
@@ -119,7 +122,10 @@ function progress({ hits, scannedRuns, more, running }) {
     : `${found} in ${count(scannedRuns, "run")}.`;
 }
 
-/** Joins the hits of each run. They follow each other. @param {Hit[]} hits */
+/**
+ * Joins the hits of each run. They follow each other.
+ * @param {Hit[]} hits
+ */
 function byRun(hits) {
   /** @type {Hit[][]} */
   const runs = [];
@@ -131,10 +137,14 @@ function byRun(hits) {
   return runs;
 }
 
-/** @param {Hit[]} hits of one run @param {string} q @param {string[]} words */
+/**
+ * @param {Hit[]} hits of one run
+ * @param {string} q
+ * @param {string[]} words
+ */
 function run(hits, q, words) {
-  const { runId, threadId } = hits[0],
-    path = `/ui/runs/${encodeURIComponent(runId)}`;
+  const { runId, threadId } = hits[0];
+  const path = `/ui/runs/${encodeURIComponent(runId)}`;
   return html`<article class="hits" data-run-id=${runId}>
     <header><a class="id" href=${path}>${runId}</a>${
       threadId === runId

@@ -14,7 +14,10 @@ import { Filters, ofEvents } from "./filters.js";
 /** How many tools are shown at first. */
 const first = 15;
 
-/** The columns that can sort the tools, the highest value first. @satisfies {{[name: string]: (t: ToolStats) => number}} */
+/**
+ * The columns that can sort the tools, the highest value first.
+ * @satisfies {{[name: string]: (t: ToolStats) => number}}
+ */
 const orders = {
   Calls: (t) => t.calls,
   Failed: (t) => t.failed,
@@ -26,12 +29,12 @@ const orders = {
 export async function open(frame) {
   /** @type {Stats} */
   let stats;
-  let path = "",
-    requests = 0,
-    busy = false;
+  let path = "";
+  let requests = 0;
+  let busy = false;
   const load = async () => {
-    const query = filters.forRequest(),
-      request = ++requests;
+    const query = filters.forRequest();
+    const request = ++requests;
     path = `/v1/stats${query.size > 0 ? `?${query}` : ""}`;
     busy = true;
     frame.draw();
@@ -42,8 +45,8 @@ export async function open(frame) {
     frame.draw();
   };
   const again = () => load().catch(frame.fail);
-  const filters = new Filters(frame.query, { labels: ofEvents, usual: "24h" }, again),
-    tools = new Tools(frame, filters);
+  const filters = new Filters(frame.query, { labels: ofEvents, usual: "24h" }, again);
+  const tools = new Tools(frame, filters);
   await load();
   frame.show(
     "Tools and tokens",
@@ -71,17 +74,25 @@ export async function open(frame) {
   );
 }
 
-/** @template T @param {T[]} list @param {(item: T) => number} value */
+/**
+ * @template T
+ * @param {T[]} list
+ * @param {(item: T) => number} value
+ */
 const sum = (list, value) => list.reduce((total, item) => total + value(item), 0);
 
-/** @template T @param {T[]} list @param {(item: T) => number} value */
+/**
+ * @template T
+ * @param {T[]} list
+ * @param {(item: T) => number} value
+ */
 const highest = (list, value) => list.reduce((most, item) => Math.max(most, value(item)), 1);
 
 /** @param {Stats} stats */
 function totals({ runs, tools, usage }) {
-  const calls = sum(tools, (t) => t.calls),
-    failed = sum(tools, (t) => t.failed),
-    used = sumOf(usage);
+  const calls = sum(tools, (t) => t.calls);
+  const failed = sum(tools, (t) => t.failed);
+  const used = sumOf(usage);
   const tokens = (/** @type {number} */ n) => html`<span title=${number(n)}>${short(n)}</span>`;
   return html`<dl class="figures">
     ${figure("Runs", number(sum(Object.values(runs), (n) => n)))}
@@ -92,7 +103,10 @@ function totals({ runs, tools, usage }) {
     ${figure("Output tokens", tokens(used.outputTokens))}</dl>`;
 }
 
-/** An open run without a host has the status `running`, but it does not work. @param {Stats} stats */
+/**
+ * An open run without a host has the status `running`, but it does not work.
+ * @param {Stats} stats
+ */
 function statuses(stats) {
   const queued = sum(Object.values(stats.waits ?? {}), (n) => n);
   /** @type {Stats["runs"]} */
@@ -121,7 +135,10 @@ class Tools {
   #order = "Calls";
   #most = first;
 
-  /** @param {Frame} frame @param {Filters} filters */
+  /**
+   * @param {Frame} frame
+   * @param {Filters} filters
+   */
   constructor(frame, filters) {
     this.frame = frame;
     this.filters = filters;
@@ -130,10 +147,10 @@ class Tools {
   /** @param {ToolStats[]} tools */
   draw(tools) {
     if (tools.length === 0) return html`<h2>Tools</h2><p class="dim">No tool was called.</p>`;
-    const value = orders[this.#order],
-      shown = tools.toSorted((a, b) => value(b) - value(a)).slice(0, this.#most);
-    const most = highest(tools, (t) => t.calls),
-      scale = new Durations(tools.flatMap((t) => [t.p50Ms, t.p99Ms]).filter((ms) => typeof ms === "number"));
+    const value = orders[this.#order];
+    const shown = tools.toSorted((a, b) => value(b) - value(a)).slice(0, this.#most);
+    const most = highest(tools, (t) => t.calls);
+    const scale = new Durations(tools.flatMap((t) => [t.p50Ms, t.p99Ms]).filter((ms) => typeof ms === "number"));
     return html`<div class="caption"><h2>Tools</h2>${legend(["not failed", "failed", "interrupted"])}</div>
       <table class="bars" aria-label="Tools">
         <thead><tr><th scope="col">Tool</th>${this.#head("Calls")}<td class="drawing wide"></td>${this.#head("Failed")}${this.#head("Median")}${this.#head("99 %")}
@@ -158,14 +175,18 @@ class Tools {
       }}>${name}</button></th>`;
   }
 
-  /** @param {ToolStats} t @param {number} most the highest number of calls @param {Durations} scale */
+  /**
+   * @param {ToolStats} t
+   * @param {number} most the highest number of calls
+   * @param {Durations} scale
+   */
   #row(t, most, scale) {
     const bar = stack(
       { "not failed": t.calls - t.failed - t.interrupted, failed: t.failed, interrupted: t.interrupted },
       most,
     );
-    const { p50Ms: p50, p99Ms: p99 } = t,
-      timed = typeof p50 === "number" && typeof p99 === "number";
+    const { p50Ms: p50, p99Ms: p99 } = t;
+    const timed = typeof p50 === "number" && typeof p99 === "number";
     const calls = this.filters.forLink({ tool: t.name, q: t.name.replaceAll('"', " ") });
     return html`<tr data-tool=${t.name}>
       <td>${t.name ? html`<a class="id" href="/ui/search?${calls}" title="Search for its calls">${t.name}</a>` : html`<span class="dim">no name</span>`}<div class="narrow">${bar}</div></td>
@@ -180,20 +201,20 @@ class Tools {
 function tokens(usage) {
   if (usage.length === 0)
     return html`<h2>Tokens</h2><p class="dim">No run has reported tokens. A host reports them as <code>usage</code> in RUN_FINISHED, in RUN_ERROR, or with a step.</p>`;
-  const both = (/** @type {Usage} */ u) => u.inputTokens + u.outputTokens,
-    most = highest(usage, both),
-    caches = usage.some((u) => u.cachedInputTokens);
+  const both = (/** @type {Usage} */ u) => u.inputTokens + u.outputTokens;
+  const most = highest(usage, both);
+  const caches = usage.some((u) => u.cachedInputTokens);
   return html`<div class="caption"><h2>Tokens</h2>${legend([...(caches ? ["cached"] : []), "input", "output"])}</div>
     <table class="bars" aria-label="Tokens">
       <thead><tr><th scope="col">Model</th><th scope="col" class="number">Input</th>${caches ? html`<th scope="col" class="number">Of them cached</th>` : nothing}<th scope="col" class="number">Output</th><td class="drawing wide"></td></tr></thead>
       <tbody>${usage
         .toSorted((a, b) => both(b) - both(a))
         .map((u) => {
-          const cached = u.cachedInputTokens ?? 0,
-            bar = stack(
-              { ...(cached > 0 && { cached }), input: Math.max(0, u.inputTokens - cached), output: u.outputTokens },
-              most,
-            );
+          const cached = u.cachedInputTokens ?? 0;
+          const bar = stack(
+            { ...(cached > 0 && { cached }), input: Math.max(0, u.inputTokens - cached), output: u.outputTokens },
+            most,
+          );
           return html`<tr data-model=${u.model ?? ""}>
           <td>${u.model ? html`<span class="id">${u.model}</span>` : html`<span class="dim">no name</span>`} <span class="provider">${u.provider}</span><div class="narrow">${bar}</div></td>
           <td class="number">${number(u.inputTokens)}</td>${caches ? html`<td class="number">${number(cached)}</td>` : nothing}

@@ -6,7 +6,11 @@ import nginx from "../libraries/highlight.js/nginx.js";
 hljs.registerLanguage("nginx", nginx);
 hljs.registerAliases(["vue", "svelte"], { languageName: "xml" });
 
-/** Returns the pieces of some code, each with the class of its token. @param {string} text @param {string} language */
+/**
+ * Returns the pieces of some code, each with the class of its token.
+ * @param {string} text
+ * @param {string} language
+ */
 function* tokensOf(text, language) {
   const template = document.createElement("template");
   template.innerHTML = hljs.highlight(text, { language }).value;
@@ -19,9 +23,9 @@ function* tokensOf(text, language) {
 }
 
 for (const code of document.querySelectorAll("code[data-language]")) {
-  const text = code.textContent,
-    language = String(code.getAttribute("data-language")),
-    lines = [...code.children];
+  const text = code.textContent;
+  const language = String(code.getAttribute("data-language"));
+  const lines = [...code.children];
   if (!hljs.getLanguage(language)) continue;
   for (const line of lines) line.replaceChildren();
   for (const { piece, className } of tokensOf(text, language)) {

@@ -6,7 +6,10 @@ import { html, nothing } from "../libraries/lit-html/lit-html.js";
 
 const name = "runlog.credential";
 
-/** Returns the headers that authorize a request. @returns {{authorization?: string}} */
+/**
+ * Returns the headers that authorize a request.
+ * @returns {{authorization?: string}}
+ */
 export function authorization() {
   const credential = sessionStorage.getItem(name);
   return credential ? { authorization: `Bearer ${credential}` } : {};
@@ -17,7 +20,10 @@ const reasons = /** @type {{[reason: string]: string}} */ ({
   invalid: "The cluster does not accept this key or ticket.",
 });
 
-/** Asks for a key or a ticket. @param {Problem} problem */
+/**
+ * Asks for a key or a ticket.
+ * @param {Problem} problem
+ */
 export function signIn(problem) {
   const why = sessionStorage.getItem(name) ? (reasons[problem.body?.reason] ?? problem.message) : undefined;
   return html`<form class="sign-in" @submit=${keep}>

@@ -4,7 +4,9 @@ import { get } from "./request.js";
 
 /** @import { Caller, Creator } from "../types.d.ts" */
 
-/** The first level of a cluster with retries, the list of questions, the metadata of threads, and the filters for these. */
+/**
+ * The first level of a cluster with retries, the list of questions, the metadata of threads, and the filters for these.
+ */
 const upgradedLevel = 9;
 /** The first level with the settings of agents, and with schedules. */
 export const jobsLevel = 11;
@@ -16,7 +18,10 @@ export const lifetimesLevel = 13;
 /** @type {Caller} */
 let caller = { open: true };
 
-/** The names of the keys that the credential may know, by id. @type {Map<string | undefined, string | undefined>} */
+/**
+ * The names of the keys that the credential may know, by id.
+ * @type {Map<string | undefined, string | undefined>}
+ */
 let keyNames = new Map();
 
 /** Asks the node. Call it before the other functions. */
@@ -24,7 +29,8 @@ export async function learnCaller() {
   caller = await get("/v1/access");
   if (caller.open) return;
   /** @type {{keys: {id: string, name?: string}[]}} */
-  const { keys } = caller.sub ? { keys: [] } : await get("/v1/keys").catch(() => ({ keys: [] })); // the page then shows ids
+  // The page then shows ids.
+  const { keys } = caller.sub ? { keys: [] } : await get("/v1/keys").catch(() => ({ keys: [] }));
   keyNames = new Map(keys.map(({ id, name }) => [id, name]));
   keyNames.set(caller.key, caller.name);
 }
@@ -38,16 +44,23 @@ export const hasJobs = () => (caller.level ?? 0) >= jobsLevel;
 /** Reports whether all nodes can cancel the questions of a run. */
 export const cancelsQuestions = () => (caller.level ?? 0) >= changesLevel;
 
-/** Reports whether all nodes have a level. @param {number} level */
+/**
+ * Reports whether all nodes have a level.
+ * @param {number} level
+ */
 export const hasLevel = (level) => (caller.level ?? 0) >= level;
 
-/** Says that a part of the page needs newer nodes. @param {string} what */
+/**
+ * Says that a part of the page needs newer nodes.
+ * @param {string} what
+ */
 export const needsUpgrade = (what, level = upgradedLevel) =>
   `${what} needs a cluster of level ${level}. Upgrade all nodes, and run them without --hold-level.`;
 
 /**
  * Reports whether a grant of the credential covers a thread, or a run in it.
- * @param {"write" | "create"} verb @param {{threadId: string, runId?: string}} object
+ * @param {"write" | "create"} verb
+ * @param {{threadId: string, runId?: string}} object
  */
 export const may = (verb, { threadId, runId }) =>
   caller.open ||
@@ -59,10 +72,16 @@ export const may = (verb, { threadId, runId }) =>
         : threadId.startsWith(prefix) || runId?.startsWith(prefix)),
   );
 
-/** Reports whether any grant of the credential has a verb. @param {"create" | "operate"} verb */
+/**
+ * Reports whether any grant of the credential has a verb.
+ * @param {"create" | "operate"} verb
+ */
 export const mayAnywhere = (verb) => caller.open || (caller.grants ?? []).some(({ may }) => may.includes(verb));
 
-/** Names the credential that has created a run. @param {Creator} creator */
+/**
+ * Names the credential that has created a run.
+ * @param {Creator} creator
+ */
 export function whoIs({ key, sub }) {
   const name = keyNames.get(key);
   return sub ? `${sub} (key ${name || key})` : name ? `key ${name} (${key})` : `key ${key}`;

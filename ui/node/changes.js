@@ -7,7 +7,8 @@ import { follow } from "./stream.js";
 /**
  * Calls onChange for each change from now on. It returns when the first position is known: what the page reads after
  * that, together with the changes, misses nothing.
- * @param {Frame} frame @param {(change: Change) => void} onChange
+ * @param {Frame} frame
+ * @param {(change: Change) => void} onChange
  */
 export async function followChanges(frame, onChange) {
   let next = (await get("/v1/changes?from=tail&limit=1")).tail;
@@ -26,11 +27,12 @@ export async function followChanges(frame, onChange) {
 /**
  * Returns a function that calls load soon, however often it is called itself. A cluster in which much happens does not
  * get more requests: the pause is at least ten times as long as an answer takes.
- * @param {() => Promise<void>} load @param {(error: unknown) => void} fail
+ * @param {() => Promise<void>} load
+ * @param {(error: unknown) => void} fail
  */
 export function soon(load, fail) {
-  let pause = 200,
-    waiting = false;
+  let pause = 200;
+  let waiting = false;
   return () => {
     if (waiting) return;
     waiting = true;

@@ -25,7 +25,10 @@ export class Latest {
     this.fail = fail;
   }
 
-  /** Asks a question, and returns the newest answer so far, which can belong to an earlier question. @param {K} key */
+  /**
+   * Asks a question, and returns the newest answer so far, which can belong to an earlier question.
+   * @param {K} key
+   */
   want(key) {
     this.#wanted = key;
     if (!this.#busy && this.key !== key) this.#ask();
@@ -57,16 +60,19 @@ export class Latest {
 }
 
 /**
- * Returns a function that calls load, but not too often: the pause after an answer is five times as long as the answer took.
- * @template V @param {() => Promise<V>} load @returns {(key: string) => Promise<V>}
+ * Returns a function that calls load, but not too often: the pause after an answer is five times as long as the answer
+ * took.
+ * @template V
+ * @param {() => Promise<V>} load
+ * @returns {(key: string) => Promise<V>}
  */
 export function paced(load) {
   let earliest = 0;
   return async () => {
     await new Promise((next) => setTimeout(next, earliest - performance.now()));
-    const start = performance.now(),
-      value = await load(),
-      end = performance.now();
+    const start = performance.now();
+    const value = await load();
+    const end = performance.now();
     earliest = end + Math.min(5000, Math.max(200, 5 * (end - start)));
     return value;
   };

@@ -38,11 +38,14 @@ export async function follow(path, onEvents, onLive) {
 }
 
 // Times in ms. The node sends something at least every 15 s, so a stream that is silent for longer is broken.
-const shortest = 250,
-  longest = 5000,
-  silence = 40_000;
+const shortest = 250;
+const longest = 5000;
+const silence = 40_000;
 
-/** Waits until the tab is visible. @returns {Promise<void>} */
+/**
+ * Waits until the tab is visible.
+ * @returns {Promise<void>}
+ */
 const visible = () =>
   new Promise((done) => {
     const check = () => {
@@ -56,11 +59,12 @@ const visible = () =>
 
 /**
  * Reads server-sent events. It returns those that arrive together as one array.
- * @param {ReadableStream<Uint8Array>} body @param {AbortController} stop
+ * @param {ReadableStream<Uint8Array>} body
+ * @param {AbortController} stop
  */
 async function* parts(body, stop) {
-  const reader = body.getReader(),
-    decoder = new TextDecoder();
+  const reader = body.getReader();
+  const decoder = new TextDecoder();
   /** @type {string[]} */
   let pending = []; // the beginning of an event. A large event arrives in many pieces, which are joined only once
   for (;;) {
@@ -77,10 +81,13 @@ async function* parts(body, stop) {
   }
 }
 
-/** Reads one event. Comments have no data. @param {string} frame */
+/**
+ * Reads one event. Comments have no data.
+ * @param {string} frame
+ */
 function event(frame) {
-  let id = "",
-    data = "";
+  let id = "";
+  let data = "";
   for (const line of frame.split("\n")) {
     if (line.startsWith("id: ")) id = line.slice(4);
     else if (line.startsWith("data: ")) data += line.slice(6);

@@ -31,8 +31,8 @@ function line(asked) {
         : isDenial(asked)
           ? "Denied"
           : "Resolved";
-  const text = JSON.stringify(response) ?? "",
-    saysMore = !/^(|true|false|\{"approved":(true|false)\})$/.test(text);
+  const text = JSON.stringify(response) ?? "";
+  const saysMore = !/^(|true|false|\{"approved":(true|false)\})$/.test(text);
   return html`<li data-interrupt-id=${asked.interruptId} data-status=${asked.status} data-verdict=${verdict}>${origin(asked)}
     <p class="asked" dir="auto">${wording(asked)}</p>
     ${shownCalls(asked).map((call) => html`<p class="below"><span class="name">${call.name}</span> ${cut(call.arguments ?? "")}</p>`)}

@@ -1,4 +1,5 @@
-// The calls of a thread's questions as they were asked. In the transcript, a later call with the same id can replace one.
+// The calls of a thread's questions as they were asked. In the transcript, a later call with the same id can replace
+// one.
 import { isUpgraded } from "../node/caller.js";
 import { get } from "../node/request.js";
 import { isAnswered } from "./answered.js";
@@ -16,7 +17,10 @@ export class AskedCalls {
     this.threadId = threadId;
   }
 
-  /** Returns the interrupts of the thread. Those for which the transcript can be wrong get their call. @param {Thread} thread */
+  /**
+   * Returns the interrupts of the thread. Those for which the transcript can be wrong get their call.
+   * @param {Thread} thread
+   */
   async addTo({ interrupts }) {
     if (!isUpgraded()) return interrupts;
     const sharesCall = (/** @type {Interrupt} */ asked) =>

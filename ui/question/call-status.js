@@ -13,11 +13,13 @@ import { isSameCall, reviewedCalls } from "./review.js";
 
 /**
  * Returns the status of each call of a branch, by its id.
- * @param {Thread} thread @param {Branch} branch @returns {Map<string, CallStatus>}
+ * @param {Thread} thread
+ * @param {Branch} branch
+ * @returns {Map<string, CallStatus>}
  */
 export function statusesInThread(thread, { messages, messageRunIds = [], runIds }) {
-  const interrupts = thread.interrupts.filter((asked) => runIds.includes(asked.runId)),
-    working = workingRuns(thread);
+  const interrupts = thread.interrupts.filter((asked) => runIds.includes(asked.runId));
+  const working = workingRuns(thread);
   const calls = messages.flatMap((m, i) => (m.toolCalls ?? []).map((call) => ({ ...call, runId: messageRunIds[i] })));
   const results = new Map(
     messages.flatMap((m, i) => (m.role === "tool" ? [[m.toolCallId, { ...m, runId: messageRunIds[i] }]] : [])),
@@ -25,10 +27,13 @@ export function statusesInThread(thread, { messages, messageRunIds = [], runIds 
   const approvals = approvalsOf(calls, interrupts);
   const resumed = interrupts.filter(({ byRunId }) => byRunId && working.has(byRunId));
 
-  /** @param {MadeCall} call @returns {CallStatus} */
+  /**
+   * @param {MadeCall} call
+   * @returns {CallStatus}
+   */
   function statusOf({ id, runId = "" }) {
-    const approval = approvals.get(id),
-      result = results.get(id);
+    const approval = approvals.get(id);
+    const result = results.get(id);
     if (result) return statusWithResult(result, approval, working);
     const isRunning = working.has(runId) || resumed.some((asked) => asked.runId === (approval?.runId ?? runId));
     return withoutApproval(approval) ?? (isRunning && approval?.status !== "expired" ? "running" : "unfinished");
@@ -37,8 +42,12 @@ export function statusesInThread(thread, { messages, messageRunIds = [], runIds 
 }
 
 /**
- * An interrupt reopens if the run with its decision fails. So a result can belong to an earlier decision than the newest one.
- * @param {Message & {runId?: string}} result @param {Approval | undefined} approval @param {Set<string>} working @returns {CallStatus}
+ * An interrupt reopens if the run with its decision fails. So a result can belong to an earlier decision than the
+ * newest one.
+ * @param {Message & {runId?: string}} result
+ * @param {Approval | undefined} approval
+ * @param {Set<string>} working
+ * @returns {CallStatus}
  */
 function statusWithResult(result, approval, working) {
   const status = statusOfResult(result);
@@ -50,7 +59,9 @@ function statusWithResult(result, approval, working) {
 
 /**
  * Returns the statuses that the interrupts of one run give its calls without a result.
- * @param {Interrupt[]} interrupts @param {Message[]} messages @returns {Map<string, CallStatus | undefined>}
+ * @param {Interrupt[]} interrupts
+ * @param {Message[]} messages
+ * @returns {Map<string, CallStatus | undefined>}
  */
 export function statusesInRun(interrupts, messages) {
   const calls = messages
@@ -63,30 +74,40 @@ export function statusesInRun(interrupts, messages) {
   return new Map(calls.map(({ id }) => [id, withoutApproval(approvals.get(id))]));
 }
 
-/** @param {Message} result @returns {CallStatus} */
+/**
+ * @param {Message} result
+ * @returns {CallStatus}
+ */
 export function statusOfResult({ metadata, error }) {
   if (metadata?.denied === true || metadata?.tanstack?.toolResultOutcome === "denied") return "denied";
   if (metadata?.interrupted === true) return "interrupted";
   return metadata?.failed === true || error ? "failed" : "completed";
 }
 
-/** The status of a call that nobody has approved. @param {Approval | undefined} approval @returns {CallStatus | undefined} */
+/**
+ * The status of a call that nobody has approved.
+ * @param {Approval | undefined} approval
+ * @returns {CallStatus | undefined}
+ */
 const withoutApproval = (approval) =>
   approval?.status === "pending" ? "approval" : approval?.isDenied ? "denied" : undefined;
 
 /**
- * Finds the interrupt of each call. LangChain's interrupts name no ids, so they belong to the last equal calls of their run.
- * @param {MadeCall[]} calls @param {Interrupt[]} interrupts the oldest first @returns {Map<unknown, Approval>}
+ * Finds the interrupt of each call. LangChain's interrupts name no ids, so they belong to the last equal calls of their
+ * run.
+ * @param {MadeCall[]} calls
+ * @param {Interrupt[]} interrupts the oldest first
+ * @returns {Map<unknown, Approval>}
  */
 function approvalsOf(calls, interrupts) {
   /** @type {Map<unknown, Approval>} */
   const approvals = new Map();
   for (const asked of interrupts) {
-    const reviewed = reviewedCalls(asked),
-      response = Object(asked.response),
-      left = calls.filter(({ runId }) => runId === asked.runId);
-    const isDenied = asked.status === "cancelled" || isDenial(asked),
-      guardsCall = asked.interrupt.metadata?.["runlog.expects"] === "approval";
+    const reviewed = reviewedCalls(asked);
+    const response = Object(asked.response);
+    const left = calls.filter(({ runId }) => runId === asked.runId);
+    const isDenied = asked.status === "cancelled" || isDenial(asked);
+    const guardsCall = asked.interrupt.metadata?.["runlog.expects"] === "approval";
     // The interrupt of a subagent names the outer call, which goes on after a denial.
     approvals.set(asked.interrupt.toolCallId, { ...asked, isDenied: isDenied && reviewed.length === 0, guardsCall });
     for (const [i, wanted] of [...reviewed.entries()].reverse()) {
@@ -104,7 +125,10 @@ function approvalsOf(calls, interrupts) {
   return approvals;
 }
 
-/** The run on which a host works, and the runs that it retries. A tool can also wait for a time, a message or a child. @param {Thread} thread */
+/**
+ * The run on which a host works, and the runs that it retries. A tool can also wait for a time, a message or a child.
+ * @param {Thread} thread
+ */
 function workingRuns({ activeRun, runs }) {
   /** @type {Set<string>} */
   const ids = new Set();

@@ -1,5 +1,5 @@
-// What a waiting run asks a person, and the buttons that answer it. The answer is a new run of the thread, whose input has
-// it. The first answer counts.
+// What a waiting run asks a person, and the buttons that answer it. The answer is a new run of the thread, whose input
+// has it. The first answer counts.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { repeat } from "../libraries/lit-html/directives/repeat.js";
 import { copyCurl, curl } from "../copy.js";
@@ -12,15 +12,24 @@ import { reviewedCalls, shownCalls } from "./review.js";
 
 /** @import { Frame, Interrupt, Message, Question } from "../types.d.ts" */
 
-/** @typedef {{name: string, status: "resolved" | "cancelled", payload?: string}} Answer the payload is JSON, and keeps its digits */
+/**
+ * @typedef {{name: string, status: "resolved" | "cancelled", payload?: string}} Answer the payload is JSON, and keeps
+ *   its digits
+ */
 
 /** How long the new run waits for a host, in ms. Then the cluster ends it, and the question is open again. */
 const takeoverMs = 60_000;
 
-/** When another question takes the place of one, its buttons rest for this many ms. A click may be meant for the old one. */
+/**
+ * When another question takes the place of one, its buttons rest for this many ms. A click may be meant for the old
+ * one.
+ */
 const settleMs = 1000;
 
-/** The focus moves with its button, so a key cannot hit the wrong one. @param {MouseEvent} click */
+/**
+ * The focus moves with its button, so a key cannot hit the wrong one.
+ * @param {MouseEvent} click
+ */
 const isByKey = (click) => click.detail === 0 && click.target === document.activeElement;
 
 /** @satisfies {{[name: string]: Answer}} */
@@ -32,7 +41,10 @@ const answers = {
 
 /**
  * Adds to the interrupts of a thread what the list of all questions has: the thread and the tool call.
- * @param {Interrupt[]} interrupts @param {string} threadId @param {Message[]} messages @returns {Question[]}
+ * @param {Interrupt[]} interrupts
+ * @param {string} threadId
+ * @param {Message[]} messages
+ * @returns {Question[]}
  */
 export const questionsOf = (interrupts, threadId, messages) =>
   interrupts.map((asked) => ({
@@ -41,26 +53,35 @@ export const questionsOf = (interrupts, threadId, messages) =>
     threadId,
   }));
 
-/** The text of a question. @param {Interrupt} asked */
+/**
+ * The text of a question.
+ * @param {Interrupt} asked
+ */
 export function wording(asked) {
-  const { interrupt, interruptId } = asked,
-    names = reviewedCalls(asked).map(({ name }) => name);
+  const { interrupt, interruptId } = asked;
+  const names = reviewedCalls(asked).map(({ name }) => name);
   if (names.length > 0)
     return names.length > 1 ? `Run all ${names.length} calls: ${names.join(", ")}?` : `Run ${names[0]}?`;
   return String(interrupt.message ?? interrupt.reason ?? interruptId);
 }
 
-/** Says why one approval cannot cover the calls of an interrupt, if that is so. @param {Interrupt} asked */
+/**
+ * Says why one approval cannot cover the calls of an interrupt, if that is so.
+ * @param {Interrupt} asked
+ */
 function approvalObstacle(asked) {
-  const calls = reviewedCalls(asked),
-    barred = calls.find((call) => !call.allowsApproval);
+  const calls = reviewedCalls(asked);
+  const barred = calls.find((call) => !call.allowsApproval);
   if (barred) return `${barred.name} allows no approval.`;
   return calls.some((call) => isCut(call.arguments))
     ? "A call is too long to show, so it cannot be approved here."
     : undefined;
 }
 
-/** Says why one denial cannot cover the calls of an interrupt, if that is so. @param {Interrupt} asked */
+/**
+ * Says why one denial cannot cover the calls of an interrupt, if that is so.
+ * @param {Interrupt} asked
+ */
 function denialObstacle(asked) {
   const barred = reviewedCalls(asked).find((call) => !call.allowsDenial);
   return barred && `${barred.name} allows no denial.`;
@@ -74,16 +95,26 @@ const wanted = ({
 }) => html`<div class="wanted"><span class="name">${name}</span>${output(args)}
   ${description ? html`<p class="below" dir="auto">${description}</p>` : nothing}</div>`;
 
-/** When a question expires, in ms since 1970. NaN: never. @param {Interrupt} asked */
+/**
+ * When a question expires, in ms since 1970. NaN: never.
+ * @param {Interrupt} asked
+ */
 const expiry = ({ interrupt }) => (typeof interrupt.expiresAt === "string" ? Date.parse(interrupt.expiresAt) : NaN);
 
 /** @param {Interrupt} asked */
 const needsWrite = (asked) => asked.interrupt.metadata?.["runlog.needs"] === "write";
 
-/** What tells a question from all others. @param {Interrupt} asked */
+/**
+ * What tells a question from all others.
+ * @param {Interrupt} asked
+ */
 export const keyOf = ({ runId, interruptId }) => JSON.stringify([runId, interruptId]);
 
-/** The request that answers questions of one run. @param {Question} asked one of them @param {[string, Answer][]} given by the id of the interrupt */
+/**
+ * The request that answers questions of one run.
+ * @param {Question} asked one of them
+ * @param {[string, Answer][]} given by the id of the interrupt
+ */
 function requestOf({ threadId, runId }, given) {
   const metadata = JSON.stringify({ "runlog.askedBy": runId });
   const resume = given.map(
@@ -108,7 +139,10 @@ function refusal(error) {
   return error.status === 403 ? "Your key or ticket may not decide on this interrupt." : error.message;
 }
 
-/** An agent expects the answers to all questions of a run together. So they are sent when the reader has chosen the last one. */
+/**
+ * An agent expects the answers to all questions of a run together. So they are sent when the reader has chosen the last
+ * one.
+ */
 export class Cards {
   /** @type {Map<string, Answer>} answers that are not sent yet */
   #chosen = new Map();
@@ -129,8 +163,8 @@ export class Cards {
 
   /** @param {Question[]} questions that are pending or expired */
   draw(questions) {
-    const keys = questions.map(keyOf),
-      moved = keys.some((key, i) => i < this.#shown.keys.length && key !== this.#shown.keys[i]);
+    const keys = questions.map(keyOf);
+    const moved = keys.some((key, i) => i < this.#shown.keys.length && key !== this.#shown.keys[i]);
     this.#shown = { keys, stillUntil: moved ? performance.now() + settleMs : this.#shown.stillUntil };
     if (moved) setTimeout(this.frame.draw, settleMs + 20);
     const runs = [...new Set(questions.map((q) => q.runId))].map((runId) => questions.filter((q) => q.runId === runId));
@@ -148,15 +182,21 @@ export class Cards {
     return performance.now() < this.#shown.stillUntil;
   }
 
-  /** The questions that need a choice. @param {Question[]} ofRun */
+  /**
+   * The questions that need a choice.
+   * @param {Question[]} ofRun
+   */
   #together(ofRun) {
     return ofRun.filter((q) => q.status === "pending");
   }
 
-  /** @param {Question} asked @param {Question[]} ofRun */
+  /**
+   * @param {Question} asked
+   * @param {Question[]} ofRun
+   */
   #card(asked, ofRun) {
-    const left = expiry(asked) - Date.now(),
-      expired = asked.status === "expired";
+    const left = expiry(asked) - Date.now();
+    const expired = asked.status === "expired";
     return html`<div class="question" role="group" data-interrupt-id=${asked.interruptId} data-status=${asked.status} aria-label="Interrupt">
       <p class="asked" dir="auto">${wording(asked)}</p>
       <p class="terms">${needsWrite(asked) ? html`<span class="pill">needs write</span>` : nothing}
@@ -165,10 +205,13 @@ export class Cards {
       ${may("create", { threadId: asked.threadId }) ? this.#buttons(asked, ofRun) : html`<p class="dim">Your key or ticket may not decide on interrupts.</p>`}</div>`;
   }
 
-  /** @param {Question} asked @param {Question[]} ofRun */
+  /**
+   * @param {Question} asked
+   * @param {Question[]} ofRun
+   */
   #buttons(asked, ofRun) {
-    const chosen = this.#chosen.get(keyOf(asked)),
-      several = this.#together(ofRun).length > 1;
+    const chosen = this.#chosen.get(keyOf(asked));
+    const several = this.#together(ofRun).length > 1;
     const button = (
       /** @type {Answer} */ answer,
       name = answer.name,
@@ -191,9 +234,15 @@ export class Cards {
       }
       this.#choose(asked, { name: "Send", status: "resolved", payload }, ofRun);
     };
-    /** @param {Answer} answer @param {string | undefined} obstacle */
+    /**
+     * @param {Answer} answer
+     * @param {string | undefined} obstacle
+     */
     const offer = (answer, obstacle) => (obstacle ? html`<span class="dim">${obstacle}</span>` : button(answer));
-    /** What the command and the form propose. They must not approve what the card cannot. @param {Question} q */
+    /**
+     * What the command and the form propose. They must not approve what the card cannot.
+     * @param {Question} q
+     */
     const proposal = (q) => (approvalObstacle(q) ? answers.deny : answers.approve);
     return html`<div class="bar">${offer(answers.approve, approvalObstacle(asked))}${offer(answers.deny, denialObstacle(asked))}
       ${copyCurl(() =>
@@ -210,7 +259,11 @@ export class Cards {
         <button aria-disabled=${String(this.#sending)} aria-pressed=${several ? String(chosen?.name === "Send") : nothing}>Send</button> ${withdraw}</form></details></div>`;
   }
 
-  /** @param {Question} asked @param {Answer} answer @param {Question[]} ofRun */
+  /**
+   * @param {Question} asked
+   * @param {Answer} answer
+   * @param {Question[]} ofRun
+   */
   async #choose(asked, answer, ofRun) {
     if (this.#sending) return;
     this.#chosen.set(keyOf(asked), answer);
@@ -235,7 +288,11 @@ export class Cards {
     this.frame.draw();
   }
 
-  /** The expired questions of a run. The list of all questions has only one status, so it asks the thread. @param {Question} asked @param {Question[]} ofRun */
+  /**
+   * The expired questions of a run. The list of all questions has only one status, so it asks the thread.
+   * @param {Question} asked
+   * @param {Question[]} ofRun
+   */
   async #expired({ threadId, runId, askedAt }, ofRun) {
     /** @type {Interrupt[]} */
     const all =
@@ -244,7 +301,10 @@ export class Cards {
   }
 }
 
-/** Where a question comes from. Only the list of all questions has these facts. @param {Question} asked */
+/**
+ * Where a question comes from. Only the list of all questions has these facts.
+ * @param {Question} asked
+ */
 export const origin = ({ threadId, runId, agent, askedAt }) =>
   askedAt === undefined
     ? nothing

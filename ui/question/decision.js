@@ -5,7 +5,10 @@
 /** The values of `approved` after which no tool runs. */
 const refusals = [false, null, 0, "", "false"];
 
-/** What a decision says about an approval. @param {Interrupt} asked */
+/**
+ * What a decision says about an approval.
+ * @param {Interrupt} asked
+ */
 export const approvedIn = ({ response }) =>
   typeof response === "boolean" ? response : /** @type {any} */ (response)?.approved;
 

@@ -9,13 +9,19 @@ import { Cards, keyOf } from "./cards.js";
 
 /** @import { Frame, Question } from "../types.d.ts" */
 
-/** The statuses of the API, with their words. @type {{[status: string]: string}} */
+/**
+ * The statuses of the API, with their words.
+ * @type {{[status: string]: string}}
+ */
 const statuses = { pending: "open", expired: "expired", resolved: "resolved", cancelled: "cancelled" };
 
 /** How many questions the page looks for at first, and with each click. */
 const step = 50;
 
-/** How much further it looks for shown cards that newer questions have displaced. This also limits the growth of the list. */
+/**
+ * How much further it looks for shown cards that newer questions have displaced. This also limits the growth of the
+ * list.
+ */
 const further = 500;
 
 /** @param {Frame} frame */
@@ -28,8 +34,8 @@ export async function open(frame) {
     );
     return;
   }
-  const { query } = frame,
-    status = () => query.get("status") || "pending";
+  const { query } = frame;
+  const status = () => query.get("status") || "pending";
   const path = () =>
     `/v1/interrupts?${new URLSearchParams(
       [
@@ -41,17 +47,20 @@ export async function open(frame) {
   let found;
   /** @type {string | undefined} the run of the reader's last answer */
   let next;
-  let most = step,
-    requests = 0;
+  let most = step;
+  let requests = 0;
   const load = async () => {
-    const request = ++requests,
-      answer = await readAgain(path(), most, found?.questions ?? []);
+    const request = ++requests;
+    const answer = await readAgain(path(), most, found?.questions ?? []);
     if (request !== requests) return; // a newer request is on its way
     found = answer;
     frame.draw();
   };
   const again = () => void load().catch(frame.fail);
-  /** @param {string} name @param {string} value */
+  /**
+   * @param {string} name
+   * @param {string} value
+   */
   const filter = (name, value) => {
     if (value) query.set(name, value);
     else query.delete(name);
@@ -104,23 +113,27 @@ export async function open(frame) {
 }
 
 /**
- * Returns the shown cards that still apply, and the other questions below them. So no button moves when a question arrives.
- * @param {string} path @param {number} most @param {Question[]} shown
+ * Returns the shown cards that still apply, and the other questions below them. So no button moves when a question
+ * arrives.
+ * @param {string} path
+ * @param {number} most
+ * @param {Question[]} shown
  */
 async function readAgain(path, most, shown) {
-  const cards = shown.filter((q) => !isAnswered(q)).map(keyOf),
-    newest = await read(path, most);
+  const cards = shown.filter((q) => !isAnswered(q)).map(keyOf);
+  const newest = await read(path, most);
   const keys = new Set([...cards, ...newest.questions.map(keyOf)]);
   const all = newest.more && keys.size > newest.questions.length ? await read(path, most + further) : newest;
-  const byKey = new Map(all.questions.map((q) => [keyOf(q), q])),
-    questions = [...keys].flatMap((key) => byKey.get(key) ?? []);
+  const byKey = new Map(all.questions.map((q) => [keyOf(q), q]));
+  const questions = [...keys].flatMap((key) => byKey.get(key) ?? []);
   return { questions, more: all.more || questions.length < byKey.size };
 }
 
 /**
  * Follows the cursors until there are enough questions. It returns all questions of a run or none, because they are
  * answered together.
- * @param {string} path @param {number} most
+ * @param {string} path
+ * @param {number} most
  */
 async function read(path, most) {
   /** @type {Question[]} */

@@ -1,4 +1,5 @@
-// The interrupts of LangChain's HumanInTheLoopMiddleware. Their `message` is JSON with one or more calls, and one approval covers all.
+// The interrupts of LangChain's HumanInTheLoopMiddleware. Their `message` is JSON with one or more calls, and one
+// approval covers all.
 import { indent, valuesIn } from "../text/json.js";
 
 /** @import { Interrupt, Question } from "../types.d.ts" */
@@ -14,18 +15,25 @@ import { indent, valuesIn } from "../text/json.js";
 
 /** @typedef {Partial<ReviewedCall> & {name: string}} ShownCall */
 
-/** Returns the calls of such an interrupt. Any other one has none, so its message is shown as text. @param {Interrupt} asked @returns {ReviewedCall[]} */
+/**
+ * Returns the calls of such an interrupt. Any other one has none, so its message is shown as text.
+ * @param {Interrupt} asked
+ * @returns {ReviewedCall[]}
+ */
 export function reviewedCalls({ interrupt: { message } }) {
   if (typeof message !== "string" || !message.startsWith("{")) return [];
   try {
-    const request = JSON.parse(message),
-      fields = Object.keys(request).sort().join();
+    const request = JSON.parse(message);
+    const fields = Object.keys(request).sort().join();
     if (fields === "args,description,name,tool_call_id,type" && request.type === "tool_approval")
       return [callIn(message, () => true)];
     if (fields !== "action_requests,review_configs") return [];
     /** @type {{action_name: string, allowed_decisions: string[]}[]} */
     const configs = request.review_configs;
-    /** @param {string} name @param {string} decision */
+    /**
+     * @param {string} name
+     * @param {string} decision
+     */
     const allows = (name, decision) =>
       configs.some((config) => config.action_name === name && config.allowed_decisions.includes(decision));
     return valuesIn(fieldIn(message, "action_requests")).map((call) => callIn(call, allows));
@@ -34,7 +42,11 @@ export function reviewedCalls({ interrupt: { message } }) {
   }
 }
 
-/** @param {string} json @param {(name: string, decision: string) => boolean} allows @returns {ReviewedCall} */
+/**
+ * @param {string} json
+ * @param {(name: string, decision: string) => boolean} allows
+ * @returns {ReviewedCall}
+ */
 function callIn(json, allows) {
   const { name, description } = JSON.parse(json);
   return {
@@ -46,20 +58,32 @@ function callIn(json, allows) {
   };
 }
 
-/** Returns the text of a field of an object, or throws. @param {string} json @param {string} name */
+/**
+ * Returns the text of a field of an object, or throws.
+ * @param {string} json
+ * @param {string} name
+ */
 function fieldIn(json, name) {
-  const values = valuesIn(json),
-    at = values.findLastIndex((text, i) => i % 2 === 0 && JSON.parse(text) === name);
+  const values = valuesIn(json);
+  const at = values.findLastIndex((text, i) => i % 2 === 0 && JSON.parse(text) === name);
   if (at < 0) throw new TypeError(`the field ${name} is missing`);
   return values[at + 1];
 }
 
-/** Reports whether two calls have the same name and arguments. @param {{name: string, arguments?: string}} a @param {{name: string, arguments?: string}} b */
+/**
+ * Reports whether two calls have the same name and arguments.
+ * @param {{name: string, arguments?: string}} a
+ * @param {{name: string, arguments?: string}} b
+ */
 export const isSameCall = (a, b) => a.name === b.name && indent(a.arguments || "{}") === indent(b.arguments || "{}");
 
-/** The calls that a person must see: the one that the interrupt names, and those in its message. @param {Question} asked @returns {ShownCall[]} */
+/**
+ * The calls that a person must see: the one that the interrupt names, and those in its message.
+ * @param {Question} asked
+ * @returns {ShownCall[]}
+ */
 export function shownCalls(asked) {
-  const { toolCall } = asked,
-    reviewed = reviewedCalls(asked);
+  const { toolCall } = asked;
+  const reviewed = reviewedCalls(asked);
   return toolCall && !reviewed.some((call) => isSameCall(call, toolCall)) ? [toolCall, ...reviewed] : reviewed;
 }

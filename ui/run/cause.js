@@ -8,7 +8,11 @@ import { headline, namer, tries } from "./steps.js";
 /** @import { NamedCall } from "../types.d.ts" */
 /** @import { Cause } from "./steps.js" */
 
-/** @param {Cause} found @param {NamedCall[]} tools @param {(name: string) => void} pick opens a step */
+/**
+ * @param {Cause} found
+ * @param {NamedCall[]} tools
+ * @param {(name: string) => void} pick opens a step
+ */
 export function cause(found, tools, pick) {
   const { step, stack, outer } = found;
   return html`<section class="cause" aria-label="Cause">
@@ -25,6 +29,9 @@ export function cause(found, tools, pick) {
     ${outer ? html`<details><summary>The stack of the agent</summary>${trace(outer)}</details>` : nothing}</section>`;
 }
 
-/** A stack shows its innermost lines first, and more on a click. Python has these lines at the end. @param {string} stack */
+/**
+ * A stack shows its innermost lines first, and more on a click. Python has these lines at the end.
+ * @param {string} stack
+ */
 const trace = (stack) =>
   html`<div class="stack" tabindex="0" data-innermost=${stack.startsWith("Traceback") ? "last" : "first"}><pre>${bare(stack).trimEnd()}</pre></div>`;

@@ -12,7 +12,10 @@ const closedBy = new Map([
   ["caller", "Its interrupt was cancelled, because a run above it was cancelled."],
 ]);
 
-/** Says in a sentence why the cluster has stopped a run. It is undefined if the status or the error says all. @param {Run} run */
+/**
+ * Says in a sentence why the cluster has stopped a run. It is undefined if the status or the error says all.
+ * @param {Run} run
+ */
 export function whyItStopped({ status, ended, stoppedBy, skipped, deferOn, callerStatus }) {
   if (status === "waiting") return closedBy.get(stoppedBy ?? "");
   if (!ended) return stoppedBy === "timeout" ? "Has timed out. Its host is asked to stop." : undefined;
@@ -23,7 +26,10 @@ export function whyItStopped({ status, ended, stoppedBy, skipped, deferOn, calle
     : `Was not needed, because its caller has ended as ${callerStatus}.`;
 }
 
-/** The timeout of a run, and what it was deferred for. @param {Run} run as it is now */
+/**
+ * The timeout of a run, and what it was deferred for.
+ * @param {Run} run as it is now
+ */
 export const endingFacts = (run) =>
   html`${timeout(run)}${
     run.deferOn

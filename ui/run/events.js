@@ -11,13 +11,16 @@ import { isStepRecord, waitIn, withdraws } from "./outline.js";
 /** @import { Event, Frame, Record } from "../types.d.ts" */
 
 /** Heights in pixels. Browsers do not make an element much higher than the second one. */
-const row = 26,
-  tallest = 15_000_000;
+const row = 26;
+const tallest = 15_000_000;
 /** How many events one request gets, and how many rows exist. */
-const page = 200,
-  rows = 60;
+const page = 200;
+const rows = 60;
 
-/** Deltas and step records are not worth a stop. @param {Event | undefined} e */
+/**
+ * Deltas and step records are not worth a stop.
+ * @param {Event | undefined} e
+ */
 const isMinor = (e) => e !== undefined && (/_(CONTENT|CHUNK|ARGS)$/.test(e.type) || isStepRecord(e));
 
 export class Events {
@@ -37,16 +40,23 @@ export class Events {
   /** @type {{offset: number, text?: string} | undefined} */
   #picked;
 
-  /** @param {Frame} frame @param {string} id */
+  /**
+   * @param {Frame} frame
+   * @param {string} id
+   */
   constructor(frame, id) {
     this.frame = frame;
     this.id = id;
   }
 
-  /** Loads the page that has an offset. @param {number} offset @param {number} tail */
+  /**
+   * Loads the page that has an offset.
+   * @param {number} offset
+   * @param {number} tail
+   */
   #load(offset, tail) {
-    const n = Math.floor(offset / page),
-      end = Math.min(tail, (n + 1) * page);
+    const n = Math.floor(offset / page);
+    const end = Math.min(tail, (n + 1) * page);
     const loading =
       this.#pages.get(n) ??
       (async () => {
@@ -73,31 +83,42 @@ export class Events {
     return loading;
   }
 
-  /** The rows of step records disappear. What the reader sees stays in its place. @param {Record[]} records */
+  /**
+   * The rows of step records disappear. What the reader sees stays in its place.
+   * @param {Record[]} records
+   */
   #learn(records) {
     const found = records.filter((r) => isStepRecord(r.event) && !this.#known.has(r.offset)).map((r) => r.offset);
     for (const record of records) this.#known.set(record.offset, record);
     if (found.length === 0) return;
-    const topmost = this.#offsetIn(Math.floor((this.#top * this.#scale) / row)),
-      above = found.filter((offset) => offset < topmost).length;
+    const topmost = this.#offsetIn(Math.floor((this.#top * this.#scale) / row));
+    const above = found.filter((offset) => offset < topmost).length;
     this.#hidden = [...this.#hidden, ...found].sort((a, b) => a - b);
     if (this.#placing) this.#shown = undefined;
     else if (above > 0) this.#scrollTo(this.#top - (above * row) / this.#scale);
   }
 
-  /** The number of the row that has an offset, or the next event after it. @param {number} offset */
+  /**
+   * The number of the row that has an offset, or the next event after it.
+   * @param {number} offset
+   */
   #rowOf(offset) {
     return offset - (this.#hidden.findLastIndex((hidden) => hidden < offset) + 1);
   }
 
-  /** The offset of the event in a row. @param {number} n */
+  /**
+   * The offset of the event in a row.
+   * @param {number} n
+   */
   #offsetIn(n) {
     return n + this.#hidden.findLastIndex((hidden, i) => hidden - i <= n) + 1;
   }
 
   /**
    * Returns the next moment after an event that is neither a delta nor a step record, or the one before.
-   * @param {number} offset the present moment @param {1 | -1} step @param {number} tail
+   * @param {number} offset the present moment
+   * @param {1 | -1} step
+   * @param {number} tail
    */
   async beyondDeltas(offset, step, tail) {
     for (let next = offset + step; next > 0 && next <= tail; next += step) {
@@ -123,11 +144,14 @@ export class Events {
     }
   }
 
-  /** @param {number} offset the shown moment @param {number} tail */
+  /**
+   * @param {number} offset the shown moment
+   * @param {number} tail
+   */
   panel(offset, tail) {
-    const total = this.#rowOf(tail),
-      height = Math.min(tallest, total * row),
-      scale = (this.#scale = Math.max(1, (total * row) / tallest));
+    const total = this.#rowOf(tail);
+    const height = Math.min(tallest, total * row);
+    const scale = (this.#scale = Math.max(1, (total * row) / tallest));
     // While the run grows, only a reader at the end stays at the end.
     if (this.#shown !== offset && (offset < tail || this.#atEnd)) {
       this.#shown = offset;
@@ -140,13 +164,14 @@ export class Events {
     );
     for (const missing of offsets.filter((o) => !this.#known.has(o))) {
       if (!this.#pages.has(Math.floor(missing / page)))
-        this.#load(missing, tail).then(this.frame.draw, (e) => isOfArchive(e) && this.frame.fail(e)); // it is asked again
+        // It is asked again.
+        this.#load(missing, tail).then(this.frame.draw, (e) => isOfArchive(e) && this.frame.fail(e));
     }
     // A very long list has no place of its own for each row. There, the rows move with the reader.
     const start = scale === 1 ? first * row : this.#top + (first - Math.floor((this.#top * scale) / row)) * row;
-    const picked = this.#picked,
-      record = picked && this.#known.get(picked.offset),
-      here = this.#rowOf(offset) - 1;
+    const picked = this.#picked;
+    const record = picked && this.#known.get(picked.offset);
+    const here = this.#rowOf(offset) - 1;
     return html`<div class="events">
       <div class="rows" role="table" aria-label="Events" aria-rowcount=${total} tabindex="0" @scroll=${this.#scrolled}><div role="rowgroup" .style=${`height:${height}px`}>${repeat(
         offsets,
@@ -162,7 +187,12 @@ export class Events {
       }</div>`;
   }
 
-  /** @param {number} offset @param {number} n the number of the row @param {number} top @param {boolean} here */
+  /**
+   * @param {number} offset
+   * @param {number} n the number of the row
+   * @param {number} top
+   * @param {boolean} here
+   */
   #row(offset, n, top, here) {
     const record = this.#known.get(offset);
     return html`<div class="event" role="row" aria-rowindex=${n + 1} data-offset=${offset} data-here=${String(here)} .style=${`top:${top}px`} @click=${() => this.#pick(offset)}>
@@ -179,14 +209,20 @@ export class Events {
     this.frame.draw();
   };
 
-  /** Scrolls after the next drawing. @param {number} top */
+  /**
+   * Scrolls after the next drawing.
+   * @param {number} top
+   */
   #scrollTo(top) {
     this.#top = Math.max(0, top);
     requestAnimationFrame(() => requestAnimationFrame(() => document.querySelector(".rows")?.scrollTo(0, this.#top)));
   }
 }
 
-/** The most useful member of an event, in one line. @param {Event} e */
+/**
+ * The most useful member of an event, in one line.
+ * @param {Event} e
+ */
 function about(e) {
   if (withdraws(e)) return `withdraws ${e.toolCallId ?? e.messageId}`.slice(0, 160);
   if (waitIn(e)) return `waits for ${awaited(waitIn(e) ?? "")}`.slice(0, 160);

@@ -1,4 +1,5 @@
-// The runs that belong to a run: the one that has called it, the one that it retries, its children, and the one that has taken its messages.
+// The runs that belong to a run: the one that has called it, the one that it retries, its children, and the one that
+// has taken its messages.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { repeat } from "../libraries/lit-html/directives/repeat.js";
 import { get, Problem, runPath } from "../node/request.js";
@@ -13,7 +14,11 @@ import { either, status } from "../waiting.js";
 /** How many children the page of a run shows. */
 const most = 20;
 
-/** Reads the first children of a run. @param {string} id @returns {Promise<Children>} */
+/**
+ * Reads the first children of a run.
+ * @param {string} id
+ * @returns {Promise<Children>}
+ */
 export async function childrenOf(id) {
   try {
     return await get(
@@ -25,13 +30,20 @@ export async function childrenOf(id) {
   }
 }
 
-/** Reads the tokens of a run with those of all runs below it. @param {string} id @returns {Promise<Tokens>} */
+/**
+ * Reads the tokens of a run with those of all runs below it.
+ * @param {string} id
+ * @returns {Promise<Tokens>}
+ */
 export const tokensWithChildren = async (id) => (await get(`${runPath(id)}/usage`)).withChildren;
 
 /** @param {string} id */
 const address = (id) => `/ui/runs/${encodeURIComponent(id)}`;
 
-/** Links to the caller of a run, to the run that it retries, and to the run that has taken it. @param {Run} run */
+/**
+ * Links to the caller of a run, to the run that it retries, and to the run that has taken it.
+ * @param {Run} run
+ */
 export const relatives = ({ callerRunId, retryOf, takenBy }) =>
   html`${retryOf ? html`<a class="thread" href=${address(retryOf)} title="The run that this one continues">retry of ${briefId(retryOf)}</a>` : nothing}${
     callerRunId
@@ -43,10 +55,15 @@ export const relatives = ({ callerRunId, retryOf, takenBy }) =>
       : nothing
   }`;
 
-/** @param {string} id the caller @param {Children | undefined} children @param {number} until later ones are not shown @param {boolean} live the shown moment is the present one */
+/**
+ * @param {string} id the caller
+ * @param {Children | undefined} children
+ * @param {number} until later ones are not shown
+ * @param {boolean} live the shown moment is the present one
+ */
 export function childrenTable(id, children, until, live) {
-  const runs = children?.runs.filter((r) => live || r.startedAt <= until) ?? [],
-    more = children?.nextCursor && runs.length === most;
+  const runs = children?.runs.filter((r) => live || r.startedAt <= until) ?? [];
+  const more = children?.nextCursor && runs.length === most;
   if (runs.length === 0) return nothing;
   return html`<section class="children" aria-label="Child runs">
     <h2><a href="/ui/runs?${new URLSearchParams({ callerRunId: id })}" title="List all children of this run">${more ? `The first ${most} child runs. Show all` : count(runs.length, "child run")}</a></h2>

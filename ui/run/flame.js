@@ -7,26 +7,39 @@ import { namer, spansOf, statusOf, treeOf, tries } from "./steps.js";
 /** @import { Scale } from "./scale.js" */
 /** @import { Branch, Span } from "./steps.js" */
 
-/** @typedef {{x: number, end: number, step: Step, spans: Span[], steps: number}} Bar it stands for one step, or for several short ones */
+/**
+ * @typedef {{x: number, end: number, step: Step, spans: Span[], steps: number}} Bar it stands for one step, or for
+ *   several short ones
+ */
 
-/** Steps that would need more rows are only in the view "Steps". Bars that are narrower than `thin` pixels are joined. */
-const mostRows = 6,
-  thin = 6;
+/**
+ * Steps that would need more rows are only in the view "Steps". Bars that are narrower than `thin` pixels are joined.
+ */
+const mostRows = 6;
+const thin = 6;
 
-/** Arranges steps in rows. A step takes the first free row below its parent. @param {Step[]} steps @param {Scale} scale @param {number} until */
+/**
+ * Arranges steps in rows. A step takes the first free row below its parent.
+ * @param {Step[]} steps
+ * @param {Scale} scale
+ * @param {number} until
+ */
 export function arrangeSteps(steps, scale, until) {
   /** @type {Bar[][]} */
   const rows = [];
-  /** @param {Branch} branch @param {number} top */
+  /**
+   * @param {Branch} branch
+   * @param {number} top
+   */
   const place = ({ step, children }, top) => {
-    const spans = spansOf(step, until),
-      start = scale.x(spans[0].from),
-      stop = scale.x(spans[spans.length - 1].to);
-    const x = Math.min(scale.width - 3, start),
-      end = Math.max(x + 3, stop);
+    const spans = spansOf(step, until);
+    const start = scale.x(spans[0].from);
+    const stop = scale.x(spans[spans.length - 1].to);
+    const x = Math.min(scale.width - 3, start);
+    const end = Math.max(x + 3, stop);
     for (let n = top; n < mostRows; n++) {
-      const row = (rows[n] ??= []),
-        last = row.at(-1);
+      const row = (rows[n] ??= []);
+      const last = row.at(-1);
       if (last && end - x < thin && (last.steps > 1 || last.end - last.x < thin) && x >= last.x && x - last.end < 2) {
         Object.assign(
           last,
@@ -43,14 +56,19 @@ export function arrangeSteps(steps, scale, until) {
   return rows;
 }
 
-/** @param {Bar[][]} rows @param {NamedCall[]} tools @param {Scale} scale @param {{y: number, height: number, row: number}} place in pixels */
+/**
+ * @param {Bar[][]} rows
+ * @param {NamedCall[]} tools
+ * @param {Scale} scale
+ * @param {{y: number, height: number, row: number}} place in pixels
+ */
 export function drawSteps(rows, tools, scale, { y, height, row }) {
   const nameOf = namer(tools);
   return rows.map((bars, n) =>
     bars.map(({ x, end, step, spans, steps }) => {
-      const top = y + n * row,
-        name = steps > 1 ? count(steps, "step") : nameOf(step),
-        repeated = steps === 1 && tries(step) > 1;
+      const top = y + n * row;
+      const name = steps > 1 ? count(steps, "step") : nameOf(step);
+      const repeated = steps === 1 && tries(step) > 1;
       const words =
         steps > 1
           ? name

@@ -6,7 +6,8 @@ import { places, wordsOf } from "../text/marks.js";
 /**
  * Returns how many of the newest messages the page needs to show a message, or undefined if the moment has too few.
  * A result is shown inside its call.
- * @param {Moment} moment @param {string} id
+ * @param {Moment} moment
+ * @param {string} id
  */
 export function reach({ messages, omitted }, id) {
   let i = messages.findIndex((m) => (m.id ?? "") === id);
@@ -18,11 +19,12 @@ export function reach({ messages, omitted }, id) {
 /**
  * Scrolls to a message and marks the words of a search in it. It reports whether the page has the message.
  * The marks are ranges beside the elements, so they change nothing that lit-html or DOMPurify made.
- * @param {string} id @param {string} q
+ * @param {string} id
+ * @param {string} q
  */
 export function reveal(id, q) {
-  const quoted = CSS.escape(id),
-    words = wordsOf(q);
+  const quoted = CSS.escape(id);
+  const words = wordsOf(q);
   // Some frameworks give their messages no id. Then the words tell them apart.
   const candidates = [
     ...document.querySelectorAll(`.transcript :is([data-message-id="${quoted}"], [data-result-id="${quoted}"])`),
@@ -41,14 +43,19 @@ export function reveal(id, q) {
   return true;
 }
 
-/** Returns where a message has the words. @param {Element} message @param {string[]} words */
+/**
+ * Returns where a message has the words.
+ * @param {Element} message
+ * @param {string[]} words
+ */
 function rangesIn(message, words) {
-  const texts = document.createTreeWalker(message, NodeFilter.SHOW_TEXT),
-    ranges = [];
+  const texts = document.createTreeWalker(message, NodeFilter.SHOW_TEXT);
+  const ranges = [];
   for (let text; (text = texts.nextNode());) {
     const parent = /** @type {Element} */ (text.parentElement);
     if (parent.closest("header, .arguments, .result, .took")) continue;
-    if (parent.closest("[data-result-id]") !== message.closest("[data-result-id]")) continue; // a result is another message
+    // A result is another message.
+    if (parent.closest("[data-result-id]") !== message.closest("[data-result-id]")) continue;
     for (const { from, to } of places(text.nodeValue ?? "", words)) {
       const range = new Range();
       range.setStart(text, from);
@@ -59,7 +66,10 @@ function rangesIn(message, words) {
   return ranges;
 }
 
-/** Scrolls each box around a range, so that the range is in its middle. A message can be longer than the window. @param {Range} range */
+/**
+ * Scrolls each box around a range, so that the range is in its middle. A message can be longer than the window.
+ * @param {Range} range
+ */
 function centre(range) {
   for (let box = range.startContainer.parentElement; box; box = box.parentElement) {
     const { top, height } =

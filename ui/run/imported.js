@@ -8,10 +8,17 @@ import { get, runPath } from "../node/request.js";
 /** The page reads the timestamps of a run with at most this many events. */
 const most = 50_000;
 
-/** Returns what `runlog import` has noted about a run, or undefined for another run. @param {Run} run */
+/**
+ * Returns what `runlog import` has noted about a run, or undefined for another run.
+ * @param {Run} run
+ */
 export const importOf = (run) => (run.metadata?.import?.digest ? run.metadata.import : undefined);
 
-/** How long a run has lasted in ms, or undefined if nobody knows it. @param {Run} run @param {number} now */
+/**
+ * How long a run has lasted in ms, or undefined if nobody knows it.
+ * @param {Run} run
+ * @param {number} now
+ */
 export const lasted = (run, now) => (importOf(run) ? importOf(run)?.durationMs : (run.endedAt ?? now) - run.startedAt);
 
 /**
@@ -32,13 +39,21 @@ export async function recordedTimes(run) {
   return first === undefined ? undefined : times.map((time) => Math.max(time, first));
 }
 
-/** Reads a timestamp as event.ParseTimestamp does, because frameworks use several units. @param {unknown} n @returns {number} -1 if it is no time */
+/**
+ * Reads a timestamp as event.ParseTimestamp does, because frameworks use several units.
+ * @param {unknown} n
+ * @returns {number} -1 if it is no time
+ */
 function milliseconds(n) {
   if (typeof n !== "number" || n < 0 || n >= 1e19) return -1;
   return n >= 1e18 ? n / 1e6 : n >= 1e15 && n < 1e16 ? n / 1e3 : n >= 1e9 && n < 1e10 ? n * 1e3 : n;
 }
 
-/** @param {OutlineAnswer} outline @param {number[]} times @returns {OutlineAnswer} */
+/**
+ * @param {OutlineAnswer} outline
+ * @param {number[]} times
+ * @returns {OutlineAnswer}
+ */
 export const recordedOutline = ({ epochs, messages }, times) => ({
   epochs: epochs.map((e) => ({ ...e, startedAt: times[e.startedOffset] })),
   activity: times.flatMap((time, offset) =>
@@ -47,7 +62,11 @@ export const recordedOutline = ({ epochs, messages }, times) => ({
   messages: messages.map((m) => ({ ...m, startedAt: times[m.startedOffset], lastAt: times[m.lastOffset] })),
 });
 
-/** @param {Moment} moment @param {number[]} times @returns {Moment} */
+/**
+ * @param {Moment} moment
+ * @param {number[]} times
+ * @returns {Moment}
+ */
 export function recordedMoment(moment, times) {
   const at = (/** @type {number | undefined} */ offset) => (offset === undefined ? undefined : times[offset]);
   /** @type {(c: Call) => Call} */

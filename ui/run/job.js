@@ -10,11 +10,14 @@ const shownElsewhere = ["threadId", "runId", "parentRunId", "protocolVersion", "
 /** What clients of AG-UI send with each message. A job can use these names for its own data. */
 const ofChats = ["tools", "context", "state", "forwardedProps"];
 
-/** Reads the input of a run as JSON, without the members of a chat. It is "" if nothing remains. @param {Run} run */
+/**
+ * Reads the input of a run as JSON, without the members of a chat. It is "" if nothing remains.
+ * @param {Run} run
+ */
 export async function inputOf({ runId, firstRunId }) {
   const { events } = await getExact(`${runPath(firstRunId ?? runId)}/events?from=0&limit=1`);
-  const input = events[0]?.event.input ?? {},
-    isChat = input.messages?.length > 0 || input.resume?.length > 0;
+  const input = events[0]?.event.input ?? {};
+  const isChat = input.messages?.length > 0 || input.resume?.length > 0;
   const isLeftOut = (/** @type {string} */ name) =>
     shownElsewhere.includes(name) ||
     (ofChats.includes(name) && (isChat || /^(\[\]|\{\}|null)$/.test(JSON.stringify(input[name]))));
@@ -22,7 +25,12 @@ export async function inputOf({ runId, firstRunId }) {
   return own.length > 0 ? JSON.stringify(Object.fromEntries(own)) : "";
 }
 
-/** @param {string | undefined} input @param {Run} run as it is now @param {string | undefined} returned what only writers may read @param {boolean} ended at the shown moment */
+/**
+ * @param {string | undefined} input
+ * @param {Run} run as it is now
+ * @param {string | undefined} returned what only writers may read
+ * @param {boolean} ended at the shown moment
+ */
 export function job(input, { result }, returned, ended) {
   const shown = !ended
     ? undefined
@@ -31,7 +39,10 @@ export function job(input, { result }, returned, ended) {
       : typeof result === "string"
         ? result
         : JSON.stringify(result);
-  /** @param {string} name @param {string | undefined} text */
+  /**
+   * @param {string} name
+   * @param {string | undefined} text
+   */
   const part = (name, text) =>
     text && text !== "null" ? html`<section aria-label=${name}><h2>${name}</h2>${output(text)}</section>` : nothing;
   return html`<div class="job">${part("Input", input)}${part("Result", shown)}</div>`;

@@ -18,8 +18,11 @@ export class Live {
   #asking = false;
 
   /**
-   * @param {Frame} frame @param {string} id
-   * @param {Moment} moment @param {Outline} outline @param {number} most
+   * @param {Frame} frame
+   * @param {string} id
+   * @param {Moment} moment
+   * @param {Outline} outline
+   * @param {number} most
    */
   constructor(frame, id, moment, outline, most) {
     this.frame = frame;
@@ -29,7 +32,10 @@ export class Live {
     this.most = most;
   }
 
-  /** Follows the run to its end. @param {() => void} moved is called when the run has begun to wait, or has got another host */
+  /**
+   * Follows the run to its end.
+   * @param {() => void} moved is called when the run has begun to wait, or has got another host
+   */
   async follow(moved) {
     await follow(
       () => `${runPath(this.id)}/events?envelope=true&from=${this.outline.tail}`,

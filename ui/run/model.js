@@ -4,11 +4,17 @@ import { bare, output } from "../text/markup.js";
 
 /** @import { ModelAnswer, Step, Told } from "../types.d.ts" */
 
-/** @param {Step} step @param {Record<string, Told> | undefined} all of its run */
+/**
+ * @param {Step} step
+ * @param {Record<string, Told> | undefined} all of its run
+ */
 export const toldOf = ({ told }, all) =>
   told !== undefined && all && Object.hasOwn(all, told) ? all[told] : undefined;
 
-/** @param {Step} step @param {Told | undefined} told */
+/**
+ * @param {Step} step
+ * @param {Told | undefined} told
+ */
 export function toldParts(step, told) {
   if (step.told === undefined) return nothing;
   if (!told) return html`<dt>Instructions</dt><dd><p class="cut">The node has left them out of this long run.</p></dd>`;
@@ -25,6 +31,9 @@ export const answerPart = ({
 }) => html`<dt>Reply</dt><dd data-answer>${text ? html`<pre class="prose" tabindex="0">${bare(text)}</pre>` : nothing}
   ${calls.map((c) => html`<p>calls <span class="name">${c.name}</span></p>${c.arguments ? output(c.arguments) : nothing}`)}</dd>`;
 
-/** An answer in one line. @param {ModelAnswer} answer */
+/**
+ * An answer in one line.
+ * @param {ModelAnswer} answer
+ */
 export const answerLine = ({ text, calls = [] }) =>
   [text, ...calls.map((c) => `→ ${c.name} ${c.arguments}`)].filter(Boolean).join(" ");

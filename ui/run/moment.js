@@ -12,10 +12,15 @@ import { get, runPath } from "../node/request.js";
  * @property {Call[]} tools
  */
 
-/** @param {string} id @param {number} offset @param {number} most the number of messages @returns {Promise<Moment>} */
+/**
+ * @param {string} id
+ * @param {number} offset
+ * @param {number} most the number of messages
+ * @returns {Promise<Moment>}
+ */
 export async function momentAt(id, offset, most) {
-  const path = runPath(id),
-    at = `at=${offset}`;
+  const path = runPath(id);
+  const at = `at=${offset}`;
   const [run, transcript, history] = await Promise.all([
     get(`${path}?${at}`),
     get(`${path}/transcript?${at}&messages=${most}`),
@@ -28,9 +33,10 @@ export async function momentAt(id, offset, most) {
 const silent = new Set(["STATE_SNAPSHOT", "STATE_DELTA", "STEP_STARTED", "STEP_FINISHED", "CUSTOM", "RAW"]);
 
 /**
- * Adds the next event to a moment, if it only continues a text. For all other events it returns false, and the page asks
- * the node for the new moment. So the rules of AG-UI have one implementation, in the node.
- * @param {Moment} moment @param {Record} record
+ * Adds the next event to a moment, if it only continues a text. For all other events it returns false, and the page
+ * asks the node for the new moment. So the rules of AG-UI have one implementation, in the node.
+ * @param {Moment} moment
+ * @param {Record} record
  */
 export function addText(moment, { offset, time, event }) {
   if (!silent.has(event.type) || event.name === "runlog.taken") {
@@ -50,9 +56,10 @@ export function addText(moment, { offset, time, event }) {
 }
 
 /**
- * Returns the open message that a producer's id means. If a run uses an id again, the transcript adds a number to it, as
- * in "id--2". Then only the node can tell the messages apart.
- * @param {Moment} moment @param {string} id
+ * Returns the open message that a producer's id means. If a run uses an id again, the transcript adds a number to it,
+ * as in "id--2". Then only the node can tell the messages apart.
+ * @param {Moment} moment
+ * @param {string} id
  */
 function only(moment, id) {
   if (!moment.run.open?.messages.includes(id)) return undefined;

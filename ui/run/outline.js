@@ -6,18 +6,31 @@
 /** Events that arrive at most this many ms after another one belong to the same burst. */
 const grain = 20;
 
-/** Whether an event withdraws its message or tool call. @param {Event} e */
+/**
+ * Whether an event withdraws its message or tool call.
+ * @param {Event} e
+ */
 export const withdraws = (e) =>
   /^(TEXT_MESSAGE|REASONING_MESSAGE|TOOL_CALL)_END$/.test(e.type) && e.metadata?.["runlog.withdrawn"] === true;
 
-/** Whether an event is a step record. The node does not show its content. @param {Event} e */
+/**
+ * Whether an event is a step record. The node does not show its content.
+ * @param {Event} e
+ */
 export const isStepRecord = (e) => e.type === "RAW" && e.source === "runlog.record";
 
-/** What a host has let its run wait for, if an event says so. @param {Event} e */
+/**
+ * What a host has let its run wait for, if an event says so.
+ * @param {Event} e
+ */
 export const waitIn = (e) =>
   e.type === "CUSTOM" && e.name === "runlog.waiting" && typeof e.value?.for === "string" ? e.value.for : undefined;
 
-/** The user's messages that an event brings from an inbox. @param {Event} e @returns {Message[]} */
+/**
+ * The user's messages that an event brings from an inbox.
+ * @param {Event} e
+ * @returns {Message[]}
+ */
 const takenIn = (e) =>
   e.type === "CUSTOM" && e.name === "runlog.taken" && Array.isArray(e.value?.messages)
     ? e.value.messages.filter((m) => m?.role === "user")
@@ -29,7 +42,10 @@ export class Outline {
   /** @type {Writing[]} in the order in which they began */
   messages = [];
 
-  /** @param {OutlineAnswer} answer @param {number} tail the number of events in it */
+  /**
+   * @param {OutlineAnswer} answer
+   * @param {number} tail the number of events in it
+   */
   constructor(answer, tail) {
     this.epochs = answer.epochs;
     this.activity = answer.activity;
@@ -37,7 +53,10 @@ export class Outline {
     this.tail = tail;
   }
 
-  /** Adds the next event. @param {Record} record */
+  /**
+   * Adds the next event.
+   * @param {Record} record
+   */
   add({ offset, epoch, time, event }) {
     if (offset !== this.tail) return;
     this.tail++;
@@ -69,12 +88,19 @@ export class Outline {
     this.#byId.set(m.messageId, [...(this.#byId.get(m.messageId) ?? []), m]);
   }
 
-  /** The message that has an id at a moment. @param {string} id @param {number} offset */
+  /**
+   * The message that has an id at a moment.
+   * @param {string} id
+   * @param {number} offset
+   */
   message(id, offset) {
     return this.#byId.get(id)?.findLast((m) => m.startedOffset < offset);
   }
 
-  /** Names the holders of the epochs. @param {Run} run */
+  /**
+   * Names the holders of the epochs.
+   * @param {Run} run
+   */
   name({ epoch, lease, earlierHolders = [] }) {
     for (const held of lease ? [...earlierHolders, { epoch, holder: lease.holder }] : earlierHolders) {
       const wrote = this.epochs.find((e) => e.epoch === held.epoch);
@@ -90,45 +116,63 @@ export class Outline {
     return this.activity.at(-1)?.lastAt ?? 0;
   }
 
-  /** The epoch that wrote the event at an offset. @param {number} offset */
+  /**
+   * The epoch that wrote the event at an offset.
+   * @param {number} offset
+   */
   epochAt(offset) {
     return this.epochs.findLast((e) => e.startedOffset <= offset);
   }
 
-  /** What the run waited for after a number of events, if the last one began a wait. @param {number} offset */
+  /**
+   * What the run waited for after a number of events, if the last one began a wait.
+   * @param {number} offset
+   */
   waitAt(offset) {
     return this.epochs.findLast((e) => e.waitOffset === offset - 1)?.waitsFor;
   }
 
-  /** What the run waited for in a time without events, if its host had released it for that. @param {{from: number, to: number}} silence */
+  /**
+   * What the run waited for in a time without events, if its host had released it for that.
+   * @param {{from: number, to: number}} silence
+   */
   waitDuring({ from, to }) {
-    const middle = (from + to) / 2,
-      epoch = this.epochs.findLast((e) => e.startedAt <= middle);
+    const middle = (from + to) / 2;
+    const epoch = this.epochs.findLast((e) => e.startedAt <= middle);
     return epoch?.waitAt !== undefined && epoch.waitAt <= middle ? epoch.waitsFor : undefined;
   }
 
-  /** How long nothing was written before an epoch began to write. @param {{startedOffset: number, startedAt: number}} epoch */
+  /**
+   * How long nothing was written before an epoch began to write.
+   * @param {{startedOffset: number, startedAt: number}} epoch
+   */
   silenceBefore(epoch) {
     const i = this.activity.findIndex((a) => a.startedOffset === epoch.startedOffset);
     return i > 0 ? epoch.startedAt - this.activity[i - 1].lastAt : 0;
   }
 
-  /** About when the event before an offset was written. Within a burst, events are taken as evenly spread. @param {number} offset */
+  /**
+   * About when the event before an offset was written. Within a burst, events are taken as evenly spread.
+   * @param {number} offset
+   */
   timeAt(offset) {
-    const last = Math.max(0, offset - 1),
-      i = this.activity.findLastIndex((a) => a.startedOffset <= last);
+    const last = Math.max(0, offset - 1);
+    const i = this.activity.findLastIndex((a) => a.startedOffset <= last);
     if (i < 0) return this.from;
-    const a = this.activity[i],
-      events = (this.activity[i + 1]?.startedOffset ?? this.tail) - a.startedOffset;
+    const a = this.activity[i];
+    const events = (this.activity[i + 1]?.startedOffset ?? this.tail) - a.startedOffset;
     return a.startedAt + (events > 1 ? (last - a.startedOffset) / (events - 1) : 0) * (a.lastAt - a.startedAt);
   }
 
-  /** The number of events that were written until a time. @param {number} time */
+  /**
+   * The number of events that were written until a time.
+   * @param {number} time
+   */
   offsetAt(time) {
     const i = this.activity.findLastIndex((a) => a.startedAt <= time);
     if (i < 0) return 0;
-    const a = this.activity[i],
-      end = this.activity[i + 1]?.startedOffset ?? this.tail;
+    const a = this.activity[i];
+    const end = this.activity[i + 1]?.startedOffset ?? this.tail;
     const part = a.lastAt > a.startedAt ? Math.min(1, (time - a.startedAt) / (a.lastAt - a.startedAt)) : 1;
     return a.startedOffset + 1 + Math.floor(part * (end - a.startedOffset - 1));
   }

@@ -29,22 +29,22 @@ import { transcript } from "./transcript.js";
 
 /** @param {RunView} view */
 export function runPage(view) {
-  const { frame } = view,
-    live = view.at === null,
-    { moment, questions } = withQuestions(view),
-    { run } = moment;
+  const { frame } = view;
+  const live = view.at === null;
+  const { moment, questions } = withQuestions(view);
+  const { run } = moment;
   const found = run.status === "failed" ? causeOf(view.steps) : undefined;
   const what = sentence(moment, live, view.outline?.waitAt(moment.offset), found !== undefined);
   const steps = live ? view.steps.steps : stepsAt(view.steps.steps, moment.offset, run.updatedAt);
-  const names = Object.entries(tabs).filter(([key]) => key !== "steps" || view.steps.steps.length > 0),
-    usual = names[1][0];
-  const input = view.input.want(view.tail > 0),
-    silent = isSilentJob(view, input);
+  const names = Object.entries(tabs).filter(([key]) => key !== "steps" || view.steps.steps.length > 0);
+  const usual = names[1][0];
+  const input = view.input.want(view.tail > 0);
+  const silent = isSilentJob(view, input);
   const tab = names.some(([key]) => key === view.tab) ? view.tab : view.narrow && !silent ? "transcript" : usual;
   const beside = tab === "transcript" ? usual : tab; // a wide page has the transcript, too
   const counts = /** @type {{[tab: string]: number}} */ ({ steps: steps.length, tools: moment.tools.length });
-  const now = live && !run.ended ? Date.now() : run.updatedAt,
-    imported = importOf(run);
+  const now = live && !run.ended ? Date.now() : run.updatedAt;
+  const imported = importOf(run);
   return html`<section class="run" data-run-id=${view.id} data-status=${run.status} data-offset=${moment.offset} ?data-answered=${run.pendingInterrupts === 0} ?data-silent=${silent}>
     <div class="bar">
       <h1>${view.id}</h1>${status(live ? run : { ...run, wait: undefined })}
@@ -96,8 +96,10 @@ export function runPage(view) {
 }
 
 /**
- * Whether a run has steps or the input of a job, but no messages. The whole run counts, so that the slider keeps the layout.
- * @param {RunView} view @param {string | undefined} input
+ * Whether a run has steps or the input of a job, but no messages. The whole run counts, so that the slider keeps the
+ * layout.
+ * @param {RunView} view
+ * @param {string | undefined} input
  */
 function isSilentJob({ steps, outline, live, moment }, input) {
   return (
@@ -107,7 +109,10 @@ function isSilentJob({ steps, outline, live, moment }, input) {
   );
 }
 
-/** The shown moment, and the questions of the run as they are now. When none is open, no call is pending. @param {RunView} view */
+/**
+ * The shown moment, and the questions of the run as they are now. When none is open, no call is pending.
+ * @param {RunView} view
+ */
 function withQuestions(view) {
   const { moment } = view;
   if (moment.run.status !== "waiting") return { moment, questions: [] };
@@ -120,10 +125,14 @@ function withQuestions(view) {
   return { moment: { ...moment, tools, run: { ...moment.run, pendingInterrupts } }, questions };
 }
 
-/** Who has created the run, what can end it, its tokens and its metadata. @param {RunView} view @param {Step[]} steps at the shown moment */
+/**
+ * Who has created the run, what can end it, its tokens and its metadata.
+ * @param {RunView} view
+ * @param {Step[]} steps at the shown moment
+ */
 function facts(view, steps) {
-  const { run, moment } = view,
-    { createdBy, usage, metadata } = run;
+  const { run, moment } = view;
+  const { createdBy, usage, metadata } = run;
   const tokens = tokensInWords(moment.run.ended && Array.isArray(usage) ? usage : steps.flatMap((s) => s.usage ?? []));
   const hasChildren = view.at === null && (view.children.want("")?.runs.length ?? 0) > 0;
   const all = hasChildren ? tokensInWords([view.familyTokens.want("")]) : "";
@@ -132,7 +141,13 @@ function facts(view, steps) {
   }${metadataChips(metadata, "/ui/runs")}</div>`;
 }
 
-/** @param {RunView} view @param {string} tab @param {Moment} moment @param {Step[]} steps at that moment @param {number} now */
+/**
+ * @param {RunView} view
+ * @param {string} tab
+ * @param {Moment} moment
+ * @param {Step[]} steps at that moment
+ * @param {number} now
+ */
 function panel(view, tab, moment, steps, now) {
   switch (tab) {
     case "steps":
@@ -160,14 +175,20 @@ function panel(view, tab, moment, steps, now) {
   }
 }
 
-/** The calls to which steps can belong. @param {RunView} view */
+/**
+ * The calls to which steps can belong.
+ * @param {RunView} view
+ */
 const calls = (view) => [...(view.earlierCalls ?? []), ...view.tools];
 
-/** The timeline and the slider. While somebody drags the slider, its width must stay the same. @param {RunView} view */
+/**
+ * The timeline and the slider. While somebody drags the slider, its width must stay the same.
+ * @param {RunView} view
+ */
 function time(view) {
-  const { outline, offset, tail, run } = view,
-    live = view.at === null,
-    width = Math.max(280, Math.min(document.documentElement.clientWidth, 1680) - (view.narrow ? 24 : 48));
+  const { outline, offset, tail, run } = view;
+  const live = view.at === null;
+  const width = Math.max(280, Math.min(document.documentElement.clientWidth, 1680) - (view.narrow ? 24 : 48));
   const timed = !importOf(run) || view.times;
   return html`<figure class="time">
     ${
@@ -195,20 +216,27 @@ function time(view) {
     </div></figure>`;
 }
 
-/** Who had the lease at the shown moment. @param {RunView} view */
+/**
+ * Who had the lease at the shown moment.
+ * @param {RunView} view
+ */
 function holder({ outline, moment }) {
   return outline?.epochs.find((e) => e.epoch === moment.run.epoch)?.holder ?? moment.run.lease?.holder ?? "";
 }
 
-/** The address of what is shown, in the API. @param {RunView} view @param {string} tab */
+/**
+ * The address of what is shown, in the API.
+ * @param {RunView} view
+ * @param {string} tab
+ */
 function shownPath(view, tab) {
-  const what = tab === "run" ? "" : `/${tab}`,
-    at =
-      view.at === null || tab === "steps"
-        ? ""
-        : tab === "events"
-          ? `?from=${Math.max(0, view.at - 1)}`
-          : `?at=${view.at}`;
+  const what = tab === "run" ? "" : `/${tab}`;
+  const at =
+    view.at === null || tab === "steps"
+      ? ""
+      : tab === "events"
+        ? `?from=${Math.max(0, view.at - 1)}`
+        : `?at=${view.at}`;
   return runPath(view.id) + what + at;
 }
 
@@ -228,7 +256,10 @@ async function cancel(view) {
   }
 }
 
-/** The arrow keys move between tabs, as in other tab lists. @param {KeyboardEvent} e */
+/**
+ * The arrow keys move between tabs, as in other tab lists.
+ * @param {KeyboardEvent} e
+ */
 function nextTab(e) {
   const step = { ArrowLeft: "previousElementSibling", ArrowRight: "nextElementSibling" }[e.key];
   if (!step) return;

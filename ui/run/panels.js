@@ -10,14 +10,18 @@ import { isRunning, outcome, took } from "./call.js";
 /** How many tool calls are shown. */
 const most = 100;
 
-/** @param {Moment} moment @param {string} find @param {number} now the time of the shown moment */
+/**
+ * @param {Moment} moment
+ * @param {string} find
+ * @param {number} now the time of the shown moment
+ */
 export function toolsPanel({ tools, run }, find, now) {
-  const wanted = find.toLowerCase(),
-    found = tools.filter((t) => `${t.name}\n${t.arguments}\n${outcome(t)}`.toLowerCase().includes(wanted));
+  const wanted = find.toLowerCase();
+  const found = tools.filter((t) => `${t.name}\n${t.arguments}\n${outcome(t)}`.toLowerCase().includes(wanted));
   if (found.length === 0)
     return html`<p class="empty">${wanted && tools.length > 0 ? "No tool call contains this." : "No tool was called."}</p>`;
-  const shown = found.slice(-most).reverse(),
-    longest = Math.max(1, ...shown.map((t) => took(t, run, now) ?? 0));
+  const shown = found.slice(-most).reverse();
+  const longest = Math.max(1, ...shown.map((t) => took(t, run, now) ?? 0));
   return html`<table class="tools" aria-label="Tool calls">
     <thead><tr><th scope="col">Tool</th><th scope="col">Status</th><th scope="col" class="number">Took</th><th scope="col" class="number">Began</th></tr></thead>
     <tbody>${repeat(
@@ -32,12 +36,19 @@ export function toolsPanel({ tools, run }, find, now) {
     ${found.length > most ? html`<p class="dim">These are the newest ${most} of ${count(found.length, "call")}. Use Find to see others.</p>` : nothing}`;
 }
 
-/** @param {number | undefined} ms @param {boolean} running @param {number} longest */
+/**
+ * @param {number | undefined} ms
+ * @param {boolean} running
+ * @param {number} longest
+ */
 const time = (ms, running, longest) =>
   ms === undefined
     ? "–"
     : html`${running ? counting(ms) : duration(ms)}
   <meter max=${longest} value=${ms} aria-hidden="true"></meter>`;
 
-/** JSON that is loaded when somebody looks at it. @param {string | undefined} text */
+/**
+ * JSON that is loaded when somebody looks at it.
+ * @param {string | undefined} text
+ */
 export const jsonPanel = (text) => (text === undefined ? html`<p class="empty">Loading…</p>` : json(text));

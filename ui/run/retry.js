@@ -17,7 +17,10 @@ const reasons = new Map([
   ["incomplete", "An earlier attempt of this run was deleted, so its finished steps are not known. Start a new run."],
 ]);
 
-/** What a person must know before a retry with force, by the `reason` of the refusal. @type {Map<string, (step?: string) => string>} */
+/**
+ * What a person must know before a retry with force, by the `reason` of the refusal.
+ * @type {Map<string, (step?: string) => string>}
+ */
 const risks = new Map([
   [
     "later_step",
@@ -33,7 +36,10 @@ export class Retry {
   /** Why the cluster has refused a retry that force would allow. */
   #risk = "";
 
-  /** @param {Frame} frame @param {Run} run */
+  /**
+   * @param {Frame} frame
+   * @param {Run} run
+   */
   constructor(frame, { runId, threadId }) {
     this.frame = frame;
     this.runId = runId;
@@ -53,7 +59,12 @@ export class Retry {
       : html`<button class="primary" ?disabled=${this.#sending} title="Continues in a new run. Finished steps do not run again" @click=${() => this.#send({})}>Retry</button>`;
   }
 
-  /** The button at a step. @param {Run} run as it is now @param {Step} step @param {(name: string) => string} label names a step for people */
+  /**
+   * The button at a step.
+   * @param {Run} run as it is now
+   * @param {Step} step
+   * @param {(name: string) => string} label names a step for people
+   */
   from(run, { name, parent }, label) {
     const isPossible = !parent && !/^%(?!2[35F])/.test(name) && (run.status === "failed" || run.status === "lost");
     if (
@@ -79,7 +90,10 @@ export class Retry {
       await this.#send({ force: true });
   }
 
-  /** @param {{force?: true, from?: string}} options @param {(name: string) => string} [label] */
+  /**
+   * @param {{force?: true, from?: string}} options
+   * @param {(name: string) => string} [label]
+   */
   async #send(options, label = String) {
     this.#sending = true;
     this.frame.draw();
@@ -104,13 +118,20 @@ export class Retry {
   }
 }
 
-/** Explains a refusal that force passes. It is empty for all others. @param {Problem} refusal */
+/**
+ * Explains a refusal that force passes. It is empty for all others.
+ * @param {Problem} refusal
+ */
 function riskOf({ body }) {
   const risk = risks.get(body?.reason)?.(body?.step && withoutHashes(body.step)) ?? "";
   return risk && body?.childRunId ? `This concerns the child ${body.childRunId}. ${risk}` : risk;
 }
 
-/** The question before a retry from a step gets force. @param {Problem} refusal @param {(name: string) => string} label */
+/**
+ * The question before a retry from a step gets force.
+ * @param {Problem} refusal
+ * @param {(name: string) => string} label
+ */
 function repetition(refusal, label) {
   /** @type {{names: string[], omitted: number}} */
   const { names, omitted } = refusal.body?.again ?? {};
@@ -123,7 +144,12 @@ function repetition(refusal, label) {
   ].join("\n");
 }
 
-/** Returns the retry of a run, or null. @param {string} runId @param {string} threadId @returns {Promise<Run | null>} */
+/**
+ * Returns the retry of a run, or null.
+ * @param {string} runId
+ * @param {string} threadId
+ * @returns {Promise<Run | null>}
+ */
 async function retryOf(runId, threadId) {
   try {
     const { runs } = await get(`/v1/runs?${new URLSearchParams({ threadId, parentRunId: runId })}`);

@@ -4,8 +4,8 @@
 /** @typedef {{from: number, to: number, x: number, width: number, silent: boolean}} Period a part of the scale */
 
 /** A silence is at least this long, in ms, and at least this part of the whole time. */
-const shortest = 1500,
-  smallest = 0.04;
+const shortest = 1500;
+const smallest = 0.04;
 
 export class Scale {
   /**
@@ -24,15 +24,15 @@ export class Scale {
       const next = activity[i + 1]?.startedAt ?? this.to;
       if (next - a.lastAt >= Math.max(shortest, smallest * total)) silences.push({ from: a.lastAt, to: next });
     });
-    const silent = silences.reduce((sum, s) => sum + s.to - s.from, 0),
-      busy = total - silent || 1;
+    const silent = silences.reduce((sum, s) => sum + s.to - s.from, 0);
+    const busy = total - silent || 1;
     // Longer silences are wider, but not in proportion. Together they get at most this part of the width.
     const part = Math.min(silent / total, busy > 2000 ? 0.35 : 0.6);
     const roots = silences.reduce((sum, s) => sum + Math.sqrt(s.to - s.from), 0);
     /** @type {Period[]} */
     this.periods = [];
-    let time = this.from,
-      x = 0;
+    let time = this.from;
+    let x = 0;
     const add = (/** @type {number} */ to, /** @type {number} */ w, /** @type {boolean} */ isSilent) => {
       this.periods.push({ from: time, to, x, width: w, silent: isSilent });
       time = to;
@@ -50,14 +50,20 @@ export class Scale {
     return this.periods.filter((s) => s.silent);
   }
 
-  /** @param {number} time @returns {number} pixels from the left */
+  /**
+   * @param {number} time
+   * @returns {number} pixels from the left
+   */
   x(time) {
     const s = this.periods.find((s) => time <= s.to) ?? this.periods[this.periods.length - 1];
     const part = s.to > s.from ? (time - s.from) / (s.to - s.from) : 1;
     return Math.max(0, Math.min(this.width, s.x + part * s.width));
   }
 
-  /** @param {number} x pixels from the left @returns {number} the time there */
+  /**
+   * @param {number} x pixels from the left
+   * @returns {number} the time there
+   */
   time(x) {
     const s = this.periods.find((s) => x <= s.x + s.width) ?? this.periods[this.periods.length - 1];
     return s.from + (s.width ? (x - s.x) / s.width : 0) * (s.to - s.from);

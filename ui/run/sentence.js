@@ -9,18 +9,19 @@ import { lasted } from "./imported.js";
 /** @import { Moment } from "./moment.js" */
 
 /** A run that writes nothing for this long, in ms, is called silent. */
-const quiet = 3000,
-  long = 10_000;
+const quiet = 3000;
+const long = 10_000;
 
 /**
- * @param {Moment} moment @param {boolean} live the moment is the present one
+ * @param {Moment} moment
+ * @param {boolean} live the moment is the present one
  * @param {string} [waitsFor] what the host has let the run wait for, if nothing was written since
  * @param {boolean} [explained] the page shows the cause of the run's failure
  * @returns {{text: string, tone: "" | "good" | "warn" | "bad"}}
  */
 export function sentence({ run, tools }, live, waitsFor, explained) {
-  const now = live ? Date.now() : run.updatedAt,
-    stopped = live ? whyItStopped(run) : undefined;
+  const now = live ? Date.now() : run.updatedAt;
+  const stopped = live ? whyItStopped(run) : undefined;
   if (stopped) return { text: stopped, tone: run.ended ? "" : "warn" };
   if (run.status === "waiting")
     return run.pendingInterrupts === 0
@@ -65,9 +66,10 @@ export function sentence({ run, tools }, live, waitsFor, explained) {
       tone: "",
     };
   }
-  const silence = now - run.updatedAt,
-    lapsed = run.lease?.state === "lapsed";
-  const planned = waitsFor || /^(time|message|calls)$/.test(run.wait?.for ?? ""); // the event and the state can arrive in any order
+  const silence = now - run.updatedAt;
+  const lapsed = run.lease?.state === "lapsed";
+  // The event and the state can arrive in any order.
+  const planned = waitsFor || /^(time|message|calls)$/.test(run.wait?.for ?? "");
   const lease = lapsed
     ? ` The lease of ${run.lease?.holder} has expired: another host can take over.`
     : run.lease?.state === "released" && !planned
@@ -98,6 +100,9 @@ export function sentence({ run, tools }, live, waitsFor, explained) {
   };
 }
 
-/** Names at most three things. @param {string[]} parts */
+/**
+ * Names at most three things.
+ * @param {string[]} parts
+ */
 const list = (parts) =>
   parts.length > 3 ? `${parts.slice(0, 3).join(", ")} and ${parts.length - 3} more` : parts.join(", ");

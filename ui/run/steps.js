@@ -11,7 +11,11 @@ import { get, getExact, isTemporary, Problem, runPath } from "../node/request.js
 /** @type {StepsAnswer} */
 export const noSteps = { steps: [] };
 
-/** Reads the steps of a run, if the credential and the node allow it. @param {Run} run @returns {Promise<StepsAnswer>} */
+/**
+ * Reads the steps of a run, if the credential and the node allow it.
+ * @param {Run} run
+ * @returns {Promise<StepsAnswer>}
+ */
 export async function stepsOf(run) {
   if (!may("write", run)) return noSteps;
   try {
@@ -35,11 +39,14 @@ const gaveUp = /^(The AI SDK|TanStack AI) has given up: /;
  */
 function joinFailedCalls(steps) {
   const shown = new Map(steps.map((step) => [step.name, step]));
-  /** The last model steps that have failed in a row, by their parent. @type {Map<string | undefined, Step[]>} */
+  /**
+   * The last model steps that have failed in a row, by their parent.
+   * @type {Map<string | undefined, Step[]>}
+   */
   const failed = new Map();
   for (const step of steps.filter(({ label }) => label === "model")) {
-    const requests = failed.get(step.parent) ?? [],
-      isMark = gaveUp.test(step.error ?? "");
+    const requests = failed.get(step.parent) ?? [];
+    const isMark = gaveUp.test(step.error ?? "");
     failed.set(step.parent, step.status === "failed" && !isMark ? [...requests, step] : []);
     if (!isMark || requests.length === 0) continue;
     for (const { name } of [...requests.slice(1), step]) shown.delete(name);
@@ -48,7 +55,11 @@ function joinFailedCalls(steps) {
   return [...shown.values()];
 }
 
-/** Returns the first of some failed steps, with the attempts and the tokens of all. @param {Step[]} steps @returns {Step} */
+/**
+ * Returns the first of some failed steps, with the attempts and the tokens of all.
+ * @param {Step[]} steps
+ * @returns {Step}
+ */
 function asAttempts(steps) {
   const { endedAt, error, stack } = steps[steps.length - 1];
   return {
@@ -63,7 +74,9 @@ function asAttempts(steps) {
 
 /**
  * Returns the steps as they were at an earlier moment.
- * @param {Step[]} steps @param {number} offset the number of events in the moment @param {number} time of its last event
+ * @param {Step[]} steps
+ * @param {number} offset the number of events in the moment
+ * @param {number} time of its last event
  * @returns {Step[]}
  */
 export const stepsAt = (steps, offset, time) =>
@@ -89,15 +102,18 @@ export const stepsAt = (steps, offset, time) =>
       };
     });
 
-/** Returns the outermost steps. @param {Step[]} steps parents before their children */
+/**
+ * Returns the outermost steps.
+ * @param {Step[]} steps parents before their children
+ */
 export function treeOf(steps) {
   /** @type {Map<string | undefined, Branch>} */
   const byName = new Map();
   /** @type {Branch[]} */
   const roots = [];
   for (const step of steps) {
-    const parent = byName.get(step.parent),
-      branch = { step, depth: parent ? parent.depth + 1 : 0, children: [] };
+    const parent = byName.get(step.parent);
+    const branch = { step, depth: parent ? parent.depth + 1 : 0, children: [] };
     byName.set(step.name, branch);
     (parent?.children ?? roots).push(branch);
   }
@@ -107,13 +123,22 @@ export function treeOf(steps) {
 /** @param {Step} step */
 export const isOpen = ({ status }) => status === "running" || status === "waiting";
 
-/** The word for a step's status. @param {Step} step */
+/**
+ * The word for a step's status.
+ * @param {Step} step
+ */
 export const statusOf = ({ status }) => (status === "cutOff" ? "cut off" : status);
 
-/** A sleep or an inbox begins again on each host. That is no new attempt. @param {Step} step */
+/**
+ * A sleep or an inbox begins again on each host. That is no new attempt.
+ * @param {Step} step
+ */
 const isWait = ({ until, attempts }) => until !== undefined && attempts.every((a) => a.error === undefined);
 
-/** How often a step was tried. @param {Step} step */
+/**
+ * How often a step was tried.
+ * @param {Step} step
+ */
 export const tries = (step) => (isWait(step) ? 1 : step.attempts.length + (step.attemptsOmitted ?? 0));
 
 /** What the packages add to the name of a step, so that the next host finds it again. */
@@ -137,8 +162,8 @@ function nodeOf(name) {
 }
 
 /**
- * Returns a function that names a step. The packages put the id of a call into a label, as in "tool:c1", and begin their own
- * labels with "%".
+ * Returns a function that names a step. The packages put the id of a call into a label, as in "tool:c1", and begin
+ * their own labels with "%".
  * @param {NamedCall[]} calls
  */
 export function namer(calls) {
@@ -146,15 +171,16 @@ export function namer(calls) {
   return (/** @type {Step} */ { name, label }) => {
     const node = nodeOf(name);
     if (node) return node;
-    const [, kind, id] = label.match(/^(tool|execute|result|repair|denial):(.*)$/s) ?? [],
-      tool = names.get(id);
+    const [, kind, id] = label.match(/^(tool|execute|result|repair|denial):(.*)$/s) ?? [];
+    const tool = names.get(id);
     return !tool ? withoutHashes(label).replace(/^%(graph:)?/, "") : kind === "tool" ? tool : `${kind}: ${tool}`;
   };
 }
 
 /**
  * Reads the newest calls of the runs before this one. An approved tool and a retried one have their call there.
- * @param {string} runId @returns {Promise<NamedCall[]>}
+ * @param {string} runId
+ * @returns {Promise<NamedCall[]>}
  */
 export async function earlierCalls(runId) {
   /** @type {{messages: Message[]}} */
@@ -170,11 +196,15 @@ export async function earlierCalls(runId) {
  * @property {Step["status"]} status
  */
 
-/** @param {Step} step @param {number} now the time of the shown moment @returns {Span[]} */
+/**
+ * @param {Step} step
+ * @param {number} now the time of the shown moment
+ * @returns {Span[]}
+ */
 export function spansOf(step, now) {
   return step.attempts.map((attempt, i) => {
-    const next = step.attempts[i + 1],
-      from = attempt.startedAt;
+    const next = step.attempts[i + 1];
+    const from = attempt.startedAt;
     const status =
       attempt.error !== undefined
         ? "failed"
@@ -190,10 +220,11 @@ export function spansOf(step, now) {
 }
 
 /**
- * Why a run has failed: the agent's exception, and the step that it came from. If the agent has only let the error of a step
- * pass, the cause is that error, and `outer` is the agent's stack. Older packages store no exception. Then the cause is the
- * error of the last step.
- * @param {StepsAnswer} answer @returns {Cause | undefined}
+ * Why a run has failed: the agent's exception, and the step that it came from. If the agent has only let the error of a
+ * step pass, the cause is that error, and `outer` is the agent's stack. Older packages store no exception. Then the
+ * cause is the error of the last step.
+ * @param {StepsAnswer} answer
+ * @returns {Cause | undefined}
  */
 export function causeOf({ steps, failure }) {
   const step = steps.findLast(
@@ -214,6 +245,9 @@ export function causeOf({ steps, failure }) {
   };
 }
 
-/** An exception in one text. @param {Failure} failure */
+/**
+ * An exception in one text.
+ * @param {Failure} failure
+ */
 export const headline = ({ name, message }) =>
   name && name !== "Error" && message ? `${name}: ${message}` : message || name || "";

@@ -10,12 +10,12 @@ import { Scale } from "./scale.js";
 /** @import { Outline } from "./outline.js" */
 
 /** Rows, in pixels from the top: the epochs' names, the number of events, the messages, the steps and tool calls. */
-const names = 14,
-  events = { y: 20, height: 28 },
-  talk = { y: 52, height: 7 },
-  calls = { y: 66, height: 16, row: 20 };
-const mostRows = 5,
-  axis = 18;
+const names = 14;
+const events = { y: 20, height: 28 };
+const talk = { y: 52, height: 7 };
+const calls = { y: 66, height: 16, row: 20 };
+const mostRows = 5;
+const axis = 18;
 
 /**
  * @typedef {object} Shown
@@ -57,19 +57,26 @@ export function timeline({ outline, tools, steps, earlierCalls, width, offset, l
     ${drawing}<path class="playhead" data-live=${String(live)} d="M${head} 0V${height - axis + 2}"/></svg>`;
 }
 
-/** @param {Outline} outline @param {Call[]} tools @param {Step[]} steps @param {NamedCall[]} earlierCalls @param {number} until @param {number} width */
+/**
+ * @param {Outline} outline
+ * @param {Call[]} tools
+ * @param {Step[]} steps
+ * @param {NamedCall[]} earlierCalls
+ * @param {number} until
+ * @param {number} width
+ */
 function draw(outline, tools, steps, earlierCalls, until, width) {
-  const scale = new Scale(outline.activity, until, width),
-    stepRows = arrangeSteps(steps, scale, scale.to),
-    inSteps = new Set(steps.map((s) => s.toolCallId));
+  const scale = new Scale(outline.activity, until, width);
+  const stepRows = arrangeSteps(steps, scale, scale.to);
+  const inSteps = new Set(steps.map((s) => s.toolCallId));
   const rows = arrange(
-      tools.filter((t) => !inSteps.has(t.toolCallId)),
-      scale,
-      until,
-    ),
-    top = calls.y + stepRows.length * calls.row;
-  const height = calls.y + Math.max(1, stepRows.length + rows.length) * calls.row + axis,
-    floor = height - axis;
+    tools.filter((t) => !inSteps.has(t.toolCallId)),
+    scale,
+    until,
+  );
+  const top = calls.y + stepRows.length * calls.row;
+  const height = calls.y + Math.max(1, stepRows.length + rows.length) * calls.row + axis;
+  const floor = height - axis;
   const drawing = svg`
     <defs><pattern id="silence" width="6" height="6" patternUnits="userSpaceOnUse" patternTransform="rotate(45)"><path d="M0 0v6"/></pattern></defs>
     ${epochs(outline, steps, scale).map(
@@ -100,7 +107,12 @@ function draw(outline, tools, steps, earlierCalls, until, width) {
   return { scale, height, drawing, words };
 }
 
-/** A time without events. @param {import("./scale.js").Period} s @param {string | undefined} waitsFor @param {number} floor */
+/**
+ * A time without events.
+ * @param {import("./scale.js").Period} s
+ * @param {string | undefined} waitsFor
+ * @param {number} floor
+ */
 function silence(s, waitsFor, floor) {
   return svg`<g class="silence" data-wait=${waitsFor ?? nothing}><rect x=${s.x} y=${names + 4} width=${s.width} height=${floor - names - 4}/>
     ${s.width > 76 ? svg`<text x=${s.x + s.width / 2} y="38" text-anchor="middle">${roughly(s.to - s.from)} ${waitsFor ? "waiting" : "silent"}</text>` : nothing}
@@ -108,8 +120,11 @@ function silence(s, waitsFor, floor) {
 }
 
 /**
- * The width that each epoch worked in. Its first step can begin before its first event. Epoch 0 is a run without a lease.
- * @param {Outline} outline @param {Step[]} steps @param {Scale} scale
+ * The width that each epoch worked in. Its first step can begin before its first event. Epoch 0 is a run without a
+ * lease.
+ * @param {Outline} outline
+ * @param {Step[]} steps
+ * @param {Scale} scale
  */
 function epochs(outline, steps, scale) {
   const begins = new Map(outline.epochs.map((e) => [e.epoch, e.startedAt]));
@@ -121,21 +136,25 @@ function epochs(outline, steps, scale) {
     .filter((e) => e.epoch > 0);
 }
 
-/** One column for every four pixels, as high as the root of its number of events. @param {Outline} outline @param {Scale} scale */
+/**
+ * One column for every four pixels, as high as the root of its number of events.
+ * @param {Outline} outline
+ * @param {Scale} scale
+ */
 function columns(outline, scale) {
-  const wide = 4,
-    counts = new Float64Array(Math.ceil(scale.width / wide));
+  const wide = 4;
+  const counts = new Float64Array(Math.ceil(scale.width / wide));
   outline.activity.forEach((a, i) => {
     const n = (outline.activity[i + 1]?.startedOffset ?? outline.tail) - a.startedOffset;
-    const from = column(scale.x(a.startedAt)),
-      to = column(scale.x(a.lastAt));
+    const from = column(scale.x(a.startedAt));
+    const to = column(scale.x(a.lastAt));
     for (let c = from; c <= to; c++) counts[c] += n / (to - from + 1);
   });
   function column(/** @type {number} */ x) {
     return Math.min(counts.length - 1, Math.floor(x / wide));
   }
-  const most = Math.max(...counts),
-    bottom = events.y + events.height;
+  const most = Math.max(...counts);
+  const bottom = events.y + events.height;
   return [...counts]
     .map((n, c) =>
       n > 0 ? `M${c * wide + 1.5} ${bottom}v${-Math.max(2, events.height * Math.sqrt(n / most)).toFixed(1)}` : "",
@@ -143,14 +162,18 @@ function columns(outline, scale) {
     .join("");
 }
 
-/** The messages. Neighbours that touch are one bar. @param {Outline} outline @param {Scale} scale */
+/**
+ * The messages. Neighbours that touch are one bar.
+ * @param {Outline} outline
+ * @param {Scale} scale
+ */
 function messages(outline, scale) {
   /** @type {{x: number, width: number, role: string, withdrawn: boolean}[]} */
   const bars = [];
   for (const m of outline.messages) {
-    const x = Math.min(scale.width - 2, scale.x(m.startedAt)),
-      end = Math.max(x + 2, scale.x(m.lastAt)),
-      last = bars.at(-1);
+    const x = Math.min(scale.width - 2, scale.x(m.startedAt));
+    const end = Math.max(x + 2, scale.x(m.lastAt));
+    const last = bars.at(-1);
     if (last && last.role === m.role && last.withdrawn === Boolean(m.withdrawn) && x - last.x - last.width < 1)
       last.width = Math.max(last.width, end - last.x);
     else bars.push({ x, width: end - x, role: m.role, withdrawn: Boolean(m.withdrawn) });
@@ -161,16 +184,18 @@ function messages(outline, scale) {
 /**
  * Arranges tool calls in rows, so that calls of the same time are below each other. Short calls in the same few pixels
  * are one bar. So a run with thousands of calls is drawn as fast as one with ten.
- * @param {Call[]} tools @param {Scale} scale @param {number} until
+ * @param {Call[]} tools
+ * @param {Scale} scale
+ * @param {number} until
  */
 function arrange(tools, scale, until) {
   /** @type {{x: number, width: number, name: string, status: string, took: number, calls: number}[][]} */
   const rows = [];
   for (const t of tools) {
-    const runs = t.status === "called" || t.status === "streaming",
-      to = t.resultAt ?? (runs ? until : (t.endedAt ?? t.startedAt));
-    const x = Math.min(scale.width - 3, scale.x(t.startedAt)),
-      width = Math.max(3, scale.x(to) - x);
+    const runs = t.status === "called" || t.status === "streaming";
+    const to = t.resultAt ?? (runs ? until : (t.endedAt ?? t.startedAt));
+    const x = Math.min(scale.width - 3, scale.x(t.startedAt));
+    const width = Math.max(3, scale.x(to) - x);
     const end = (/** @type {{x: number, width: number}[]} */ row) => {
       const last = row[row.length - 1];
       return last.x + last.width;
@@ -205,7 +230,10 @@ function arrange(tools, scale, until) {
 
 const intervals = [0.1, 0.25, 0.5, 1, 2, 5, 10, 30, 60, 300, 900, 3600, 21_600, 86_400, 604_800].map((s) => s * 1000);
 
-/** The first label is a time of day, the others say how much later they are. @param {Scale} scale */
+/**
+ * The first label is a time of day, the others say how much later they are.
+ * @param {Scale} scale
+ */
 function ticks(scale) {
   const labels = [{ x: 0, label: clock(scale.from), anchor: "start" }];
   const busy = scale.periods.reduce((sum, s) => sum + (s.silent ? 0 : s.to - s.from), 0);
@@ -214,13 +242,13 @@ function ticks(scale) {
   for (const s of scale.periods) {
     if (s.silent) continue;
     for (let n = Math.max(1, Math.ceil((s.from - scale.from) / step)); scale.from + n * step <= s.to; n++) {
-      const x = scale.x(scale.from + n * step),
-        label =
-          "+" +
-          duration(n * step)
-            .replace(".0", "")
-            .replace(" 0 s", ""),
-        half = label.length * 3.4;
+      const x = scale.x(scale.from + n * step);
+      const label =
+        "+" +
+        duration(n * step)
+          .replace(".0", "")
+          .replace(" 0 s", "");
+      const half = label.length * 3.4;
       if (x - half < end + 12 || x + half > scale.width) continue;
       labels.push({ x, label, anchor: "middle" });
       end = x + half;

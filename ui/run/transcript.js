@@ -1,4 +1,5 @@
-// A transcript: messages with their tool calls, and a line where the run waited, another host took over or an answer was withdrawn.
+// A transcript: messages with their tool calls, and a line where the run waited, another host took over or an answer
+// was withdrawn.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { repeat } from "../libraries/lit-html/directives/repeat.js";
 import { isSummary } from "../branch.js";
@@ -15,7 +16,8 @@ import { contentText, toolCall } from "./call.js";
  * @property {Message[]} messages
  * @property {number} omitted how many older messages there are
  * @property {Call[]} tools
- * @property {Map<string, CallStatus | undefined>} statuses of the calls, as far as the interrupts and the other runs tell them
+ * @property {Map<string, CallStatus | undefined>} statuses of the calls, as far as the interrupts and the other runs
+ *   tell them
  * @property {Run} run
  * @property {number} now the time of the shown moment
  * @property {Outline} [outline] absent for a thread
@@ -32,17 +34,17 @@ export function transcript({ messages, omitted, tools, statuses, run, now, outli
   const known = new Map(tools.map((t) => [t.toolCallId, t]));
   // A result is shown inside its call. If the call is among the older messages, so is its result.
   const own = messages.filter((m) => m.role !== "tool" || (!called.has(m.toolCallId ?? "") && omitted === 0));
-  const wanted = find.toLowerCase(),
-    shown = wanted ? own.filter((m) => words(m, results).includes(wanted)) : own;
+  const wanted = find.toLowerCase();
+  const shown = wanted ? own.filter((m) => words(m, results).includes(wanted)) : own;
   const notes = outline && !wanted ? new Notes(outline, run.tail, omitted > 0) : undefined;
 
   /** @param {Message} m */
   const message = (m) => {
-    const written = outline?.message(m.id, run.tail),
-      first = known.get(m.toolCalls?.[0]?.id ?? "");
-    const from = written?.startedOffset ?? first?.startedOffset,
-      to = written?.lastOffset ?? first?.startedOffset,
-      time = written ? Math.min(written.lastAt, now) : first?.startedAt;
+    const written = outline?.message(m.id, run.tail);
+    const first = known.get(m.toolCalls?.[0]?.id ?? "");
+    const from = written?.startedOffset ?? first?.startedOffset;
+    const to = written?.lastOffset ?? first?.startedOffset;
+    const time = written ? Math.min(written.lastAt, now) : first?.startedAt;
     return html`${notes?.before(from)}${above?.(m)}<article class="message" data-message-id=${m.id} data-role=${m.role}>
       <header><span class="who">${who(m)}</span>${written?.withdrawn && written.lastOffset >= run.tail ? html`<span class="later">withdrawn later</span>` : nothing}${
         to === undefined || time === undefined
@@ -71,13 +73,19 @@ function who(m) {
   return m.subagentRunId ? `${speaker} in subagent ${m.subagentRunId}` : speaker;
 }
 
-/** @param {Message} m @param {string | undefined} runId */
+/**
+ * @param {Message} m
+ * @param {string | undefined} runId
+ */
 const linkToRun = (m, runId) =>
   !runId
     ? nothing
     : html`<a class="time" href="/ui/runs/${encodeURIComponent(runId)}" title=${runId} aria-label="The run of this message from ${m.role}">run</a>`;
 
-/** A picture that a model has made. Only its own bytes are shown, so an agent cannot make the browser send a request. @param {Message} m */
+/**
+ * A picture that a model has made. Only its own bytes are shown, so an agent cannot make the browser send a request.
+ * @param {Message} m
+ */
 function picture({ activityType, content }) {
   const url = activityType === "file" && Object(content).url;
   return typeof url === "string" && /^data:image\/(png|jpeg|gif|webp|avif);base64,/.test(url)
@@ -85,7 +93,11 @@ function picture({ activityType, content }) {
     : undefined;
 }
 
-/** Everything in a message that a reader can search. @param {Message} m @param {Map<string | undefined, Message>} results */
+/**
+ * Everything in a message that a reader can search.
+ * @param {Message} m
+ * @param {Map<string | undefined, Message>} results
+ */
 const words = (m, results) =>
   [
     m.role,
@@ -104,7 +116,11 @@ const words = (m, results) =>
 
 /** The lines between the messages: where a later epoch began to write, and where a withdrawn message was. */
 class Notes {
-  /** @param {Outline} outline @param {number} offset the shown moment @param {boolean} begun there are older messages */
+  /**
+   * @param {Outline} outline
+   * @param {number} offset the shown moment
+   * @param {boolean} begun there are older messages
+   */
   constructor(outline, offset, begun) {
     /** @type {Note[]} */
     const starts = outline.epochs
@@ -124,7 +140,10 @@ class Notes {
     this.begun = begun;
   }
 
-  /** Returns those before the message that begins at an offset. @param {number | undefined} offset */
+  /**
+   * Returns those before the message that begins at an offset.
+   * @param {number | undefined} offset
+   */
   before(offset) {
     if (offset === undefined) return nothing;
     const here = this.left.filter((note) => note.at <= offset);
@@ -147,15 +166,18 @@ class Notes {
 
 /** @param {Wake[]} wakes after waits for the same thing */
 function waited(wakes) {
-  const { before, after } = wakes[wakes.length - 1],
-    ms = wakes.reduce((sum, w) => sum + w.after.startedAt - (w.before.waitAt ?? 0), 0);
+  const { before, after } = wakes[wakes.length - 1];
+  const ms = wakes.reduce((sum, w) => sum + w.after.startedAt - (w.before.waitAt ?? 0), 0);
   const reason = before.waitsFor ?? "";
   return html`<p class="waited" role="note" data-wait=${reason}>
     ${reason === "time" ? `Slept for ${duration(ms)}` : `Waited ${duration(ms)} for ${awaited(reason)}`}
     <a href="?at=${(before.waitOffset ?? 0) + 1}">${clock(after.startedAt)}</a></p>`;
 }
 
-/** @param {Epoch} epoch @param {Outline} outline */
+/**
+ * @param {Epoch} epoch
+ * @param {Outline} outline
+ */
 function takeover(epoch, outline) {
   const silence = outline.silenceBefore(epoch);
   return html`<p class="takeover" role="note" data-takeover-epoch=${epoch.epoch} data-colour=${epochColour(epoch.epoch)}>
@@ -163,7 +185,10 @@ function takeover(epoch, outline) {
     <a href="?at=${epoch.startedOffset}">${clock(epoch.startedAt)}</a></p>`;
 }
 
-/** The link leads to the last moment at which the message was there. @param {Writing} m */
+/**
+ * The link leads to the last moment at which the message was there.
+ * @param {Writing} m
+ */
 function withdrawal(m) {
   return html`<p class="withdrawn" role="note" data-withdrawn-id=${m.messageId}>
     ${m.role === "reasoning" ? "Reasoning" : "A reply"} was withdrawn at ${clock(m.lastAt)} <a href="?at=${m.lastOffset}">Show it</a></p>`;
@@ -188,7 +213,10 @@ function body(m) {
   return known?.drawn;
 }
 
-/** @param {string} role @param {string} text */
+/**
+ * @param {string} role
+ * @param {string} text
+ */
 function format(role, text) {
   if (role === "assistant" || role === "reasoning") return markdown(text);
   if (role === "tool" || role === "activity") return output(text);

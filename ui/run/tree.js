@@ -28,8 +28,8 @@ import { isOpen, namer, spansOf, statusOf, treeOf, tries, withoutHashes } from "
  */
 
 /** How many steps are shown at first, and how many each click adds. Deeper steps are not indented further. */
-const first = 200,
-  deepest = 6;
+const first = 200;
+const deepest = 6;
 
 export class Tree {
   #most = first;
@@ -41,9 +41,9 @@ export class Tree {
 
   /** @param {Shown} shown */
   panel(shown) {
-    const { steps, omitted, tools, outline, now, picked } = shown,
-      nameOf = namer(tools),
-      wanted = shown.find.toLowerCase();
+    const { steps, omitted, tools, outline, now, picked } = shown;
+    const nameOf = namer(tools);
+    const wanted = shown.find.toLowerCase();
     const matches = (/** @type {Step} */ s) =>
       [
         nameOf(s),
@@ -65,8 +65,8 @@ export class Tree {
     const all = treeOf(steps).flatMap(flatten);
     if (all.length === 0)
       return html`<p class="empty">${steps.length > 0 ? "No step contains this." : "No step has begun."}</p>`;
-    const at = all.findIndex((b) => b.step.name === picked),
-      rows = all.slice(Math.max(0, Math.min(at < 0 ? Infinity : at, all.length - this.#most)));
+    const at = all.findIndex((b) => b.step.name === picked);
+    const rows = all.slice(Math.max(0, Math.min(at < 0 ? Infinity : at, all.length - this.#most)));
     const scale = outline?.activity.length ? new Scale(outline.activity, now, 100) : undefined;
     const calls = new Map(tools.map((t) => [t.toolCallId, t]));
     const label = (/** @type {string} */ name) => {
@@ -90,8 +90,8 @@ export class Tree {
             ...span,
             host: span.attempt.host ?? outline?.epochs.find((e) => e.epoch === span.attempt.epoch)?.holder,
           }));
-          const open = step.name === picked,
-            call = calls.get(step.toolCallId ?? "");
+          const open = step.name === picked;
+          const call = calls.get(step.toolCallId ?? "");
           return html`<li data-step=${step.name} data-status=${step.status} data-depth=${Math.min(deepest, depth)}>
           <button class="step" aria-expanded=${String(open)} @click=${() => shown.pick(open ? null : step.name)}>
             <span class="what"><span class="name">${nameOf(step)}</span>${marks(step)}</span>
@@ -106,13 +106,20 @@ export class Tree {
 /** @param {Step} step */
 const models = (step) => [...new Set(step.usage?.flatMap((u) => (u?.model ? [String(u.model)] : [])))];
 
-/** What is unusual about a step. @param {Step} step */
+/**
+ * What is unusual about a step.
+ * @param {Step} step
+ */
 const marks = (step) =>
   html`${step.status === "finished" ? nothing : html` <b class="state">${statusOf(step)}</b>`}${
     tries(step) > 1 ? html` <span class="attempts">${count(tries(step), "attempt")}</span>` : nothing
   }`;
 
-/** Nobody knows how long a step ran that was cut off. @param {Step} step @param {number} now */
+/**
+ * Nobody knows how long a step ran that was cut off.
+ * @param {Step} step
+ * @param {number} now
+ */
 const took = (step, now) =>
   isOpen(step)
     ? counting(now - step.startedAt)
@@ -121,23 +128,29 @@ const took = (step, now) =>
       : duration(Math.max(0, step.endedAt - step.startedAt));
 
 /**
- * Whether a tool has answered a call that was made before its step. A retry cannot begin there: the call would get two results.
- * @param {Step} step @param {NamedCall | undefined} call
+ * Whether a tool has answered a call that was made before its step. A retry cannot begin there: the call would get two
+ * results.
+ * @param {Step} step
+ * @param {NamedCall | undefined} call
  */
 function hasAnswered(step, call) {
   if (!call || (call.startedOffset ?? 0) > step.offset) return false;
   return step.status === "finished" || call.resultOffset !== undefined;
 }
 
-/** The second line of a step: its model and tokens, and its error or result. @param {Step} step @param {NamedCall | undefined} call */
+/**
+ * The second line of a step: its model and tokens, and its error or result.
+ * @param {Step} step
+ * @param {NamedCall | undefined} call
+ */
 function gist(step, call) {
   const { inputTokens: input, outputTokens: output, cachedInputTokens: cached } = sumOf(step.usage ?? []);
   const tokens =
     input + output > 0
       ? `${short(input)} in${cached > 0 ? ` (${short(cached)} cached)` : ""} / ${short(output)} out`
       : "";
-  const usage = [models(step).join(", "), tokens].filter(Boolean).join(" · "),
-    error = step.error ?? (isOpen(step) ? step.attempts.at(-1)?.error : undefined);
+  const usage = [models(step).join(", "), tokens].filter(Boolean).join(" · ");
+  const error = step.error ?? (isOpen(step) ? step.attempts.at(-1)?.error : undefined);
   const until = step.status === "waiting" && step.until ? `until ${dateAndTime(step.until)}` : "";
   const plain =
     [usage, step.answer && answerLine(step.answer)].filter(Boolean).join(" · ") ||
@@ -146,7 +159,11 @@ function gist(step, call) {
   return html`${plain ? html`<span class="gist">${bare(plain.slice(0, 300))}</span>` : nothing}${error ? html`<span class="gist bad">${bare(error.slice(0, 300))}</span>` : nothing}`;
 }
 
-/** Where the attempts are in the run. It has the scale of the timeline. @param {Span[]} spans @param {Scale} scale */
+/**
+ * Where the attempts are in the run. It has the scale of the timeline.
+ * @param {Span[]} spans
+ * @param {Scale} scale
+ */
 const waterfall = (spans, scale) =>
   html`<svg class="waterfall" aria-hidden="true"><rect class="track" y="5" width="100%" height="2"/>${spans.map(
     ({ from, to, status }) => {
@@ -155,10 +172,18 @@ const waterfall = (spans, scale) =>
     },
   )}</svg>`;
 
-/** @param {Step} step @param {(Span & {host?: string})[]} spans @param {NamedCall | undefined} call @param {Told | undefined} told */
+/**
+ * @param {Step} step
+ * @param {(Span & {host?: string})[]} spans
+ * @param {NamedCall | undefined} call
+ * @param {Told | undefined} told
+ */
 function details(step, spans, call, told) {
   const kept = new TextEncoder().encode(step.result ?? "").length;
-  /** @param {string} name @param {unknown} content */
+  /**
+   * @param {string} name
+   * @param {unknown} content
+   */
   const part = (name, content) => html`<dt>${name}</dt><dd>${content}</dd>`;
   return html`<dl class="details">
     ${part(

@@ -23,18 +23,18 @@ import { Tree } from "./tree.js";
 /** @import { Moment } from "./moment.js" */
 
 /** How many messages the page has at first, and how many each click adds. */
-const first = 40,
-  further = 200,
-  all = 1_000_000;
+const first = 40;
+const further = 200;
+const all = 1_000_000;
 
 /** From this width on, the transcript stands beside the other views and scrolls by itself. */
 const wide = matchMedia("(min-width: 901px)");
 
 /** @param {Frame} frame */
 export async function open(frame) {
-  const { id } = frame,
-    run = /** @type {Run} */ (await getExact(runPath(id))),
-    at = offsetOf(frame.query);
+  const { id } = frame;
+  const run = /** @type {Run} */ (await getExact(runPath(id)));
+  const at = offsetOf(frame.query);
   if (at !== null && at > run.tail)
     throw new Problem(416, { detail: `This run has ${count(run.tail, "event")}, so it has no offset ${at} yet.` });
   const [moment, steps] = await Promise.all([
@@ -45,11 +45,16 @@ export async function open(frame) {
   await view.follow(at === null ? moment : undefined);
 }
 
-/** Returns a moment with the newest messages, and older ones back to a wanted one. @param {string} id @param {number} offset @param {string | null} wanted */
+/**
+ * Returns a moment with the newest messages, and older ones back to a wanted one.
+ * @param {string} id
+ * @param {number} offset
+ * @param {string | null} wanted
+ */
 async function momentWith(id, offset, wanted) {
   for (let most = first; ; most = Math.min(all, 8 * most)) {
-    const moment = await momentAt(id, offset, most),
-      needed = wanted === null ? 0 : reach(moment, wanted);
+    const moment = await momentAt(id, offset, most);
+    const needed = wanted === null ? 0 : reach(moment, wanted);
     if (needed === undefined && most < all) continue;
     const surplus = moment.messages.length - (needed ?? 0) - first; // some earlier messages stay, for the context
     moment.omitted += moment.messages.splice(0, surplus).length;
@@ -83,7 +88,10 @@ export class RunView {
   #earlierCalls;
 
   /**
-   * @param {Frame} frame @param {Run} run @param {Moment} moment @param {number | null} at the chosen offset; null: the end
+   * @param {Frame} frame
+   * @param {Run} run
+   * @param {Moment} moment
+   * @param {number | null} at the chosen offset; null: the end
    * @param {StepsAnswer} [steps] absent if they could not be read
    */
   constructor(frame, run, moment, at, steps) {
@@ -113,7 +121,8 @@ export class RunView {
     this.#hit = frame.query.get("message");
     this.past = new Latest((/** @type {string} */ key) => momentAt(this.id, ...split(key)), frame.draw, frame.fail);
     this.past.value = moment;
-    if (at !== null) this.past.key = `${moment.offset} ${this.#most}`; // the present moment grows, so it answers no question about the past
+    // The present moment grows, so it answers no question about the past.
+    if (at !== null) this.past.key = `${moment.offset} ${this.#most}`;
     const path = runPath(this.id);
     this.state = new Latest(
       async (/** @type {number} */ offset) => lastMember(await getText(`${path}/state?at=${offset}`), "state"),
@@ -238,10 +247,13 @@ export class RunView {
     return !wide.matches;
   }
 
-  /** Loads what the timeline needs, then follows the run. @param {Moment} [now] the present moment, if it is known */
+  /**
+   * Loads what the timeline needs, then follows the run.
+   * @param {Moment} [now] the present moment, if it is known
+   */
   async follow(now) {
-    const tail = this.run.tail,
-      path = runPath(this.id);
+    const tail = this.run.tail;
+    const path = runPath(this.id);
     const [{ outline }, times] = await Promise.all([get(`${path}/outline?at=${tail}`), recordedTimes(this.run)]);
     this.times = times;
     this.outline = new Outline(times ? recordedOutline(outline, times) : outline, tail);
@@ -256,11 +268,11 @@ export class RunView {
     this.frame.draw();
     if (this.run.ended) return;
     const poll = () => {
-        this.#poll().catch(() => {
-          /* the stream says that it reconnects */
-        });
-      },
-      timer = setInterval(poll, 3000);
+      this.#poll().catch(() => {
+        /* the stream says that it reconnects */
+      });
+    };
+    const timer = setInterval(poll, 3000);
     const clock = setInterval(() => document.hidden || this.frame.draw(), 1000); // durations count up
     await this.live.follow(poll);
     clearInterval(timer);
@@ -271,8 +283,8 @@ export class RunView {
   /** Reads what no event tells: the lease, what the run waits for, its children, and whether the run was stopped. */
   async #poll() {
     if (document.hidden) return;
-    const run = await getExact(runPath(this.id)),
-      live = /** @type {Live} */ (this.live);
+    const run = await getExact(runPath(this.id));
+    const live = /** @type {Live} */ (this.live);
     this.run = run;
     const { lease, wait, skipped, takenBy, cancelRequested, stoppedBy, callerStatus } = run;
     Object.assign(live.moment.run, { lease, wait, skipped, takenBy, cancelRequested, stoppedBy, callerStatus });
@@ -282,7 +294,11 @@ export class RunView {
     this.frame.draw();
   }
 
-  /** Shows the run at an offset, or its end. @param {number | null} offset @param {boolean} [link] the browser's back button returns from there */
+  /**
+   * Shows the run at an offset, or its end.
+   * @param {number | null} offset
+   * @param {boolean} [link] the browser's back button returns from there
+   */
   go(offset, link) {
     this.at = offset === null || offset >= this.tail ? null : Math.max(0, offset);
     this.scroll.atEnd = wide.matches;
@@ -306,14 +322,20 @@ export class RunView {
     this.frame.draw();
   }
 
-  /** Opens a step in the view "Steps", or closes it. @param {string | null} name */
+  /**
+   * Opens a step in the view "Steps", or closes it.
+   * @param {string | null} name
+   */
   openStep(name) {
     this.step = name;
     this.#toStep = true;
     this.open("steps");
   }
 
-  /** Searches all messages. @param {string} text */
+  /**
+   * Searches all messages.
+   * @param {string} text
+   */
   search(text) {
     const most = text ? all : first;
     if (this.find ? !text : text) this.#resize(most);
@@ -328,7 +350,10 @@ export class RunView {
     this.frame.draw();
   }
 
-  /** Changes how many of the newest messages the page has. @param {number} most */
+  /**
+   * Changes how many of the newest messages the page has.
+   * @param {number} most
+   */
   async #resize(most) {
     this.#most = most;
     if (!this.live) return;
@@ -355,7 +380,10 @@ export class RunView {
     this.frame.draw();
   }
 
-  /** A link to another moment of this run needs no new page. @param {MouseEvent} e */
+  /**
+   * A link to another moment of this run needs no new page.
+   * @param {MouseEvent} e
+   */
   #clicked(e) {
     const link = /** @type {Element} */ (e.target).closest?.('a[href^="?at="]');
     if (!link || e.ctrlKey || e.metaKey || e.shiftKey || e.button !== 0) return;
@@ -364,5 +392,8 @@ export class RunView {
   }
 }
 
-/** @param {string} key an offset and a number of messages @returns {[number, number]} */
+/**
+ * @param {string} key an offset and a number of messages
+ * @returns {[number, number]}
+ */
 const split = (key) => /** @type {[number, number]} */ (key.split(" ").map(Number));

@@ -8,9 +8,9 @@ const token = /"[^"\\]*(?:\\[^][^"\\]*)*(?:"|$)|[[\]{},:]|[^\s[\]{},:"]+/g;
  * @param {string} json
  */
 export function indent(json) {
-  let out = "",
-    depth = 0,
-    last = "";
+  let out = "";
+  let depth = 0;
+  let last = "";
   const line = () => "\n" + "  ".repeat(depth);
   for (const [t] of json.matchAll(token)) {
     const opens = last === "{" || last === "[";
@@ -27,7 +27,10 @@ export function indent(json) {
   return out;
 }
 
-/** Returns indented JSON, or undefined if text is not an object or an array. @param {string} text */
+/**
+ * Returns indented JSON, or undefined if text is not an object or an array.
+ * @param {string} text
+ */
 export function pretty(text) {
   if (!/^\s*[[{]/.test(text)) return undefined;
   try {
@@ -44,8 +47,8 @@ export function pretty(text) {
  */
 export function valuesIn(json) {
   const values = [];
-  let depth = 0,
-    start = 0;
+  let depth = 0;
+  let start = 0;
   for (const { 0: t, index } of json.matchAll(token)) {
     if (t === "}" || t === "]") depth--;
     else if (depth === 1) start = index;
@@ -57,7 +60,8 @@ export function valuesIn(json) {
 
 /**
  * Returns the text of the last member of an object.
- * @param {string} json @param {string} name
+ * @param {string} json
+ * @param {string} name
  */
 export function lastMember(json, name) {
   const from = json.indexOf(`"${name}":`);

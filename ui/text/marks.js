@@ -4,7 +4,10 @@ import { html } from "../libraries/lit-html/lit-html.js";
 /** A letter with its accents, or white space. Korean syllables can be written as several code points, too. */
 const unit = /\s+|[^\p{M}][\p{M}\u1160-\u11ff]*|\p{M}+/gu;
 
-/** Makes letter case, normal form and the kind of white space equal, as the node does. @param {string} letter */
+/**
+ * Makes letter case, normal form and the kind of white space equal, as the node does.
+ * @param {string} letter
+ */
 const fold = (letter) =>
   /^\s/.test(letter)
     ? " "
@@ -17,7 +20,10 @@ const fold = (letter) =>
         .replaceAll("i\u0307", "i")
         .normalize("NFKC");
 
-/** Returns the words of a search, and what it has in double quotes. @param {string} q */
+/**
+ * Returns the words of a search, and what it has in double quotes.
+ * @param {string} q
+ */
 export const wordsOf = (q) =>
   [...q.matchAll(/"([^"]*)"?|[^\s"]+/g)]
     .map(([word, quoted]) => (quoted ?? word).trim().replace(unit, fold))
@@ -25,13 +31,15 @@ export const wordsOf = (q) =>
 
 /**
  * Returns where a text has the words: in order, and without overlaps.
- * @param {string} text @param {string[]} words from wordsOf @returns {{from: number, to: number}[]}
+ * @param {string} text
+ * @param {string[]} words from wordsOf
+ * @returns {{from: number, to: number}[]}
  */
 export function places(text, words) {
   let folded = "";
   /** @type {number[]} for each character of folded, where its letter begins and ends in text */
-  const starts = [],
-    ends = /** @type {number[]} */ ([]);
+  const starts = [];
+  const ends = /** @type {number[]} */ ([]);
   for (const { 0: letter, index } of text.matchAll(unit)) {
     folded += fold(letter);
     while (starts.length < folded.length) {
@@ -54,7 +62,11 @@ export function places(text, words) {
   return joined;
 }
 
-/** A text with marks on the words. It stays text. @param {string} text @param {string[]} words from wordsOf */
+/**
+ * A text with marks on the words. It stays text.
+ * @param {string} text
+ * @param {string[]} words from wordsOf
+ */
 export function marked(text, words) {
   const found = places(text, words);
   return html`${found.map(({ from, to }, i) => html`${text.slice(found[i - 1]?.to ?? 0, from)}<mark>${text.slice(from, to)}</mark>`)}${text.slice(found.at(-1)?.to ?? 0)}`;

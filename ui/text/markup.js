@@ -72,13 +72,20 @@ const markdownOf = new Marked({
 });
 
 /** Longer texts are shown without formatting, and beyond the second limit only their beginning. */
-const mostFormatted = 100_000,
-  mostShown = 300_000;
+const mostFormatted = 100_000;
+const mostShown = 300_000;
 
-/** Reports whether only the beginning of a text is shown. @param {string} text */
+/**
+ * Reports whether only the beginning of a text is shown.
+ * @param {string} text
+ */
 export const isCut = (text) => text.length > mostShown;
 
-/** A text as it was written. @param {string} text @param {string} [whole] says where the whole text is */
+/**
+ * A text as it was written.
+ * @param {string} text
+ * @param {string} [whole] says where the whole text is
+ */
 export const plain = (text, whole = "The API returns the whole text.") =>
   html`<div class="plain">${text.slice(0, mostShown)}</div>${
     text.length > mostShown
@@ -86,7 +93,10 @@ export const plain = (text, whole = "The API returns the whole text.") =>
       : ""
   }`;
 
-/** A text with Markdown. HTML in it stays text. @param {string} text */
+/**
+ * A text with Markdown. HTML in it stays text.
+ * @param {string} text
+ */
 export function markdown(text) {
   if (text.length > mostFormatted) return plain(text);
   return html`<div class="markdown">${clean(/** @type {string} */ (markdownOf.parse(text)))}</div>`;
@@ -103,13 +113,19 @@ const terminal = Object.assign(new AnsiUp(), {
 const controls =
   /\x1b(?:\[[0-9;:?<=>]*[ -/]*[@-~]|[\]PX^_][^\x07\x1b]*(?:\x07|\x1b\\|$)|[ -/]*[0-~])|[\x00-\x08\x0b-\x1a\x1c-\x1f\x7f]/g;
 
-/** Removes the control codes of terminals. @param {string} text */
+/**
+ * Removes the control codes of terminals.
+ * @param {string} text
+ */
 export const bare = (text) => text.replace(controls, "").replaceAll("\x1b", "");
 
-/** The output of a tool: JSON with indentation, other text with the colours of a terminal. @param {string} text */
+/**
+ * The output of a tool: JSON with indentation, other text with the colours of a terminal.
+ * @param {string} text
+ */
 export function output(text) {
-  const short = text.slice(0, mostShown),
-    json = text.length > mostShown ? undefined : pretty(text);
+  const short = text.slice(0, mostShown);
+  const json = text.length > mostShown ? undefined : pretty(text);
   return html`<pre tabindex="0">${json ?? (short.includes("\x1b") ? colours(short) : bare(short))}</pre>${
     text.length > mostShown
       ? html`<p class="cut">These are the first ${number(mostShown)} of ${number(text.length)} characters. “Copy curl” gives a command that prints all.</p>`
@@ -117,7 +133,10 @@ export function output(text) {
   }`;
 }
 
-/** The colours are classes, so that they are readable in light and dark. @param {string} text */
+/**
+ * The colours are classes, so that they are readable in light and dark.
+ * @param {string} text
+ */
 function colours(text) {
   const kept = text.replace(controls, (code) => (code.startsWith("\x1b[") && code.endsWith("m") ? code : ""));
   const markup = terminal.ansi_to_html(kept + "\x1b[0m");
@@ -131,7 +150,10 @@ function colours(text) {
   );
 }
 
-/** JSON with the digits that were sent. @param {string} text */
+/**
+ * JSON with the digits that were sent.
+ * @param {string} text
+ */
 export const json = (text) =>
   html`<pre class="json" tabindex="0">${indent(text.slice(0, mostShown))}</pre>${
     text.length > mostShown

@@ -2,7 +2,10 @@
 import { randomBytes } from "node:crypto";
 
 /** @typedef {{ steps: number }} Job */
-/** `startedAt` is the time of the agent's first line, and `value` the result of its last step. @typedef {{ startedAt: number, value: string }} Answer */
+/**
+ * `startedAt` is the time of the agent's first line, and `value` the result of its last step.
+ * @typedef {{ startedAt: number, value: string }} Answer
+ */
 
 /** Returns the milliseconds of a clock that all processes share. */
 export const now = () => Number(process.hrtime.bigint()) / 1e6;

@@ -1,4 +1,5 @@
-// The host for the chats of growth.js: `node chat.js PACKAGE URL`. Its model answers with random phrases from the manual.
+// The host for the chats of growth.js: `node chat.js PACKAGE URL`. Its model answers with random phrases from the
+// manual.
 import { randomInt } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,11 +13,17 @@ const { fetchFor, historyFor } = await import(join(process.argv[2], "../models.j
 const tokens =
   readFileSync(join(import.meta.dirname, "../../../docs/reference/steps.md"), "utf8").match(/\s?\w{1,6}|\S/gu) ?? [];
 
-/** @param {object} delta @param {string | null} reason */
+/**
+ * @param {object} delta
+ * @param {string | null} reason
+ */
 const frame = (delta, reason = null) =>
   `data: ${JSON.stringify({ choices: [{ index: 0, delta, finish_reason: reason }] })}\n\n`;
 
-/** Yields an answer of Chat Completions with 300 tokens. @param {number} tokenMs */
+/**
+ * Yields an answer of Chat Completions with 300 tokens.
+ * @param {number} tokenMs
+ */
 async function* answer(tokenMs) {
   yield Buffer.from(frame({ role: "assistant" }));
   for (let phrase = 0; phrase < 60; phrase++) {

@@ -5,7 +5,10 @@ import { agent } from "./agent.js";
 /** @import { Context } from "@restatedev/restate-sdk" */
 /** @import { Job } from "./agent.js" */
 
-/** @param {Context} ctx @param {Job} job */
+/**
+ * @param {Context} ctx
+ * @param {Job} job
+ */
 const run = (ctx, job) => agent(job, (name, fn) => ctx.run(name, fn));
 
 export const agents = service({ name: "agents", handlers: { run } });

@@ -5,7 +5,11 @@ import { agent, now } from "./agent.js";
 
 /** @typedef {{ firstAt: number, everyMs: number, tokens: number }} Chat */
 
-/** Writes tokens whose text is the time at which they are due. @param {import("../../../js/index.js").Step} step @param {Chat} chat */
+/**
+ * Writes tokens whose text is the time at which they are due.
+ * @param {import("../../../js/index.js").Step} step
+ * @param {Chat} chat
+ */
 async function talk(step, { firstAt, everyMs, tokens }) {
   for (let token = 0; token < tokens; token++) {
     const due = firstAt + token * everyMs;

@@ -5,7 +5,10 @@ import { delimiter, dirname, join } from "node:path";
 import { freePort, whenReady } from "../lab.js";
 /** @import { Lab } from "../lab.js" */
 
-/** Returns the path of a program of PostgreSQL. Debian does not put them into PATH. @param {string} name */
+/**
+ * Returns the path of a program of PostgreSQL. Debian does not put them into PATH.
+ * @param {string} name
+ */
 function program(name) {
   const debian = "/usr/lib/postgresql";
   const installed = existsSync(debian) ? readdirSync(debian).map((version) => join(debian, version, "bin")) : [];
@@ -18,11 +21,20 @@ function program(name) {
 /** PostgreSQL does not run as root. */
 const owner = process.getuid?.() === 0 ? { uid: 65534, gid: 65534 } : undefined;
 
-/** Returns the output of a program of PostgreSQL. @param {Lab} lab @param {string} name @param {string[]} args */
+/**
+ * Returns the output of a program of PostgreSQL.
+ * @param {Lab} lab
+ * @param {string} name
+ * @param {string[]} args
+ */
 const run = (lab, name, ...args) =>
   execFileSync(program(name), args, { cwd: lab.dir, encoding: "utf8", ...owner }).trim();
 
-/** @param {Lab} lab @param {string} data the server's folder @param {string[]} settings */
+/**
+ * @param {Lab} lab
+ * @param {string} data the server's folder
+ * @param {string[]} settings
+ */
 async function startServer(lab, data, ...settings) {
   const port = String(freePort());
   const flags = ["fsync=on", "synchronous_commit=on", ...settings].flatMap((setting) => ["-c", setting]);
@@ -32,7 +44,11 @@ async function startServer(lab, data, ...settings) {
   return { server, url };
 }
 
-/** Starts one server with a new database. @param {Lab} lab @param {string[]} settings */
+/**
+ * Starts one server with a new database.
+ * @param {Lab} lab
+ * @param {string[]} settings
+ */
 export function startPostgres(lab, ...settings) {
   if (owner) chownSync(lab.dir, owner.uid, owner.gid);
   run(lab, "initdb", "-D", "primary", "-U", "bench", "--auth=trust", "--encoding=UTF8", "--no-locale");

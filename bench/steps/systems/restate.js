@@ -19,7 +19,10 @@ const partitions = 3;
 /** A new cluster moves its leaders for some seconds. */
 const settleMs = 6000;
 
-/** @param {Lab} lab @param {number} round */
+/**
+ * @param {Lab} lab
+ * @param {number} round
+ */
 export async function startRestate(lab, round) {
   const address = () => `127.0.0.1:${freePort()}`;
   const nodes = ["n1", "n2", "n3"].map((name) => ({ name, peers: address(), admin: address(), ingress: address() }));
@@ -56,7 +59,10 @@ export async function startRestate(lab, round) {
   /** @type {typeof import("../hosts/restate.js").agents} */
   const agents = { name: "agents" };
   const client = connect({ url: `http://${nodes[round % nodes.length].ingress}` }).serviceClient(agents);
-  /** The request has a key, like each `ask` of runlog. @param {Job} job */
+  /**
+   * The request has a key, like each `ask` of runlog.
+   * @param {Job} job
+   */
   const call = async (job) => client.run(job, rpc.opts({ idempotencyKey: randomUUID() }));
   await whenReady(() => call({ steps: 1 }));
   await sleep(settleMs);

@@ -7,7 +7,8 @@ import { freePort, request, whenReady } from "../lab.js";
 
 /**
  * A client does not know the leader. So host and client use it in one of three rounds, and a follower in the others.
- * @param {Lab} lab @param {number} round
+ * @param {Lab} lab
+ * @param {number} round
  */
 export async function startNodes(lab, round) {
   const nodes = ["n1", "n2", "n3"].map((id) => ({
@@ -40,7 +41,11 @@ export async function startNodes(lab, round) {
   return { servers, urls };
 }
 
-/** @param {Lab} lab @param {number} round @param {"js" | "python"} language */
+/**
+ * @param {Lab} lab
+ * @param {number} round
+ * @param {"js" | "python"} language
+ */
 export async function startRunlog(lab, round, language) {
   const { servers, urls } = await startNodes(lab, round);
   const log = runlog(urls);
@@ -55,7 +60,10 @@ export async function startRunlog(lab, round, language) {
   };
 }
 
-/** @param {Lab} lab @param {string[]} urls */
+/**
+ * @param {Lab} lab
+ * @param {string[]} urls
+ */
 function startPython(lab, urls) {
   const env = { ...process.env, PYTHONPATH: join(import.meta.dirname, "../../../python/src") };
   return lab.start(String(process.env.PYTHON), [join(import.meta.dirname, "../hosts/runlog_host.py"), ...urls], {

@@ -11,7 +11,7 @@ process.env.SUPPRESS_TRANSFORMATION_WARNINGS = "true";
 console.warn = console.error = () => {}; // the agent prints what it ignores, and each error
 
 /**
- * strict returns the events as strict runs store them, or the reason why the runs reject them.
+ * Returns the events as strict runs store them, or the reason why the runs reject them.
  * @param {object[][]} runs
  * @returns {{refused?: string, events: object[]}[]}
  */
@@ -35,7 +35,7 @@ export function strict(runs) {
 }
 
 /**
- * read lets the published agent read a run. It returns the reason why the agent failed, or null.
+ * Lets the published agent read a run. It returns the reason why the agent failed, or null.
  * @param {object[]} events
  * @returns {Promise<string | null>}
  */

@@ -6,7 +6,11 @@ import { EventSchema } from "@ag-ui/core/schemas";
 /** @typedef {{def: any, safeParse(v: unknown): {success: boolean}}} Schema a zod schema, as far as it is read here */
 /** @typedef {{name: string, event: AnyEvent}} Case */
 
-/** inner returns the schema inside of wrappers for optional, nullable or converted values. @param {any} schema @returns {any} */
+/**
+ * Returns the schema inside of wrappers for optional, nullable or converted values.
+ * @param {any} schema
+ * @returns {any}
+ */
 function inner(schema) {
   for (let s = schema; ;) {
     const { def } = s;
@@ -16,7 +20,11 @@ function inner(schema) {
   }
 }
 
-/** samples returns valid values of a schema: one, or one for each kind of a union. @param {any} schema @returns {unknown[]} */
+/**
+ * Returns valid values of a schema: one, or one for each kind of a union.
+ * @param {any} schema
+ * @returns {unknown[]}
+ */
 function samples(schema) {
   const s = inner(schema);
   switch (s.def.type) {
@@ -44,7 +52,13 @@ function samples(schema) {
 
 const others = [undefined, null, 7, -1, 1.5, 2 ** 53, "x", "", true, [], {}, ["x"], [{}], { type: "x" }];
 
-/** variants returns copies of the value, each with one change. @param {any} schema @param {unknown} value @param {string} path @returns {{name: string, value: unknown}[]} */
+/**
+ * Returns copies of the value, each with one change.
+ * @param {any} schema
+ * @param {unknown} value
+ * @param {string} path
+ * @returns {{name: string, value: unknown}[]}
+ */
 function variants(schema, value, path) {
   const s = inner(schema);
   if (s.def.type === "union") {
@@ -75,7 +89,10 @@ function variants(schema, value, path) {
     ]);
 }
 
-/** shapes returns all cases. @returns {Case[]} */
+/**
+ * Returns all cases.
+ * @returns {Case[]}
+ */
 export function shapes() {
   /** @type {Map<string, Case>} */
   const cases = new Map();
@@ -90,12 +107,19 @@ export function shapes() {
   return [...cases.values()];
 }
 
-/** around returns a run in which the event is allowed. @param {AnyEvent} event @returns {AnyEvent[]} */
+/**
+ * Returns a run in which the event is allowed.
+ * @param {AnyEvent} event
+ * @returns {AnyEvent[]}
+ */
 export function around(event) {
   const by = "s"; // the id that all samples use
   const started = { type: "RUN_STARTED", threadId: "t", runId: "r" };
   const finished = { type: "RUN_FINISHED", threadId: "t", runId: "r" };
-  /** own is the event's member, if it is a string. The grammar tracks steps and subagents but does not check them. So the events around this one use the ids that it names. */
+  /**
+   * The event's member, if it is a string. The grammar tracks steps and subagents but does not check them. So the
+   * events around this one use the ids that it names.
+   */
   const own = (/** @type {string} */ name) =>
     typeof event[name] === "string" ? /** @type {string} */ (event[name]) : by;
   const sub = typeof event.subagentRunId === "string" ? { subagentRunId: event.subagentRunId } : {};
@@ -133,8 +157,8 @@ export function around(event) {
   if (type === "RUN_FINISHED" || type === "RUN_ERROR") return [started, event];
   const [, kind, part] = /^(.*)_(START|STARTED|CONTENT|ARGS|END|FINISHED|ERROR)$/.exec(type) ?? [];
   const [before, after] = frames[kind] ?? [[], []];
-  const opens = /^START/.test(part),
-    closes = /^(END|FINISHED|ERROR)$/.test(part);
+  const opens = /^START/.test(part);
+  const closes = /^(END|FINISHED|ERROR)$/.test(part);
   if (type !== "SUBAGENT_STARTED")
     return [started, ...(opens ? [] : before), event, ...(closes ? [] : after), finished];
   // The parent must be another subagent that has started.

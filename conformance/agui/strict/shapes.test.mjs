@@ -14,8 +14,8 @@ test("every member of every event in every form", async (t) => {
   const cases = shapes().map((c) => ({ name: c.name, events: around(c.event) }));
   const stored = strict(cases.map((c) => c.events));
   const wrong = [];
-  let refused = 0,
-    mended = 0;
+  let refused = 0;
+  let mended = 0;
   for (const [i, { name, events }] of cases.entries()) {
     const fault = await read(events);
     if (stored[i].refused !== undefined) {

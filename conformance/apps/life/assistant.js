@@ -9,11 +9,18 @@ const usage = { inputTokens: { total: 1 }, outputTokens: { total: 1 } };
 const inputSchema = jsonSchema({ type: "object" });
 const silence = { role: "assistant", content: "[The assistant said nothing here.]" };
 
-/** wordsOf reads messages of the page, the model or runlog. @param {any[]} messages @returns {string[]} */
+/**
+ * Reads messages of the page, the model or runlog.
+ * @param {any[]} messages
+ * @returns {string[]}
+ */
 export const wordsOf = (messages) =>
   JSON.stringify(messages.map(({ parts, content }) => parts ?? content)).match(/<\w+ \d+>/g) ?? [];
 
-/** checkPrompt rejects what a strict provider rejects. @param {any[]} prompt */
+/**
+ * Rejects what a strict provider rejects.
+ * @param {any[]} prompt
+ */
 function checkPrompt(prompt) {
   assert.ok(wordsOf(prompt).length <= contextWords, "the context is full");
   assert.match(prompt.map(({ role }) => role[0]).join(""), /^s?u(a[ut])*$/, "roles must alternate");
@@ -29,15 +36,24 @@ function checkPrompt(prompt) {
   }
 }
 
-/** Assistant does what the question names: <search 1> calls that tool, <fail 2> fails, and <chat 3> only gets an answer. */
+/** Does what the question names: <search 1> calls that tool, <fail 2> fails, and <chat 3> only gets an answer. */
 export class Assistant {
   /** The model waits here in the middle of each text. */
   gate = new Gate();
-  /** The words of the newest prompt. A summary counts as the words that it replaces. @type {string[]} */
+  /**
+   * The words of the newest prompt. A summary counts as the words that it replaces.
+   * @type {string[]}
+   */
   heard = [];
-  /** The reasons for which prompts were rejected. @type {string[]} */
+  /**
+   * The reasons for which prompts were rejected.
+   * @type {string[]}
+   */
   rejections = [];
-  /** The id of a call for each time that a tool has run. @type {string[]} */
+  /**
+   * The id of a call for each time that a tool has run.
+   * @type {string[]}
+   */
   executed = [];
   /** @type {Map<string, string[]>} */
   #summaries = new Map();
@@ -67,7 +83,10 @@ export class Assistant {
     },
   };
 
-  /** The hook for strict models from docs/reference/adapters.md. @param {{ messages: any[] }} step */
+  /**
+   * The hook for strict models from docs/reference/adapters.md.
+   * @param {{ messages: any[] }} step
+   */
   prepareStep = ({ messages }) => ({
     messages: messages.flatMap((one, at) =>
       one.role === "user" && ["user", "tool"].includes(messages[at - 1]?.role) ? [silence, one] : [one],
@@ -94,7 +113,10 @@ export class Assistant {
     },
   });
 
-  /** @param {any[]} prompt @param {AbortSignal} [signal] */
+  /**
+   * @param {any[]} prompt
+   * @param {AbortSignal} [signal]
+   */
   async *#answer(prompt, signal) {
     const wish = wordsOf(prompt.slice(-1)).at(-1)?.match(/\w+/)?.[0] ?? "";
     if (wish in this.tools) {

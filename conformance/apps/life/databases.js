@@ -22,12 +22,15 @@ export function openSQLite() {
   };
 }
 
-/** startPostgres uses one connection, so statements take turns as in SQLite. @returns {Promise<Database>} */
+/**
+ * Uses one connection, so statements take turns as in SQLite.
+ * @returns {Promise<Database>}
+ */
 export async function startPostgres() {
   const bin = execFileSync(join(import.meta.dirname, "../../../scripts/postgres.sh"), { encoding: "utf8" }).trim();
   const dir = mkdtempSync("/tmp/runlog-postgres-"); // the path of its socket must be short
-  const nobody = 65534,
-    uid = process.getuid?.() || nobody; // Postgres does not run as root
+  const nobody = 65534;
+  const uid = process.getuid?.() || nobody; // Postgres does not run as root
   chownSync(dir, uid, -1);
   execFileSync(join(bin, "initdb"), ["--no-sync", "--no-locale", "--auth=trust", "--username=postgres", dir], {
     uid,

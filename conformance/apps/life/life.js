@@ -11,7 +11,11 @@ import { Server } from "./server.js";
 
 const turns = 5;
 const wishes = ["chat", "chat", "search", "pay", "locate", "fail"];
-/** @param {string} mediaType @param {number} bytes @returns {import("ai").FileUIPart} */
+/**
+ * @param {string} mediaType
+ * @param {number} bytes
+ * @returns {import("ai").FileUIPart}
+ */
 const file = (mediaType, bytes) => ({
   type: "file",
   mediaType,
@@ -26,20 +30,32 @@ const attachments = [
   [file("audio/wav", 256_000)],
 ];
 const questionsOf = (/** @type {UIMessage[]} */ messages) => messages.filter(({ role }) => role === "user");
-/** A failed answer is not saved, so its words are left out of all comparisons. @param {string[]} words */
+/**
+ * A failed answer is not saved, so its words are left out of all comparisons.
+ * @param {string[]} words
+ */
 const withoutFailed = (words) => words.filter((word) => !word.startsWith("<failed"));
 
-/** Life is one chat from its first message to its deletion. The seed decides what happens, but not the timing. */
+/** One chat from its first message to its deletion. The seed decides what happens, but not the timing. */
 export class Life {
-  /** What has happened so far. @type {string[]} */
+  /**
+   * What has happened so far.
+   * @type {string[]}
+   */
   story = [];
   #draws = 0;
   #assistant = new Assistant();
   #saves = new Gate();
   #tab = new Chat({});
-  /** The open requests of all tabs. @type {Set<Promise<unknown>>} */
+  /**
+   * The open requests of all tabs.
+   * @type {Set<Promise<unknown>>}
+   */
   #requests = new Set();
-  /** The questions that the user has sent and not replaced. @type {string[]} */
+  /**
+   * The questions that the user has sent and not replaced.
+   * @type {string[]}
+   */
   #asked = [];
   #log;
   #setting;
@@ -72,7 +88,10 @@ export class Life {
     }
   }
 
-  /** @template T @param {T[]} choices */
+  /**
+   * @template T
+   * @param {T[]} choices
+   */
   #pick = (choices) =>
     choices[createHash("sha256").update(`${this.id} ${this.#draws++}`).digest().readUInt32BE() % choices.length];
 
@@ -149,10 +168,10 @@ export class Life {
     await this.#untilIdle();
   }
 
-  /** answerCall reacts to a call that waits for the user or the page. */
+  /** Reacts to a call that waits for the user or the page. */
   async #answerCall() {
-    const call = this.#tab.lastMessage?.parts.findLast(isToolUIPart),
-      submit = () => this.#track(this.#tab.sendMessage());
+    const call = this.#tab.lastMessage?.parts.findLast(isToolUIPart);
+    const submit = () => this.#track(this.#tab.sendMessage());
     if (call?.state === "approval-requested") {
       const decide = async (/** @type {boolean} */ approved) => {
         await this.#tab.addToolApprovalResponse({ id: call.approval.id, approved });
@@ -169,7 +188,11 @@ export class Life {
     }
   }
 
-  /** @param {string} [wish] @param {string} [messageId] of the question to edit @param {Record<string, string>} [headers] */
+  /**
+   * @param {string} [wish]
+   * @param {string} [messageId] of the question to edit
+   * @param {Record<string, string>} [headers]
+   */
   #send(wish = this.#pick(wishes), messageId, headers) {
     const text = this.#assistant.word(wish);
     this.story.push(text);
@@ -182,7 +205,10 @@ export class Life {
     );
   }
 
-  /** rewind picks a question, and forgets the later ones. @param {0 | 1} kept 1 if the question itself stays */
+  /**
+   * Picks a question, and forgets the later ones.
+   * @param {0 | 1} kept 1 if the question itself stays
+   */
   #rewind(kept) {
     if (this.#asked.length === 0) return undefined;
     const at = this.#pick([...this.#asked.keys()].slice(-3));
@@ -192,8 +218,8 @@ export class Life {
   }
 
   async #openTab({ resume = true } = {}) {
-    const { executed } = this.#assistant,
-      connected = Promise.withResolvers();
+    const { executed } = this.#assistant;
+    const connected = Promise.withResolvers();
     this.#tab = new Chat({
       id: this.id,
       messages: await this.#server.rows(),
@@ -202,7 +228,8 @@ export class Life {
       }),
       onError: ({ message }) => this.story.push(`(${message.split("\n")[0]})`),
       onToolCall({ toolCall: { toolName, toolCallId } }) {
-        if (toolName === "locate" && executed.includes(toolCallId)) executed.push(toolCallId); // a real page would run it again
+        // A real page would run it again.
+        if (toolName === "locate" && executed.includes(toolCallId)) executed.push(toolCallId);
       },
     });
     if (!resume) return;
@@ -218,7 +245,10 @@ export class Life {
 
   #untilIdle = () => until("the end of all requests", () => this.#requests.size === 0);
 
-  /** untilMidAnswer returns when the model has begun a text, or the answer has ended without one. @param {() => unknown} ask */
+  /**
+   * Returns when the model has begun a text, or the answer has ended without one.
+   * @param {() => unknown} ask
+   */
   async #untilMidAnswer(ask) {
     const { gate } = this.#assistant;
     gate.close();
@@ -241,11 +271,11 @@ export class Life {
     this.#server.reconnect();
   }
 
-  /** purge lets retention remove some of the oldest runs, or all. */
+  /** Lets retention remove some of the oldest runs, or all. */
   async #purge() {
     await this.#settle();
-    const runs = await this.#runsOf("chat"),
-      oldest = runs.slice(this.#pick([...runs.keys()]));
+    const runs = await this.#runsOf("chat");
+    const oldest = runs.slice(this.#pick([...runs.keys()]));
     this.story.push(`${oldest.length} of ${runs.length}`);
     for (const { runId } of oldest.toReversed()) await this.#log.patchRun(runId, { retainMs: 1 });
     for (const { runId } of oldest)
@@ -275,8 +305,8 @@ export class Life {
     await this.#settle();
     await this.#openTab();
     await this.#untilIdle();
-    const rows = await this.#server.rows(),
-      table = withoutFailed(wordsOf(rows));
+    const rows = await this.#server.rows();
+    const table = withoutFailed(wordsOf(rows));
     assert.deepEqual(wordsOf(questionsOf(rows)), this.#asked, "the table has the user's questions");
     assert.deepEqual(withoutFailed(wordsOf(this.#tab.messages)), table, "a reloaded page shows the table");
     this.#send("chat");
@@ -307,8 +337,8 @@ export class Life {
     this.#assistant.gate.open();
     await this.#settle();
     await this.#server.signal("SIGTERM");
-    const rows = await this.#setting.db.query("SELECT json FROM messages WHERE chat = $1", this.id),
-      { messages } = await this.#log.thread(this.id);
+    const rows = await this.#setting.db.query("SELECT json FROM messages WHERE chat = $1", this.id);
+    const { messages } = await this.#log.thread(this.id);
     assert.deepEqual(
       [...rows, ...messages, ...(await this.#runsOf("chat")), ...(await this.#runsOf("save"))],
       [],

@@ -1,4 +1,5 @@
-// The guide's host, routes and SQL without Next.js. Each server has its own modules, clock and signals, so many fit into one process.
+// The guide's host, routes and SQL without Next.js. Each server has its own modules, clock and signals, so many fit
+// into one process.
 import { EventEmitter, once, setMaxListeners } from "node:events";
 import { readFileSync } from "node:fs";
 import { stripTypeScriptTypes } from "node:module";
@@ -15,15 +16,19 @@ import { directFetch } from "../../../js/src/testing/direct-fetch.js";
  * @property {string} app the folder with the guide's code
  * @property {string} node
  * @property {import("./databases.js").Database} db
- * @property {Partial<Record<"strictModel" | "lenientModel" | "tools" | "summarize" | "prepareStep", unknown>>} assistant
+ * @property {Partial<Record<"strictModel" | "lenientModel" | "tools" | "summarize" | "prepareStep", unknown>>}
+ *   assistant
  * @property {import("./gate.js").Gate} saves a save waits here between reading and writing
  */
 
-/** JavaScript by its TypeScript. @type {Map<string, string>} */
+/**
+ * JavaScript by its TypeScript.
+ * @type {Map<string, string>}
+ */
 const stripped = new Map();
 
 /**
- * load returns the exports of a new instance of a module.
+ * Returns the exports of a new instance of a module.
  * @param {string} source
  * @param {Record<string, any>} imports by the last part of their paths
  * @returns {Promise<any>}
@@ -46,7 +51,7 @@ async function load(source, imports) {
   return module.namespace;
 }
 
-/** Server is one process of the app. */
+/** One process of the app. */
 export class Server {
   clockAheadMs = 0;
   #alive = new AbortController();
@@ -68,18 +73,18 @@ export class Server {
   }
 
   async start() {
-    const { id, app, assistant } = this.#setting,
-      modules = (this.#modules = this.#surroundings());
+    const { id, app, assistant } = this.#setting;
+    const modules = (this.#modules = this.#surroundings());
     const read = (/** @type {string} */ file, folder = app) => readFileSync(join(folder, file), "utf8");
     modules.log = await load(read("lib/log.ts"), modules);
     modules.db = await load(read("lib/db.ts"), modules);
-    const { log } = modules.log,
-      serve = log.serve.bind(log);
+    const { log } = modules.log;
+    const serve = log.serve.bind(log);
     log.serve = (/** @type {any} */ work, /** @type {any} */ options) =>
       serve(work, options.agent === `${id}-chat` ? { ...options, summarize: assistant.summarize } : options);
     await load(read("lib/host.ts"), modules);
-    const routes = read("app/api/chat/route.ts"),
-      streams = read("app/api/chat/[id]/stream/route.ts");
+    const routes = read("app/api/chat/route.ts");
+    const streams = read("app/api/chat/[id]/stream/route.ts");
     const impatient = { ...modules, log: { ...modules.log, waitMs: 100 } };
     modules.routes = { ...(await load(routes, modules)), ...(await load(streams, modules)) };
     modules.impatientRoutes = { ...(await load(routes, impatient)), ...(await load(streams, impatient)) };
@@ -89,7 +94,10 @@ export class Server {
     });
   }
 
-  /** surroundings returns what the guide's code imports. @returns {Record<string, any>} */
+  /**
+   * Returns what the guide's code imports.
+   * @returns {Record<string, any>}
+   */
   #surroundings() {
     const { id, db, assistant, saves } = this.#setting;
     /** @type {typeof fetch} */
@@ -122,10 +130,13 @@ export class Server {
   /** @returns {Promise<ai.UIMessage[]>} */
   rows = () => this.#modules.db.loadMessages(this.#setting.id);
 
-  /** fetch answers a request of the page. The header `old` selects the route from before the guide. @param {RequestInit} [init] */
+  /**
+   * Answers a request of the page. The header `old` selects the route from before the guide.
+   * @param {RequestInit} [init]
+   */
   async fetch(init) {
-    const request = new Request("http://127.0.0.1/", init),
-      { oldRoute, routes, impatientRoutes } = this.#modules;
+    const request = new Request("http://127.0.0.1/", init);
+    const { oldRoute, routes, impatientRoutes } = this.#modules;
     const current = this.#network.signal.aborted ? impatientRoutes : routes;
     const route = (request.headers.has("old") ? oldRoute : current)[request.method];
     /** @type {Response} */
@@ -136,7 +147,7 @@ export class Server {
     return new Response(response.body?.pipeThrough(new TransformStream(), { signal }), response);
   }
 
-  /** disconnect makes runlog unreachable for this server. */
+  /** Makes runlog unreachable for this server. */
   disconnect() {
     this.#network.abort(new TypeError("fetch failed"));
   }
@@ -145,14 +156,17 @@ export class Server {
     this.#network = new AbortController();
   }
 
-  /** kill cuts the server off from runlog, the database and its pages. */
+  /** Cuts the server off from runlog, the database and its pages. */
   kill() {
     this.disconnect();
     this.#alive.abort(new TypeError("the server is gone"));
     void this.#modules.log.log.drain({ withinMs: 0 });
   }
 
-  /** signal returns when the server has exited. @param {string} name */
+  /**
+   * Returns when the server has exited.
+   * @param {string} name
+   */
   async signal(name) {
     const exited = once(this.#process, "exit");
     if (!this.#process.emit(name)) throw new Error(`${name} ends the server without a drain`);

@@ -4,7 +4,12 @@ import { before, userMessages } from "./lists.js";
 import { frontendTool, seat, settings, streamOf } from "./model.js";
 /** @import { Model } from "./model.js" */
 
-/** answer is the agent. It ends after a tool. @param {Model} model @param {any[]} messages @param {AbortSignal} [signal] */
+/**
+ * The agent. It ends after a tool.
+ * @param {Model} model
+ * @param {any[]} messages
+ * @param {AbortSignal} [signal]
+ */
 async function* answer(model, messages, signal) {
   const callsOwnTool = model.behaviour === "calls a tool";
   yield { type: "STATE_DELTA", delta: [{ op: "add", path: "/notes/-", value: "of the agent" }] };
@@ -20,10 +25,13 @@ async function* answer(model, messages, signal) {
   }
 }
 
-/** @param {Model} model @param {RequestInit} request */
+/**
+ * @param {Model} model
+ * @param {RequestInit} request
+ */
 async function* plainRun(model, { body, signal }) {
-  const { threadId, runId, messages } = JSON.parse(String(body)),
-    frame = (/** @type {object} */ event) => Buffer.from(`data: ${JSON.stringify(event)}\n\n`);
+  const { threadId, runId, messages } = JSON.parse(String(body));
+  const frame = (/** @type {object} */ event) => Buffer.from(`data: ${JSON.stringify(event)}\n\n`);
   yield frame({ type: "RUN_STARTED", threadId, runId });
   try {
     for await (const event of answer(model, messages, signal ?? undefined)) yield frame(event);
@@ -33,7 +41,10 @@ async function* plainRun(model, { body, signal }) {
   }
 }
 
-/** @param {import("../../../js/index.js").RecordContext & { input: any, messages: any[] }} run @param {Model} model */
+/**
+ * @param {import("../../../js/index.js").RecordContext & { input: any, messages: any[] }} run
+ * @param {Model} model
+ */
 async function host(run, model) {
   if (run.input.state)
     await run.step("state", (step) => step.emit({ type: "STATE_SNAPSHOT", snapshot: run.input.state }));
@@ -45,9 +56,15 @@ async function host(run, model) {
   });
 }
 
-/** @param {HttpAgent} agent @returns {import("./types.js").Tab} */
+/**
+ * @param {HttpAgent} agent
+ * @returns {import("./types.js").Tab}
+ */
 function tabOf(agent) {
-  /** @param {any[]} earlier @param {any} message */
+  /**
+   * @param {any[]} earlier
+   * @param {any} message
+   */
   function run(earlier, { id = crypto.randomUUID(), role = "user", ...message }) {
     agent.setMessages([...earlier, { id, role, ...message }]);
     agent.setState({ notes: [...(agent.state.notes ?? []), "of the user"] });

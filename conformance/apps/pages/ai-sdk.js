@@ -24,7 +24,10 @@ const settingsOf = (/** @type {Stage} */ { model }) => ({
   onError() {},
 });
 
-/** plainRoutes gives the model the posted list, as the starters of the libraries do. @type {(stage: Stage) => Routes} */
+/**
+ * Gives the model the posted list, as the starters of the libraries do.
+ * @type {(stage: Stage) => Routes}
+ */
 const plainRoutes = (stage) => ({
   load: async (saved) => saved,
   async fetch(_, { body, signal } = {}) {
@@ -65,7 +68,10 @@ export async function startRoutes(stage, option) {
 export const withParts = (messages) =>
   messages.map(({ id, role, content }) => ({ id, role, parts: [{ type: "text", text: content }] }));
 
-/** @param {Chat<any>} chat @param {string} toolCallId */
+/**
+ * @param {Chat<any>} chat
+ * @param {string} toolCallId
+ */
 export async function answerCall(chat, toolCallId) {
   await chat.addToolOutput({ tool: frontendTool.name, toolCallId, output: seat });
   await chat.sendMessage(undefined, { body: settings });
@@ -124,9 +130,9 @@ export async function withTransport(stage) {
   void log.serve((run) => invoke(run, streamText, settingsOf(stage)), { prefix: id });
   /** @param {OldMessage[]} messages */
   async function openOld(messages) {
-    const transport = chatTransport(runlog(node)),
-      chat = new Chat({ id, transport, messages: withParts(messages) }),
-      loaded = Promise.withResolvers();
+    const transport = chatTransport(runlog(node));
+    const chat = new Chat({ id, transport, messages: withParts(messages) });
+    const loaded = Promise.withResolvers();
     const unwatch = transport.watch(chat, { onQueue: loaded.resolve });
     await loaded.promise;
     return { ...tabOf(chat), close: () => (unwatch(), chat.stop()) };

@@ -24,19 +24,22 @@ async function open(id, messages, { fetch, stop }) {
   /** @type {PromiseWithResolvers<ReturnType<typeof useAISDKRuntime>>} */
   const mounted = Promise.withResolvers();
   const chat = new Chat({ id, messages, transport: new AssistantChatTransport({ fetch }) });
-  /** As of the last render. @type {import("@ai-sdk/react").UseChatHelpers<import("ai").UIMessage>} */
+  /**
+   * As of the last render.
+   * @type {import("@ai-sdk/react").UseChatHelpers<import("ai").UIMessage>}
+   */
   let rendered;
   function Page() {
-    const current = useChat({ chat }),
-      runtime = useAISDKRuntime(current);
+    const current = useChat({ chat });
+    const runtime = useAISDKRuntime(current);
     useEffect(() => {
       rendered = current;
       mounted.resolve(runtime);
     });
     return null;
   }
-  const root = create(createElement(Page)),
-    { thread } = await mounted.promise;
+  const root = create(createElement(Page));
+  const { thread } = await mounted.promise;
   let isResuming = true; // `resume: true` makes the same call, but does not tell its end
   void chat.resumeStream().finally(() => (isResuming = false));
   const shown = () => thread.getState().messages;

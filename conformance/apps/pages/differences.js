@@ -19,13 +19,15 @@ export const differences = [
     result: "The reply goes on, and the model gets all of it later",
   },
   {
-    when: "the user chooses an older version or takes a message back, and reloads before the next message", // `User` saves no choice for the library alone
+    // `User` saves no choice for the library alone
+    when: "the user chooses an older version or takes a message back, and reloads before the next message",
     result: "The change is lost. The tab and the model get the newest branch",
   },
   {
     when: "the model fails in the middle of a reply",
     result: "The partial reply is withdrawn, so the model does not get it",
-    only: ["useChat with fromTable", "useChat with fromPage", "useChat with chatTransport", "assistant-ui", "AG-UI"], // TanStack AI drops it, too
+    // TanStack AI drops it, too
+    only: ["useChat with fromTable", "useChat with fromPage", "useChat with chatTransport", "assistant-ui", "AG-UI"],
     proof: [{ action: "send", end: "late failure" }],
     ignored: /<breaks off/,
   },
@@ -54,7 +56,8 @@ export const differences = [
     notDrawn: ["edit with a new id", "older version"],
   },
   {
-    when: "the message before the new one is not in the log, for example after a rejected edit", // no request is rejected
+    // No request is rejected.
+    when: "the message before the new one is not in the log, for example after a rejected edit",
     result:
       "The new message follows the newest branch, so the model still gets the replaced messages. Remove a rejected message from the list",
     only: ["useChat with fromPage", "assistant-ui"],

@@ -1,34 +1,45 @@
-// One scripted model for all libraries. It numbers its replies, so it never repeats itself, and says the same in both plays.
+// One scripted model for all libraries. It numbers its replies, so it never repeats itself, and says the same in both
+// plays.
 import { jsonSchema, tool } from "ai";
 import { MockLanguageModelV4 } from "ai/test";
 import { Gate } from "../life/gate.js";
 
-/** @typedef {"replies" | "calls a tool" | "calls the frontend" | "pauses" | "is silent" | "fails" | "breaks off"} Behaviour */
+/**
+ * @typedef {"replies" | "calls a tool" | "calls the frontend" | "pauses" | "is silent" | "fails" | "breaks off"}
+ *   Behaviour
+ */
 
 /** The tool that only the frontend can run, and its result. */
-export const frontendTool = { name: "chooseSeat", description: "Asks for a seat" },
-  seat = "4A";
+export const frontendTool = { name: "chooseSeat", description: "Asks for a seat" };
+export const seat = "4A";
 
 /** What a model picker would send. */
 export const settings = { modelId: "small" };
 
 export class Model {
-  /** Each request, with one line for each message. @type {string[][]} */
+  /**
+   * Each request, with one line for each message.
+   * @type {string[][]}
+   */
   requests = [];
-  /** Of the next call. @type {Behaviour} */
+  /**
+   * Of the next call.
+   * @type {Behaviour}
+   */
   behaviour = "replies";
   /** Holds a reply that pauses, is silent, or will break off. */
   gate = new Gate();
 
   /**
-   * reply yields the texts of a reply, or its tool call.
+   * Yields the texts of a reply, or its tool call.
    * @param {string[]} request
    * @param {AbortSignal} [signal]
-   * @returns {AsyncGenerator<{ text: string, callId?: undefined, name?: undefined } | { callId: string, name: string, text?: undefined }>}
+   * @returns {AsyncGenerator<{ text: string, callId?: undefined, name?: undefined } | { callId: string, name: string,
+   *   text?: undefined }>}
    */
   async *reply(request, signal) {
-    const number = this.requests.push(request),
-      { behaviour } = this;
+    const number = this.requests.push(request);
+    const { behaviour } = this;
     this.behaviour = "replies";
     if (behaviour === "fails") throw new Error("the model is down");
     if (behaviour === "calls a tool") return yield { callId: `call-${number}`, name: "look" };
@@ -39,7 +50,7 @@ export class Model {
     yield { text: `<end ${number}>` };
   }
 
-  /** forAiSdk returns the model and the tools for `streamText`. */
+  /** Returns the model and the tools for `streamText`. */
   forAiSdk() {
     const model = new MockLanguageModelV4({
       doStream: async ({ prompt, abortSignal }) => ({ stream: streamOf(this.#parts(prompt, abortSignal)) }),
@@ -51,7 +62,11 @@ export class Model {
     };
   }
 
-  /** @param {any[]} prompt @param {AbortSignal} [signal] @returns {AsyncGenerator<object, void, void>} */
+  /**
+   * @param {any[]} prompt
+   * @param {AbortSignal} [signal]
+   * @returns {AsyncGenerator<object, void, void>}
+   */
   async *#parts(prompt, signal) {
     let hasText = false;
     try {
@@ -78,7 +93,7 @@ export class Model {
   }
 
   /**
-   * events yields a reply as AG-UI events, without those of the run.
+   * Yields a reply as AG-UI events, without those of the run.
    * @param {any[]} messages
    * @param {AbortSignal} [signal]
    * @returns {AsyncGenerator<any>}

@@ -17,8 +17,10 @@ const behaviours = /** @type {const} */ ({
 });
 
 /**
- * @typedef {"send" | "regenerate" | "edit" | "edit with a new id" | "older version" | "reload" | "remove the first turn" | "remove the last reply"} Action
- * @typedef {{ action: Action, end?: keyof typeof behaviours, choice?: number }} Move `choice` selects a message or a version
+ * @typedef {"send" | "regenerate" | "edit" | "edit with a new id" | "older version" | "reload" | "remove the first
+ *   turn" | "remove the last reply"} Action
+ * @typedef {{ action: Action, end?: keyof typeof behaviours, choice?: number }} Move `choice` selects a message or a
+ *   version
  */
 
 /** @type {Action[]} */
@@ -56,7 +58,10 @@ export const drawMoves = (seed) =>
     return { action: actions[action % actions.length], end: ends[end % ends.length], choice };
   });
 
-/** A way through the versions of a chat that few seeds draw. @type {Move[]} */
+/**
+ * A way through the versions of a chat that few seeds draw.
+ * @type {Move[]}
+ */
 export const tour = [
   { action: "send", end: "tool" },
   { action: "regenerate" },
@@ -65,24 +70,37 @@ export const tour = [
   { action: "edit with a new id", choice: 1 },
 ];
 
-/** Each kind of request, without a reload. @type {Move[]} */
+/**
+ * Each kind of request, without a reload.
+ * @type {Move[]}
+ */
 export const withFrontendTools = [
   { action: "send", end: "frontend tool" },
   { action: "send" },
   { action: "regenerate", end: "frontend tool" },
 ];
 
-/** User makes moves in one tab. */
+/** Makes moves in one tab. */
 export class User {
-  /** The lists that the tab has had since it was loaded. @type {any[][]} */
+  /**
+   * The lists that the tab has had since it was loaded.
+   * @type {any[][]}
+   */
   #versions = [];
-  /** The list after the last reply. An app without runlog has saved that one. @type {any[]} */
+  /**
+   * The list after the last reply. An app without runlog has saved that one.
+   * @type {any[]}
+   */
   #saved = [];
   #stage;
   #app;
   #tab;
 
-  /** @param {Stage} stage @param {App} app @param {Tab} tab */
+  /**
+   * @param {Stage} stage
+   * @param {App} app
+   * @param {Tab} tab
+   */
   constructor(stage, app, tab) {
     this.#stage = stage;
     this.#app = app;
@@ -102,9 +120,9 @@ export class User {
 
   /** @param {Move} move */
   async #make({ action, end = "reply", choice = 0 }) {
-    const tab = this.#tab,
-      { model, log } = this.#stage,
-      count = userMessages(tab.messages()).length;
+    const tab = this.#tab;
+    const { model, log } = this.#stage;
+    const count = userMessages(tab.messages()).length;
     const pick = (/** @type {any[]} */ choices) => choices[choice % choices.length];
     if (action === "reload") return this.#reload();
     if (action === "remove the first turn") return tab.setMessages(tab.messages().slice(2));
@@ -112,8 +130,8 @@ export class User {
       return tab.setMessages([...before(tab.messages(), -1), userMessages(tab.messages()).at(-1)]);
     if (action === "older version")
       return tab.chooseVersion ? tab.chooseVersion(pick) : tab.setMessages(pick(this.#versions) ?? tab.messages());
-    const number = model.requests.length + 1,
-      text = `message ${number}`;
+    const number = model.requests.length + 1;
+    const text = `message ${number}`;
     model.behaviour = behaviours[end];
     model.gate.close();
     if (action === "send" || count === 0) tab.send(text);
@@ -123,11 +141,15 @@ export class User {
     const sent = structuredClone(tab.messages());
     await this.#end(end, number);
     await this.#settled();
-    this.#saved = end === "early stop" ? sent : structuredClone(this.#tab.messages()); // assistant-ui takes such a message back
+    // assistant-ui takes such a message back
+    this.#saved = end === "early stop" ? sent : structuredClone(this.#tab.messages());
     if (end === "reload" && !log) await this.#reload(); // alone, an earlier reload would end the reply
   }
 
-  /** @param {keyof typeof behaviours} end @param {number} number of the model's request */
+  /**
+   * @param {keyof typeof behaviours} end
+   * @param {number} number of the model's request
+   */
   async #end(end, number) {
     const { model, log } = this.#stage;
     const shows = (/** @type {string} */ text) =>
@@ -151,7 +173,7 @@ export class User {
     this.#tab = await this.#app.open(structuredClone(this.#saved));
   }
 
-  /** settled waits for the reply, for its save, and for the tab. */
+  /** Waits for the reply, for its save, and for the tab. */
   async #settled() {
     const { id, log } = this.#stage;
     for (const filter of log ? [{ threadId: id }, { agent: `${id}-save` }] : []) {

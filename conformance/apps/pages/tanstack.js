@@ -33,9 +33,9 @@ const plainConnection = ({ model, posted }) =>
     async fetchClient(url, init) {
       posted.push(JSON.parse(String(init?.body)));
       const { messages, threadId, runId, parentRunId, resume, tools } = await chatParamsFromRequest(
-          new Request(url, init),
-        ),
-        abortController = new AbortController();
+        new Request(url, init),
+      );
+      const abortController = new AbortController();
       init?.signal?.addEventListener("abort", () => abortController.abort());
       return toServerSentEventsResponse(
         /** @type {any} */ (

@@ -3,7 +3,7 @@ import { useEffect } from "react";
 import { createRoot } from "react-dom/client";
 import { App } from "./chat.jsx";
 
-/** Probe gives the test the agent, and counts the requests that have ended. */
+/** Gives the test the agent, and counts the requests that have ended. */
 function Probe() {
   const { agent } = useAgent();
   useAgentContext({ description: "The open view", value: "checkout" });

@@ -3,8 +3,8 @@ import { on } from "node:events";
 import { MockLanguageModelV4 } from "ai/test";
 
 async function* reply({ prompt, tools, abortSignal }) {
-  const id = crypto.randomUUID(),
-    messages = on(process, "message", { signal: abortSignal });
+  const id = crypto.randomUUID();
+  const messages = on(process, "message", { signal: abortSignal });
   process.send({ request: { id, prompt, tools: tools.map(({ name }) => name) } });
   for await (const [{ to, part }] of messages) {
     if (to !== id) continue;

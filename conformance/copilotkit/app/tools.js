@@ -2,7 +2,7 @@ import { z } from "zod";
 
 const inputSchema = z.object({});
 
-/** done tells the test of an effect. */
+/** Tells the test of an effect. */
 function done(effect) {
   process.send({ effect });
   return effect;

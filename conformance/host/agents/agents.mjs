@@ -136,7 +136,7 @@ apps = false
 };
 
 /**
- * settle writes an agent's settings into an empty home, and returns its whole environment.
+ * Writes an agent's settings into an empty home, and returns its whole environment.
  * @param {Agent} agent
  * @param {string} home
  * @param {string} model the model's URL

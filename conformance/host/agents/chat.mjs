@@ -54,7 +54,7 @@ export class Chat {
   }
 
   /**
-   * prompt sends a new text, and returns the stop reason or the code of the error.
+   * Sends a new text, and returns the stop reason or the code of the error.
    * @param {...import("./model.mjs").Answer} script what the model answers
    * @returns {Promise<string>}
    */
@@ -97,7 +97,7 @@ export class Chat {
   }
 
   /**
-   * slowCommand approves a command that takes long, and waits until it runs.
+   * Approves a command that takes long, and waits until it runs.
    * @param {string} file which the command creates first
    */
   async slowCommand(file) {
@@ -107,7 +107,7 @@ export class Chat {
     return { done };
   }
 
-  /** turn returns what the thread has after the last prompt. */
+  /** Returns what the thread has after the last prompt. */
   async turn() {
     /** @type {Thread} */
     const thread = await this.host.stage.get(`/v1/threads/${this.session.agentSessionId}?consistency=linearizable`);
@@ -121,7 +121,7 @@ export class Chat {
     };
   }
 
-  /** tokens returns what the statistics count for the thread. */
+  /** Returns what the statistics count for the thread. */
   async tokens() {
     /** @type {{ usage: { inputTokens: number, outputTokens: number }[] }} */
     const { usage } = await until("complete statistics", async () => {
@@ -137,7 +137,7 @@ export class Chat {
   }
 
   /**
-   * onlyCall checks that the last turn has one call with one result, and returns the result.
+   * Checks that the last turn has one call with one result, and returns the result.
    * @param {string} part of the call
    */
   async onlyCall(part) {
@@ -151,7 +151,10 @@ export class Chat {
     return results[0];
   }
 
-  /** replaceHost kills the whole host, and starts another one with an empty disk on the same address. Its runs wait only briefly for a third. */
+  /**
+   * Kills the whole host, and starts another one with an empty disk on the same address. Its runs wait only briefly for
+   * a third.
+   */
   async replaceHost() {
     await this.host.kill();
     const flags = ["--workspace", "own", "--takeover-ms", "2000"];

@@ -5,8 +5,8 @@
 
 /** The tokens of each answer. The cached tokens are a part of the input. */
 export const tokens = { input: 103, cached: 100, output: 5 };
-const { input, cached, output } = tokens,
-  total = input + output;
+const { input, cached, output } = tokens;
+const total = input + output;
 
 /** @param {string | undefined} text */
 const words = (text) => text?.match(/\S+\s*/g) ?? [];

@@ -14,7 +14,10 @@ const stage = new Stage();
 before(() => stage.start());
 after(() => stage.stop());
 
-/** @param {Chat} chat @param {RegExp} pattern */
+/**
+ * @param {Chat} chat
+ * @param {RegExp} pattern
+ */
 const modelGot = ({ model }, pattern) =>
   assert.ok(
     pattern.test(model.lastRequest),
@@ -282,7 +285,8 @@ describe("agents", { concurrency: 2 }, () => {
       t.after(() => chat.end().finally(() => model.stop()));
       for (const scene of scenes) {
         if ((scene.long && !long) || !(scene.only ?? [name]).includes(name)) continue;
-        if (scenes.indexOf(scene) > 1 && !scene.name.match(process.env.SCENES ?? "")) continue; // later scenes refer to the first two
+        // Later scenes refer to the first two.
+        if (scenes.indexOf(scene) > 1 && !scene.name.match(process.env.SCENES ?? "")) continue;
         let passed = false;
         await t.test(scene.name, { timeout: 240_000 }, async () => {
           await scene.play(chat);

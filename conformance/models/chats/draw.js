@@ -6,7 +6,7 @@ import { createHash } from "node:crypto";
 const tokensOfFiles = new Map();
 const headChars = 32;
 
-/** tokensOfFile takes a string of a request. It returns nothing unless that is a file. */
+/** Takes a string of a request. It returns nothing unless that is a file. */
 export const tokensOfFile = (value) =>
   tokensOfFiles.get(
     value
@@ -34,8 +34,9 @@ const pdf = (pages, bytes) =>
 const voice = (seconds) => file("audio", "audio/wav", { magic: "RIFF", bytes: 32_000 * seconds, tokens: 32 * seconds });
 
 /**
- * Each kind returns a turn. `thinks` and `says` are characters of the last answer, `searches` adds a built-in tool to it, and `results`
- * has what the tool returns for each call. With `transforms`, the agent does not send these results as the log has them.
+ * Each kind returns a turn. `thinks` and `says` are characters of the last answer, `searches` adds a built-in tool to
+ * it, and `results` has what the tool returns for each call. With `transforms`, the agent does not send these results
+ * as the log has them.
  */
 const kinds = {
   scan: (between) => ({ files: [pdf(1, between(230_000, 400_000))] }),

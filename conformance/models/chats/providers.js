@@ -12,7 +12,7 @@ function tokensOf(value) {
   return Object.values(value ?? {}).reduce((sum, inner) => sum + tokensOf(inner), 0);
 }
 
-/** fillOf returns the part of the model's limits that a request takes. */
+/** Returns the part of the model's limits that a request takes. */
 export const fillOf = (request) =>
   Math.max(tokensOf(request) / limits.tokens, JSON.stringify(request).length / limits.bytes);
 
@@ -23,8 +23,8 @@ const signatureAfter = (messages) =>
   digest(messages.flatMap(({ content }) => content).flatMap(({ text }) => text ?? []));
 
 /**
- * `check` throws if the provider rejects a prompt, and `answer` returns the body of a response. `added` returns what a program adds
- * to its prompt for that body, and `result` what it adds for the result of a call.
+ * `check` throws if the provider rejects a prompt, and `answer` returns the body of a response. `added` returns what a
+ * program adds to its prompt for that body, and `result` what it adds for the result of a call.
  */
 export const providers = {
   openai: {
@@ -156,7 +156,7 @@ export const providers = {
 const stored = new Map();
 const resolved = (item) => (item.type === "item_reference" ? stored.get(item.id) : item);
 
-/** Model answers the requests of one turn. */
+/** Answers the requests of one turn. */
 export class Model {
   /** The digest of each request. */
   requests = [];
@@ -174,8 +174,8 @@ export class Model {
   }
 
   fetch = async (_, { body }) => {
-    const prompt = JSON.parse(body)[this.#provider.list],
-      step = this.requests.push(digest(prompt)) - 1;
+    const prompt = JSON.parse(body)[this.#provider.list];
+    const step = this.requests.push(digest(prompt)) - 1;
     this.fill = Math.max(this.fill, fillOf(prompt.map(resolved)));
     try {
       assert.ok(this.fill <= 1, "the prompt is too long");
@@ -183,9 +183,9 @@ export class Model {
     } catch ({ message }) {
       return Response.json({ error: { type: "invalid_request_error", message } }, { status: 400 });
     }
-    const { results, thinks, says, searches } = this.turn,
-      id = `${this.#number}x${step}`,
-      calls = step < results.length;
+    const { results, thinks, says, searches } = this.turn;
+    const id = `${this.#number}x${step}`;
+    const calls = step < results.length;
     const words = (chars) => `${id.padEnd(calls ? 100 : chars, " word")}.`;
     this.call = calls ? { id: `call_${id}`, result: results[step] } : undefined;
     const answer = this.#provider.answer(

@@ -13,11 +13,11 @@ import { freePorts, kill, until } from "../../../js/tests/stage.js";
 import { cluster, play, said } from "../stage.js";
 import { tinyModel } from "./model.js";
 
-const folder = mkdtempSync(join(tmpdir(), "runlog-")),
-  file = join(folder, "tiny.gguf"),
-  port = await freePorts(),
-  url = `http://127.0.0.1:${port}`,
-  model = crypto.randomUUID();
+const folder = mkdtempSync(join(tmpdir(), "runlog-"));
+const file = join(folder, "tiny.gguf");
+const port = await freePorts();
+const url = `http://127.0.0.1:${port}`;
+const model = crypto.randomUUID();
 writeFileSync(file, tinyModel());
 const grammar = 'root ::= "<think>Moon " [a-z]{6} "</think>Flöde " [a-z]{6}';
 const server = spawn(
@@ -48,8 +48,8 @@ await until("llama-server has the model", () =>
   ),
 );
 
-const schema = { type: "object", properties: { port: { type: "string" } }, required: ["port"] },
-  tool = { name: "tide", parameters: schema };
+const schema = { type: "object", properties: { port: { type: "string" } }, required: ["port"] };
+const tool = { name: "tide", parameters: schema };
 const apis = {
   openai: [
     (options) => new OpenAI(options).chat.completions,
@@ -74,7 +74,7 @@ const instructed = {
 
 const question = () => ({ messages: [{ id: crypto.randomUUID(), role: "user", content: "When?" }] });
 
-/** turn answers a question, and returns the new lines of the transcript. */
+/** Answers a question, and returns the new lines of the transcript. */
 async function turn({ api, stream, named, threadId, maxChars }, more) {
   const played = await play(
     async (run) => {
@@ -111,8 +111,8 @@ for (const api of Object.keys(apis)) {
     [true, true],
   ]) {
     it(`${api}, ${stream ? "with" : "without"} a stream, ${named ? "with" : "without"} own answers`, async () => {
-      const chat = { api, stream, named, threadId: crypto.randomUUID() },
-        words = /^reasoning: Moon \w{6}\nassistant: Flöde \w{6}$/;
+      const chat = { api, stream, named, threadId: crypto.randomUUID() };
+      const words = /^reasoning: Moon \w{6}\nassistant: Flöde \w{6}$/;
       assert.match(await turn(chat), words);
       assert.match(await turn(chat, apis[api][1]), /^call: tide\{"port": ?"Kiel"\}\ntool: low$/);
       assert.match(await turn(chat), words);

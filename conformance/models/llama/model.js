@@ -1,13 +1,16 @@
 // Makes a model of about 100 kB in the format GGUF. It knows no language: a grammar tells it what to say.
 import { Buffer } from "node:buffer";
 
-const width = 32,
-  alignment = 32;
+const width = 32;
+const alignment = 32;
 
 /** The model has one token for this whole call. */
 const call = '<use>{"name": "tide", "arguments": {"port": "Kiel"}}</use>';
 
-/** As for Qwen, only the first message may be an instruction. As for Gemma and Mistral, questions and answers must take turns. */
+/**
+ * As for Qwen, only the first message may be an instruction. As for Gemma and Mistral, questions and answers must take
+ * turns.
+ */
 const rules = [
   "{% set turn = namespace(of='user') %}{% for message in messages %}",
   "{% if message.role == 'system' %}{% if not loop.first %}{{ raise_exception('an instruction is not first') }}{% endif %}",
@@ -41,11 +44,11 @@ const tokens = [
 
 /** An encoder has the number of its type in GGUF. */
 const encoder = (type, encode) => Object.assign(encode, { type });
-const u32 = encoder(4, (n) => Buffer.from(Uint32Array.of(n).buffer)),
-  i32 = encoder(5, (n) => u32(n)),
-  f32 = encoder(6, (n) => Buffer.from(Float32Array.of(n).buffer));
-const u64 = (n) => [u32(n), u32(0)],
-  string = encoder(8, (text) => [u64(Buffer.byteLength(text)), Buffer.from(text)]);
+const u32 = encoder(4, (n) => Buffer.from(Uint32Array.of(n).buffer));
+const i32 = encoder(5, (n) => u32(n));
+const f32 = encoder(6, (n) => Buffer.from(Float32Array.of(n).buffer));
+const u64 = (n) => [u32(n), u32(0)];
+const string = encoder(8, (text) => [u64(Buffer.byteLength(text)), Buffer.from(text)]);
 const listOf = (encode) => encoder(9, (items) => [u32(encode.type), u64(items.length), items.map(encode)]);
 const joined = (...parts) => Buffer.concat(parts.flat(Infinity));
 
@@ -74,7 +77,7 @@ const tensors = [
   ]),
 ];
 
-/** tinyModel returns the bytes of the file. */
+/** Returns the bytes of the file. */
 export function tinyModel() {
   const data = tensors.map(([, rows]) => joined(rows.map((value) => Array(width).fill(f32(value)))));
   const head = joined(

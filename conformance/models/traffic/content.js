@@ -1,6 +1,6 @@
 // Reads what a body says, without knowing any format.
 
-/** framesIn returns the JSON of a body, or that of its events. */
+/** Returns the JSON of a body, or that of its events. */
 export const framesIn = (body) =>
   /^\s*[[{]/.test(body)
     ? [JSON.parse(body)].flat()
@@ -16,7 +16,7 @@ const bookkeeping =
 /** The lists that the next delta continues. Their items keep their order, but not their indexes. */
 const continued = /\/(parts|logprobs(\/content)?)$/;
 
-/** valuesIn returns all values of a body by their places, in their order. */
+/** Returns all values of a body by their places, in their order. */
 function valuesIn(body) {
   const places = new Map();
   const visit = (value, path) => {
@@ -37,10 +37,10 @@ const typesIn = (body) =>
       .filter((type) => type !== "ping"),
   );
 
-/** differences returns the places in which two bodies differ by more than the size of their deltas. */
+/** Returns the places in which two bodies differ by more than the size of their deltas. */
 export function differences(sent, got) {
-  const before = valuesIn(sent),
-    after = valuesIn(got);
+  const before = valuesIn(sent);
+  const after = valuesIn(got);
   const places = [...new Set([...before.keys(), ...after.keys()])].filter((path) => {
     const [a = [], b = []] = [before.get(path), after.get(path)];
     if (/^\/usage/.test(path)) return a.at(-1) !== b.at(-1);

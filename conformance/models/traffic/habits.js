@@ -1,5 +1,6 @@
-// Small answers with the habits of real providers. Each has the `lines` of its transcript. `tokens` has the input, the output and the
-// total of each model, and `next` has texts that the next prompt must have. `frames` is the number of events that the library gets.
+// Small answers with the habits of real providers. Each has the `lines` of its transcript. `tokens` has the input, the
+// output and the total of each model, and `next` has texts that the next prompt must have. `frames` is the number of
+// events that the library gets.
 
 const messages = [{ role: "user", content: "Go on." }];
 const requests = {
@@ -39,8 +40,8 @@ const text = (words, annotations = []) => ({
   content: [{ type: "output_text", text: words, annotations }],
 });
 const retrieved = (body) => ({ ...whole("responses", body), path: "/responses/resp_1", request: undefined });
-const candidate = (parts, more) => ({ candidates: [{ content: { role: "model", parts }, ...more }] }),
-  end = { finishReason: "STOP" };
+const candidate = (parts, more) => ({ candidates: [{ content: { role: "model", parts }, ...more }] });
+const end = { finishReason: "STOP" };
 const blocks = (...all) =>
   streamed("anthropic", [
     { type: "message_start", message: { role: "assistant", content: [] } },
@@ -52,13 +53,13 @@ const blocks = (...all) =>
     { type: "message_stop" },
   ]);
 
-const url = "https://example.com/tides",
-  title = "Tides",
-  source = { type: "source-url", sourceId: url, url, title };
-const picture = (data) => ({ type: "file", mediaType: "image/png", url: `data:image/png;base64,${data}` }),
-  large = ["b3ds", "ZWxr"].map((data) => data.repeat(300_000));
-const search = { type: "web_search_call", id: "ws_1", status: "completed", action: { query: "tide" } },
-  searched = ['built-in call: web_search {"action":{"query":"tide"}}', 'built-in tool: {"status":"completed"}'];
+const url = "https://example.com/tides";
+const title = "Tides";
+const source = { type: "source-url", sourceId: url, url, title };
+const picture = (data) => ({ type: "file", mediaType: "image/png", url: `data:image/png;base64,${data}` });
+const large = ["b3ds", "ZWxr"].map((data) => data.repeat(300_000));
+const search = { type: "web_search_call", id: "ws_1", status: "completed", action: { query: "tide" } };
+const searched = ['built-in call: web_search {"action":{"query":"tide"}}', 'built-in tool: {"status":"completed"}'];
 const thought = { type: "reasoning", id: "rs_1", summary: [], content: [{ type: "reasoning_text", text: "Moon." }] };
 const shell = { type: "shell_call", id: "sh_1", call_id: "c1", action: { commands: ["ls"] } };
 const listed = {
@@ -67,10 +68,10 @@ const listed = {
   output: [{ stdout: "map.txt", stderr: "", outcome: { type: "exit", exit_code: 0 } }],
 };
 const use = { type: "server_tool_use", id: "srv_1", name: "web_search", input: {} };
-const found = { type: "web_search_tool_result", tool_use_id: "srv_1", content: [{ url, encrypted_content: "sealed" }] },
-  foundLine = `built-in tool: [{"url":"${url}"}]`;
-const report = response([text("A report.")], { usage: { input_tokens: 3, output_tokens: 4, total_tokens: 7 } }),
-  queued = whole("responses", response([], { status: "queued" }), { background: true });
+const found = { type: "web_search_tool_result", tool_use_id: "srv_1", content: [{ url, encrypted_content: "sealed" }] };
+const foundLine = `built-in tool: [{"url":"${url}"}]`;
+const report = response([text("A report.")], { usage: { input_tokens: 3, output_tokens: 4, total_tokens: 7 } });
+const queued = whole("responses", response([], { status: "queued" }), { background: true });
 
 export const habits = {
   "thinking as lists, and then strings": {

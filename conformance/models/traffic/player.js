@@ -1,5 +1,5 @@
-// A host that sends recorded requests through the durable fetch. Its arguments are a node and the folder of the package.
-// It reads one job in each line, and writes its result. player.py does the same in Python.
+// A host that sends recorded requests through the durable fetch. Its arguments are a node and the folder of the
+// package. It reads one job in each line, and writes its result. player.py does the same in Python.
 import process from "node:process";
 import { createInterface } from "node:readline";
 import { lineOf } from "./lines.js";
@@ -37,8 +37,8 @@ async function sendAll(run, exchanges, requests) {
 
 async function work({ task, exchanges, api, model, runId, threadId, input }) {
   if (task === "crash") return crashTest(() => (run) => sendAll(run, exchanges, []).then(() => {}));
-  const result = { requests: [] },
-    release = new AbortController();
+  const result = { requests: [] };
+  const release = new AbortController();
   const { done } = await log.record(
     async (run) => {
       if (task === "history") return void (result.history = await models.historyFor(run, api, { model }));

@@ -10,13 +10,13 @@ import { unpackRelease } from "../../../js/tests/releases.js";
 import { cluster } from "../stage.js";
 import { lineOf } from "./lines.js";
 
-const here = import.meta.dirname,
-  repository = join(here, "../../..");
+const here = import.meta.dirname;
+const repository = join(here, "../../..");
 const python = execFileSync(join(repository, "python/check"), ["newest", "sh", "-c", "command -v python"], {
   encoding: "utf8",
 }).trim();
 
-/** startPlayers returns a function for each language, which gives a job to its player. With a release, they have its packages. */
+/** Returns a function for each language, which gives a job to its player. With a release, they have its packages. */
 export function startPlayers(release) {
   const root = release ? mkdtempSync(join(tmpdir(), "runlog-")) : repository;
   if (release) {
@@ -36,8 +36,8 @@ function start(program, file, root) {
   after(() => child.stdin.end());
   child.on("exit", (code) => waiting.forEach(({ reject }) => reject(new Error(`${file} has ended with ${code}`))));
   createInterface({ input: child.stdout }).on("line", (line) => {
-    const { number, error, ...result } = JSON.parse(line),
-      { resolve, reject } = waiting.get(number);
+    const { number, error, ...result } = JSON.parse(line);
+    const { resolve, reject } = waiting.get(number);
     waiting.delete(number);
     return error ? reject(new Error(error)) : resolve(result);
   });
@@ -51,12 +51,12 @@ function start(program, file, root) {
 const read = async (path) => (await fetch(`${cluster.url}/v1/runs/${path}`)).json();
 const question = () => ({ messages: [{ id: crypto.randomUUID(), role: "user", content: "Go on." }] });
 
-/** play lets one player send the requests and release its run. The second one takes that over, and sends them again. */
+/** Lets one player send the requests and release its run. The second one takes that over, and sends them again. */
 export async function play(exchanges, player, successor = player, thread) {
-  const runId = crypto.randomUUID(),
-    threadId = thread ?? runId;
-  const first = await player({ task: "begin", exchanges, runId, threadId, input: question() }),
-    second = await successor({ task: "finish", exchanges, runId });
+  const runId = crypto.randomUUID();
+  const threadId = thread ?? runId;
+  const first = await player({ task: "begin", exchanges, runId, threadId, input: question() });
+  const second = await successor({ task: "finish", exchanges, runId });
   const [{ messages }, { usage = [] }] = await Promise.all([read(`${runId}/transcript`), read(runId)]);
   const history = async (api, model) =>
     (await player({ task: "history", api, model, threadId, input: question() })).history;
@@ -70,7 +70,7 @@ export async function play(exchanges, player, successor = player, thread) {
   };
 }
 
-/** linesOf returns a message without its ids. */
+/** Returns a message without its ids. */
 function linesOf({ role, content, toolCalls = [], metadata }) {
   if (role === "activity") return [content];
   const mark = (of) => `${of?.providerTool ? "built-in " : ""}${of?.failed ? "failed " : ""}`;

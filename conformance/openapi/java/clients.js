@@ -20,7 +20,11 @@ const optionsOfGuide = guide.match(/--additional-properties \S+/)[0].split(" ");
 const cluster = await startCluster({ single: true });
 after(() => cluster.stop());
 
-/** @param {string} program @param {string[]} args @param {Record<string, string>} [env] */
+/**
+ * @param {string} program
+ * @param {string[]} args
+ * @param {Record<string, string>} [env]
+ */
 async function run(program, args, env) {
   try {
     await promisify(execFile)(program, args, {
@@ -45,12 +49,14 @@ await maven(
 );
 
 /**
- * build generates a client, compiles it with Main.java, and returns the class path.
- * @param {string} name of its folder @param {"okhttp-gson" | "native"} library @param {string[]} options of the generator
+ * Generates a client, compiles it with Main.java, and returns the class path.
+ * @param {string} name of its folder
+ * @param {"okhttp-gson" | "native"} library
+ * @param {string[]} options of the generator
  */
 async function build(name, library, options) {
-  const dir = join(cluster.dir, name),
-    classes = join(dir, "target/classes");
+  const dir = join(cluster.dir, name);
+  const classes = join(dir, "target/classes");
   await run("java", ["-jar", generator, "generate", "-g", "java", "-i", "openapi.json", "-o", dir, ...options]);
   await maven("--file", dir, "compile", `${dependencyPlugin}:build-classpath`, "-Dmdep.outputFile=libraries");
   const classPath = classes + delimiter + readFileSync(join(dir, "libraries"), "utf8");
@@ -69,20 +75,25 @@ async function build(name, library, options) {
   return classPath;
 }
 
-/** asLaterVersion gives each run and each envelope a new field, and each run a new value of an enum. @param {string} _ @param {any} value */
+/**
+ * Gives each run and each envelope a new field, and each run a new value of an enum.
+ * @param {string} _
+ * @param {any} value
+ */
 function asLaterVersion(_, value) {
   if (value?.grammar) return { ...value, grammar: "later", later: 1 };
   return value?.event ? { ...value, later: 1 } : value;
 }
 
 /**
- * startLaterVersion returns the address of a proxy whose responses have more than the description says.
- * @param {import("node:test").TestContext} t @param {string} node
+ * Returns the address of a proxy whose responses have more than the description says.
+ * @param {import("node:test").TestContext} t
+ * @param {string} node
  */
 async function startLaterVersion(t, node) {
   const proxy = createServer(async (request, response) => {
-    const body = await buffer(request),
-      epoch = request.headers["run-epoch"];
+    const body = await buffer(request);
+    const epoch = request.headers["run-epoch"];
     const headers = { Accept: request.headers.accept, ...(epoch && { "Run-Epoch": epoch }) };
     const original = await fetch(node + request.url, {
       method: request.method,
@@ -97,7 +108,11 @@ async function startLaterVersion(t, node) {
   return `http://127.0.0.1:${proxy.address().port}`;
 }
 
-/** runMain runs the program with a new node. @param {import("node:test").TestContext} t @param {string} classPath */
+/**
+ * Runs the program with a new node.
+ * @param {import("node:test").TestContext} t
+ * @param {string} classPath
+ */
 async function runMain(t, classPath, { later = false } = {}) {
   const {
     urls: [node],

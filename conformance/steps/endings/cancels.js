@@ -13,14 +13,22 @@ import { hourMs } from "../waits/sleeps.js";
 
 const twoSteps = [step("work"), step("never")];
 
-/** asker returns a child that ends with a question. @param {Office} office @param {number} [expiresMs] */
+/**
+ * Returns a child that ends with a question.
+ * @param {Office} office
+ * @param {number} [expiresMs]
+ */
 function asker(office, expiresMs) {
   const child = office.child([step("question", { asks: true, expiresMs })]);
   child.job.openAll();
   return child;
 }
 
-/** checkClosed checks that nobody can approve the question of a run. @param {Office} office @param {Run} run */
+/**
+ * Checks that nobody can approve the question of a run.
+ * @param {Office} office
+ * @param {Run} run
+ */
 async function checkClosed(office, run) {
   assert.equal(
     (await problemOf(office.askIn(run.thread, [step("pay")], approval("question")))).code,
@@ -29,7 +37,11 @@ async function checkClosed(office, run) {
   assert.deepEqual(await run.questions(), ["cancelled"]);
 }
 
-/** checkStops cancels a run while a descendant is in `twoSteps`. @param {Run} run @param {Job} job of the descendant */
+/**
+ * Cancels a run while a descendant is in `twoSteps`.
+ * @param {Run} run
+ * @param {Job} job of the descendant
+ */
 async function checkStops(run, job) {
   await job.until("its work", () => job.held.has("work"));
   await run.cancel();

@@ -30,8 +30,9 @@ const flights = [step("search"), step("flight")];
 const order = [step("pay"), uncaught(step("ship"))];
 
 /**
- * failHotel lets the hotel fail while the search runs. The other steps go on afterwards.
- * @param {Office} office @param {Program} program
+ * Lets the hotel fail while the search runs. The other steps go on afterwards.
+ * @param {Office} office
+ * @param {Program} program
  */
 async function failHotel(office, program) {
   const { run, job } = await office.ask(program);
@@ -43,7 +44,10 @@ async function failHotel(office, program) {
   return { run, job };
 }
 
-/** @param {Program} program @returns {(office: Office) => Promise<void>} */
+/**
+ * @param {Program} program
+ * @returns {(office: Office) => Promise<void>}
+ */
 const hotelRunsAgain = (program) => async (office) => {
   const host = office.serve();
   const { run, job } = await failHotel(office, program);
@@ -58,7 +62,12 @@ const hotelRunsAgain = (program) => async (office) => {
   for (const label of finished) assert.equal(job.all("began", label).length, 1, label);
 };
 
-/** failShipping plays an order until its run has failed. @param {Office} office @param {Program} program @param {string[]} failing */
+/**
+ * Plays an order until its run has failed.
+ * @param {Office} office
+ * @param {Program} program
+ * @param {string[]} failing
+ */
 async function failShipping(office, program, ...failing) {
   const { run, job } = await office.ask(program);
   job.decide((label) => (["ship", ...failing].includes(label) ? "fail" : "pass"));
@@ -66,7 +75,10 @@ async function failShipping(office, program, ...failing) {
   return { run, job };
 }
 
-/** @param {Run} run @param {string} name of the step that the refusal must name */
+/**
+ * @param {Run} run
+ * @param {string} name of the step that the refusal must name
+ */
 async function checkLaterStep(run, name) {
   const problem = await problemOf(run.retry());
   assert.deepEqual(
@@ -75,7 +87,12 @@ async function checkLaterStep(run, name) {
   );
 }
 
-/** @param {Program} program @param {string} name @param {string[]} failing @returns {(office: Office) => Promise<void>} */
+/**
+ * @param {Program} program
+ * @param {string} name
+ * @param {string[]} failing
+ * @returns {(office: Office) => Promise<void>}
+ */
 const needsForce =
   (program, name, ...failing) =>
   async (office) => {
@@ -187,8 +204,8 @@ export const continuing = {
       const { run, job } = await office.ask([uncaught(call("child", asking))]);
       await run.ended("failed");
       const child = await run.child();
-      const retried = Date.now(),
-        retry = await run.retry();
+      const retried = Date.now();
+      const retry = await run.retry();
       await until(
         "a second question",
         async () => (await child.questions()).includes("pending") || (await retry.read()).ended,

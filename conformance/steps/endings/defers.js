@@ -18,8 +18,9 @@ const work = uncaught(step("work"));
 const statusesSeenBy = (job) => job.all("called").map(({ callerStatus }) => callerStatus);
 
 /**
- * endsAs checks which of three deferred children run after a status.
- * @param {string} status @param {(asked: Asked, host: Job) => unknown} end is called at the gate of the last step
+ * Checks which of three deferred children run after a status.
+ * @param {string} status
+ * @param {(asked: Asked, host: Job) => unknown} end is called at the gate of the last step
  * @returns {(office: Office) => Promise<void>}
  */
 const endsAs = (status, end) => async (office) => {
@@ -50,7 +51,11 @@ const endsAs = (status, end) => async (office) => {
   );
 };
 
-/** failWithCleanup returns a run that has failed. Only a host with the name "cleanup" takes its child. @param {Office} office @param {string[]} [on] */
+/**
+ * Returns a run that has failed. Only a host with the name "cleanup" takes its child.
+ * @param {Office} office
+ * @param {string[]} [on]
+ */
 async function failWithCleanup(office, on) {
   const cleanup = office.child([quick("remove")]);
   const { run, job } = await office.ask([defer("cleanup", cleanup, { agent: "cleanup", on }), step("create"), work]);

@@ -12,7 +12,10 @@ import { call, fail, model, pause, step, tool, uncaught } from "../program.js";
 
 const declined = step("charge", { fails: true, code: "declined" });
 
-/** checkDeclined checks that an error has the cause of the step `declined`. @param {Message} got */
+/**
+ * Checks that an error has the cause of the step `declined`.
+ * @param {Message} got
+ */
 function checkDeclined({ cause, refusal }) {
   assert.match(cause?.name ?? "", /refusal$/i);
   assert.deepEqual([cause?.message, cause?.code, cause?.status, refusal], ["charge 1", "declined", 402, true]);
@@ -85,8 +88,8 @@ export const errors = {
     const tooLong = (/** @type {string} */ name) => uncaught(step(name, { fails: true, public: "too_long" }));
     /** @type {(inner: Instruction, how: { wraps?: boolean, public?: string }) => Instruction} */
     const rethrow = (inner, how) => ({ op: "try", inner: [inner], catch: [], rethrows: true, ...how });
-    const givesUp = rethrow(uncaught(declined), { public: "gave_up" }),
-      gaveUp = { code: "gave_up", message: "the program gives up" };
+    const givesUp = rethrow(uncaught(declined), { public: "gave_up" });
+    const gaveUp = { code: "gave_up", message: "the program gives up" };
     /** @type {[Instruction[], { code: string, message: string }][]} */
     const cases = [
       [[{ ...fail, public: "closed" }], { code: "closed", message: "the program fails" }],
@@ -107,8 +110,8 @@ export const errors = {
     const host = office.serve();
     await Promise.all(
       cases.map(async ([program, wanted]) => {
-        const child = office.child(program),
-          { run } = await office.ask([uncaught(call("child", child))]);
+        const child = office.child(program);
+        const { run } = await office.ask([uncaught(call("child", child))]);
         child.job.openAll();
         await run.ended("failed", wanted.code);
         for (const each of [run, await run.child()]) {
@@ -138,8 +141,10 @@ export const errors = {
 };
 
 /**
- * playCauses checks that a later host gives its agent the errors that the first host has given.
- * @param {import("../play.js").Stage} stage @param {Host} first @param {Host} later
+ * Checks that a later host gives its agent the errors that the first host has given.
+ * @param {import("../play.js").Stage} stage
+ * @param {Host} first
+ * @param {Host} later
  */
 export const playCauses = (stage, first, later) =>
   play(stage, async (thread) => {

@@ -21,7 +21,11 @@ const work = step("work", { deaf: true });
 /** @param {Office} office */
 const limited = (office) => ({ limit: { key: office.prefix, max: 1 } });
 
-/** checkWaits cancels a run at the gate of `work`. The cluster must end it, because its host does not. @param {Asked} asked @param {Job} host */
+/**
+ * Cancels a run at the gate of `work`. The cluster must end it, because its host does not.
+ * @param {Asked} asked
+ * @param {Job} host
+ */
 async function checkWaits({ run, job }, host) {
   await job.message("gate", "work");
   await run.cancel(withinMs);
@@ -32,12 +36,13 @@ async function checkWaits({ run, job }, host) {
 const late = step("late", { deaf: true, timeoutMs: 1000 });
 
 /**
- * waitsBefore checks an end after `late`, whose function never returns. So the run must wait for the whole 10 s, but not for ever.
- * @param {string} status @param {Array<typeof late>} program
+ * Checks an end after `late`, whose function never returns. So the run must wait for the whole 10 s, but not for ever.
+ * @param {string} status
+ * @param {Array<typeof late>} program
  */
 const waitsBefore = (status, program) => async (/** @type {Office} */ office) => {
-  const { run, job } = await office.ask([defer("refund", office.child([]), { on: [status] }), ...program]),
-    host = office.serve();
+  const { run, job } = await office.ask([defer("refund", office.child([]), { on: [status] }), ...program]);
+  const host = office.serve();
   job.openAll("late");
   const { startedAt, endedAt } = await run.ended(status);
   assert.ok(endedAt - startedAt >= 10_000, `it has ended after ${endedAt - startedAt} ms`);
@@ -88,18 +93,18 @@ export const functions = {
   },
 
   async "a cancel waits if the agent has got a concurrency meanwhile"(office) {
-    const agent = office.prefix,
-      asked = await office.ask([work], { agent }),
-      host = office.serve({ agent });
+    const agent = office.prefix;
+    const asked = await office.ask([work], { agent });
+    const host = office.serve({ agent });
     await asked.job.message("gate", "work");
     await asked.run.thread.send("PATCH", `/v1/agents/${agent}`, { concurrency: 1 });
     await checkWaits(asked, host);
   },
 
   async "a cancel waits if the run has a schedule"(office) {
-    const { job, input } = office.child([work]),
-      thread = new Thread(office.stage),
-      path = `/v1/schedules/${office.prefix}job`;
+    const { job, input } = office.child([work]);
+    const thread = new Thread(office.stage);
+    const path = `/v1/schedules/${office.prefix}job`;
     await thread.send("PUT", path, { cron: "@every 1s", input });
     const runId = await until("a run", async () => (await thread.send("GET", path)).lastRunId);
     await thread.send("DELETE", path);

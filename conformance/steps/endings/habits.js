@@ -1,8 +1,8 @@
 // What people do with errors. Each host has these programs in its own language, in a file with the name "natives".
 //
-// A program has the step "work", waits for a message, has the step "last", and returns "last". While it is in "work", it meets
-// one of the ways in which a host lets go of a run. Another run is on the same host, and the host has no further place.
-// A test fails as soon as the process of its host ends.
+// A program has the step "work", waits for a message, has the step "last", and returns "last". While it is in "work",
+// it meets one of the ways in which a host lets go of a run. Another run is on the same host, and the host has no
+// further place. A test fails as soon as the process of its host ends.
 import assert from "node:assert/strict";
 import { cutOff, Office } from "../office.js";
 import { play } from "../play.js";
@@ -21,7 +21,8 @@ import { native, quick, step } from "../program.js";
  * @property {boolean} [hangs] "work" ignores its signal
  * @property {boolean} [fails] the run fails after its last step
  *
- * @typedef {Asked & { host: Job, bystander: Asked, hangs?: boolean, serve: () => unknown, checkPlace: () => Promise<unknown> }} Scene
+ * @typedef {Asked & { host: Job, bystander: Asked, hangs?: boolean, serve: () => unknown, checkPlace: () =>
+ *   Promise<unknown> }} Scene
  *
  * @typedef {object} Meeting
  * @property {(scene: Scene) => Promise<unknown>} meet
@@ -104,7 +105,12 @@ export const meetings = {
   },
 };
 
-/** @param {import("../play.js").Stage} stage @param {Language} language @param {string} name of the habit @param {Meeting} meeting */
+/**
+ * @param {import("../play.js").Stage} stage
+ * @param {Language} language
+ * @param {string} name of the habit
+ * @param {Meeting} meeting
+ */
 export const playHabit = (stage, language, name, { meet, cuts, cancels }) =>
   play(stage, async (thread) => {
     const { beside, effects = [], notes = [], hangs, fails } = habits[name];

@@ -28,7 +28,12 @@ const must = (label) => uncaught(step(label));
 const polling = [uncaught(nap("pause", 1)), must("poll")];
 const payments = parallel([must("rent")], [must("fee")], [must("tax")], polling);
 
-/** failAfter fails steps one after the other, when another one has returned. @param {Job} job @param {string} returned @param {string[]} failing */
+/**
+ * Fails steps one after the other, when another one has returned.
+ * @param {Job} job
+ * @param {string} returned
+ * @param {string[]} failing
+ */
 async function failAfter(job, returned, ...failing) {
   await job.message("got", returned);
   for (const label of failing) {
@@ -38,8 +43,9 @@ async function failAfter(job, returned, ...failing) {
 }
 
 /**
- * failPayments lets three payments fail after the poll.
- * @param {Office} office @param {boolean} inChild
+ * Lets three payments fail after the poll.
+ * @param {Office} office
+ * @param {boolean} inChild
  */
 async function failPayments(office, inChild) {
   const child = office.child([payments, returns("paid")]);
@@ -50,7 +56,10 @@ async function failPayments(office, inChild) {
   return { run: asked.run, job: job.openAll() };
 }
 
-/** @param {boolean} inChild @returns {(office: Office) => Promise<void>} */
+/**
+ * @param {boolean} inChild
+ * @returns {(office: Office) => Promise<void>}
+ */
 const keptAreNamed = (inChild) => async (office) => {
   const host = office.serve();
   const { run, job } = await failPayments(office, inChild);
@@ -72,7 +81,9 @@ const keptAreNamed = (inChild) => async (office) => {
 
 /**
  * The race comes after the failure, so a retry need not call its steps.
- * @param {typeof race} kind @param {Instruction} winner @returns {(office: Office) => Promise<void>}
+ * @param {typeof race} kind
+ * @param {Instruction} winner
+ * @returns {(office: Office) => Promise<void>}
  */
 const raceKeepsItsWinner = (kind, winner) => async (office) => {
   if (office.host === "Go") return; // it cannot replay a race of functions

@@ -14,7 +14,11 @@ import { call, step, uncaught } from "../program.js";
 
 const asks = [step("question", { asks: true })];
 
-/** cancel runs the command for the thread of a run, and returns its summary. @param {Run} run @param {string[]} flags */
+/**
+ * Runs the command for the thread of a run, and returns its summary.
+ * @param {Run} run
+ * @param {string[]} flags
+ */
 async function cancel({ thread }, ...flags) {
   const { stderr } = await promisify(execFile)(provideBinary(), [
     "cancel",
@@ -35,10 +39,16 @@ async function asker(office) {
   return run;
 }
 
-/** @param {Office} office @param {Run} run */
+/**
+ * @param {Office} office
+ * @param {Run} run
+ */
 const approve = (office, run) => office.askIn(run.thread, [step("pay")], approval("question"));
 
-/** @param {Office} office @param {Run} run */
+/**
+ * @param {Office} office
+ * @param {Run} run
+ */
 const checkClosed = async (office, run) =>
   assert.equal((await problemOf(approve(office, run))).code, "interrupt_not_pending");
 
@@ -69,8 +79,8 @@ export const questions = {
   },
 
   async "a call fails if the question of its child is cancelled"(office) {
-    const host = office.serve(),
-      called = office.child(asks);
+    const host = office.serve();
+    const called = office.child(asks);
     called.job.openAll();
     const { run } = await office.ask([uncaught(call("child", called))]);
     const child = await run.child();

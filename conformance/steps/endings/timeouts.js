@@ -62,8 +62,8 @@ export const timeouts = {
       return (await job.message("got")).code !== "step_timeout" && { run, job };
     });
     await run.ended("completed");
-    const began = job.all("began"),
-      { word } = began[1];
+    const began = job.all("began");
+    const { word } = began[1];
     assert.deepEqual(
       began.map(({ key, attempt }) => [key, attempt]),
       [1, 2].map((attempt) => [keyOf(run.id, "work#1"), attempt]),
@@ -245,8 +245,8 @@ export const timeouts = {
     const next = await office.say(run, "next");
     await sleep(1200);
     assert.equal((await run.read()).status, "running");
-    const served = Date.now(),
-      host = office.serve();
+    const served = Date.now();
+    const host = office.serve();
     assert.ok((await run.ended("failed", "run_timeout")).endedAt >= served + 1000);
     await next.run.ended("completed");
     await stop(host);

@@ -9,9 +9,15 @@ import { answer, ask, tell } from "./suite.js";
 const nodes = process.argv.slice(2);
 /** @type {Map<number, AbortController>} */
 const releases = new Map();
-/** By their option maxTakeovers. @type {Record<number, import("../../../js/index.js").Runlog>} */
+/**
+ * By their option maxTakeovers.
+ * @type {Record<number, import("../../../js/index.js").Runlog>}
+ */
 const clients = {};
-/** The clients that serve, by their jobs. @type {Map<number, import("../../../js/index.js").Runlog>} */
+/**
+ * The clients that serve, by their jobs.
+ * @type {Map<number, import("../../../js/index.js").Runlog>}
+ */
 const servers = new Map();
 
 /** @param {import("../processes.js").Assignment & { job: number }} assignment */

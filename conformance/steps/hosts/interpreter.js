@@ -11,7 +11,10 @@ class Refusal extends Error {
   name = "Refusal";
   status = 402;
 
-  /** @param {string} message @param {string} code */
+  /**
+   * @param {string} message
+   * @param {string} code
+   */
   constructor(message, code) {
     super(message);
     this.code = code;
@@ -37,7 +40,10 @@ async function outcomeOf(step) {
   }
 }
 
-/** @param {Step} it @returns {import("../../../js/index.js").StepOptions} */
+/**
+ * @param {Step} it
+ * @returns {import("../../../js/index.js").StepOptions}
+ */
 function optionsOf({ once, timeoutMs, retry }) {
   const when = retry?.unless ? (/** @type {any} */ error) => error.code !== retry.unless : undefined;
   return { repeat: !once, timeoutMs, retry: retry && { attempts: retry.attempts, delayMs: retry.delayMs, when } };
@@ -53,12 +59,19 @@ function inputsOf(run) {
   }
 }
 
-/** Interpreter performs a program in one scope: the agent, or the function of a step. */
+/** Performs a program in one scope: the agent, or the function of a step. */
 export class Interpreter {
-  /** What the agent returns. @type {unknown} */
+  /**
+   * What the agent returns.
+   * @type {unknown}
+   */
   result;
 
-  /** @param {number} job @param {import("../../../js/index.js").RecordContext} run @param {AbortSignal} signal of the scope */
+  /**
+   * @param {number} job
+   * @param {import("../../../js/index.js").RecordContext} run
+   * @param {AbortSignal} signal of the scope
+   */
   constructor(job, run, signal = run.signal) {
     this.job = job;
     this.run = run;
@@ -144,13 +157,19 @@ export class Interpreter {
     }
   }
 
-  /** @param {{ label: string, uncaught?: boolean }} it @param {Promise<unknown>} step */
+  /**
+   * @param {{ label: string, uncaught?: boolean }} it
+   * @param {Promise<unknown>} step
+   */
   async #report({ label, uncaught }, step) {
     tell(this.job, "got", { label, ...(await outcomeOf(step)) });
     if (uncaught) await step;
   }
 
-  /** @param {Step} it @param {import("../../../js/index.js").Step} step */
+  /**
+   * @param {Step} it
+   * @param {import("../../../js/index.js").Step} step
+   */
   async #work({ label, ...it }, step) {
     const signal = it.deaf ? undefined : step.signal;
     const word = await ask(this.job, "began", { label, key: step.key, attempt: step.attempt }, signal);
@@ -198,7 +217,11 @@ export class Interpreter {
     );
   }
 
-  /** @param {{ label: string, branches: Program[] }} it @param {number} branch @param {number} from */
+  /**
+   * @param {{ label: string, branches: Program[] }} it
+   * @param {number} branch
+   * @param {number} from
+   */
   #follow({ label, branches }, branch, from) {
     tell(this.job, "chose", { label, branch });
     return this.perform(branches[branch].slice(from));

@@ -4,7 +4,7 @@ import { ask, tell } from "./suite.js";
 
 /** @import { RecordContext, Step, StepRunner } from "../../../js/index.js" */
 
-/** Probe shows the test what a program does. */
+/** Shows the test what a program does. */
 export class Probe {
   #job;
 
@@ -13,7 +13,10 @@ export class Probe {
     this.#job = job;
   }
 
-  /** effect returns the function of a step. It waits at its gate, and returns its label. @param {string} label */
+  /**
+   * Returns the function of a step. It waits at its gate, and returns its label.
+   * @param {string} label
+   */
   effect(label, { deaf = false } = {}) {
     return async (/** @type {Step} */ { key, attempt, signal }) => {
       await ask(this.#job, "began", { label, key, attempt }, deaf ? undefined : signal);
@@ -27,7 +30,10 @@ export class Probe {
     tell(this.#job, "note", { label });
   }
 
-  /** heard notes the messages that an inbox has returned. @param {Record<string, any>[]} inputs */
+  /**
+   * Notes the messages that an inbox has returned.
+   * @param {Record<string, any>[]} inputs
+   */
   heard(inputs) {
     for (const { messages } of inputs) this.note(messages[0].content);
   }
@@ -39,19 +45,30 @@ const never = () => new Promise(() => {});
 /** @param {StepRunner} run */
 const message = (run) => run.inbox("message", { waitMs: hourMs });
 
-/** finish waits for a message, and has the last effect. @param {StepRunner} run @param {Probe} probe */
+/**
+ * Waits for a message, and has the last effect.
+ * @param {StepRunner} run
+ * @param {Probe} probe
+ */
 async function finish(run, probe) {
   await message(run);
   return run.step("last", probe.effect("last"));
 }
 
-/** order is the program without any habit. @param {StepRunner} run @param {Probe} probe */
+/**
+ * The program without any habit.
+ * @param {StepRunner} run
+ * @param {Probe} probe
+ */
 async function order(run, probe) {
   await run.step("work", probe.effect("work"));
   return finish(run, probe);
 }
 
-/** @param {Probe} probe @param {Promise<unknown>} step must fail */
+/**
+ * @param {Probe} probe
+ * @param {Promise<unknown>} step must fail
+ */
 async function expectFailure(probe, step) {
   await step.then(
     () => probe.note("no failure"),

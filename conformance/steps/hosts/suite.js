@@ -3,12 +3,19 @@
 /** @type {Map<number, (word: string) => void>} */
 const questions = new Map();
 
-/** @param {number} job @param {string} kind @param {object} details */
+/**
+ * @param {number} job
+ * @param {string} kind
+ * @param {object} details
+ */
 export const tell = (job, kind, details) => console.log(JSON.stringify({ job, kind, ...details }));
 
 /**
- * ask sends a message, and returns the answer of the test.
- * @param {number} job @param {string} kind @param {{ label: string, key?: string, attempt?: number }} details @param {AbortSignal} [signal]
+ * Sends a message, and returns the answer of the test.
+ * @param {number} job
+ * @param {string} kind
+ * @param {{ label: string, key?: string, attempt?: number }} details
+ * @param {AbortSignal} [signal]
  * @returns {Promise<string>}
  */
 export const ask = (job, kind, details, signal) =>

@@ -12,7 +12,8 @@ import { hourMs } from "./sleeps.js";
  * @import { Host } from "../hosts.js"
  * @import { Asked } from "../office.js"
  * @import { Stage } from "../play.js"
- * @typedef {(office: Office) => Promise<Asked & { check?: () => Promise<void> }>} Scenario creates a run. `check` begins with the first host
+ * @typedef {(office: Office) => Promise<Asked & { check?: () => Promise<void> }>} Scenario creates a run. `check`
+ *   begins with the first host
  */
 
 /** After how many of its writes a host is killed, unless all are asked for. */
@@ -99,8 +100,12 @@ export const cuts = {
 };
 
 /**
- * playCuts plays a scenario without a kill, and then with one after each write.
- * @param {Stage} stage @param {import("./cutter.js").Cutter} cutter @param {Scenario} scenario @param {Host} first @param {Host} later
+ * Plays a scenario without a kill, and then with one after each write.
+ * @param {Stage} stage
+ * @param {import("./cutter.js").Cutter} cutter
+ * @param {Scenario} scenario
+ * @param {Host} first
+ * @param {Host} later
  * @param {number} [seed] chooses a few of the writes
  */
 export async function playCuts(stage, cutter, scenario, first, later, seed) {
@@ -119,7 +124,14 @@ export async function playCuts(stage, cutter, scenario, first, later, seed) {
   );
 }
 
-/** @param {Stage} stage @param {import("./cutter.js").Cutter} cutter @param {Scenario} scenario @param {Host} first @param {Host} later @param {number} last */
+/**
+ * @param {Stage} stage
+ * @param {import("./cutter.js").Cutter} cutter
+ * @param {Scenario} scenario
+ * @param {Host} first
+ * @param {Host} later
+ * @param {number} last
+ */
 async function playCut(stage, cutter, scenario, first, later, last) {
   const result = { writes: 0, conversation: [""] };
   await play(stage, async (thread) => {
@@ -147,17 +159,22 @@ async function playCut(stage, cutter, scenario, first, later, last) {
 }
 
 /**
- * freeRuns ends the leases of a dead host. Its last claim can get a run even after its death.
- * @param {import("../play.js").Run} parent @param {string | undefined} holder
+ * Ends the leases of a dead host. Its last claim can get a run even after its death.
+ * @param {import("../play.js").Run} parent
+ * @param {string | undefined} holder
  */
 async function freeRuns(parent, holder) {
   for (const run of [parent, ...(await parent.children())]) {
     const { lease, epoch, ended } = await run.read();
-    if (!ended && lease?.state === "held" && lease.holder === holder) await run.free(epoch).catch(() => {}); // a write that was on its way can end the lease first
+    // A write that was on its way can end the lease first.
+    if (!ended && lease?.state === "held" && lease.holder === holder) await run.free(epoch).catch(() => {});
   }
 }
 
-/** checkSteps checks that each step has one key and one outcome, and that each wait has begun once. @param {Asked} asked */
+/**
+ * Checks that each step has one key and one outcome, and that each wait has begun once.
+ * @param {Asked} asked
+ */
 async function checkSteps({ run, job }) {
   const records = await run.records();
   const results = records.flatMap(({ step }) => (step && !step.includes("bad") ? step : []));

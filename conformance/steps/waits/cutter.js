@@ -9,13 +9,19 @@ import { Worker } from "node:worker_threads";
  * @property {string} [holder] of the host
  */
 
-/** Cutter runs ./proxy.js in a thread. The loop of the tests is too busy: it accepts connections later than hosts give up. */
+/** Runs ./proxy.js in a thread. The loop of the tests is too busy: it accepts connections later than hosts give up. */
 export class Cutter {
   #proxy;
-  /** By their prefixes. @type {Map<string, Line>} */
+  /**
+   * By their prefixes.
+   * @type {Map<string, Line>}
+   */
   #lines = new Map();
 
-  /** @param {Worker} proxy @param {number} port */
+  /**
+   * @param {Worker} proxy
+   * @param {number} port
+   */
   constructor(proxy, port) {
     this.url = `http://127.0.0.1:${port}`;
     this.#proxy = proxy.on("message", ({ prefix, holder, cut }) => {

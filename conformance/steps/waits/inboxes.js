@@ -5,22 +5,32 @@ import { cutOff, stop } from "../office.js";
 import { fail, inbox, model, nap, native, parallel, race, step, timeout } from "../program.js";
 import { hourMs } from "./sleeps.js";
 
-/** @param {any} inputs @returns {string[]} */
+/**
+ * @param {any} inputs
+ * @returns {string[]}
+ */
 const textsOf = (inputs) =>
   inputs.flatMap((/** @type {any} */ { messages }) => messages.map((/** @type {any} */ { content }) => content));
 
-/** @param {import("../processes.js").Job} job @param {string} label */
+/**
+ * @param {import("../processes.js").Job} job
+ * @param {string} label
+ */
 const taken = async (job, label) => textsOf((await job.message("got", label)).value);
 
-/** @param {import("../play.js").Run} run @returns {Promise<string[]>} */
+/**
+ * @param {import("../play.js").Run} run
+ * @returns {Promise<string[]>}
+ */
 async function conversation({ thread }) {
   const { messages } = await thread.send("GET", `/v1/threads/${thread.id}?consistency=linearizable`);
   return messages.map((/** @type {any} */ { content }) => content);
 }
 
 /**
- * atWork sends a message while a native program is in its step "work". In each second case, another host has taken over.
- * @param {import("../office.js").Office} office @param {string} name
+ * Sends a message while a native program is in its step "work". In each second case, another host has taken over.
+ * @param {import("../office.js").Office} office
+ * @param {string} name
  * @param {(asked: import("../office.js").Asked, message: import("../play.js").Run) => Promise<void>} check
  */
 async function atWork(office, name, check) {

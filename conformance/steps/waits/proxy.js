@@ -1,14 +1,21 @@
-// The thread of a Cutter. It forwards requests to a node. It knows a host by the prefix of its claims, and a write by its run.
+// The thread of a Cutter. It forwards requests to a node. It knows a host by the prefix of its claims, and a write by
+// its run.
 import { once } from "node:events";
 import { Agent, createServer, request } from "node:http";
 import { buffer } from "node:stream/consumers";
 import { parentPort, workerData as node } from "node:worker_threads";
 
 const agent = new Agent({ keepAlive: true, timeout: 5000 });
-/** By their prefixes. `runs`: what the host has claimed. @type {Map<string, { prefix: string, last: number, writes: Int32Array, runs: Set<string> }>} */
+/**
+ * By their prefixes. `runs`: what the host has claimed.
+ * @type {Map<string, { prefix: string, last: number, writes: Int32Array, runs: Set<string> }>}
+ */
 const lines = new Map();
 
-/** @param {import("node:http").IncomingMessage} asked @param {import("node:http").ServerResponse} answer */
+/**
+ * @param {import("node:http").IncomingMessage} asked
+ * @param {import("node:http").ServerResponse} answer
+ */
 async function forward(asked, answer) {
   const { method, url = "", headers } = asked;
   // Hosts then send each append alone, as they do to an old node.

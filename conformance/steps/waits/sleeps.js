@@ -1,5 +1,5 @@
-// run.sleep, and when a host releases a run. A busy machine can need seconds for any request. So a scenario that expects a
-// release waits for an hour, and one that waits for its time also passes without a release.
+// run.sleep, and when a host releases a run. A busy machine can need seconds for any request. So a scenario that
+// expects a release waits for an hour, and one that waits for its time also passes without a release.
 import assert from "node:assert/strict";
 import { runlog } from "../../../js/index.js";
 import { until } from "../../../js/tests/stage.js";
@@ -15,8 +15,8 @@ const longMs = 7000;
 /** @type {Scenarios} */
 export const sleeps = {
   async "a sleep never ends early, and a date in the past ends at once"(office) {
-    const began = Date.now(),
-      date = new Date(began + 1200);
+    const began = Date.now();
+    const date = new Date(began + 1200);
     const { run, job } = await office.ask([
       nap("short", 300),
       nap("date", date),

@@ -10,7 +10,7 @@ const threadId = new URLSearchParams(location.search).get("thread") ?? "demo";
 const log = runlog(location.origin, { tenant: "react-chat", access: newTicket }); // the server passes /v1 to the nodes
 const connection = runlogConnection(log);
 
-/** newTicket gets access to this conversation. The client calls it again when the last ticket has expired. */
+/** Gets access to this conversation. The client calls it again when the last ticket has expired. */
 async function newTicket() {
   const answer = await fetch(`/ticket?thread=${encodeURIComponent(threadId)}`);
   if (answer.ok) return answer.text();

@@ -10,7 +10,7 @@ const newId = () => crypto.getRandomValues(new Uint32Array(4)).join("-");
 type Waiting = { queued: Said[]; turn: Said[]; hasQuestion: boolean };
 
 /**
- * useQueue sends messages to the queue of a thread, and follows it. The queue of `sendMessage` is in the memory of one tab.
+ * Sends messages to the queue of a thread, and follows it. The queue of `sendMessage` is in the memory of one tab.
  * This one is in the cluster, so all tabs show it, and it is answered even if the user has left.
  */
 export function useQueue(log: PageClient, threadId: string) {
@@ -53,7 +53,7 @@ export function useQueue(log: PageClient, threadId: string) {
   return { turn: waiting?.turn, queued: [...(waiting?.queued ?? []), ...outbox], say, error };
 }
 
-/** follow reports what waits, at the start and after each change. */
+/** Reports what waits, at the start and after each change. */
 async function follow(log: PageClient, threadId: string, signal: AbortSignal, report: (waiting: Waiting) => void) {
   let turn: Said[] = [];
   async function load() {

@@ -7,10 +7,11 @@ import "./chat.css";
 
 // The address names the conversation. So a reload and a second tab show the same one.
 const threadId =
-  new URLSearchParams(location.search).get("thread") || crypto.getRandomValues(new Uint32Array(4)).join("-"); // randomUUID needs HTTPS
+  // randomUUID needs HTTPS
+  new URLSearchParams(location.search).get("thread") || crypto.getRandomValues(new Uint32Array(4)).join("-");
 history.replaceState(null, "", `?${new URLSearchParams({ thread: threadId })}`);
 
-/** newTicket gets access to this conversation. The client calls it again when the last ticket has expired. */
+/** Gets access to this conversation. The client calls it again when the last ticket has expired. */
 async function newTicket() {
   const answer = await fetch(`/ticket?${new URLSearchParams({ thread: threadId })}`);
   if (answer.ok) return answer.text();

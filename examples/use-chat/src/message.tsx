@@ -7,7 +7,7 @@ import {
   isToolUIPart,
 } from "ai";
 
-/** Message shows a question or an answer. A question that waits in the queue has `remove`. */
+/** Shows a question or an answer. A question that waits in the queue has `remove`. */
 export function Message({ message, approve, remove }: { message: UIMessage; approve: Approve; remove?: () => void }) {
   return (
     <article className={message.role}>

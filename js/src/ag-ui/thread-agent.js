@@ -8,11 +8,17 @@ import { abortWith } from "../platform/signals.js";
 /** How often a queued run is read, in addition to the events of its thread. */
 const queuePollMs = 3000;
 
-/** ag-ui.d.ts describes ThreadAgent. It has no `#private` members, because AG-UI makes a clone without calling the constructor. */
+/**
+ * ag-ui.d.ts describes ThreadAgent. It has no `#private` members, because AG-UI makes a clone without calling the
+ * constructor.
+ */
 export class ThreadAgent extends HttpAgent {
   /** @type {string | undefined} */
   shownRunId;
-  /** The run of the last runAgent(). @type {Promise<{ runId: string }> | undefined} */
+  /**
+   * The run of the last runAgent().
+   * @type {Promise<{ runId: string }> | undefined}
+   */
   _asked;
 
   /**
@@ -30,7 +36,8 @@ export class ThreadAgent extends HttpAgent {
     this.subscribe({
       onRunStartedEvent({ agent, event: { runId }, input }) {
         // clones share this subscriber
-        if (runId !== input.runId) Object.assign(agent, { shownRunId: runId }); // an empty thread only repeats the id of the input
+        // An empty thread only repeats the id of the input.
+        if (runId !== input.runId) Object.assign(agent, { shownRunId: runId });
       },
     });
   }
@@ -41,7 +48,8 @@ export class ThreadAgent extends HttpAgent {
 
   /** @param {RunAgentInput} input */
   connect(input) {
-    if (this.abortController.signal.aborted) this.abortController = new AbortController(); // HttpAgent renews it only in runAgent()
+    // HttpAgent renews it only in runAgent()
+    if (this.abortController.signal.aborted) this.abortController = new AbortController();
     const {
       log,
       abortController: { signal },
@@ -52,14 +60,15 @@ export class ThreadAgent extends HttpAgent {
   /** @param {RunAgentInput} input */
   run(input) {
     const {
-        log,
-        shownRunId,
-        abortController: { signal },
-      } = this,
-      { threadId } = input;
+      log,
+      shownRunId,
+      abortController: { signal },
+    } = this;
+    const { threadId } = input;
     return eventsOf(this, input, async () => {
       signal.throwIfAborted();
-      this._asked = log.submit(input, { key: input.runId, threadId, shownRunId }); // without the signal, because a cancel needs the id
+      // Without the signal, because a cancel needs the id.
+      this._asked = log.submit(input, { key: input.runId, threadId, shownRunId });
       const { runId } = await this._asked;
       this.shownRunId = runId; // the page has its message, even if the user stops before the first event
       const { skipped, takenBy } = (await waitForTurn(log, threadId, runId, signal)) ?? {};
@@ -92,7 +101,7 @@ export class ThreadAgent extends HttpAgent {
 }
 
 /**
- * eventsOf lets AG-UI check an input, and parse the response to it.
+ * Lets AG-UI check an input, and parse the response to it.
  * @param {HttpAgent} agent
  * @param {RunAgentInput} input
  * @param {() => Promise<Response>} respond
@@ -102,15 +111,15 @@ function eventsOf({ maxEnforcedEntries }, input, respond) {
 }
 
 /**
- * waitForTurn resolves with a run when it is not in the queue of its thread.
+ * Resolves with a run when it is not in the queue of its thread.
  * @param {PageClient} log
  * @param {string} threadId
  * @param {string} runId
  * @param {AbortSignal} signal
  */
 async function waitForTurn(log, threadId, runId, signal) {
-  const { cursor, queued, runs } = await log.thread(threadId, { signal }),
-    isOwn = (/** @type {{ runId: string }} */ run) => run.runId === runId;
+  const { cursor, queued, runs } = await log.thread(threadId, { signal });
+  const isOwn = (/** @type {{ runId: string }} */ run) => run.runId === runId;
   if (!queued?.some(isOwn)) return runs.find(isOwn);
   const over = new AbortController();
   const forget = abortWith(signal, over);
@@ -142,7 +151,7 @@ async function waitForTurn(log, threadId, runId, signal) {
 }
 
 /**
- * cancelledInQueue returns the events of a run that has had no turn. The reply in progress belongs to another tab, so the client
+ * Returns the events of a run that has had no turn. The reply in progress belongs to another tab, so the client
  * does not join it. The client loses the user messages of the run, because its next request would send them again.
  * @param {PageClient} log
  * @param {RunAgentInput} input
@@ -162,7 +171,7 @@ async function cancelledInQueue(log, { threadId, messages }, runId, signal) {
 }
 
 /**
- * cancel cancels a run of an agent. If the run has had no turn, the agent loses its user messages, as in `cancelledInQueue`.
+ * Cancels a run of an agent. If the run has had no turn, the agent loses its user messages, as in `cancelledInQueue`.
  * @param {ThreadAgent} agent
  * @param {string} runId
  */
@@ -175,7 +184,7 @@ async function cancel(agent, runId) {
 }
 
 /**
- * userMessageIds returns the ids of the user messages in the input of a run.
+ * Returns the ids of the user messages in the input of a run.
  * @param {PageClient} log
  * @param {string} runId
  * @param {AbortSignal} [signal]

@@ -6,7 +6,7 @@ import { outputMetadata } from "./marks.js";
 import { Parts, metadataOf } from "./parts.js";
 
 /**
- * agentEvents translates a UI message stream, or the result of `streamText`. ai-sdk.d.ts describes it.
+ * Translates a UI message stream, or the result of `streamText`. ai-sdk.d.ts describes it.
  * @param {any} source
  * @param {string} runId
  * @returns {AsyncGenerator<any, void, void>}
@@ -24,14 +24,17 @@ export async function* agentEvents(source, runId) {
   yield* translation.end(isResult ? await source.steps : undefined);
 }
 
-/** Translation turns the chunks of one stream into the events of one run. */
+/** Turns the chunks of one stream into the events of one run. */
 class Translation {
   #parts;
   /** @type {Map<string, object>} */
   #approvals = new Map();
   /** @type {string | undefined} */
   #finishReason;
-  /** The metadata of the SDK's message. @type {any} */
+  /**
+   * The metadata of the SDK's message.
+   * @type {any}
+   */
   #metadata;
   ended = false;
 
@@ -101,8 +104,9 @@ class Translation {
   }
 
   /**
-   * end ends the run. If the user must approve a call, the run waits for the answer.
-   * @param {any[]} [steps] of the result of `streamText`. A UI message stream has the usage only as metadata of its message
+   * Ends the run. If the user must approve a call, the run waits for the answer.
+   * @param {any[]} [steps] of the result of `streamText`. A UI message stream has the usage only as metadata of its
+   *   message
    * @returns {Generator<any, void, void>}
    */
   *end(steps) {
@@ -169,7 +173,7 @@ const usageOf = ({ model, usage }) => ({
 });
 
 /**
- * merged merges objects at all depths, as the SDK does with the metadata of a message.
+ * Merges objects at all depths, as the SDK does with the metadata of a message.
  * @param {any} before
  * @param {any} change
  * @returns {any}

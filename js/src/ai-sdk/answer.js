@@ -7,12 +7,13 @@ import { marked, outputMetadata } from "./marks.js";
 
 /**
  * @typedef {Object} Recorded the value of the step of a model call
- * @property {any[]} parts what the model has streamed, with joined deltas. A file or a result can be large, so its part has
+ * @property {any[]} parts what the model has streamed, with joined deltas. A file or a result can be large, so its part
+ *   has
  * only the form of the content, and the index of the emitted `event` that has the content
  * @property {Record<string, { parentMessageId: string, metadata: any }>} calls where each call is in the transcript
  */
 
-/** Answer turns the parts of one model call into events, and into the value of its step. */
+/** Turns the parts of one model call into events, and into the value of its step. */
 export class Answer {
   #attempt;
   #tools;
@@ -21,9 +22,15 @@ export class Answer {
   #parts = [];
   /** @type {Map<string, Recorded["calls"][string]>} */
   #calls = new Map();
-  /** The id in the log of the last call with this id of the model. @type {Map<string, string>} */
+  /**
+   * The id in the log of the last call with this id of the model.
+   * @type {Map<string, string>}
+   */
   #callIds = new Map();
-  /** Texts and reasoning, by kind and id. @type {Map<string, { messageId: string, mark: Mark }>} */
+  /**
+   * Texts and reasoning, by kind and id.
+   * @type {Map<string, { messageId: string, mark: Mark }>}
+   */
   #blocks = new Map();
   #index = 0;
   /** The message that the next call belongs to. */
@@ -42,7 +49,7 @@ export class Answer {
   }
 
   /**
-   * add takes the next part. It returns the part that the SDK must get for it.
+   * Takes the next part. It returns the part that the SDK must get for it.
    * @param {any} part
    */
   add(part) {
@@ -123,11 +130,15 @@ export class Answer {
     return part;
   }
 
-  /** Some providers give several open calls the same id, or none. The log and the steps need different ones. @param {any} part */
+  /**
+   * Some providers give several open calls the same id, or none. The log and the steps need different ones.
+   * @param {any} part
+   */
   #call(part) {
     const { toolName, input, providerMetadata, providerExecuted } = part;
     const { type, title, metadata: toolMetadata } = this.#tools?.[toolName] ?? {};
-    const dynamic = part.dynamic || type === "dynamic" || (!providerExecuted && !this.#tools?.[toolName]) || undefined; // the SDK does the same
+    // The SDK does the same.
+    const dynamic = part.dynamic || type === "dynamic" || (!providerExecuted && !this.#tools?.[toolName]) || undefined;
     let toolCallId = part.toolCallId || "call";
     for (let n = 2; this.#calls.has(toolCallId) || this.#takenIds.has(toolCallId); n++)
       toolCallId = `${part.toolCallId || "call"}-${n}`;
@@ -141,7 +152,10 @@ export class Answer {
     return { ...part, toolCallId };
   }
 
-  /** A tool of the provider has run. @param {any} part */
+  /**
+   * A tool of the provider has run.
+   * @param {any} part
+   */
   #result(part) {
     const { toolCallId, result, isError, preliminary, providerMetadata } = part;
     if (preliminary) return part;
@@ -155,7 +169,10 @@ export class Answer {
     return part;
   }
 
-  /** A part that AG-UI has no event for becomes an activity. Its content is the part of the UI message. @param {any} part */
+  /**
+   * A part that AG-UI has no event for becomes an activity. Its content is the part of the UI message.
+   * @param {any} part
+   */
   #activity(part) {
     const { sourceType, id, data, ...content } = part;
     if (part.type === "source") Object.assign(content, { type: `source-${sourceType}`, sourceId: id });
@@ -174,7 +191,7 @@ export class Answer {
 }
 
 /**
- * isCutOff reports whether a provider's package has made up the end of a stream. Those for earlier versions of the SDK then give
+ * Reports whether a provider's package has made up the end of a stream. Those for earlier versions of the SDK then give
  * no reason. Some servers never do, but their last chunk has the tokens. Google has tokens in each chunk.
  * @param {any} finish
  * @param {string} provider
@@ -187,7 +204,7 @@ function isCutOff({ finishReason, usage }, provider) {
 }
 
 /**
- * urlOf returns the data of a file as a URL. Models before version 4 have the bytes directly in `data`.
+ * Returns the data of a file as a URL. Models before version 4 have the bytes directly in `data`.
  * @param {any} file
  */
 function urlOf({ mediaType, data }) {
@@ -197,7 +214,7 @@ function urlOf({ mediaType, data }) {
 }
 
 /**
- * recall returns a record with its parts as the model has sent them.
+ * Returns a record with its parts as the model has sent them.
  * @param {Recorded} stored
  * @param {any[]} events what the step has emitted
  * @returns {Recorded}

@@ -3,7 +3,7 @@ import { isApprovedBy, isRestricted, refuses } from "../conversation/questions.j
 /** @import { History } from "../types.js" */
 
 /**
- * checkApprovals throws if the installed AI SDK would run a tool although the options ask for an approval. Old versions ignore
+ * Throws if the installed AI SDK would run a tool although the options ask for an approval. Old versions ignore
  * options that they do not know. The argument of `prepareStep` tells the version, before the first call of the model.
  * @param {any} options of `streamText`
  * @param {object} step the argument of `prepareStep`
@@ -24,13 +24,14 @@ export function checkApprovals({ toolApproval, tools = {} }, step) {
 }
 
 /**
- * withRealApprovals denies the calls that the messages approve although they need an answer that this run has not got. A page can
+ * Denies the calls that the messages approve although they need an answer that this run has not got. A page can
  * write such messages. The SDK would also take the text "false" for a yes.
  * @param {any[]} messages for the model
  * @param {string} runId
  * @param {() => Promise<History>} readHistory
  * @param {boolean} all whether each approval must come from `resume`, and not only those of restricted questions
- * @param {import("../steps/approved-calls.js").ApprovedCall[]} shown the calls that the messages have as their approvers saw them
+ * @param {import("../steps/approved-calls.js").ApprovedCall[]} shown the calls that the messages have as their
+ *   approvers saw them
  */
 export async function withRealApprovals(messages, runId, readHistory, all, shown) {
   const parts = messages.flatMap(({ content }) => (Array.isArray(content) ? content : []));

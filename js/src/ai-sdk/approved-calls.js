@@ -1,4 +1,5 @@
-// How the SDK gets the calls that a run has approved. It takes them from its messages, and only if the last one has the decisions.
+// How the SDK gets the calls that a run has approved. It takes them from its messages, and only if the last one has the
+// decisions.
 import { resultEvent } from "../events.js";
 import { canonical, parsed } from "../json.js";
 import { withResults } from "../records/earlier.js";
@@ -8,15 +9,21 @@ import { toModelMessages } from "./model-messages.js";
 import { passedOver } from "./ui-messages.js";
 /** @import { ApprovedCall, ApprovedCalls } from "../steps/approved-calls.js" */
 
-/** @param {any} message @returns {any[]} */
+/**
+ * @param {any} message
+ * @returns {any[]}
+ */
 const partsOf = (message) => (Array.isArray(message?.content) ? message.content : []);
 
-/** endOfReply returns the index after the last reply and its results. @param {any[]} messages */
+/**
+ * Returns the index after the last reply and its results.
+ * @param {any[]} messages
+ */
 export const endOfReply = (messages) =>
   messages.findLastIndex(({ role }) => !["user", "system", "developer"].includes(role)) + 1;
 
 /**
- * isApprovedIn reports whether the last reply of model messages has the approval of a call.
+ * Reports whether the last reply of model messages has the approval of a call.
  * @param {any[]} messages
  * @param {ApprovedCall} call
  */
@@ -26,7 +33,7 @@ export const isApprovedIn = (messages, { interrupt }) =>
   );
 
 /**
- * promptOf returns the model messages of a conversation. A user's message does not close an approved call. If a later turn has
+ * Returns the model messages of a conversation. A user's message does not close an approved call. If a later turn has
  * closed one, it throws.
  * @param {ApprovedCalls} approved
  * @param {ApprovedCall[]} calls
@@ -35,21 +42,25 @@ export const isApprovedIn = (messages, { interrupt }) =>
  */
 export async function promptOf(approved, calls, conversation, options) {
   if (calls.length === 0) return toModelMessages(conversation, options);
-  const { messages, interrupts } = conversation,
-    end = endOfReply(messages);
+  const { messages, interrupts } = conversation;
+  const end = endOfReply(messages);
   const denials = passedOver(conversation).map((id) => resultEvent(id, { status: "denied" }, { denied: true }));
   const prompt = await toModelMessages({ messages: withResults(messages.slice(0, end), denials), interrupts }, options);
   const closed = calls.find((call) => !isApprovedIn(prompt, call));
   if (closed) throw approved.reject(closed);
-  if (calls.every(({ name }) => runsElsewhere(options.tools?.[name]))) return toModelMessages(conversation, options); // no result comes before the message
+  // No result comes before the message.
+  if (calls.every(({ name }) => runsElsewhere(options.tools?.[name]))) return toModelMessages(conversation, options);
   return [...prompt, ...(await toModelMessages(messages.slice(end), options))];
 }
 
-/** runsElsewhere reports whether the browser or the provider executes a tool. @param {any} tool */
+/**
+ * Reports whether the browser or the provider executes a tool.
+ * @param {any} tool
+ */
 const runsElsewhere = (tool) => tool !== undefined && !tool.execute;
 
 /**
- * isForOthers reports whether the SDK leaves an approved call to the browser or to the provider.
+ * Reports whether the SDK leaves an approved call to the browser or to the provider.
  * @param {any} tool
  * @param {any[]} messages
  * @param {ApprovedCall} call
@@ -59,15 +70,18 @@ export function isForOthers(tool, messages, { interrupt }) {
   return runsElsewhere(tool) || messages.flatMap(partsOf).some(isOfProvider);
 }
 
-/** inputsOf returns the input of a call after and before the schema of its tool. @param {ApprovedCall} call */
+/**
+ * Returns the input of a call after and before the schema of its tool.
+ * @param {ApprovedCall} call
+ */
 export function inputsOf(call) {
-  const sent = parsed(call.arguments) ?? {},
-    { input = sent, inputSchemaInput = sent } = markOf(call.interrupt);
+  const sent = parsed(call.arguments) ?? {};
+  const { input = sent, inputSchemaInput = sent } = markOf(call.interrupt);
   return [input, inputSchemaInput];
 }
 
 /**
- * partsFor returns the parts of model messages with a call and its approval request, and whether the SDK would execute it.
+ * Returns the parts of model messages with a call and its approval request, and whether the SDK would execute it.
  * @param {any[]} messages
  * @param {ApprovedCall} call
  */
@@ -83,11 +97,16 @@ function partsFor(messages, call) {
   return { request, made, isDue: made !== undefined && isApprovedIn(messages, call) && !hasResult };
 }
 
-/** idIn returns the id that a call has in model messages. @param {any[]} messages @param {ApprovedCall} call @returns {string} */
+/**
+ * Returns the id that a call has in model messages.
+ * @param {any[]} messages
+ * @param {ApprovedCall} call
+ * @returns {string}
+ */
 export const idIn = (messages, call) => partsFor(messages, call).made?.toolCallId ?? call.id;
 
 /**
- * checkGivenCall throws if a program's messages change a call that the SDK would execute.
+ * Throws if a program's messages change a call that the SDK would execute.
  * @param {ApprovedCalls} approved
  * @param {ApprovedCall} call
  * @param {any[]} messages
@@ -102,13 +121,13 @@ export function checkGivenCall(approved, call, messages) {
 }
 
 /**
- * withCallAsShown returns model messages in which the SDK finds a call as its approver saw it.
+ * Returns model messages in which the SDK finds a call as its approver saw it.
  * @param {any[]} messages
  * @param {ApprovedCall} call
  */
 export function withCallAsShown(messages, call) {
-  const { made } = partsFor(messages, call),
-    [input, inputSchemaInput] = inputsOf(call);
+  const { made } = partsFor(messages, call);
+  const [input, inputSchemaInput] = inputsOf(call);
   if (!made) return messages;
   const isSame = canonical(parsed(encode(made.input).json)) === canonical(input); // it can have values that JSON lacks
   const isParsed = canonical(input) !== canonical(inputSchemaInput);
@@ -116,7 +135,7 @@ export function withCallAsShown(messages, call) {
 }
 
 /**
- * withInput returns model messages in which a call has an input.
+ * Returns model messages in which a call has an input.
  * @param {any[]} messages
  * @param {ApprovedCall} call
  * @param {unknown} input after the schema of the tool
@@ -138,7 +157,7 @@ export function withInput(messages, call, input, inputSchemaInput) {
 }
 
 /**
- * expectCalls notes the approved calls that the SDK must execute.
+ * Notes the approved calls that the SDK must execute.
  * @param {ApprovedCalls} approved
  * @param {ApprovedCall[]} calls
  * @param {any} options of `streamText`
@@ -146,9 +165,10 @@ export function withInput(messages, call, input, inputSchemaInput) {
 export function expectCalls(approved, calls, { tools, prompt, messages = prompt }) {
   const given = Array.isArray(messages) ? messages : [];
   for (const call of calls) {
-    const tool = tools?.[call.name],
-      { id, interrupt } = call;
+    const tool = tools?.[call.name];
+    const { id, interrupt } = call;
     if (isForOthers(tool, given, call)) approved.settled.add(id);
-    else if (tool || (markOf(interrupt).input !== undefined && partsFor(given, call).isDue)) approved.expect(call); // a deploy can have removed the tool
+    // A deploy can have removed the tool.
+    else if (tool || (markOf(interrupt).input !== undefined && partsFor(given, call).isDue)) approved.expect(call);
   }
 }

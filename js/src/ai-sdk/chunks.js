@@ -7,7 +7,7 @@ import { isPart, markOf, resultState } from "./marks.js";
 import { beginsStep } from "./ui-messages.js";
 
 /**
- * earlierChunks yields the chunks that build the parts which earlier runs have added to an answer.
+ * Yields the chunks that build the parts which earlier runs have added to an answer.
  * @param {any[]} parts
  */
 export function* earlierChunks(parts) {
@@ -73,15 +73,27 @@ function* earlierCall({
     yield { type: `tool-${state}`, toolCallId, output, errorText, providerMetadata: resultProviderMetadata };
 }
 
-/** Chunks translates the events of one run. */
+/** Translates the events of one run. */
 export class Chunks {
-  /** The ids of the calls that the page has in this answer. @type {string[]} */
+  /**
+   * The ids of the calls that the page has in this answer.
+   * @type {string[]}
+   */
   #callIds;
-  /** The calls that have not ended. @type {Map<string, { start: any, args: string }>} */
+  /**
+   * The calls that have not ended.
+   * @type {Map<string, { start: any, args: string }>}
+   */
   #calls = new Map();
-  /** The texts and the reasoning that have not ended. @type {Set<string>} */
+  /**
+   * The texts and the reasoning that have not ended.
+   * @type {Set<string>}
+   */
   #open = new Set();
-  /** The last step of the page's message. `reset-step` removes all of its chunks. @type {{ id?: string, hasCalls: boolean, chunks: any[] } | undefined} */
+  /**
+   * The last step of the page's message. `reset-step` removes all of its chunks.
+   * @type {{ id?: string, hasCalls: boolean, chunks: any[] } | undefined}
+   */
   #step;
 
   /** @param {any[]} parts what the answer has already */
@@ -94,8 +106,8 @@ export class Chunks {
    * @returns {Generator<any, void, void>}
    */
   *of(event) {
-    const { type, toolCallId } = event,
-      call = this.#calls.get(toolCallId);
+    const { type, toolCallId } = event;
+    const call = this.#calls.get(toolCallId);
     const [, kind, edge] = /^(TEXT|REASONING)_MESSAGE_(START|CONTENT|END)$/.exec(type) ?? [];
     if (kind) return yield* this.#message(kind.toLowerCase(), edge, event);
     switch (type) {
@@ -142,7 +154,7 @@ export class Chunks {
   }
 
   /**
-   * withdraw removes a part. The SDK can only remove a whole step, so the rest of the step follows again.
+   * Removes a part. The SDK can only remove a whole step, so the rest of the step follows again.
    * @param {"id" | "toolCallId"} member
    * @param {string} id
    */
@@ -187,7 +199,7 @@ export class Chunks {
   }
 
   /**
-   * edit gives a call of the page the input of its approver. `tool-input-available` would call `onToolCall` again.
+   * Gives a call of the page the input of its approver. `tool-input-available` would call `onToolCall` again.
    * @param {any} start
    * @param {string | undefined} inputTextDelta
    */
@@ -225,7 +237,7 @@ export class Chunks {
   }
 
   /**
-   * newPart yields a chunk that adds a part. Only the last step can lose parts. So no step begins while a message is open,
+   * Yields a chunk that adds a part. Only the last step can lose parts. So no step begins while a message is open,
    * or when a message starts again: a withdrawal may follow.
    * @param {any} event
    * @param {any} chunk

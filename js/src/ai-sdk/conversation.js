@@ -24,32 +24,52 @@ import { answerId, toUIMessages } from "./ui-messages.js";
  * @property {AbortController} over ends the request
  */
 
-/** The end of an answer sets the status `ready`, although the next request is open. Only a new part changes it again. */
+/**
+ * The end of an answer sets the status `ready`, although the next request is open. Only a new part changes it again.
+ */
 const showsWork = [{ type: "text-start", id: "work" }, { type: "reset-step" }];
 
 /** After any other reason, `sendAutomaticallyWhen` could send the answer again. */
 const unfinished = { type: "finish", finishReason: "interrupted" };
 
-/** Conversation has the requests of one chat. Only the oldest one streams. */
+/** Has the requests of one chat. Only the oldest one streams. */
 export class Conversation {
   #log;
   #resumes = 0;
   #hasSent = false;
-  /** Runs are created in the order of their messages. @type {Promise<unknown>} */
+  /**
+   * Runs are created in the order of their messages.
+   * @type {Promise<unknown>}
+   */
   #sending = Promise.resolve();
-  /** The open requests, oldest first. @type {Request[]} */
+  /**
+   * The open requests, oldest first.
+   * @type {Request[]}
+   */
   requests = [];
   /** @type {Set<import("./watcher.js").Watcher>} */
   watchers = new Set();
   /** Goes up with each change of a request. A history that was read before that may be out of date. */
   version = 0;
-  /** Resolves when the run that the user has stopped has ended. @type {Promise<void>} */
+  /**
+   * Resolves when the run that the user has stopped has ended.
+   * @type {Promise<void>}
+   */
   stopped = Promise.resolve();
-  /** What a watcher wants the next `resume` to stream, or to fail with. @type {{ reply: Reply | Error, given: Given } | undefined} */
+  /**
+   * What a watcher wants the next `resume` to stream, or to fail with.
+   * @type {{ reply: Reply | Error, given: Given } | undefined}
+   */
   joining;
-  /** The questions that are on their way to the log. @type {Set<any>} */
+  /**
+   * The questions that are on their way to the log.
+   * @type {Set<any>}
+   */
   unsent = new Set();
-  /** The ids of the questions that would fail each request. Only the user sends one again. @type {Set<string>} */
+  /**
+   * The ids of the questions that would fail each request. Only the user sends one again.
+   * @type {Set<string>}
+   */
   #rejected = new Set();
   /** What a chat has got while it was not watched. */
   #unwatched = new Given();
@@ -71,7 +91,7 @@ export class Conversation {
   }
 
   /**
-   * unlessDown bounds a wait by the `waitMs` of `watch`.
+   * Bounds a wait by the `waitMs` of `watch`.
    * @template T
    * @param {(signal: AbortSignal) => Promise<T>} work
    */
@@ -107,7 +127,8 @@ export class Conversation {
         },
         (error) => {
           for (const { id } of blamed(questions, error)) this.#rejected.add(id);
-          undo(last?.role === "user" ? last.id : undefined); // a refused question stays on the page, and a refused edit brings back what followed it
+          // A refused question stays on the page, and a refused edit brings back what followed it.
+          undo(last?.role === "user" ? last.id : undefined);
           throw error;
         },
       )
@@ -119,7 +140,7 @@ export class Conversation {
   }
 
   /**
-   * sender finds the chat that has sent these messages. A request does not name it, and several can share a transport.
+   * Finds the chat that has sent these messages. A request does not name it, and several can share a transport.
    * @param {any[]} messages
    */
   #sender(messages) {
@@ -134,20 +155,25 @@ export class Conversation {
     const isLoading = [...this.watchers].some(({ hasLoaded }) => !hasLoaded);
     const last = edits.shown[edits.shown.length - 1];
     const repeats =
-      last?.role === "user" && last.parts.length > 0 && !edits.added.has(last.id) && !edits.changed.has(last.id); // as `regenerate` does
+      // As `regenerate` does.
+      last?.role === "user" && last.parts.length > 0 && !edits.added.has(last.id) && !edits.changed.has(last.id);
     return async (/** @type {any[]} */ logged, /** @type {Thread} */ thread) => {
       if (repeats && !logged.some(({ id }) => id === last.id) && (await wasDeleted(this.#log._nodes, thread))) {
         throw new RunlogError("run_deleted", "This message was deleted.");
       }
       if (!isWatched) edits.compare(logged);
       if (isLoading && logged.length > 0) edits.dropInitial();
-      const mayBeOld = isWatched ? isLoading : !this.#hasSent || logged.length === 0; // the page has loaded them by itself
+      // The page has loaded them by itself.
+      const mayBeOld = isWatched ? isLoading : !this.#hasSent || logged.length === 0;
       if (mayBeOld && edits.addsHistoryTo(logged) && (await wasDeleted(this.#log._nodes, thread))) edits.added.clear();
       return edits.apply(logged);
     };
   }
 
-  /** relay streams the answer to a request that a route has sent. @param {Reply} reply */
+  /**
+   * Streams the answer to a request that a route has sent.
+   * @param {Reply} reply
+   */
   relay(reply) {
     return this.#request(Promise.resolve(reply), undefined, { given: this.#unwatched });
   }
@@ -172,7 +198,7 @@ export class Conversation {
   }
 
   /**
-   * replay streams a reply of any age from its start.
+   * Streams a reply of any age from its start.
    * @param {Thread} thread
    * @param {string} id of the reply, or of its user message
    */
@@ -190,8 +216,8 @@ export class Conversation {
       message.id === id || (message.role === "user" && answerId(message) === id);
     const queued = thread.queued?.findLast(({ messages }) => toUIMessages(messages).slice(-1).some(isMeant));
     if (queued) return replyOf(queued.runId, toUIMessages(queued.messages));
-    const logged = toUIMessages(await this.loaded.read(thread)),
-      at = logged.findLastIndex(isMeant);
+    const logged = toUIMessages(await this.loaded.read(thread));
+    const at = logged.findLastIndex(isMeant);
     if (at < 0) return undefined;
     if (at >= logged.findLastIndex(({ role }) => role === "user")) return this.#newestReply(thread);
     const answer = logged.slice(at, at + 2).find(({ role }) => role === "assistant"); // another tab has gone on
@@ -237,7 +263,8 @@ export class Conversation {
         return streamOf(this.#chunks(request, reply, first, given), over);
       }
     } catch (error) {
-      if (over.signal.aborted) begun.catch((failure) => [...this.watchers][0]?.onError(failure)); // the SDK no longer listens
+      // The SDK no longer listens.
+      if (over.signal.aborted) begun.catch((failure) => [...this.watchers][0]?.onError(failure));
       over.abort();
       throw error;
     }
@@ -246,7 +273,7 @@ export class Conversation {
   }
 
   /**
-   * open counts a request as open until it is over.
+   * Counts a request as open until it is over.
    * @param {Promise<Reply | undefined>} begun
    */
   #open(begun) {
@@ -276,7 +303,7 @@ export class Conversation {
   }
 
   /**
-   * seen keeps the watchers from joining the run of a request.
+   * Keeps the watchers from joining the run of a request.
    * @param {Request} request
    */
   #seen({ begun }) {
@@ -287,7 +314,7 @@ export class Conversation {
       );
   }
 
-  /** abort ends all requests. The runs behind the oldest one stay in the queue, and a watcher joins them at their turn. */
+  /** Ends all requests. The runs behind the oldest one stay in the queue, and a watcher joins them at their turn. */
   #abort() {
     const [oldest] = this.requests;
     this.#seen(oldest);
@@ -296,7 +323,7 @@ export class Conversation {
   }
 
   /**
-   * cancel ends the run of an aborted request, if the user has stopped it. The SDK also aborts when it resumes a second time,
+   * Ends the run of an aborted request, if the user has stopped it. The SDK also aborts when it resumes a second time,
    * and when React unmounts the chat. An unmount ends `watch` directly after the abort.
    * @param {Request} request
    */
@@ -319,7 +346,7 @@ export class Conversation {
   }
 
   /**
-   * followTake reports whether another run has taken the run of a reply. The reply is then a part of that run.
+   * Reports whether another run has taken the run of a reply. The reply is then a part of that run.
    * @param {Reply} reply
    * @param {AbortSignal} signal
    */
@@ -366,14 +393,15 @@ export class Conversation {
   }
 
   /**
-   * events yields the events of an answer, up to the next question that its run takes. A request of the SDK can write only one message.
+   * Yields the events of an answer, up to the next question that its run takes. A request of the SDK can write only one
+   * message.
    * @param {Request} request
    * @param {Reply} reply
    * @returns {AsyncGenerator<any, void, void>}
    */
   async *#events(request, reply) {
-    const { runId = "", from = 0 } = reply,
-      { signal } = request.over;
+    const { runId = "", from = 0 } = reply;
+    const { signal } = request.over;
     const overlap = new Overlap();
     for await (const { offset, event } of copiesOf(this.#log._nodes).tail(runId, {
       after: from - 1,
@@ -393,7 +421,7 @@ export class Conversation {
   }
 
   /**
-   * streamsAnswerTo reports whether another request will stream the answer to a taken run. If not, the current answer goes on.
+   * Reports whether another request will stream the answer to a taken run. If not, the current answer goes on.
    * @param {string} runId
    */
   async #streamsAnswerTo(runId) {
@@ -404,7 +432,7 @@ export class Conversation {
 }
 
 /**
- * blamed returns the questions that can be the reason why their request has failed. A proxy can also refuse a large body by
+ * Returns the questions that can be the reason why their request has failed. A proxy can also refuse a large body by
  * closing the connection, or with an answer that a browser hides.
  * @param {any[]} questions
  * @param {any} error
@@ -424,7 +452,7 @@ function blamed(questions, error) {
 const endOf = ({ over: { signal } }) => signal.aborted || new Promise((done) => signal.addEventListener("abort", done));
 
 /**
- * streamOf returns the stream of a request, and ends the request with it. If the request ends first, the SDK sees an abort.
+ * Returns the stream of a request, and ends the request with it. If the request ends first, the SDK sees an abort.
  * @param {AsyncGenerator<any, void, void>} chunks
  * @param {AbortController} over
  */

@@ -8,12 +8,15 @@ import { jsonOf } from "./tools.js";
 /** @import { ApprovedCall, ApprovedCalls } from "../steps/approved-calls.js" */
 /** @import { History } from "../types.js" */
 
-/** EditedCalls applies the edits of the calls that a run has approved. */
+/** Applies the edits of the calls that a run has approved. */
 export class EditedCalls {
   #approved;
   #readHistory;
   #allowsUntrusted;
-  /** The events that give a call its edited input, by the SDK's id of the call. @type {Map<string, object[]>} */
+  /**
+   * The events that give a call its edited input, by the SDK's id of the call.
+   * @type {Map<string, object[]>}
+   */
   events = new Map();
 
   /**
@@ -28,7 +31,7 @@ export class EditedCalls {
   }
 
   /**
-   * apply returns options of `streamText` whose messages have the edited calls.
+   * Returns options of `streamText` whose messages have the edited calls.
    * It fails the run if it cannot apply an edit.
    * @param {any} options
    * @param {ApprovedCall[]} calls
@@ -53,7 +56,7 @@ export class EditedCalls {
   }
 
   /**
-   * inputOf returns what the tool gets for an edit, or else the end of the error's text.
+   * Returns what the tool gets for an edit, or else the end of the error's text.
    * @param {ApprovedCall} call
    * @param {any} options
    * @param {any[]} messages
@@ -83,7 +86,7 @@ export class EditedCalls {
 }
 
 /**
- * isEdited reports whether an approver has changed a call. A form can send the arguments as it has shown them.
+ * Reports whether an approver has changed a call. A form can send the arguments as it has shown them.
  * @param {ApprovedCall} call
  */
 function isEdited(call) {
@@ -92,7 +95,7 @@ function isEdited(call) {
 }
 
 /**
- * validated returns the output of a schema, or throws. The SDK checks an approved input too, but it does not parse it.
+ * Returns the output of a schema, or throws. The SDK checks an approved input too, but it does not parse it.
  * @param {any} schema a Standard Schema such as Zod's, a schema of the SDK, or a function that returns one
  * @param {unknown} value
  * @returns {Promise<unknown>}
@@ -110,7 +113,7 @@ async function validated(schema, value) {
 }
 
 /**
- * editEvents returns the events that start a call again with another input.
+ * Returns the events that start a call again with another input.
  * @param {ApprovedCall} call
  * @param {string} toolCallId
  * @param {unknown} input

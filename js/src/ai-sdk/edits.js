@@ -1,15 +1,19 @@
-// What a page has done to its messages with `setMessages`. A page can also be behind the log, because other tabs write to
-// the same thread. So its messages are compared with those that it was given, and not with the log.
+// What a page has done to its messages with `setMessages`. A page can also be behind the log, because other tabs write
+// to the same thread. So its messages are compared with those that it was given, and not with the log.
 import { asSent } from "../conversation/call-ids.js";
 
 /**
  * @typedef {{ id: string, role: string, parts: any[] }} Message
- * @typedef {{ content: string, calls: Array<{ id: string, input?: string, output?: string }> }} Gist what a model reads of a message
+ * @typedef {{ content: string, calls: Array<{ id: string, input?: string, output?: string }> }} Gist what a model reads
+ *   of a message
  */
 
-/** Given has the messages that a page has got from the log, or has sent to it. */
+/** Has the messages that a page has got from the log, or has sent to it. */
 export class Given {
-  /** In the order of the page. An answer has no gist while it streams, or if its stream has broken off. @type {Map<string, Gist | undefined>} */
+  /**
+   * In the order of the page. An answer has no gist while it streams, or if its stream has broken off.
+   * @type {Map<string, Gist | undefined>}
+   */
   #gists = new Map();
 
   /** @param {Message[]} shown */
@@ -29,7 +33,7 @@ export class Given {
   }
 
   /**
-   * show returns the messages of the log with the edits of the page, which the next request will send.
+   * Returns the messages of the log with the edits of the page, which the next request will send.
    * @param {Message[]} logged it can have messages of `shown`, too
    * @param {Edits} edits
    */
@@ -45,7 +49,7 @@ export class Given {
   }
 
   /**
-   * reset says that these messages have no edits. It returns a function that takes this back.
+   * Says that these messages have no edits. It returns a function that takes this back.
    * @param {Message[]} messages
    * @returns {(lastId?: string) => void} the messages after `lastId` do not count as removed any more
    */
@@ -67,7 +71,7 @@ export class Given {
   }
 
   /**
-   * streaming says that the SDK writes an answer.
+   * Says that the SDK writes an answer.
    * @param {string} id
    * @param {boolean} [isShown] whether the page has it for certain
    */
@@ -100,7 +104,10 @@ export class Edits {
     return this.removed.size + this.changed.size + this.added.size;
   }
 
-  /** addsHistoryTo reports whether the page has new messages beside its question. @param {Message[]} logged */
+  /**
+   * Reports whether the page has new messages beside its question.
+   * @param {Message[]} logged
+   */
   addsHistoryTo(logged) {
     const known = new Set(logged.map(({ id }) => id));
     return this.shown.some(
@@ -108,20 +115,24 @@ export class Edits {
     );
   }
 
-  /** dropInitial is for a thread that has begun. Its history replaces the initial messages of a page, but not new questions. */
+  /**
+   * dropInitial is for a thread that has begun. Its history replaces the initial messages of a page, but not new
+   * questions.
+   */
   dropInitial() {
     for (const { id } of this.shown.slice(0, this.shown.findLastIndex(({ role }) => role !== "user") + 1))
       this.added.delete(id);
   }
 
   /**
-   * compare finds the edits in messages that the page has loaded by itself, for example with `toUIMessages` on a server.
+   * Finds the edits in messages that the page has loaded by itself, for example with `toUIMessages` on a server.
    * Only the last of them can be out of date.
    * @param {Message[]} logged
    */
   compare(logged) {
     const places = logged.flatMap(({ id }, i) => (this.added.has(id) ? [i] : []));
-    if (places.length !== logged.filter(({ id }) => this.shown.some((own) => own.id === id)).length) return; // it has got others from runlog
+    // It has got others from runlog.
+    if (places.length !== logged.filter(({ id }) => this.shown.some((own) => own.id === id)).length) return;
     for (const message of logged.slice(places[0], places.at(-1) ?? 0)) {
       const own = this.shown.find(({ id }) => id === message.id);
       if (!own) this.removed.add(message.id);
@@ -130,7 +141,7 @@ export class Edits {
   }
 
   /**
-   * apply returns a conversation with these edits. A message that stays as it is keeps its object. New messages at the end of
+   * Returns a conversation with these edits. A message that stays as it is keeps its object. New messages at the end of
    * the page follow those of other tabs.
    * @param {Message[]} logged
    */
@@ -144,7 +155,10 @@ export class Edits {
       const inOrder = [...own.keys()].flatMap((id) => result.find((message) => message.id === id) ?? []);
       result = result.map((message) => (own.has(message.id) && inOrder.shift()) || message);
     }
-    /** The added messages before each message of the log. @type {Map<string, Message[]>} */
+    /**
+     * The added messages before each message of the log.
+     * @type {Map<string, Message[]>}
+     */
     const before = new Map();
     const added = [];
     for (const message of this.shown) {
@@ -156,7 +170,7 @@ export class Edits {
 }
 
 /**
- * addChunk builds as much of an answer as its gist needs.
+ * Builds as much of an answer as its gist needs.
  * @param {any[]} parts
  * @param {any} chunk
  */
@@ -201,7 +215,7 @@ const gistOf = ({ role, parts }) => ({
 });
 
 /**
- * differs reports an edit. An approval and the output of a page's tool are none.
+ * Reports an edit. An approval and the output of a page's tool are none.
  * @param {Gist} given
  * @param {Gist} own
  */

@@ -4,7 +4,7 @@ import { marked, outputMetadata } from "./marks.js";
 import { chosenIds } from "./ui-messages.js";
 
 /**
- * fromUIMessage returns the messages from which `toUIMessages` builds this one again.
+ * Returns the messages from which `toUIMessages` builds this one again.
  * @param {any} message
  * @returns {any[]}
  */
@@ -28,8 +28,8 @@ export const fromUIMessages = (messages) =>
 
 /** @param {any} message of a user, or a system message */
 export function fromQuestion(message) {
-  const { id, role, parts, metadata } = message,
-    answerId = chosenIds.get(message);
+  const { id, role, parts, metadata } = message;
+  const answerId = chosenIds.get(message);
   const content = parts.flatMap((/** @type {any} */ part) => {
     const { providerMetadata, providerReference, filename } = part;
     const mark = (providerMetadata ?? providerReference) && marked({ providerMetadata, providerReference });
@@ -67,8 +67,8 @@ function fromAnswer({ id: answer, parts, metadata }) {
     const { type, text, providerMetadata, citations, toolCallId } = part;
     if (type === "step-start") steps++;
     if (type === "step-start" || part.state === "input-streaming") return [];
-    const id = `${answer}-${index}`,
-      place = { step: `${answer}-${steps}`, index };
+    const id = `${answer}-${index}`;
+    const place = { step: `${answer}-${steps}`, index };
     const message = {
       id,
       role: "assistant",
@@ -110,7 +110,7 @@ function callOf(
 }
 
 /**
- * resultOf returns the tool message for the part of a call, if it has an outcome. A call that nobody has approved is denied.
+ * Returns the tool message for the part of a call, if it has an outcome. A call that nobody has approved is denied.
  * @param {any} part
  * @returns {any[]}
  */

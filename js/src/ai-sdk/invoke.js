@@ -26,11 +26,14 @@ import { durableRepair, durableTool } from "./tools.js";
 import { passedOver } from "./ui-messages.js";
 /** @import { History, Steps } from "../types.js" */
 
-/** The steps of the runs that are in an `invoke`. @type {WeakSet<object>} */
+/**
+ * The steps of the runs that are in an `invoke`.
+ * @type {WeakSet<object>}
+ */
 const invoking = new WeakSet();
 
 /**
- * invoke runs `streamText` or a ToolLoopAgent. ai-sdk.d.ts describes it.
+ * Runs `streamText` or a ToolLoopAgent. ai-sdk.d.ts describes it.
  * @param {any} run
  * @param {any} agent
  * @param {any} [given]
@@ -67,13 +70,14 @@ export async function invoke(run, agent, given = {}) {
     /** @type {ReturnType<typeof run.history> | undefined} */
     let read;
     const history = () => (read ??= run[stepsMember].approved.historyOf(run));
-    const approved = await approvedCallsOf(run, history),
-      own = [options.messages, options.prompt].find(Array.isArray) ?? [];
+    const approved = await approvedCallsOf(run, history);
+    const own = [options.messages, options.prompt].find(Array.isArray) ?? [];
     const due = approved.filter((call) => !loop.scope.executions.has(idIn(own, call)));
     for (const call of due) checkGivenCall(run[stepsMember].approved, call, own);
     if (options.messages === undefined && options.prompt === undefined) {
       const { messages, interrupts } = withNewestAnswers(await history(), run.runId);
-      const conversation = { messages: [...messages, ...steering.taken], interrupts }; // an earlier `invoke` of this run can have taken some
+      // An earlier `invoke` of this run can have taken some.
+      const conversation = { messages: [...messages, ...steering.taken], interrupts };
       const denied = passedOver(conversation);
       const decided = interrupts
         .filter(({ byRunId }) => byRunId === run.runId)
@@ -89,8 +93,8 @@ export async function invoke(run, agent, given = {}) {
       loop.takenIds = new Set(openCallIds(messages, [...denied, ...decided]));
     }
     for (const name of ["messages", "prompt"].filter((name) => Array.isArray(options[name]))) {
-      const messages = approved.reduce(withCallAsShown, [...options[name]]),
-        end = endOfReply(messages);
+      const messages = approved.reduce(withCallAsShown, [...options[name]]);
+      const end = endOfReply(messages);
       loop.steps.approvedIds = new Set(approved.map((call) => idIn(messages, call)));
       const hidesApproval = end < messages.length && approved.some((call) => isApprovedIn(messages, call));
       if (hidesApproval && (await loop.scope.changed("runlog.approved"))) steering.held = messages.splice(end);
@@ -118,15 +122,16 @@ export async function invoke(run, agent, given = {}) {
 }
 
 /**
- * approvedCallsOf returns the calls that the run has approved.
+ * Returns the calls that the run has approved.
  * @param {any} run
  * @param {() => Promise<History>} readHistory
  */
 async function approvedCallsOf(run, readHistory) {
-  const { runId } = run,
-    steps = /** @type {Steps} */ (run[stepsMember]),
-    resume = await steps.decisions();
-  const history = resume.length > 0 && (await readHistory().catch(fallback(undefined, "forbidden"))); // a ticket can be for one run
+  const { runId } = run;
+  const steps = /** @type {Steps} */ (run[stepsMember]);
+  const resume = await steps.decisions();
+  // A ticket can be for one run.
+  const history = resume.length > 0 && (await readHistory().catch(fallback(undefined, "forbidden")));
   if (!history) return [];
   return steps.approved.find(
     withNewestAnswers(history, runId),
@@ -136,7 +141,7 @@ async function approvedCallsOf(run, readHistory) {
 }
 
 /**
- * followTimeouts ends the loop with the caller's signal, and after the total time. The SDK's own timer for that is lost in
+ * Ends the loop with the caller's signal, and after the total time. The SDK's own timer for that is lost in
  * Node.js 20 when garbage is collected.
  * @param {Loop} loop
  * @param {AbortSignal | undefined} signal
@@ -150,15 +155,15 @@ function followTimeouts(loop, signal, timeout) {
 }
 
 /**
- * notesOf returns a function that replaces the attachments which a model has rejected. Each step can have another model.
+ * Returns a function that replaces the attachments which a model has rejected. Each step can have another model.
  * @param {Steps} steps
  * @param {() => Promise<{ messages: any[] }>} history
  * @param {Steering} steering
  * @returns {(prompt: any[], model: any) => Promise<any[]>}
  */
 function notesOf(steps, history, { taken }) {
-  const rejected = new Map(),
-    originals = new WeakMap(); // the SDK keeps the messages of the step before
+  const rejected = new Map();
+  const originals = new WeakMap(); // the SDK keeps the messages of the step before
   return async (given, { modelId }) => {
     const prompt = given.map((message) => originals.get(message) ?? message);
     if (prompt.flatMap(attachmentsOf).length === 0) return prompt;
@@ -171,7 +176,7 @@ function notesOf(steps, history, { taken }) {
 }
 
 /**
- * start starts the loop. `invoke` throws its errors, so the SDK need not print them.
+ * Starts the loop. `invoke` throws its errors, so the SDK need not print them.
  * @param {any} agent
  * @param {any} options
  * @param {(settings: any) => Promise<any>} change
@@ -203,7 +208,7 @@ function refuseUnrecorded(options) {
 }
 
 /**
- * withSteps returns options of `streamText` with which each model call, tool call and repair is a step.
+ * Returns options of `streamText` with which each model call, tool call and repair is a step.
  * @param {Loop} loop
  * @param {Steering} steering
  * @param {any} options
@@ -250,7 +255,7 @@ function withSteps(loop, steering, options, noRepeat, noted) {
 }
 
 /**
- * watch notes the context objects that tools get from now on.
+ * Notes the context objects that tools get from now on.
  * @param {Loop} loop
  * @param {...any} sources options of the SDK. Later ones win
  */

@@ -1,10 +1,13 @@
 import { readBranch } from "../cluster/history.js";
 /** @import { Init, Nodes, Thread } from "../types.js" */
 
-/** Loaded is the part of a thread that a chat shows: all of it, or all from some turn on. Older nodes always send all. */
+/** The part of a thread that a chat shows: all of it, or all from some turn on. Older nodes always send all. */
 export class Loaded {
   #nodes;
-  /** It has no `from` before the first read. @type {import("../cluster/history.js").Page | undefined} */
+  /**
+   * It has no `from` before the first read.
+   * @type {import("../cluster/history.js").Page | undefined}
+   */
   #page;
 
   /**
@@ -37,7 +40,7 @@ export class Loaded {
   }
 
   /**
-   * extend adds the turns before this part, and returns them.
+   * Adds the turns before this part, and returns them.
    * @param {Thread} thread
    * @param {Init} init
    */

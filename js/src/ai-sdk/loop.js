@@ -7,26 +7,53 @@ import { LoopSteps } from "../steps/loop-steps.js";
 import { encode } from "../values.js";
 import { markOf, marked, outputMetadata } from "./marks.js";
 
-/** Loop is one execution of the SDK's loop. It stores what the SDK decides outside of model calls and tools. */
+/** One execution of the SDK's loop. It stores what the SDK decides outside of model calls and tools. */
 export class Loop {
-  /** The last answer of the model that has its record. @type {import("./answer.js").Recorded} */
+  /**
+   * The last answer of the model that has its record.
+   * @type {import("./answer.js").Recorded}
+   */
   answer = { parts: [], calls: {} };
-  /** The calls of the current model call that have no result, and wait for no approval. @type {Map<string, string>} */
+  /**
+   * The calls of the current model call that have no result, and wait for no approval.
+   * @type {Map<string, string>}
+   */
   #open = new Map();
-  /** The interrupts for approvals, by id. @type {Map<string, any>} */
+  /**
+   * The interrupts for approvals, by id.
+   * @type {Map<string, any>}
+   */
   #approvals = new Map();
-  /** Why the SDK has denied a call by itself. @type {Map<string, string>} */
+  /**
+   * Why the SDK has denied a call by itself.
+   * @type {Map<string, string>}
+   */
   #denials = new Map();
-  /** Resolves when the results that no tool has returned are in the log. @type {Promise<unknown>} */
+  /**
+   * Resolves when the results that no tool has returned are in the log.
+   * @type {Promise<unknown>}
+   */
   resultsStored = Promise.resolve();
   #needs;
-  /** The calls that a step of a tool answers, until the SDK has reported their outcome. @type {Set<string>} */
+  /**
+   * The calls that a step of a tool answers, until the SDK has reported their outcome.
+   * @type {Set<string>}
+   */
   executed = new Set();
-  /** The ids of earlier calls that stay without a result. @type {Set<string>} */
+  /**
+   * The ids of earlier calls that stay without a result.
+   * @type {Set<string>}
+   */
   takenIds = new Set();
-  /** The events that give approved calls the input of their approvers. @type {Map<string, object[]>} */
+  /**
+   * The events that give approved calls the input of their approvers.
+   * @type {Map<string, object[]>}
+   */
   edits = new Map();
-  /** The tools that the SDK has. @type {Record<string, any> | undefined} */
+  /**
+   * The tools that the SDK has.
+   * @type {Record<string, any> | undefined}
+   */
   tools;
   /** The objects in which tools can keep something for later ones. */
   context = new Context();
@@ -46,7 +73,7 @@ export class Loop {
   }
 
   /**
-   * changeOf returns the events that give a call of the last answer another name or input, if it has not got them.
+   * Returns the events that give a call of the last answer another name or input, if it has not got them.
    * @param {{ toolCallId: string, toolName: string, input: string }} call
    * @param {import("./marks.js").Mark} [more]
    */
@@ -72,7 +99,7 @@ export class Loop {
   }
 
   /**
-   * deny stores the result of a call that was not approved.
+   * Stores the result of a call that was not approved.
    * @param {string} toolCallId
    */
   deny(toolCallId) {
@@ -81,7 +108,7 @@ export class Loop {
   }
 
   /**
-   * follow reads the SDK's stream to its end, and throws its first error.
+   * Reads the SDK's stream to its end, and throws its first error.
    * @param {AsyncIterable<any>} parts
    */
   async follow(parts) {
@@ -112,7 +139,8 @@ export class Loop {
       case "tool-output-denied":
         return this.deny(toolCallId);
       case "tool-error":
-      case "tool-result": // no step has answered an invalid call, or a call of a tool that the SDK has itself, such as toolSearch
+      // No step has answered an invalid call, or a call of a tool that the SDK has itself, such as toolSearch.
+      case "tool-result":
         if (part.providerExecuted || part.preliminary || this.executed.delete(toolCallId))
           return this.#open.delete(toolCallId);
         return part.type === "tool-error"
@@ -141,12 +169,13 @@ export class Loop {
     const stored = this.steps.step(`result:${toolCallId}`, (attempt) =>
       attempt.emit(resultEvent(toolCallId, value, metadata)),
     );
-    this.resultsStored = Promise.allSettled([this.resultsStored, stored]); // the log refuses it only if the call has a result
+    // The log refuses it only if the call has a result.
+    this.resultsStored = Promise.allSettled([this.resultsStored, stored]);
   }
 }
 
 /**
- * interruptFor returns the interrupt for an approval request. Its id differs on each host, so only RUN_FINISHED has it.
+ * Returns the interrupt for an approval request. Its id differs on each host, so only RUN_FINISHED has it.
  * @param {any} request
  */
 const interruptFor = ({ approvalId, toolCall: { toolCallId, input }, reason, signature }) => ({

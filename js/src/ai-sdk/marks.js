@@ -20,7 +20,8 @@ import { parsed } from "../json.js";
  * @property {string} [id] of a data part
  * @property {string} [answer] the id of the UI message, if a page has sent this part of an answer
  * @property {string} [answerId] of a question: the id that an app has chosen for its answer
- * @property {number} [rowVersion] of the last message that was copied from a row: the highest version that this row can have
+ * @property {number} [rowVersion] of the last message that was copied from a row: the highest version that this row can
+ *   have
  * @property {unknown} [metadata] of the UI message
  */
 
@@ -34,7 +35,8 @@ export const marked = (mark) => ({ "ai-sdk": mark });
 export const markOf = (thing) => thing?.metadata?.["ai-sdk"] ?? {};
 
 /**
- * withoutItemIds is for the parts of an answer that has lost its reasoning. OpenAI accepts the id of an item only together with that.
+ * withoutItemIds is for the parts of an answer that has lost its reasoning. OpenAI accepts the id of an item only
+ * together with that.
  * @param {Record<string, any>} providerMetadata
  */
 export function withoutItemIds(providerMetadata) {
@@ -43,21 +45,25 @@ export function withoutItemIds(providerMetadata) {
   return copy;
 }
 
-/** isPart reports whether the content of an activity is a part of a UI message. The durable fetch stores sources and files without a mark. @param {any} activity */
+/**
+ * Reports whether the content of an activity is a part of a UI message. The durable fetch stores sources and files
+ * without a mark.
+ * @param {any} activity
+ */
 export const isPart = (activity) =>
   markOf(activity).step !== undefined ||
   (activity.content?.type === activity.activityType &&
     /^(file|source-url|source-document)$/.test(activity.activityType));
 
 /**
- * outputMetadata marks a result that is a string, if a reader could take it for JSON.
+ * Marks a result that is a string, if a reader could take it for JSON.
  * @param {unknown} output
  */
 export const outputMetadata = (output) =>
   typeof output === "string" && parsed(output) !== undefined ? { "runlog.text": true } : undefined;
 
 /**
- * resultState returns what a tool message or a TOOL_CALL_RESULT means for the part of its call.
+ * Returns what a tool message or a TOOL_CALL_RESULT means for the part of its call.
  * @param {any} result
  * @returns {{ state: "output-denied" | "output-error" | "output-available", errorText?: string, output?: unknown }}
  */

@@ -1,5 +1,6 @@
-// AG-UI messages as messages for a model of the AI SDK. They have the order in which the SDK has given them to the model. A
-// provider can refuse a prompt that does not begin with the one before, because it has signed its reasoning together with that.
+// AG-UI messages as messages for a model of the AI SDK. They have the order in which the SDK has given them to the
+// model. A provider can refuse a prompt that does not begin with the one before, because it has signed its reasoning
+// together with that.
 import { leftOut } from "../conversation/attachments.js";
 import { forModel } from "../conversation/instructions.js";
 import { hasSummary } from "../events.js";
@@ -9,7 +10,7 @@ import { markOf, withoutItemIds } from "./marks.js";
 import { defined, places, toUIMessages } from "./ui-messages.js";
 
 /**
- * toModelMessages returns a conversation in which each call has a result, or a decision that the SDK will act on.
+ * Returns a conversation in which each call has a result, or a decision that the SDK will act on.
  * @param {Parameters<typeof toUIMessages>[0]} history
  * @param {{ tools?: Record<string, any>, allowUntrustedInstructions?: boolean }} [options]
  * @returns {Promise<any[]>}
@@ -46,7 +47,8 @@ export async function toModelMessages(history, options) {
 }
 
 /**
- * `@ai-sdk/openai-compatible` copies the options of a part into its message. With a `role` in them, a page would write an instruction.
+ * `@ai-sdk/openai-compatible` copies the options of a part into its message. With a `role` in them, a page would write
+ * an instruction.
  * @param {any} part
  */
 function withoutRole(part) {
@@ -68,7 +70,10 @@ function withoutLooseIds(message) {
   return { ...message, content };
 }
 
-/** The built-in tools of the durable fetch do not have the form that the SDK's providers expect of theirs. @param {any} message */
+/**
+ * The built-in tools of the durable fetch do not have the form that the SDK's providers expect of theirs.
+ * @param {any} message
+ */
 const withPlainCalls = (message) => ({
   ...message,
   toolCalls: message.toolCalls?.map((/** @type {any} */ call) => ({
@@ -82,13 +87,19 @@ const withPlainCalls = (message) => ({
  * @typedef {{ assistant: Content, tool: Content }} Turn one answer of the model, and the outcomes of its calls
  */
 
-/** Prompt collects the messages for a model. */
+/** Collects the messages for a model. */
 class Prompt {
   /** @type {Array<{ message: any } | Turn>} */
   #entries = [];
-  /** By the ids of their steps. @type {Map<string | undefined, Turn>} */
+  /**
+   * By the ids of their steps.
+   * @type {Map<string | undefined, Turn>}
+   */
   #turns = new Map();
-  /** The results of the provider's tools. One can come in a later answer than its call. @type {Array<{ step: string, otherwise: Turn } & Content[number]>} */
+  /**
+   * The results of the provider's tools. One can come in a later answer than its call.
+   * @type {Array<{ step: string, otherwise: Turn } & Content[number]>}
+   */
   #provided = [];
   #results;
   #tools;
@@ -111,7 +122,10 @@ class Prompt {
 
   /** @param {any[]} parts of a UI message */
   async addAnswer(parts) {
-    /** For a model call that has sent nothing but results. @type {Turn} */
+    /**
+     * For a model call that has sent nothing but results.
+     * @type {Turn}
+     */
     const last = { assistant: [], tool: [] };
     let turn = last;
     for (const part of parts) {
@@ -205,7 +219,7 @@ class Prompt {
 }
 
 /**
- * placeOfResult sorts results as the SDK does. Those without a question come first, in the order of their calls. The run with
+ * Sorts results as the SDK does. Those without a question come first, in the order of their calls. The run with
  * the answers adds those of the approved calls as they end, and then the denials.
  * @param {any} part
  * @param {number} arrival
@@ -216,13 +230,13 @@ function placeOfResult({ approval, toolCallId }, arrival) {
 }
 
 /**
- * readable returns a note for a file without a valid URL. It has failed its own run, and must not fail the later ones.
+ * Returns a note for a file without a valid URL. It has failed its own run, and must not fail the later ones.
  * @param {any} part
  */
 const readable = (part) => (part.type !== "file" || part.providerReference || URL.canParse(part.url) ? part : leftOut);
 
 /**
- * contentOf returns what a model gets of a part that is not a call. It gets no sources.
+ * Returns what a model gets of a part that is not a call. It gets no sources.
  * @param {any} part
  * @returns {object[]}
  */
@@ -267,6 +281,9 @@ function outputOf({ state, toolCallId, input, output, errorText, approval, provi
   );
 }
 
-/** asJson converts an output as the SDK does. A BigInt would fail each later run of the thread, so it becomes a string. @param {unknown} output */
+/**
+ * Converts an output as the SDK does. A BigInt would fail each later run of the thread, so it becomes a string.
+ * @param {unknown} output
+ */
 const asJson = (output) =>
   JSON.parse(JSON.stringify(output ?? null, (_, value) => (typeof value === "bigint" ? String(value) : value)));

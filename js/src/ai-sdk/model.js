@@ -7,7 +7,7 @@ import { Answer, recall } from "./answer.js";
 /** @import { Loop } from "./loop.js" */
 
 /**
- * durableModel returns a model whose calls are steps.
+ * Returns a model whose calls are steps.
  * @param {Loop} loop
  * @param {any} model
  */
@@ -25,7 +25,7 @@ export function durableModel(loop, model) {
 }
 
 /**
- * silentModel returns a model that says nothing. With it, the SDK makes a result without a request to the provider.
+ * Returns a model that says nothing. With it, the SDK makes a result without a request to the provider.
  * @param {any} model
  */
 export function silentModel({ specificationVersion, provider, modelId }) {
@@ -39,23 +39,35 @@ export function silentModel({ specificationVersion, provider, modelId }) {
   return { specificationVersion, provider, modelId, supportedUrls, doStream: async () => ({ stream }) };
 }
 
-/** ModelCall is one call of the SDK to a model. The answer comes from a record, or from the provider. */
+/** One call of the SDK to a model. The answer comes from a record, or from the provider. */
 class ModelCall {
   #loop;
   #model;
   #options;
   /** @type {(response: object) => void} */
   #respond = () => {};
-  /** The stream that the SDK reads, once it has one. @type {ReadableStreamDefaultController | undefined} */
+  /**
+   * The stream that the SDK reads, once it has one.
+   * @type {ReadableStreamDefaultController | undefined}
+   */
   #out;
-  /** The stream of the provider. @type {ReadableStreamDefaultReader | undefined} */
+  /**
+   * The stream of the provider.
+   * @type {ReadableStreamDefaultReader | undefined}
+   */
   #reader;
   #cancelled = false;
   /** Whether this host has asked the provider. */
   #asked = false;
-  /** The SDK starts tools when it gets these parts. So they wait until the record is stored. @type {any[]} */
+  /**
+   * The SDK starts tools when it gets these parts. So they wait until the record is stored.
+   * @type {any[]}
+   */
   #withheld = [];
-  /** The answer that this host has got. @type {Recorded | undefined} */
+  /**
+   * The answer that this host has got.
+   * @type {Recorded | undefined}
+   */
   #own;
 
   /**
@@ -69,7 +81,7 @@ class ModelCall {
     this.#options = options;
   }
 
-  /** start resolves when the provider has accepted the request. So the SDK repeats a rejected request as it always does. */
+  /** Resolves when the provider has accepted the request. So the SDK repeats a rejected request as it always does. */
   start() {
     return new Promise((respond, reject) => {
       this.#respond = respond;
@@ -158,7 +170,10 @@ class ModelCall {
     this.#respond({ ...response, stream });
   }
 
-  /** A stream can call its readers at once. Their steps must not count as steps inside the model's. @param {any} part */
+  /**
+   * A stream can call its readers at once. Their steps must not count as steps inside the model's.
+   * @param {any} part
+   */
   #pass(part) {
     if (!this.#cancelled) this.#loop.scope.enter(() => this.#out?.enqueue(part));
   }
@@ -169,13 +184,13 @@ class ModelCall {
 }
 
 /**
- * withShortId replaces a long id in a part of an answer. The SDK and the page carry the metadata of a call into later prompts.
+ * Replaces a long id in a part of an answer. The SDK and the page carry the metadata of a call into later prompts.
  * @param {any} part
  */
 async function withShortId(part) {
-  const member = "toolCallId" in part ? "toolCallId" : "id",
-    callId = part[member],
-    short = await shortIdOf(callId);
+  const member = "toolCallId" in part ? "toolCallId" : "id";
+  const callId = part[member];
+  const short = await shortIdOf(callId);
   if (!short) return part;
   return {
     ...part,
@@ -203,7 +218,7 @@ function withNumberedCalls(prompt) {
 }
 
 /**
- * finishAfterError returns the part with which a provider reports the tokens of a failed answer, if it comes soon.
+ * Returns the part with which a provider reports the tokens of a failed answer, if it comes soon.
  * @param {ReadableStreamDefaultReader} reader
  */
 async function finishAfterError(reader) {
@@ -218,7 +233,7 @@ async function finishAfterError(reader) {
 }
 
 /**
- * usageOf returns the tokens of a call as AG-UI counts them. Models of version 2 report plain numbers.
+ * Returns the tokens of a call as AG-UI counts them. Models of version 2 report plain numbers.
  * @param {any} model
  * @param {any} [usage]
  */

@@ -5,7 +5,7 @@ import { settlesWithin, unlessAborted } from "../platform/pause.js";
 import { abortWith } from "../platform/signals.js";
 
 /**
- * unlessDown rejects with `unreachable` at most `waitMs` after runlog has stopped answering. Work can also be slow because of
+ * Rejects with `unreachable` at most `waitMs` after runlog has stopped answering. Work can also be slow because of
  * a tool or an upload, so a small read of the thread decides.
  * @template T
  * @param {import("../types.js").Nodes} nodes
@@ -14,9 +14,9 @@ import { abortWith } from "../platform/signals.js";
  * @param {(signal: AbortSignal) => Promise<T>} work its signal aborts when nobody waits for it any more
  */
 export async function unlessDown(nodes, threadId, { waitMs, signal }, work) {
-  const ms = timeoutOf("waitMs", waitMs),
-    over = new AbortController(),
-    unfollow = abortWith(signal, over);
+  const ms = timeoutOf("waitMs", waitMs);
+  const over = new AbortController();
+  const unfollow = abortWith(signal, over);
   try {
     const result = unlessAborted(work(over.signal), over.signal);
     while (ms !== undefined && !(await settlesWithin(result, ms / 2))) {

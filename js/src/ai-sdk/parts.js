@@ -3,7 +3,8 @@ import { canonical, parsed } from "../json.js";
 import { marked } from "./marks.js";
 
 /**
- * @typedef {{ kind: import("../events.js").Kind, messageId: string, open: boolean, providerMetadata?: object, citations?: object[] }} Text
+ * @typedef {{ kind: import("../events.js").Kind, messageId: string, open: boolean, providerMetadata?: object,
+ *   citations?: object[] }} Text
  * @typedef {Object} Call
  * @property {string} toolCallId
  * @property {string} toolCallName
@@ -14,7 +15,7 @@ import { marked } from "./marks.js";
  */
 
 /**
- * metadataOf returns the member `metadata` of an event, or nothing if there is nothing to say.
+ * Returns the member `metadata` of an event, or nothing if there is nothing to say.
  * @param {Record<string, unknown>} facts that only the AI SDK understands
  * @param {Record<string, unknown>} [others]
  */
@@ -25,17 +26,23 @@ export function metadataOf(facts, others) {
 }
 
 /**
- * Parts turns the parts of the SDK's message into events. It remembers what is open, because a run cannot end before its
+ * Turns the parts of the SDK's message into events. It remembers what is open, because a run cannot end before its
  * messages and calls. It also remembers the parts of the current step, because the SDK can take them back.
  */
 export class Parts {
   #runId;
   #count = 0;
-  /** The open texts, by their type and the SDK's id. @type {Map<string, Text>} */
+  /**
+   * The open texts, by their type and the SDK's id.
+   * @type {Map<string, Text>}
+   */
   #texts = new Map();
   /** @type {Map<string, Call>} */
   #calls = new Map();
-  /** The calls with a result. They can be calls of an earlier run. @type {Set<string>} */
+  /**
+   * The calls with a result. They can be calls of an earlier run.
+   * @type {Set<string>}
+   */
   #answered = new Set();
   /** @type {{ texts: Text[], calls: Call[], hasCustom: boolean }} */
   #step = { texts: [], calls: [], hasCustom: false };
@@ -113,7 +120,7 @@ export class Parts {
   }
 
   /**
-   * endCall ends a call with the name and the input that the tool gets. A repair or a schema can have changed what the model
+   * Ends a call with the name and the input that the tool gets. A repair or a schema can have changed what the model
    * has streamed. The streamed call is then withdrawn. Not every provider streams the input.
    * @param {any} chunk
    */
@@ -135,7 +142,7 @@ export class Parts {
   }
 
   /**
-   * answer notes the result of a call. It returns false if the call has one already.
+   * Notes the result of a call. It returns false if the call has one already.
    * @param {string} toolCallId
    */
   answer(toolCallId) {
@@ -150,7 +157,7 @@ export class Parts {
   }
 
   /**
-   * custom returns the event for a part that AG-UI does not know. A data part replaces an earlier one with the same id.
+   * Returns the event for a part that AG-UI does not know. A data part replaces an earlier one with the same id.
    * @param {any} chunk
    */
   custom({ type: name, ...rest }) {
@@ -169,7 +176,7 @@ export class Parts {
   }
 
   /**
-   * resetStep withdraws the parts of the step. A part that has ended starts again for this. A tool of the application that
+   * Withdraws the parts of the step. A part that has ended starts again for this. A tool of the application that
    * has returned has had its effect, so its call stays.
    */
   *resetStep() {
@@ -196,14 +203,14 @@ export class Parts {
     if (hasCustom) yield { type: "CUSTOM", name: "reset-step", value: null }; // CUSTOM events cannot be withdrawn
   }
 
-  /** endAll ends what is still open. */
+  /** Ends what is still open. */
   *endAll() {
     for (const key of [...this.#texts.keys()]) yield* this.#endText(key);
     for (const call of this.#calls.values()) yield* this.#close(call);
   }
 
   /**
-   * close ends a call that is open. A call without all of its input never runs, so it is withdrawn.
+   * Ends a call that is open. A call without all of its input never runs, so it is withdrawn.
    * @param {Call} call
    */
   *#close(call) {
@@ -230,7 +237,7 @@ const callMetadata = ({ providerMetadata, providerExecuted, dynamic, title, tool
   metadataOf({ providerMetadata, providerExecuted, dynamic, title, toolMetadata });
 
 /**
- * means says whether streamed arguments are the input of a call. The input of an invalid call is the streamed text itself.
+ * Says whether streamed arguments are the input of a call. The input of an invalid call is the streamed text itself.
  * @param {string} args
  * @param {unknown} input
  */

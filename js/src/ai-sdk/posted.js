@@ -3,7 +3,7 @@ import { isRestricted } from "../conversation/questions.js";
 import { keptBefore, lackingRows, withRows } from "./table.js";
 import { answerId as answerIdOf, answeredAs, sameCall } from "./ui-messages.js";
 
-/** Refusal is a mistake of the page, which gets its text. */
+/** A mistake of the page, which gets its text. */
 export class Refusal extends Error {
   /**
    * @param {number} status
@@ -27,8 +27,8 @@ const isInstruction = (/** @type {any} */ message) => ["system", "developer"].in
 const isTurn = (/** @type {any} */ message) => ["user", "assistant"].includes(message?.role);
 
 /**
- * requestOf returns a request in which only the last message counts. The earlier ones fill an empty thread, or with `fromTable` its gaps.
- * With `fromPage`, they show which logged message it follows.
+ * Returns a request in which only the last message counts. The earlier ones fill an empty thread, or with `fromTable`
+ * its gaps. With `fromPage`, they show which logged message it follows.
  * @param {import("../types.js").Nodes} nodes
  * @param {any} posted
  * @param {import("../../ai-sdk.js").ChatResponseOptions} options
@@ -83,17 +83,19 @@ export function requestOf(nodes, posted, { answerId, trusted, fromTable, fromPag
       const isAnswer = last.role === "assistant";
       if (isAnswer && later.some(isTurn)) return kept; // the chat has gone on without this tab
       const lacking = await lackingRows(nodes, thread, rewrite, kept, isAnswer ? [...earlier, last] : earlier);
-      if (isAnswer ? !lacking.delete(last.id) : lacking.size === 0) return kept; // an approval must stay on the branch of its question
+      // An approval must stay on the branch of its question.
+      if (isAnswer ? !lacking.delete(last.id) : lacking.size === 0) return kept;
       checked([...lacking.values()]);
-      const mayBranch = !thread.queued?.length && (onBusy !== "enqueue" || !thread.activeRun); // a new branch would lack their answers
+      // A new branch would lack their answers.
+      const mayBranch = !thread.queued?.length && (onBusy !== "enqueue" || !thread.activeRun);
       return withRows(rewrite, { kept, rows: earlier, lacking, last: checkedLast(), body, mayBranch });
     },
   };
 }
 
 /**
- * endIn returns the index after the last message that a page shows, or nothing if the log lacks it. An answer that has failed or
- * was stopped can be empty. Then only its question has its id.
+ * Returns the index after the last message that a page shows, or nothing if the log lacks it. An answer that has failed
+ * or was stopped can be empty. Then only its question has its id.
  * @param {any[]} logged
  * @param {any[]} shown
  */
@@ -117,8 +119,8 @@ function checked(messages) {
 }
 
 /**
- * messagesOf returns the messages of a request. A table can number its rows, and by default the SDK saves each answer with the id "".
- * Such a message gets an id that is the same in each request.
+ * Returns the messages of a request. A table can number its rows, and by default the SDK saves each answer with the id
+ * "". Such a message gets an id that is the same in each request.
  * @param {any} posted
  */
 function messagesOf(posted) {
@@ -136,7 +138,7 @@ function messagesOf(posted) {
 }
 
 /**
- * withDecisions returns an answer from the app's table. A page can only add the approvals and outputs that its calls wait for.
+ * Returns an answer from the app's table. A page can only add the approvals and outputs that its calls wait for.
  * @param {any} stored
  * @param {any} posted
  */

@@ -28,9 +28,11 @@ import { answerId, chosenIds, sameCall } from "./ui-messages.js";
  * @property {object} [body]
  * @property {import("./loaded.js").Loaded} [loaded] the part of the thread that the page has
  * @property {AskOptions} [asking] the options of a route
- * @property {(logged: any[]) => number | undefined} [endIn] with it, a question follows the end of the page's list, on any branch
+ * @property {(logged: any[]) => number | undefined} [endIn] with it, a question follows the end of the page's list, on
+ *   any branch
  * @property {() => any[]} [oldChat] returns the messages for an empty thread
- * @property {(logged: any[], thread: Thread, rewrite: Rewrite) => Promise<any[]>} edit makes the page's edits in a conversation
+ * @property {(logged: any[], thread: Thread, rewrite: Rewrite) => Promise<any[]>} edit makes the page's edits in a
+ *   conversation
  * @typedef {import("../conversation/plan.js").Plan<Rewrite>} Plan
  * @typedef {Object} Reply the answer that a request of a chat streams
  * @property {string} messageId
@@ -38,11 +40,12 @@ import { answerId, chosenIds, sameCall } from "./ui-messages.js";
  * @property {any[]} [first] the chunks that give the page these parts, if it has others
  * @property {string} [runId] in the cluster. It is absent if another tab has sent the same before, or has gone on
  * @property {number} [from] the offset at which the run has taken the question, if it has not begun with it
- * @property {boolean} [isSilent] whether the question has no answer of its own, because the run has taken it together with the next one
+ * @property {boolean} [isSilent] whether the question has no answer of its own, because the run has taken it together
+ *   with the next one
  */
 
 /**
- * send creates the run for the last messages of a chat.
+ * Creates the run for the last messages of a chat.
  * @param {Client} log
  * @param {ChatRequest} request
  * @param {Thread} [thread] if the caller has just read it
@@ -70,7 +73,7 @@ export async function send(log, request, thread) {
 const threadOf = (log, { chatId }) => readThread(log._nodes, log._tenant.inCluster(chatId));
 
 /**
- * cancel resolves when a run has ended.
+ * Resolves when a run has ended.
  * @param {Client} log
  * @param {string} runId
  * @param {AbortSignal} [signal]
@@ -96,7 +99,7 @@ async function ask(log, { chatId, body, asking, signal }, input, options) {
 }
 
 /**
- * planFor applies the rule for posted lists to UI messages.
+ * Applies the rule for posted lists to UI messages.
  * @param {Client} log
  * @param {ChatRequest} request
  * @param {Thread} thread
@@ -130,7 +133,7 @@ async function planFor({ _nodes: nodes }, { messages, shown = messages, loaded, 
 }
 
 /**
- * sendQuestion follows the plan for the last message, and returns the id of its run.
+ * Follows the plan for the last message, and returns the id of its run.
  * @param {Client} log
  * @param {ChatRequest} request
  * @param {Thread} [known]
@@ -139,8 +142,8 @@ async function planFor({ _nodes: nodes }, { messages, shown = messages, loaded, 
 async function sendQuestion(log, request, known) {
   const { chatId, asking, signal } = request;
   const [thread, canQueue] = await Promise.all([known ?? threadOf(log, request), log._level.has(claimsLevel)]);
-  const plan = await planFor(log, request, thread),
-    editsQueue = plan.unqueued.length > 0;
+  const plan = await planFor(log, request, thread);
+  const editsQueue = plan.unqueued.length > 0;
   const runId =
     plan.repeats ??
     (await (editsQueue ? editQueued(log, request, thread, plan) : start(log, request, thread, plan, canQueue)));
@@ -153,12 +156,12 @@ async function sendQuestion(log, request, known) {
 
 /** @type {(log: Client, request: ChatRequest, thread: Thread, plan: Plan) => Promise<string | undefined>} */
 function editQueued(log, request, thread, { unqueued }) {
-  const last = request.messages.at(-1),
-    [{ messages }] = unqueued,
-    kept = messages.slice(
-      0,
-      messages.findIndex(({ id }) => id === last.id),
-    );
+  const last = request.messages.at(-1);
+  const [{ messages }] = unqueued;
+  const kept = messages.slice(
+    0,
+    messages.findIndex(({ id }) => id === last.id),
+  );
   return unqueue(thread, unqueued, {
     ask: (place) => ask(log, request, { messages: [...kept, fromQuestion(last)] }, place),
     cancel: (runId) => cancel(log, runId, request.signal),
@@ -167,8 +170,8 @@ function editQueued(log, request, thread, { unqueued }) {
 
 /** @type {(log: Client, request: ChatRequest, thread: Thread, plan: Plan, canQueue: boolean) => Promise<string>} */
 async function start(log, request, thread, { parent, before, results, added, replaces, dismissed }, canQueue) {
-  const { asking, shown = [] } = request,
-    row = before.at(-1);
+  const { asking, shown = [] } = request;
+  const row = before.at(-1);
   const { messages, place } = await parent.to([...before, ...added]);
   messages.splice(place ? -1 : 0, 0, ...results);
   if (row?.role === "assistant" && !parent.logged.includes(row))
@@ -183,7 +186,7 @@ async function start(log, request, thread, { parent, before, results, added, rep
 }
 
 /**
- * withRowVersion marks the messages that continue a row of an app's table. The runs that have given the row its version can be
+ * Marks the messages that continue a row of an app's table. The runs that have given the row its version can be
  * purged, but they were at most all runs of the thread.
  * @param {any[]} messages
  * @param {Thread} thread
@@ -198,7 +201,7 @@ function withRowVersion(messages, { cursor }) {
 }
 
 /**
- * sendDecisions continues the last answer.
+ * Continues the last answer.
  * @param {Client} log
  * @param {ChatRequest} request
  * @param {Thread} thread
@@ -209,13 +212,13 @@ async function sendDecisions(log, request, thread) {
   const reply = { messageId: answer.id, parts: answer.parts };
   const [run] = thread.runs;
   if (run && !run.ended) return reply;
-  const { parent: rewrite, before: edited, replaces } = await planFor(log, request, thread),
-    { branch } = rewrite;
+  const { parent: rewrite, before: edited, replaces } = await planFor(log, request, thread);
+  const { branch } = rewrite;
   const versioned = (/** @type {any[]} */ messages) => (request.asking ? withRowVersion(messages, thread) : messages);
   const again = withoutOldApprovals(edited, answer, thread);
   if (again) {
-    const { messages, place } = await rewrite.to(again.messages),
-      { parts, first } = again;
+    const { messages, place } = await rewrite.to(again.messages);
+    const { parts, first } = again;
     return ask(log, request, { messages: versioned(messages), resume: cancelsOf(branch.interrupts) }, place ?? {}).then(
       (runId) => ({ ...reply, runId, parts, first }),
       fallback(reply, "thread_busy"),
@@ -232,7 +235,8 @@ async function sendDecisions(log, request, thread) {
   }
   checkShownCalls(answer, rewrite.logged, branch);
   if (sendsEdits) {
-    const { messages, place } = await rewrite.to(request.asking ? edited : [...edited.slice(0, -1), answer]); // a route has checked its last message
+    // A route has checked its last message.
+    const { messages, place } = await rewrite.to(request.asking ? edited : [...edited.slice(0, -1), answer]);
     return {
       ...reply,
       runId: await ask(
@@ -266,7 +270,7 @@ export async function eventAt(nodes, runId, offset, init) {
 }
 
 /**
- * resumeOf answers all open interrupts. The conversation goes on, so those without a decision are cancelled.
+ * Answers all open interrupts. The conversation goes on, so those without a decision are cancelled.
  * @param {Branch} branch
  * @param {any[]} parts of the page's answer
  */
@@ -282,7 +286,7 @@ function resumeOf({ interrupts }, parts) {
 }
 
 /**
- * continuation returns the input with the page's approvals and tool outputs. It returns nothing if the log has them
+ * Returns the input with the page's approvals and tool outputs. It returns nothing if the log has them
  * already, unless the answer has stopped after its tools: then the page wants the next model call.
  * @param {Client} log
  * @param {RunInfo} run the last one of the branch
@@ -304,7 +308,7 @@ async function continuation(log, run, branch, logged, answer) {
 }
 
 /**
- * outputsIn returns the tool messages for the open calls that the page has answered.
+ * Returns the tool messages for the open calls that the page has answered.
  * @param {any[]} shown the messages of the page
  * @param {any} logged an answer
  * @returns {any[]}
@@ -323,17 +327,18 @@ const callsOf = ({ parts }) =>
   parts.filter(({ toolCallId, providerExecuted }) => toolCallId !== undefined && !providerExecuted);
 
 /**
- * endsWithResults reports whether the last model call of an answer has called tools, and all of them have their results.
+ * Reports whether the last model call of an answer has called tools, and all of them have their results.
  * @param {{ parts: any[] }} answer
  */
 function endsWithResults({ parts }) {
-  const used = parts.slice(0, parts.findLastIndex(({ type }) => type !== "step-start") + 1); // a withdrawal leaves an empty step
+  // A withdrawal leaves an empty step.
+  const used = parts.slice(0, parts.findLastIndex(({ type }) => type !== "step-start") + 1);
   const calls = callsOf({ parts: used.slice(used.findLastIndex(({ type }) => type === "step-start") + 1) });
   return calls.length > 0 && calls.every(({ state }) => state.startsWith("output"));
 }
 
 /**
- * replyOf returns the answer that a run writes.
+ * Returns the answer that a run writes.
  * @param {string} runId
  * @param {any[]} messages the conversation up to the question of the run
  * @returns {Reply}

@@ -6,11 +6,14 @@ import { sourcedMessages } from "./ui-messages.js";
 /** @import { Branch, Nodes, Thread } from "../types.js" */
 /** @import { Place } from "../cluster/branches.js" */
 
-/** Rewrite turns a branch of a thread into the conversation that a page wants. */
+/** Turns a branch of a thread into the conversation that a page wants. */
 export class Rewrite {
   #nodes;
   #thread;
-  /** The messages of the log for each UI message. @type {Map<any, any[]>} */
+  /**
+   * The messages of the log for each UI message.
+   * @type {Map<any, any[]>}
+   */
   #sources;
 
   /**
@@ -28,7 +31,7 @@ export class Rewrite {
   }
 
   /**
-   * to returns the input of the run that has this conversation. The run has no `place` if it only adds to the branch.
+   * Returns the input of the run that has this conversation. The run has no `place` if it only adds to the branch.
    * @param {any[]} wanted UI messages. Those that stay are the objects of `logged`
    * @returns {Promise<{ messages: any[], place?: Place }>}
    */
@@ -41,7 +44,8 @@ export class Rewrite {
   }
 
   /**
-   * copy returns a message for the new branch. An answer keeps its id without its question, and its denials without their interrupts.
+   * Returns a message for the new branch. An answer keeps its id without its question, and its denials without their
+   * interrupts.
    * @param {any} message
    */
   #copy(message) {

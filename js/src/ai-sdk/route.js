@@ -73,8 +73,8 @@ export async function chatResponse(log, posted, options = {}) {
  * @param {import("../../ai-sdk.js").ResumeResponseOptions} [options]
  */
 export async function resumeResponse(log, id, options) {
-  const { lacks, endedWithinMs = 60_000, waitMs, signal, ...hidden } = checkOptions("resumeResponse", options),
-    hide = hiding(hidden);
+  const { lacks, endedWithinMs = 60_000, waitMs, signal, ...hidden } = checkOptions("resumeResponse", options);
+  const hide = hiding(hidden);
   if (typeof (lacks ?? "") !== "string") throw wrong("lacks", "the id of a message", lacks);
   const respond = (/** @type {ReadableStream | null} */ chunks) =>
     lacks && !chunks
@@ -98,7 +98,7 @@ export async function stopChat(log, id, options) {
 }
 
 /**
- * inChat does the work of a route, within the app's bound for the wait.
+ * Does the work of a route, within the app's bound for the wait.
  * @template T
  * @param {Client} log
  * @param {string} id
@@ -114,7 +114,7 @@ function inChat(log, id, bound, work) {
 }
 
 /**
- * unavailable answers for an app that has bounded its wait. The text of the error can have the address of a node.
+ * Answers for an app that has bounded its wait. The text of the error can have the address of a node.
  * @param {unknown} error
  * @param {number | undefined} waitMs
  */
@@ -124,7 +124,7 @@ function unavailable(error, waitMs) {
 }
 
 /**
- * afterHandover returns a thread in which no question waits for the end of a cancelled answer. Until then, that question is
+ * Returns a thread in which no question waits for the end of a cancelled answer. Until then, that question is
  * not in the conversation: a resume would miss it, and a cancel would lose it.
  * @param {Client} log
  * @param {string} threadId
@@ -132,23 +132,23 @@ function unavailable(error, waitMs) {
  */
 async function afterHandover(log, threadId, signal) {
   for (;;) {
-    const thread = await readThread(log._nodes, threadId, { signal }),
-      [run] = thread.runs;
+    const thread = await readThread(log._nodes, threadId, { signal });
+    const [run] = thread.runs;
     if (!thread.queued?.length || !run?.cancelRequested || run.ended) return thread;
     for await (const _ of tail(log._nodes, run.runId, { after: run.tail - 1, signal }));
   }
 }
 
 /**
- * responseOf sends chunks as the SDK's own transport reads them.
+ * Sends chunks as the SDK's own transport reads them.
  * @param {ReadableStream | null} chunks
  * @param {import("./hidden.js").Hide} hide
  */
 function responseOf(chunks, hide) {
   if (!chunks) return new Response(null, { status: 204 });
   const shown = new TransformStream({ transform: (chunk, out) => hide(chunk).forEach((kept) => out.enqueue(kept)) });
-  const reader = chunks.pipeThrough(shown).getReader(),
-    encoder = new TextEncoder();
+  const reader = chunks.pipeThrough(shown).getReader();
+  const encoder = new TextEncoder();
   return new Response(
     new ReadableStream({
       async pull(out) {

@@ -26,8 +26,8 @@ export async function answerOf(log, runId, options) {
   const shown = (/** @type {any} */ message) => ({ ...message, parts: message.parts.flatMap(hide) });
   const run = await runOf(log, runId);
   if (!run) return null;
-  const thread = await readThread(log._nodes, log._tenant.inCluster(run.threadId)),
-    id = log._tenant.inCluster(runId);
+  const thread = await readThread(log._nodes, log._tenant.inCluster(run.threadId));
+  const id = log._tenant.inCluster(runId);
   const left = run.skipped ? undefined : await leftBy(log, thread, id).catch(fallback(undefined, "run_deleted"));
   const message = left && (await unlessReplaced(log, thread, id, left.row.message));
   if (!left || !message) return null;
@@ -41,23 +41,24 @@ export async function answerOf(log, runId, options) {
 }
 
 /**
- * leftBy returns the answer at the end of a run, the last two turns with their sources, and the run before that answer.
+ * Returns the answer at the end of a run, the last two turns with their sources, and the run before that answer.
  * @param {Client} log
  * @param {Thread} thread
  * @param {string} runId
  */
 async function leftBy(log, thread, runId) {
   const branch = await readBranch(log._nodes, thread, { runId, page: { turns: 2 } });
-  const { runIds } = branch,
-    sources = sourcedMessages(branch),
-    turns = [...sources.keys()],
-    message = turns.at(-1);
+  const { runIds } = branch;
+  const sources = sourcedMessages(branch);
+  const turns = [...sources.keys()];
+  const message = turns.at(-1);
   if (message?.role !== "assistant") return undefined;
   const lastIdOf = async (/** @type {string} */ id) =>
     toUIMessages(
       await readBranch(log._nodes, thread, { runId: id, page: { turns: 1 } }).catch(fallback([], "run_deleted")),
     ).at(-1)?.id;
-  let first = runIds.length - 1; // only the runs of this answer count, because retention can purge earlier ones between two versions
+  // Only the runs of this answer count, because retention can purge earlier ones between two versions.
+  let first = runIds.length - 1;
   while (first > 0 && (await lastIdOf(runIds[first - 1])) === message.id) first--;
   const { startedAt } = (await runOf(log, runIds[first])) ?? (await runOf(log, runId)) ?? {};
   const questionId = turns.findLast(({ role }) => role === "user")?.id;
@@ -70,7 +71,7 @@ async function leftBy(log, thread, runId) {
 }
 
 /**
- * unlessReplaced returns an answer if the newest branch has its run, or a copy that `fromTable` has made.
+ * Returns an answer if the newest branch has its run, or a copy that `fromTable` has made.
  * @param {Client} log
  * @param {Thread} thread
  * @param {string} runId
@@ -89,14 +90,15 @@ async function unlessReplaced(log, thread, runId, message) {
 }
 
 /**
- * completedBy returns the answer before a question, if that question has brought the outcome of one of its calls.
+ * Returns the answer before a question, if that question has brought the outcome of one of its calls.
  * @param {Client} log
  * @param {Thread} thread
  * @param {NonNullable<Awaited<ReturnType<typeof leftBy>>>} left
  */
 async function completedBy(log, thread, { row: next, turns, sources, runBefore }) {
-  const message = turns.at(-3),
-    callsOf = (/** @type {{ parts: any[] }} */ { parts }) => parts.filter(({ toolCallId }) => toolCallId !== undefined);
+  const message = turns.at(-3);
+  const callsOf = (/** @type {{ parts: any[] }} */ { parts }) =>
+    parts.filter(({ toolCallId }) => toolCallId !== undefined);
   if (!message || callsOf(message).length === 0) return undefined;
   const { rowVersion } = markOf(sources.get(message)?.at(-1));
   if (rowVersion !== undefined)

@@ -1,4 +1,5 @@
-// A tab can still show a request for approval after the conversation has gone on. Its message does not name the run that asked.
+// A tab can still show a request for approval after the conversation has gone on. Its message does not name the run
+// that asked.
 import { readThread } from "../cluster/history.js";
 import { refuses } from "../conversation/questions.js";
 import { RunlogError } from "../error.js";
@@ -7,7 +8,7 @@ import { sameCall } from "./ui-messages.js";
 /** @import { Branch, Client } from "../types.js" */
 
 /**
- * checkShownCalls throws if a page approves an open interrupt that is now about another call than the page shows.
+ * Throws if a page approves an open interrupt that is now about another call than the page shows.
  * @param {{ id: string, parts: any[] }} answer of the page
  * @param {any[]} logged the UI messages of the branch
  * @param {Branch} branch
@@ -24,7 +25,8 @@ export function checkShownCalls(answer, logged, { interrupts }) {
 }
 
 /**
- * checkAlreadyApproved is for a request that has started no run. It throws unless another client has given the same approvals.
+ * checkAlreadyApproved is for a request that has started no run. It throws unless another client has given the same
+ * approvals.
  * @param {Client} log
  * @param {string} chatId
  * @param {{ parts: any[] }} answer of the page
@@ -45,7 +47,7 @@ const approvedCalls = ({ parts }) =>
   parts.filter(({ state, approval }) => state === "approval-responded" && approval?.approved === true);
 
 /**
- * isShownAs compares the tools and inputs of two parts. A page has the input from before or after the tool's schema.
+ * Compares the tools and inputs of two parts. A page has the input from before or after the tool's schema.
  * @param {any} call of the log
  * @param {any} shown
  */

@@ -5,19 +5,28 @@ import { stepsMember } from "../steps/scope.js";
 import { toModelMessages } from "./model-messages.js";
 /** @import { Json, RecordContext, Steps } from "../types.js" */
 
-/** The messages that loops have taken, for a later loop of the same scope. @type {(scope: object) => Json[]} */
+/**
+ * The messages that loops have taken, for a later loop of the same scope.
+ * @type {(scope: object) => Json[]}
+ */
 const takenIn = perObject(() => []);
 
-/** Steering reads the inbox before the model calls of one loop. */
+/** Reads the inbox before the model calls of one loop. */
 export class Steering {
   #run;
   #loop;
   #options;
-  /** What this loop has added, with its place in the messages of the SDK. @type {Array<{ at: number, messages: any[] }>} */
+  /**
+   * What this loop has added, with its place in the messages of the SDK.
+   * @type {Array<{ at: number, messages: any[] }>}
+   */
   #added = [];
   /** The AG-UI messages that this loop and the ones before it have taken. */
   taken;
-  /** The model messages that came with an approval. They follow the results of the approved calls. @type {any[]} */
+  /**
+   * The model messages that came with an approval. They follow the results of the approved calls.
+   * @type {any[]}
+   */
   held = [];
 
   /**
@@ -34,7 +43,7 @@ export class Steering {
   }
 
   /**
-   * messagesFor returns the messages for the next model call.
+   * Returns the messages for the next model call.
    * @param {{ messages: any[] }} step the argument of `prepareStep`
    */
   async messagesFor(step) {
@@ -48,7 +57,7 @@ export class Steering {
   }
 
   /**
-   * read does what an earlier host has done before this model call. So a deploy can turn `steer` on or off.
+   * Does what an earlier host has done before this model call. So a deploy can turn `steer` on or off.
    * @returns {Promise<Json[]>}
    */
   async #read() {
@@ -62,7 +71,7 @@ export class Steering {
   }
 
   /**
-   * take returns the new messages of inputs, for the model. Clients of AG-UI send the whole conversation with each input.
+   * Returns the new messages of inputs, for the model. Clients of AG-UI send the whole conversation with each input.
    * @param {Json[]} inputs
    */
   async #take(inputs) {

@@ -21,7 +21,7 @@ const reservedBytes = 64 << 10;
 const bytesOf = (/** @type {unknown} */ value) => new TextEncoder().encode(JSON.stringify(value)).length;
 
 /**
- * lackingRows returns the rows that a branch may gain, by their ids.
+ * Returns the rows that a branch may gain, by their ids.
  * @param {Nodes} nodes
  * @param {Thread} thread
  * @param {import("./rewrite.js").Rewrite} rewrite
@@ -47,7 +47,7 @@ export async function lackingRows(nodes, thread, rewrite, kept, rows) {
 }
 
 /**
- * summarizedRows returns the rows before the cut of the newest summary. If the message at the cut is purged, they reach up to the
+ * Returns the rows before the cut of the newest summary. If the message at the cut is purged, they reach up to the
  * branch, because a copy of the branch would lose the summary.
  * @param {Nodes} nodes
  * @param {Thread} thread
@@ -60,24 +60,25 @@ async function summarizedRows(nodes, thread, rewrite, kept, rows) {
   if (!branch.messages.some(({ activityType }) => activityType === summaryType)) return [];
   const { place } = await rewrite.to(kept); // an edit loses the summaries of the runs that it replaces
   if (place && "newBranch" in place) return [];
-  const short = await readBranch(nodes, thread, { runId: place?.parentRunId, summarized: true }); // a summary that an edit has copied does not count
+  // A summary that an edit has copied does not count.
+  const short = await readBranch(nodes, thread, { runId: place?.parentRunId, summarized: true });
   const summary = short.messages.find(({ metadata }) => metadata?.[summaryType]);
   if (!summary) return [];
   const { before } = /** @type {any} */ (branch.messages.find(({ id }) => id === summary.id))?.content ?? {};
-  const sourced = [...sourcedMessages(branch)],
-    ids = sourced.map(([{ id }]) => id);
+  const sourced = [...sourcedMessages(branch)];
+  const ids = sourced.map(([{ id }]) => id);
   const cut = Math.max(
     0,
     sourced.findIndex(([, sources]) => sources.some(({ id }) => id === before)),
   );
-  const older = new Set(ids.slice(0, cut)),
-    newer = new Set(ids.slice(cut));
+  const older = new Set(ids.slice(0, cut));
+  const newer = new Set(ids.slice(cut));
   const end = rows.findIndex((row) => newer.has(row?.id));
   return rows.slice(0, end < 0 ? rows.findLastIndex((row) => older.has(row?.id)) + 1 : end);
 }
 
 /**
- * keptBefore returns the logged messages that a request does not replace. If the log lacks an edited question, the rows after it
+ * Returns the logged messages that a request does not replace. If the log lacks an edited question, the rows after it
  * show its place. Without an answer among them, they can be questions that other tabs have sent at the same time.
  * @param {any[]} logged
  * @param {any} last the question of the request
@@ -85,26 +86,28 @@ async function summarizedRows(nodes, thread, rewrite, kept, rows) {
  */
 export function keptBefore(logged, last, later) {
   const isEdit = later.some((row) => row?.role === "assistant");
-  const replaced = new Set(isEdit ? later.map((row) => row?.id) : []),
-    own = logged.findIndex(({ id }) => id === last.id);
+  const replaced = new Set(isEdit ? later.map((row) => row?.id) : []);
+  const own = logged.findIndex(({ id }) => id === last.id);
   const at = own < 0 ? logged.findIndex(({ id }) => replaced.has(id)) : own;
   const kept = at < 0 ? logged : logged.slice(0, at);
-  return own < 0 && isEdit && kept.length === 1 && kept[0].id === answerId() ? [] : kept; // only the rest of a purged answer would stay
+  // Only the rest of a purged answer would stay.
+  return own < 0 && isEdit && kept.length === 1 && kept[0].id === answerId() ? [] : kept;
 }
 
 /**
- * withRows returns the conversation up to a request's last message, with the newest lacking turns that fit into the request.
+ * Returns the conversation up to a request's last message, with the newest lacking turns that fit into the request.
  * @param {import("./rewrite.js").Rewrite} rewrite
- * @param {{ kept: any[], rows: any[], lacking: Map<string, any>, last: any, body: unknown, mayBranch: boolean }} request
+ * @param {{ kept: any[], rows: any[], lacking: Map<string, any>, last: any, body: unknown, mayBranch: boolean }}
+ *   request
  */
 export async function withRows(rewrite, { kept, rows, lacking, last, body, mayBranch }) {
   // An empty answer leaves nothing in the log, so each turn would copy it again.
   const added = new Set([...lacking.values()].filter((row) => toUIMessages(fromUIMessage(row)).length > 0));
-  const all = [...merged(kept, rows, added), last],
-    room = inputLimit - reservedBytes - bytesOf(body);
+  const all = [...merged(kept, rows, added), last];
+  const room = inputLimit - reservedBytes - bytesOf(body);
   const from = (/** @type {number} */ start) => all.filter((message, i) => i >= start || !added.has(message));
-  const start = firstThatFits(all, room),
-    end = all.indexOf(kept.at(-1)) + 1;
+  const start = firstThatFits(all, room);
+  const end = all.indexOf(kept.at(-1)) + 1;
   // A row in the middle begins a new branch, which can need copies of earlier messages, too.
   const branches =
     mayBranch &&
@@ -115,7 +118,7 @@ export async function withRows(rewrite, { kept, rows, lacking, last, body, mayBr
 }
 
 /**
- * withoutRest removes the rest of an answer whose first run is purged, if the whole answer has been copied. The id of an answer
+ * Removes the rest of an answer whose first run is purged, if the whole answer has been copied. The id of an answer
  * is purged with its question.
  * @param {any[]} wanted
  * @param {any[]} logged
@@ -123,20 +126,20 @@ export async function withRows(rewrite, { kept, rows, lacking, last, body, mayBr
  */
 function withoutRest(wanted, [first, second], rows) {
   if (first?.id !== answerId() || rows.some((row) => row?.id === first.id)) return wanted;
-  const others = wanted.filter((message) => message !== first),
-    copied = second ? others.slice(0, others.indexOf(second)) : others;
+  const others = wanted.filter((message) => message !== first);
+  const copied = second ? others.slice(0, others.indexOf(second)) : others;
   return copied.some(({ role }) => role === "assistant") ? others : wanted;
 }
 
 /**
- * merged puts each added row before the next row that the log has. So an answer without a row stays behind its question.
+ * Puts each added row before the next row that the log has. So an answer without a row stays behind its question.
  * @param {any[]} logged
  * @param {any[]} rows
  * @param {Set<any>} added
  */
 function merged(logged, rows, added) {
-  const ids = new Set(logged.map(({ id }) => id)),
-    waiting = [];
+  const ids = new Set(logged.map(({ id }) => id));
+  const waiting = [];
   const beginsWithRest = logged[0]?.id === answerId(); // of an answer whose question is purged
   /** @type {Map<string, any[]>} */
   const before = new Map();
@@ -149,7 +152,7 @@ function merged(logged, rows, added) {
 }
 
 /**
- * firstThatFits returns the start of the newest turns that have at most so many bytes.
+ * Returns the start of the newest turns that have at most so many bytes.
  * @param {any[]} messages
  * @param {number} room
  */

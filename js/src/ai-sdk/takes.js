@@ -1,4 +1,5 @@
-// A run can take messages from the queue of its thread. For a chat, each of them ends an answer and begins the next one.
+// A run can take messages from the queue of its thread. For a chat, each of them ends an answer and begins the next
+// one.
 import { copiesOf } from "../cluster/copies.js";
 import { isTaken } from "../cluster/history.js";
 import { readRun } from "../cluster/nodes.js";
@@ -16,7 +17,7 @@ import { answerId, defined, toUIMessages } from "./ui-messages.js";
  */
 
 /**
- * questionsIn returns the UI messages that an event has taken. It returns nothing if the answer in progress goes on.
+ * Returns the UI messages that an event has taken. It returns nothing if the answer in progress goes on.
  * @param {any} event
  */
 export function questionsIn(event) {
@@ -25,14 +26,14 @@ export function questionsIn(event) {
 }
 
 /**
- * replyAfter returns the answer that begins at a take.
+ * Returns the answer that begins at a take.
  * @param {string} runId the run that answers
  * @param {Take} take
  * @returns {Reply}
  */
 export const replyAfter = (runId, { offset, messages }) => ({ ...replyOf(runId, messages), from: offset });
 
-/** Takes finds the takes of a run. It remembers those of the last run, so that it reads each event once. */
+/** Finds the takes of a run. It remembers those of the last run, so that it reads each event once. */
 export class Takes {
   #nodes;
   #known = { runId: "", after: -1, hasSpoken: false, takes: /** @type {Take[]} */ ([]) };
@@ -43,7 +44,7 @@ export class Takes {
   }
 
   /**
-   * inNewest returns the takes of the newest run of a thread, oldest first.
+   * Returns the takes of the newest run of a thread, oldest first.
    * @param {Thread} thread
    * @param {AbortSignal} [signal]
    */
@@ -52,7 +53,8 @@ export class Takes {
   }
 
   /**
-   * of returns the run that has taken a queued run, if there is one. There is no `take` if the queued run had no new question.
+   * Returns the run that has taken a queued run, if there is one. There is no `take` if the queued run had no new
+   * question.
    * @param {string} runId
    * @param {AbortSignal} [signal]
    * @returns {Promise<{ takenBy: string, take?: Take } | undefined>}
@@ -94,7 +96,7 @@ const isOutput = ({ type, role }) =>
     ? (role ?? "assistant") === "assistant"
     : /^(TOOL_CALL_START|REASONING_|ACTIVITY_)/.test(type);
 
-/** Overlap notices the events that change an earlier answer: a tool or a text can be in progress when a message is taken. */
+/** Notices the events that change an earlier answer: a tool or a text can be in progress when a message is taken. */
 export class Overlap {
   /** @type {Set<string>} */
   #begun = new Set();
@@ -107,7 +109,7 @@ export class Overlap {
 }
 
 /**
- * splitAt returns what a chat shows before and after an answer of a run with takes. The later answers are not in it, because
+ * Returns what a chat shows before and after an answer of a run with takes. The later answers are not in it, because
  * the chat streams them next.
  * @param {Reply} reply
  * @param {Branch} branch with all that the run has written

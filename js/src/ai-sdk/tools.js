@@ -4,7 +4,7 @@ import { outputMetadata } from "./marks.js";
 /** @import { Loop } from "./loop.js" */
 
 /**
- * durableTool returns a tool whose calls are steps. A tool of the page or of the provider stays as it is.
+ * Returns a tool whose calls are steps. A tool of the page or of the provider stays as it is.
  * @param {Loop} loop
  * @param {string} name
  * @param {any} tool
@@ -12,8 +12,8 @@ import { outputMetadata } from "./marks.js";
  */
 export function durableTool(loop, name, tool, repeat) {
   if (!tool?.execute) return tool;
-  const { steps } = loop,
-    { toolTimeoutMs: timeoutMs } = steps;
+  const { steps } = loop;
+  const { toolTimeoutMs: timeoutMs } = steps;
   const settings = {
     repeat,
     timeoutMs,
@@ -52,14 +52,14 @@ export function durableTool(loop, name, tool, repeat) {
 }
 
 /**
- * durableRepair returns a `repairToolCall` whose calls are steps. The repaired call replaces the model's in the log.
+ * Returns a `repairToolCall` whose calls are steps. The repaired call replaces the model's in the log.
  * @param {Loop} loop
  * @param {(failure: any) => any} repair
  */
 export function durableRepair(loop, repair) {
   return (/** @type {any} */ failure) => {
-    const { toolCallId, providerMetadata } = failure.toolCall,
-      runlog = providerMetadata?.runlog; // it has a long id
+    const { toolCallId, providerMetadata } = failure.toolCall;
+    const runlog = providerMetadata?.runlog; // it has a long id
     return loop.steps
       .step(
         `repair:${toolCallId}`,
@@ -75,7 +75,10 @@ export function durableRepair(loop, repair) {
   };
 }
 
-/** jsonOf returns the input that a schema has made. It can be any value. @param {unknown} input */
+/**
+ * Returns the input that a schema has made. It can be any value.
+ * @param {unknown} input
+ */
 export function jsonOf(input) {
   try {
     return encode(input).json;
@@ -85,7 +88,7 @@ export function jsonOf(input) {
 }
 
 /**
- * lastOf returns the result of a tool. A tool that is a generator yields preliminary results before it.
+ * Returns the result of a tool. A tool that is a generator yields preliminary results before it.
  * @param {any} returned
  */
 async function lastOf(returned) {
@@ -96,7 +99,7 @@ async function lastOf(returned) {
 }
 
 /**
- * asRecorded throws an error again, so that the model reads the text that the log has.
+ * Throws an error again, so that the model reads the text that the log has.
  * @param {unknown} error
  * @returns {never}
  */

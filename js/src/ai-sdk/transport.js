@@ -14,7 +14,7 @@ import { idOf, watchedChat } from "./watched-chat.js";
 import { Watcher } from "./watcher.js";
 
 /**
- * chatTransport returns the transport for `useChat`. ai-sdk.d.ts describes it.
+ * Returns the transport for `useChat`. ai-sdk.d.ts describes it.
  * @param {import("../types.js").Client} log
  * @param {unknown[]} extra
  */
@@ -33,8 +33,8 @@ export function chatTransport(log, ...extra) {
     sendMessages: async (/** @type {any} */ request) => conversationOf(request.chatId).send(request),
     reconnectToStream: async (/** @type {any} */ { chatId, abortSignal }) => conversationOf(chatId).resume(abortSignal),
     watch(/** @type {unknown} */ given, /** @type {import("../../ai-sdk.js").WatchOptions} */ options = {}) {
-      const chat = watchedChat(given),
-        checked = checkOptions("watch", options);
+      const chat = watchedChat(given);
+      const checked = checkOptions("watch", options);
       if (checked.turns !== undefined) checkCount("turns", checked.turns);
       const watcher = new Watcher(log, conversationOf(chat.id), chat, {
         ...checked,
@@ -43,8 +43,8 @@ export function chatTransport(log, ...extra) {
       return () => watcher.stop();
     },
     async loadOlder(/** @type {unknown} */ chat) {
-      const id = idOf(chat),
-        [watcher] = conversations.get(id)?.watchers ?? [];
+      const id = idOf(chat);
+      const [watcher] = conversations.get(id)?.watchers ?? [];
       if (!watcher) throw new TypeError("loadOlder: give a chat that is watched");
       await watcher.loadOlder();
       return conversationOf(id).loaded.hasOlder;

@@ -5,19 +5,28 @@ import { isPart, markOf, resultState } from "./marks.js";
 /** @import { History } from "../types.js" */
 /** @import { Mark } from "./marks.js" */
 
-/** @typedef {{ id?: string, hasCalls: boolean, parts: Array<{ index: number, part: any }> }} ModelStep the parts of one model call */
+/**
+ * @typedef {{ id?: string, hasCalls: boolean, parts: Array<{ index: number, part: any }> }} ModelStep the parts of one
+ *   model call
+ */
 
-/** The model call of each `step-start`, and the place of each other part in the answer of that call. @type {WeakMap<object, Mark>} */
+/**
+ * The model call of each `step-start`, and the place of each other part in the answer of that call.
+ * @type {WeakMap<object, Mark>}
+ */
 export const places = new WeakMap();
 
-/** The id that was chosen for the answer to a UI message. Pages get these messages, so it is no member. @type {WeakMap<object, string>} */
+/**
+ * The id that was chosen for the answer to a UI message. Pages get these messages, so it is no member.
+ * @type {WeakMap<object, string>}
+ */
 export const chosenIds = new WeakMap();
 
 /** @param {any} [question] a UI message */
 export const answerId = (question) => chosenIds.get(question) ?? `${question?.id ?? "first"}-answer`;
 
 /**
- * answeredAs returns a question whose answer has this id.
+ * Returns a question whose answer has this id.
  * @param {any} question
  * @param {string | undefined} id
  */
@@ -28,7 +37,7 @@ export function answeredAs(question, id) {
 }
 
 /**
- * beginsStep reports whether a part belongs to a new model call. Without marks, that is anything but a call after a call.
+ * Reports whether a part belongs to a new model call. Without marks, that is anything but a call after a call.
  * @param {{ id?: string, hasCalls: boolean }} step the current one
  * @param {string | undefined} id the step in the part's mark
  * @param {boolean} isCall
@@ -36,14 +45,14 @@ export function answeredAs(question, id) {
 export const beginsStep = (step, id, isCall) => step.id !== id || (id === undefined && step.hasCalls && !isCall);
 
 /**
- * toUIMessages returns the messages for `useChat`. Everything between two questions is one answer.
+ * Returns the messages for `useChat`. Everything between two questions is one answer.
  * @param {History | any[]} history
  * @returns {any[]}
  */
 export const toUIMessages = (history) => [...sourcedMessages(history).keys()];
 
 /**
- * sourcedMessages returns each UI message with the messages of the log that it is made of.
+ * Returns each UI message with the messages of the log that it is made of.
  * @param {History | any[]} history
  * @returns {Map<any, any[]>}
  */
@@ -93,7 +102,7 @@ export function sourcedMessages(history) {
 }
 
 /**
- * passedOver returns the calls that were denied because the conversation went on, and that have no result in the log.
+ * Returns the calls that were denied because the conversation went on, and that have no result in the log.
  * @param {History} history
  * @returns {string[]}
  */
@@ -132,7 +141,7 @@ function questionParts(content, providerMetadata) {
 }
 
 /**
- * answerParts yields the parts of a message, each with the message or call that has its mark.
+ * Yields the parts of a message, each with the message or call that has its mark.
  * @param {any} message
  * @param {Calls} calls
  */
@@ -162,7 +171,7 @@ function add(steps, { step: id, index = 0 }, part) {
 }
 
 /**
- * joined returns the parts of an answer. Only the last model call of a conversation can wait for something.
+ * Returns the parts of an answer. Only the last model call of a conversation can wait for something.
  * @param {ModelStep[]} steps
  * @param {boolean} isLast
  */
@@ -177,7 +186,7 @@ function joined(steps, isLast) {
 }
 
 /**
- * closed returns the part of a call for which no result can come any more.
+ * Returns the part of a call for which no result can come any more.
  * @param {any} part
  */
 function closed(part) {
@@ -189,7 +198,7 @@ function closed(part) {
   return { ...part, state: "output-error", errorText: "This call has no result. It may have had an effect." };
 }
 
-/** Calls knows the result and the approval of each call of a conversation. */
+/** Knows the result and the approval of each call of a conversation. */
 class Calls {
   #results;
   /** @type {Map<string | undefined, History["interrupts"][number]>} */
@@ -282,7 +291,7 @@ function approvalOf({ interruptId, interrupt, status, response }, inputSchemaInp
 }
 
 /**
- * defined returns an object without its undefined members.
+ * Returns an object without its undefined members.
  * @template {object} T
  * @param {T} object
  * @returns {T}
@@ -291,7 +300,7 @@ export const defined = (object) =>
   /** @type {T} */ (Object.fromEntries(Object.entries(object).filter(([, value]) => value !== undefined)));
 
 /**
- * sameCall returns the page's part for a call of the log.
+ * Returns the page's part for a call of the log.
  * @param {any[]} parts of the page
  * @param {any} part of the log
  */

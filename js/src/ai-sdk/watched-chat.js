@@ -1,4 +1,5 @@
-// One form for the chats of all frameworks. React has `setMessages`, Vue's `useChat` has refs, and a `Chat` has plain fields.
+// One form for the chats of all frameworks. React has `setMessages`, Vue's `useChat` has refs, and a `Chat` has plain
+// fields.
 
 /**
  * @typedef {Object} WatchedChat
@@ -8,11 +9,14 @@
  * @property {() => void} clearError
  */
 
-/** idOf returns the current id of a chat. @param {any} chat */
+/**
+ * Returns the current id of a chat.
+ * @param {any} chat
+ */
 export const idOf = (chat) => chat?.id?.value ?? chat?.id;
 
 /**
- * watchedChat takes a Chat, or what `useChat` returns. In React, only the functions of that are up to date.
+ * Takes a Chat, or what `useChat` returns. In React, only the functions of that are up to date.
  * @param {any} chat
  * @returns {WatchedChat}
  */

@@ -13,9 +13,14 @@ import { sameCall, toUIMessages } from "./ui-messages.js";
 /** @import { Client, Json, RunInfo, Thread } from "../types.js" */
 /** @import { Reply } from "./request.js" */
 
-/** @typedef {() => void} Update changes the chat. It is called only if no request has changed since the thread was read */
+/**
+ * @typedef {() => void} Update changes the chat. It is called only if no request has changed since the thread was read
+ */
 
-/** Watcher keeps a chat equal to its thread: it loads the history and the queue, and joins the answers that other tabs have begun. */
+/**
+ * Keeps a chat equal to its thread: it loads the history and the queue, and joins the answers that other tabs have
+ * begun.
+ */
 export class Watcher {
   #nodes;
   #tenant;
@@ -23,23 +28,38 @@ export class Watcher {
   #chat;
   #onQueue;
   #onOlder;
-  /** What `onOlder` has got last. @type {boolean | undefined} */
+  /**
+   * What `onOlder` has got last.
+   * @type {boolean | undefined}
+   */
   #hadOlder;
-  /** The ids of the runs that `onQueue` has got last. @type {string | undefined} */
+  /**
+   * The ids of the runs that `onQueue` has got last.
+   * @type {string | undefined}
+   */
   #reported;
   #stop = new AbortController();
   #init = { signal: this.#stop.signal, patienceMs: Infinity };
   /** @type {Promise<unknown>} */
   #loading;
   #loadWaits = false;
-  /** The version of the conversation at which the chat has got the error of an outage. @type {number | undefined} */
+  /**
+   * The version of the conversation at which the chat has got the error of an outage.
+   * @type {number | undefined}
+   */
   #outageAt;
-  /** The runs that the chat has streamed, or that had ended before it was watched. @type {Set<string>} */
+  /**
+   * The runs that the chat has streamed, or that had ended before it was watched.
+   * @type {Set<string>}
+   */
   streamed = new Set();
   given = new Given();
   /** Whether the chat has got the history. */
   hasLoaded = false;
-  /** The ids of the questions in the queue. @type {string[]} */
+  /**
+   * The ids of the questions in the queue.
+   * @type {string[]}
+   */
   #queued = [];
   /** Whether the first load has found an empty thread that was deleted. */
   #isDeleted = false;
@@ -69,7 +89,10 @@ export class Watcher {
     conversation.unlessDown(() => this.#loading).catch((error) => this.#showOutage(error));
   }
 
-  /** showOutage keeps a chat that could not load from looking empty. The load goes on. @param {Error} error */
+  /**
+   * Keeps a chat that could not load from looking empty. The load goes on.
+   * @param {Error} error
+   */
   #showOutage(error) {
     this.onError(error);
     if (this.#stop.signal.aborted || this.#conversation.requests.length > 0) return;
@@ -83,7 +106,7 @@ export class Watcher {
     this.#stop.abort();
   }
 
-  /** refresh loads the thread again, after the load in progress. */
+  /** Loads the thread again, after the load in progress. */
   refresh() {
     if (this.#loadWaits) return this.#loading;
     this.#loadWaits = true;
@@ -95,10 +118,10 @@ export class Watcher {
       .catch(this.onError));
   }
 
-  /** loadOlder shows the next page in all chats of the conversation, after the load in progress. */
+  /** Shows the next page in all chats of the conversation, after the load in progress. */
   loadOlder() {
-    const conversation = this.#conversation,
-      init = { signal: this.#stop.signal };
+    const conversation = this.#conversation;
+    const init = { signal: this.#stop.signal };
     const loading = this.#loading.then(async () => {
       if (!conversation.loaded.hasOlder) return;
       const thread = await readThread(this.#nodes, conversation.threadId, init);
@@ -140,7 +163,7 @@ export class Watcher {
   }
 
   /**
-   * load shows the thread, and returns the cursor of the events after that.
+   * Shows the thread, and returns the cursor of the events after that.
    * @param {boolean} isFirst
    */
   #load(isFirst) {
@@ -175,7 +198,7 @@ export class Watcher {
   }
 
   /**
-   * failureOf returns the error that a page has got if it was there when a run failed.
+   * Returns the error that a page has got if it was there when a run failed.
    * @param {RunInfo | undefined} run
    */
   async #failureOf(run) {
@@ -185,7 +208,7 @@ export class Watcher {
   }
 
   /**
-   * whole shows a thread in a chat that has no open request.
+   * Shows a thread in a chat that has no open request.
    * @param {Thread} thread
    * @returns {Promise<Update | undefined>}
    */
@@ -213,7 +236,7 @@ export class Watcher {
   }
 
   /**
-   * around shows the messages around the answer of the oldest request. The end of the request refreshes again.
+   * Shows the messages around the answer of the oldest request. The end of the request refreshes again.
    * @param {import("./conversation.js").Request} request
    * @param {Thread} thread
    * @returns {Promise<Update | undefined>}
@@ -234,7 +257,8 @@ export class Watcher {
     // The SDK can stop only its newest request. So this one must end, before the chat joins the answer to another tab.
     if (thread.queued?.some((run) => run.runId === runId)) return () => over.abort();
     const { skipped, takenBy } = isNewest ? thread.runs[0] : await readRun(this.#nodes, runId, this.#init);
-    if (skipped) return takenBy ? undefined : () => over.abort(); // the request finds the run that has taken its question
+    // The request finds the run that has taken its question.
+    if (skipped) return takenBy ? undefined : () => over.abort();
     const messages = withAnswer(
       toUIMessages(await this.#conversation.loaded.read(thread, { ...this.#init, runId, at: from + 1 })),
       reply,
@@ -245,7 +269,7 @@ export class Watcher {
   }
 
   /**
-   * withTakes shows the messages around an answer of the newest run, which has taken questions.
+   * Shows the messages around an answer of the newest run, which has taken questions.
    * @param {Reply} reply
    * @param {Thread} thread
    * @param {import("./takes.js").Take[]} takes
@@ -266,7 +290,7 @@ export class Watcher {
   }
 
   /**
-   * withQueue adds the questions that wait for their turn, and those that have not reached the log.
+   * Adds the questions that wait for their turn, and those that have not reached the log.
    * @param {any[]} messages
    * @param {Thread} thread
    */
@@ -287,7 +311,7 @@ export class Watcher {
   }
 
   /**
-   * show sets the messages of the chat. What the page has done with `setMessages` stays.
+   * Sets the messages of the chat. What the page has done with `setMessages` stays.
    * @param {(shown: any[]) => any[]} change
    */
   #show(change) {
@@ -317,7 +341,7 @@ export class Watcher {
 const questionsOf = ({ messages }) => toUIMessages(messages.filter(({ role }) => role === "user"));
 
 /**
- * joined returns two lists of messages as one, with each id once.
+ * Returns two lists of messages as one, with each id once.
  * @param {any[]} messages
  * @param {any[]} later
  */
@@ -327,14 +351,14 @@ function joined(messages, later) {
 }
 
 /**
- * withAnswer gives an answer its place. Without it, the SDK would put the answer behind the queued questions.
+ * Gives an answer its place. Without it, the SDK would put the answer behind the queued questions.
  * @param {any[]} messages
  * @param {Reply} reply
  */
 const withAnswer = (messages, { messageId, parts }) => joined(messages, [{ id: messageId, role: "assistant", parts }]);
 
 /**
- * withDecisions returns the messages of the log, with the approvals and tool outputs that the page has not sent yet.
+ * Returns the messages of the log, with the approvals and tool outputs that the page has not sent yet.
  * @param {any[]} messages
  * @param {any[]} shown
  */

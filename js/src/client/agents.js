@@ -7,7 +7,7 @@ import { warnOfOptions } from "../options/names.js";
 const mark = Symbol.for("@runlog/client/1/agent");
 
 /**
- * defineAgent returns what stands for the name of an agent, also in JSON and in a query.
+ * Returns what stands for the name of an agent, also in JSON and in a query.
  * @param {string} name
  * @param {unknown[]} extra
  */
@@ -24,7 +24,7 @@ export function defineAgent(name, ...extra) {
 export const isDeclared = (value) => value?.[mark] === true;
 
 /**
- * agentOf returns the name that the option `agent` gives. `null` means absent.
+ * Returns the name that the option `agent` gives. `null` means absent.
  * @param {Named | null | undefined} agent
  */
 export function agentOf(agent) {

@@ -16,7 +16,7 @@ import { attachmentsOf, checkAttachments, naming } from "./input-files.js";
 const queueing = ["enqueue", "interrupt"];
 
 /**
- * ask creates a run without a host.
+ * Creates a run without a host.
  * @param {Client} log
  * @param {object} input
  * @param {AskOptions} options
@@ -32,10 +32,10 @@ export async function ask(
   const attachments = attachmentsOf(input);
   checkAttachments(attachments);
   const waiting = waitingOf(options);
-  const timeoutMs = timeoutOf("timeoutMs", options.timeoutMs),
-    retainMs = retentionOf(options.retainMs);
-  const keepWaiting = flagOf("keepWaiting", options.keepWaiting),
-    priority = priorityOf(options.priority);
+  const timeoutMs = timeoutOf("timeoutMs", options.timeoutMs);
+  const retainMs = retentionOf(options.retainMs);
+  const keepWaiting = flagOf("keepWaiting", options.keepWaiting);
+  const priority = priorityOf(options.priority);
   if (keepWaiting || priority)
     await level.need(jobsLevel, `the option ${keepWaiting ? "keepWaiting" : "priority"}`, signal);
   if (timeoutMs !== undefined) await level.need(endingsLevel, "the option timeoutMs", signal);
@@ -77,7 +77,10 @@ export function askAsAllowed(log, input, options) {
   });
 }
 
-/** keyOf returns the idempotency key that the caller has chosen. `null` means absent. @param {any} key */
+/**
+ * Returns the idempotency key that the caller has chosen. `null` means absent.
+ * @param {any} key
+ */
 function keyOf(key) {
   if (key === "") warnOnce("the key of ask is empty, so a repeated call creates another run");
   if (key === undefined || key === null || key === "") return undefined;
@@ -87,14 +90,15 @@ function keyOf(key) {
 }
 
 /**
- * weakKey returns a key without a secure source of random numbers. The id of the run follows from its key, and a repeated key
- * returns that run. So the key also depends on the request: another user who draws or predicts the same numbers gets another run.
+ * Returns a key without a secure source of random numbers. The id of the run follows from its key, and a repeated key
+ * returns that run. So the key also depends on the request: another user who draws or predicts the same numbers gets
+ * another run.
  * @param {string | object} subject the id of the thread, or the input of a run that begins its own thread
  */
 const weakKey = (subject) => digest(JSON.stringify([randomUUID(), subject]));
 
 /**
- * waitingOf returns the members that say for which host and for how long a run waits. `null` means absent.
+ * Returns the members that say for which host and for how long a run waits. `null` means absent.
  * @param {AskOptions} options
  */
 function waitingOf({ agent, startAt, limit, onBusy }) {
@@ -108,6 +112,7 @@ function timeOf(startAt) {
   if (startAt === undefined) return undefined;
   const ms = startAt instanceof Date ? timeOfDate(startAt) : startAt;
   if (!Number.isFinite(ms) || ms < 0) throw wrong("startAt", "a Date, or a number of milliseconds since 1970", startAt);
-  if (ms > 1 && ms < 1e11) throw wrong("startAt", "a time in milliseconds such as Date.now() + delay", startAt); // a delay, or seconds
+  // A delay, or seconds.
+  if (ms > 1 && ms < 1e11) throw wrong("startAt", "a time in milliseconds such as Date.now() + delay", startAt);
   return Math.ceil(ms);
 }

@@ -7,7 +7,7 @@ import { RunlogError } from "../error.js";
 export const inputLimit = 16 << 20;
 
 /**
- * attachmentsOf returns the files whose bytes are in the messages of an input.
+ * Returns the files whose bytes are in the messages of an input.
  * @param {any} input
  * @returns {Attachment[]}
  */
@@ -31,7 +31,7 @@ export function attachmentsOf(input) {
 }
 
 /**
- * checkAttachments refuses files that no node accepts. Their upload can take minutes, and a browser may never show the node's answer.
+ * Refuses files that no node accepts. Their upload can take minutes, and a browser may never show the node's answer.
  * @param {Attachment[]} attachments
  */
 export function checkAttachments(attachments) {
@@ -43,7 +43,7 @@ export function checkAttachments(attachments) {
 }
 
 /**
- * naming returns the error of a request that was too large for a proxy or a node, with its largest attachment.
+ * Returns the error of a request that was too large for a proxy or a node, with its largest attachment.
  * @param {RunlogError} error
  * @param {Attachment[]} attachments
  */

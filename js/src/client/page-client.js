@@ -31,7 +31,10 @@ import { submit } from "./submit.js";
 /** PageClient creates, reads and stops runs, but hosts none. index.d.ts describes its methods. */
 export class PageClient {
   #keepWaiting;
-  /** This object, as the other modules see it. @type {Client} */
+  /**
+   * This object, as the other modules see it.
+   * @type {Client}
+   */
   #client = /** @type {any} */ (this);
 
   /**
@@ -118,8 +121,8 @@ export class PageClient {
 
   /** @type {Client["unschedule"]} */
   async unschedule(id, options) {
-    const { signal } = checkOptions("unschedule", options),
-      path = this.#schedulePath(id);
+    const { signal } = checkOptions("unschedule", options);
+    const path = this.#schedulePath(id);
     await this._level.need(jobsLevel, "unschedule", signal);
     await this._nodes.json(path, { method: "DELETE", signal });
   }

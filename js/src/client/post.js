@@ -20,7 +20,7 @@ import { fallback } from "../error.js";
  */
 
 /**
- * readPlan returns the plan of a list. For a new message at the end of the newest branch, it reads nothing more.
+ * Returns the plan of a list. For a new message at the end of the newest branch, it reads nothing more.
  * @template {Version} V
  * @param {Nodes} nodes
  * @param {List} list
@@ -28,8 +28,8 @@ import { fallback } from "../error.js";
  * @param {Reading<V>} reading
  */
 export async function readPlan(nodes, list, rules, reading) {
-  const { thread, convert, edit, signal } = reading,
-    newest = convert(reading.newest);
+  const { thread, convert, edit, signal } = reading;
+  const newest = convert(reading.newest);
   if (has(queuedIn(thread), list.said.at(-1)?.id)) return planOf(list, { thread, newest }, rules);
   /** @type {Known<V>} */
   const known = {
@@ -39,8 +39,8 @@ export async function readPlan(nodes, list, rules, reading) {
   };
   known.edited = await edit?.(known.followed ?? newest);
   known.isDeleted = list.oldChat && newest.logged.length === 0 && (await wasDeleted(nodes, thread, signal));
-  const plan = planOf(list, known, rules),
-    { runIds, interrupts } = plan.parent.branch;
+  const plan = planOf(list, known, rules);
+  const { runIds, interrupts } = plan.parent.branch;
   if (rules.answersCalls === "open" || list.resultsFor(plan.parent).length === 0) return plan;
   const brief = interrupts.length === 0; // only the full form names the run of a call
   const { toolCalls } = await nodes.json(
@@ -51,7 +51,7 @@ export async function readPlan(nodes, list, rules, reading) {
 }
 
 /**
- * readVersions finds the branches to which a list can return.
+ * Finds the branches to which a list can return.
  * @template {Version} V
  * @param {Nodes} nodes
  * @param {List} list
@@ -71,7 +71,8 @@ async function readVersions(nodes, { said, shownRunId, endIn }, { removesTurns }
     return followsQueue ? {} : { followed: await search() };
   }
   if (!shownRunId || has(newest.logged, said.at(-1)?.id)) return {};
-  // If the shown run is deleted, a list that ends with a logged turn was cut, too. But an earlier message without a reply can be that run's own.
+  // If the shown run is deleted, a list that ends with a logged turn was cut, too. But an earlier message without a
+  // reply can be that run's own.
   const ifDeleted = said.length === 1 ? newest.branch : undefined;
   const shown = versionOf(
     await shownBranch(nodes, thread, newest.branch, shownRunId).catch(
@@ -82,7 +83,7 @@ async function readVersions(nodes, { said, shownRunId, endIn }, { removesTurns }
 }
 
 /**
- * shownBranch returns the branch that a page has got. A run without a turn has none. If that run was an edit, the next message
+ * Returns the branch that a page has got. A run without a turn has none. If that run was an edit, the next message
  * must repeat it.
  * @param {Nodes} nodes
  * @param {Thread} thread
@@ -99,25 +100,28 @@ async function shownBranch(nodes, thread, newest, runId) {
 }
 
 /**
- * unqueue cancels the queued runs that an edit replaces. First it sends the edit in a form that a busy thread rejects. So a repeated
- * key returns its run, and an invalid request fails, before anything is cancelled. Without such a run, the caller begins again.
+ * Cancels the queued runs that an edit replaces. First it sends the edit in a form that a busy thread rejects. So a
+ * repeated key returns its run, and an invalid request fails, before anything is cancelled. Without such a run, the
+ * caller begins again.
  * @param {Thread} thread
  * @param {Queued[]} replaced
  * @param {{ ask: (options: AskOptions) => Promise<string>, cancel: (runId: string) => Promise<unknown> }} requests
  */
 export async function unqueue({ runs, queued = [] }, replaced, { ask, cancel }) {
   // If the queue has run empty meanwhile, the edit begins a branch at the place of the first run.
-  const [first] = replaced,
-    parentRunId = first.parentRunId ?? (queued[queued.indexOf(first) - 1] ?? runs[0])?.runId;
+  const [first] = replaced;
+  const parentRunId = first.parentRunId ?? (queued[queued.indexOf(first) - 1] ?? runs[0])?.runId;
   const place = parentRunId === first.runId ? { newBranch: true } : { parentRunId };
   const asked = await ask({ ...place, onBusy: "reject" }).catch(fallback(undefined, "thread_busy"));
-  if (!asked) for (const { runId } of [...replaced].reverse()) await cancel(runId); // so that none of them gets its turn meanwhile
+  // So that none of them gets its turn meanwhile.
+  if (!asked) for (const { runId } of [...replaced].reverse()) await cancel(runId);
   return asked;
 }
 
 /**
- * cancelAhead cancels the runs that a queued edit replaces, the newest first. For any other run, it does nothing.
- * `onBusy: "interrupt"` is not enough: a ticket can turn it into `enqueue`, and it lets the approvals of those runs reopen.
+ * Cancels the runs that a queued edit replaces, the newest first. For any other run, it does nothing.
+ * `onBusy: "interrupt"` is not enough: a ticket can turn it into `enqueue`, and it lets the approvals of those runs
+ * reopen.
  * @param {Client} log
  * @param {{ runId: string, threadId: string }} run
  * @param {AbortSignal} [signal]
@@ -137,7 +141,10 @@ export async function cancelAhead(log, { runId, threadId }, signal) {
   }
 }
 
-/** cancelsOf returns the `resume` that cancels the open interrupts. @param {Branch["interrupts"]} interrupts */
+/**
+ * Returns the `resume` that cancels the open interrupts.
+ * @param {Branch["interrupts"]} interrupts
+ */
 export function cancelsOf(interrupts) {
   const open = interrupts.filter(({ status }) => status === "pending" || status === "expired");
   return open.length > 0 ? open.map(({ interruptId }) => ({ interruptId, status: "cancelled" })) : undefined;

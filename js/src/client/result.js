@@ -9,7 +9,7 @@ const waitMs = 5000;
 const againMs = 200;
 
 /**
- * resultOf waits for the end of a run, and returns the `result` of its RUN_FINISHED.
+ * Waits for the end of a run, and returns the `result` of its RUN_FINISHED.
  * @param {Client} log
  * @param {string} runId
  * @param {string | undefined} agent that the run must have

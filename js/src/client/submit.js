@@ -19,15 +19,15 @@ import { cancelAhead, cancelsOf, readPlan, unqueue } from "./post.js";
 const rules = { removesTurns: "ifShown", answersCalls: "pending", dismissesInterrupts: false };
 
 /**
- * submit creates the run for the end of a frontend's list. index.d.ts describes it.
+ * Creates the run for the end of a frontend's list. index.d.ts describes it.
  * @param {Client} log
  * @param {Input} input
  * @param {SubmitOptions} given
  * @returns {ReturnType<Client["submit"]>}
  */
 export async function submit(log, input, { shownRunId, ...options }) {
-  const { _tenant: tenant } = log,
-    request = { log, input, options, list: listOf(input, tenant.inCluster(shownRunId)) };
+  const { _tenant: tenant } = log;
+  const request = { log, input, options, list: listOf(input, tenant.inCluster(shownRunId)) };
   const decides = options.parentRunId || input.resume?.some(({ status }) => status !== "cancelled");
   const runId = await (decides ? sendDecisions(request) : send(request));
   return tenant.received({ runId: tenant.inCluster(runId), threadId: tenant.inCluster(options.threadId) });
@@ -57,34 +57,36 @@ async function read({ log: { _nodes: nodes, _tenant: tenant }, list, options: { 
 }
 
 /**
- * send follows the plan of a list, and returns the id of its run.
+ * Follows the plan of a list, and returns the id of its run.
  * @param {Request} request
  * @returns {Promise<string>}
  */
 async function send(request) {
-  const { log, list, input, options } = request,
-    { threadId, signal } = options;
-  const found = await (list.said.length > 0 ? read(request) : read(request).catch(fallback(undefined, "forbidden"))); // a ticket can lack `read`
+  const { log, list, input, options } = request;
+  const { threadId, signal } = options;
+  // A ticket can lack `read`.
+  const found = await (list.said.length > 0 ? read(request) : read(request).catch(fallback(undefined, "forbidden")));
   if (!found) return ask(request, { messages: [] }, { onBusy: input.resume?.length ? "reject" : "enqueue" });
-  const { thread, newest, plan } = found,
-    [edited] = plan.unqueued;
+  const { thread, newest, plan } = found;
+  const [edited] = plan.unqueued;
   if (!plan.repeats && !edited && !plan.replaces) return append(request, thread, plan);
   const runId =
     plan.repeats ?? (await (edited ? editQueued(request, thread, plan) : replace(request, thread, newest, plan)));
   if (!runId) return send(request);
-  await cancelAhead(log, { runId, threadId }, signal); // also for a repeated request: the first one may have failed before that
+  // Also for a repeated request: the first one may have failed before that.
+  await cancelAhead(log, { runId, threadId }, signal);
   return runId;
 }
 
 /**
- * append creates a run at the end of the thread.
+ * Creates a run at the end of the thread.
  * @param {Request} request
  * @param {Thread} thread
  * @param {Plan} plan
  */
 async function append(request, thread, { parent, before, results, added }) {
-  const { list } = request,
-    messages = [...before.slice(parent.logged.length), ...results, ...linked(added, list, thread)];
+  const { list } = request;
+  const messages = [...before.slice(parent.logged.length), ...results, ...linked(added, list, thread)];
   if (list.resume?.length) return ask(request, { messages }, { onBusy: "reject" });
   const isInLastTurn = (/** @type {{ caller: Json }} */ { caller }) => lastTurnOf(parent.logged).includes(caller);
   if (
@@ -104,7 +106,7 @@ async function append(request, thread, { parent, before, results, added }) {
 }
 
 /**
- * linked lets the messages that will be queued name the user message before them.
+ * Lets the messages that will be queued name the user message before them.
  * @param {Json[]} added
  * @param {List} list
  * @param {Thread} thread
@@ -125,8 +127,8 @@ function linked(added, { earlier, said }, { activeRun }) {
  * @param {Plan} plan
  */
 function editQueued({ log, list: { earlier, said }, input, options }, thread, { unqueued }) {
-  const [{ messages }] = unqueued,
-    posted = [...earlier, ...said.slice(0, -1)];
+  const [{ messages }] = unqueued;
+  const posted = [...earlier, ...said.slice(0, -1)];
   const own = messages.findIndex(({ id }) => id === said.at(-1)?.id);
   const kept = messages.slice(
     0,
@@ -141,7 +143,7 @@ function editQueued({ log, list: { earlier, said }, input, options }, thread, { 
 }
 
 /**
- * replace creates a run on another branch than the newest.
+ * Creates a run on another branch than the newest.
  * @param {Request} request
  * @param {Thread} thread
  * @param {Branch} newest
@@ -160,7 +162,7 @@ async function replace(request, thread, newest, { parent: { branch }, before, re
 }
 
 /**
- * sendDecisions replaces nothing, because a decision stays with its call. Results of the frontend's tools can come with it.
+ * Replaces nothing, because a decision stays with its call. Results of the frontend's tools can come with it.
  * @param {Request} request
  */
 async function sendDecisions(request) {
@@ -187,7 +189,7 @@ async function sendDecisions(request) {
 }
 
 /**
- * asForwarded marks a decision with an edit. The client's credential can have `write`, but a frontend has sent it.
+ * Marks a decision with an edit. The client's credential can have `write`, but a frontend has sent it.
  * @param {Json} decision
  */
 function asForwarded(decision) {
@@ -196,7 +198,7 @@ function asForwarded(decision) {
 }
 
 /**
- * checkApprovals throws if a stale page approves a call of a replaced branch, to which its `parentRunId` would return. An edit
+ * Throws if a stale page approves a call of a replaced branch, to which its `parentRunId` would return. An edit
  * cancels only the interrupts that it has read, and the replaced run can ask just after that.
  * @param {Nodes} nodes
  * @param {string} threadId
@@ -214,7 +216,7 @@ async function checkApprovals(nodes, threadId, { resume }, signal) {
       ids.includes(interruptId) && interrupt?.toolCallId && status === "pending" && runId !== thread.runs[0]?.runId,
   );
   if (older.length === 0) return;
-  const { runIds } = await readBranch(nodes, thread, { signal }),
-    replaced = older.find(({ runId }) => !runIds.includes(runId));
+  const { runIds } = await readBranch(nodes, thread, { signal });
+  const replaced = older.find(({ runId }) => !runIds.includes(runId));
   if (replaced) throw outdatedApproval(replaced.interruptId);
 }

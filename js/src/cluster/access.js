@@ -3,18 +3,19 @@ import { warnOnce } from "../warnings.js";
 /** @import { Grant, Init, Nodes } from "../types.js" */
 
 /**
- * grantsOf returns what the client's credential allows. It returns nothing if the cluster serves everybody.
+ * Returns what the client's credential allows. It returns nothing if the cluster serves everybody.
  * @param {Nodes} nodes
  * @param {Init} init
  * @returns {Promise<Grant[] | undefined>}
  */
 export async function grantsOf(nodes, init) {
-  const { open, grants = [] } = await nodes.json("/v1/access", init).catch(fallback({ open: true }, "not_found")); // a node from before access control
+  // A node from before access control.
+  const { open, grants = [] } = await nodes.json("/v1/access", init).catch(fallback({ open: true }, "not_found"));
   return open ? undefined : grants;
 }
 
 /**
- * explained returns the error of a claim. If the credential is the cause, the error also says what it allows.
+ * Returns the error of a claim. If the credential is the cause, the error also says what it allows.
  * @param {Nodes} nodes
  * @param {unknown} error
  * @param {string} prefix
@@ -32,7 +33,7 @@ export async function explained(nodes, error, prefix) {
 }
 
 /**
- * checkFixed refuses `undefined` in the `runs` of a grant. JSON would leave it out, and the page could then choose the value.
+ * Refuses `undefined` in the `runs` of a grant. JSON would leave it out, and the page could then choose the value.
  * @param {string} name
  * @param {unknown} value
  */
@@ -43,7 +44,7 @@ export function checkFixed(name, value) {
 }
 
 /**
- * warnOfKeyInPage reports a key that everybody who opens the page can read.
+ * Reports a key that everybody who opens the page can read.
  * @param {unknown} credential
  */
 export function warnOfKeyInPage(credential) {

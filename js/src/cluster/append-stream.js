@@ -5,9 +5,15 @@ import { lineGroups } from "./lines.js";
 
 /** How long a new stream may need to show that it works. A proxy that holds requests back never shows it. */
 const probeMs = 2000;
-/** A stream works if an empty line comes back at most this much later than a single append. HAProxy can hold data back for 200 ms. */
+/**
+ * A stream works if an empty line comes back at most this much later than a single append. HAProxy can hold data back
+ * for 200 ms.
+ */
 const delayMs = 120;
-/** For how long a client opens no stream after one that was too slow, and after one that got no answer. The first may be due to load. */
+/**
+ * For how long a client opens no stream after one that was too slow, and after one that got no answer. The first may be
+ * due to load.
+ */
 const afterDelayMs = 5000;
 const afterRejectionMs = 60_000;
 /** A stream without appends ends after this time. */
@@ -15,14 +21,17 @@ const idleMs = 2000;
 /** If an append has no answer after this time, the stream counts as broken. */
 const overdueMs = 5000;
 
-/** AppendStream is one long request to POST /v1/append. It carries the appends of all runs of a client, and answers each at once. */
+/** One long request to POST /v1/append. It carries the appends of all runs of a client, and answers each at once. */
 export class AppendStream {
   #nodes;
   #address;
   #stop = new AbortController();
   /** @type {Upload | undefined} */
   #request;
-  /** The appends without an answer, the oldest first. @type {Map<number, { at: number, settle: (answer?: Appended) => void }>} */
+  /**
+   * The appends without an answer, the oldest first.
+   * @type {Map<number, { at: number, settle: (answer?: Appended) => void }>}
+   */
   #open = new Map();
   #count = 0;
   #unsent = "";
@@ -50,7 +59,7 @@ export class AppendStream {
   }
 
   /**
-   * send calls `settle` with the answer to an append, or with nothing if the stream does not confirm it.
+   * Calls `settle` with the answer to an append, or with nothing if the stream does not confirm it.
    * @param {string} members of its line
    * @param {(answer?: Appended) => void} settle
    */
@@ -114,7 +123,7 @@ export class AppendStream {
     }
   }
 
-  /** probed notes the answer to an empty line, and sends the next one unless the stream has passed. */
+  /** Notes the answer to an empty line, and sends the next one unless the stream has passed. */
   #probed() {
     const now = performance.now();
     this.#works = now - this.#probedAt < this.#singleMs() + delayMs;

@@ -29,9 +29,10 @@ const busyAppends = 32;
 const maxTexts = 128;
 
 /**
- * Appends sends the appends of many runs together (POST /v1/append). A shared request is only a first attempt. An append
+ * Sends the appends of many runs together (POST /v1/append). A shared request is only a first attempt. An append
  * that it does not confirm is repeated as a request of its own, with the usual retries and errors. This is safe because
- * each append has a producer number. A busy client in Node.js uses one long request for all of them, if that reaches the node.
+ * each append has a producer number. A busy client in Node.js uses one long request for all of them, if that reaches
+ * the node.
  */
 export class Appends {
   #nodes;
@@ -53,7 +54,7 @@ export class Appends {
   }
 
   /**
-   * send resolves when the events are in the log. The caller waits for this before the next append to the same run,
+   * Resolves when the events are in the log. The caller waits for this before the next append to the same run,
    * and each run has its own signal.
    * @param {Head} head
    * @param {string} events a JSON array without line breaks
@@ -66,8 +67,13 @@ export class Appends {
       const began = performance.now();
       const post = (/** @type {import("./nodes.js").Init} */ request) =>
         this.#nodes.json(runPath(head.runId, "/events"), { ...init, method: "POST", ...request });
-      const headers = headersOf(head),
-        answer = await post({ body: events, headers, isUnknown, lookUp: lookUpAppend(post, headers, init.onFence) });
+      const headers = headersOf(head);
+      const answer = await post({
+        body: events,
+        headers,
+        isUnknown,
+        lookUp: lookUpAppend(post, headers, init.onFence),
+      });
       this.#singleMs = Math.min(this.#stream ? this.#singleMs : Infinity, performance.now() - began);
       return answer;
     };
@@ -88,7 +94,7 @@ export class Appends {
     return alone(true);
   }
 
-  /** usableStream counts an append, and opens a stream for the later ones if there are many. */
+  /** Counts an append, and opens a stream for the later ones if there are many. */
   #usableStream() {
     if (this.#stream) return this.#stream.usable ? this.#stream : undefined;
     const now = performance.now();
@@ -102,7 +108,7 @@ export class Appends {
   }
 
   /**
-   * count makes other appends wait until a request is over or slow.
+   * Makes other appends wait until a request is over or slow.
    * @template T
    * @param {Promise<T>} request
    */
@@ -128,7 +134,7 @@ export class Appends {
   }
 
   /**
-   * sendTogether settles each append as soon as its answer arrives. It does not reject.
+   * Settles each append as soon as its answer arrives. It does not reject.
    * @param {Waiting[]} appends
    */
   async #sendTogether(appends) {
@@ -144,18 +150,22 @@ export class Appends {
       });
     } catch (error) {
       const rejected =
-        error instanceof RunlogError && error.status !== undefined && error.status < 500 && !isTransient(error); // for example by an old node
+        // For example by an old node.
+        error instanceof RunlogError && error.status !== undefined && error.status < 500 && !isTransient(error);
       this.#aloneUntil = performance.now() + (rejected ? afterRejectionMs : afterFailureMs);
     }
     for (const { settle } of appends) settle();
   }
 }
 
-/** The newest shared append of each run, by the run's signal. @type {WeakMap<AbortSignal, Waiting["settle"]>} */
+/**
+ * The newest shared append of each run, by the run's signal.
+ * @type {WeakMap<AbortSignal, Waiting["settle"]>}
+ */
 const newest = new WeakMap();
 
 /**
- * settleAtAbort ends the wait of an append when its run stops. A listener for each append would cost much more CPU.
+ * Ends the wait of an append when its run stops. A listener for each append would cost much more CPU.
  * @param {AbortSignal} signal
  * @param {Waiting["settle"]} settle
  */

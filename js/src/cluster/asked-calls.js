@@ -7,8 +7,9 @@ import { runPath } from "./nodes.js";
 /** @import { Asked } from "../conversation/questions.js" */
 
 /**
- * resolutionOf returns the decision with which a run has resolved an interrupt about a call. `byRunId` does not name a retry that
- * repeats a decision, and is gone if another run has used the id again. `resume` is empty if a program has not passed its input.
+ * Returns the decision with which a run has resolved an interrupt about a call. `byRunId` does not name a retry that
+ * repeats a decision, and is gone if another run has used the id again. `resume` is empty if a program has not passed
+ * its input.
  * @param {Asked} asked
  * @param {{ runId: string, resume: Json[] }} run
  * @returns {{ payload?: any } | undefined}
@@ -20,7 +21,7 @@ export function resolutionOf({ interruptId, interrupt, status, response, byRunId
 }
 
 /**
- * checkBranch throws if a run approves a call of another branch. Somebody could approve its replacement, too.
+ * Throws if a run approves a call of another branch. Somebody could approve its replacement, too.
  * @param {Asked[]} interrupts of the thread
  * @param {string[]} runIds of the run's branch
  * @param {Parameters<typeof resolutionOf>[1]} run
@@ -33,7 +34,7 @@ export function checkBranch(interrupts, runIds, run) {
 }
 
 /**
- * withAskedCalls returns interrupts of which exactly those have `toolCall` that a run has resolved.
+ * Returns interrupts of which exactly those have `toolCall` that a run has resolved.
  * @param {Nodes} nodes
  * @param {Asked[]} interrupts
  * @param {Parameters<typeof resolutionOf>[1]} run
@@ -52,7 +53,8 @@ export function withAskedCalls(nodes, interrupts, run, init) {
 }
 
 /**
- * readAskedCall is for an older node, and for a decision that is not in the log yet. It searches as the list of interrupts does.
+ * readAskedCall is for an older node, and for a decision that is not in the log yet. It searches as the list of
+ * interrupts does.
  * @param {Nodes} nodes
  * @param {Asked} asked
  * @param {Init} init
@@ -68,16 +70,16 @@ async function readAskedCall(nodes, { runId, interrupt }, init) {
 }
 
 /**
- * callIn returns the call that an id of any transcript names.
+ * Returns the call that an id of any transcript names.
  * @param {History["messages"]} messages
  * @param {string} id
  * @returns {Json | undefined}
  */
 export function callIn(messages, id) {
-  const calls = messages.flatMap(({ toolCalls }) => toolCalls ?? []),
-    found = findCall(
-      calls.map((call) => call.id),
-      id,
-    );
+  const calls = messages.flatMap(({ toolCalls }) => toolCalls ?? []);
+  const found = findCall(
+    calls.map((call) => call.id),
+    id,
+  );
   return calls.findLast((call) => call.id === found);
 }

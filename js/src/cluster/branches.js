@@ -6,11 +6,14 @@ import { threadPath } from "./nodes.js";
 
 /** @typedef {{ parentRunId: string } | { newBranch: true }} Place */
 
-/** placeAfter returns the place of a run that continues a branch. @type {(branch: Branch) => Place} */
+/**
+ * Returns the place of a run that continues a branch.
+ * @type {(branch: Branch) => Place}
+ */
 export const placeAfter = ({ runIds }) => ({ parentRunId: runIds[runIds.length - 1] });
 
 /**
- * otherBranches yields the branches that edits have left behind, the newest first.
+ * Yields the branches that edits have left behind, the newest first.
  * @param {Nodes} nodes
  * @param {Thread} thread
  * @param {Branch} branch
@@ -34,7 +37,7 @@ export async function* otherBranches(nodes, thread, branch) {
 }
 
 /**
- * findBranch returns the newest branch that passes a test.
+ * Returns the newest branch that passes a test.
  * @param {Nodes} nodes
  * @param {Thread} thread
  * @param {Branch} newest
@@ -49,7 +52,7 @@ export async function findBranch(nodes, thread, newest, test) {
 }
 
 /**
- * placeFor returns where a run begins that keeps only the first messages of a branch, and which of them its input must repeat.
+ * Returns where a run begins that keeps only the first messages of a branch, and which of them its input must repeat.
  * It reads the older turns only if the new branch must copy some, such as those of an imported chat.
  * @param {Nodes} nodes
  * @param {Thread} thread
@@ -65,7 +68,7 @@ export async function placeFor(nodes, thread, branch, kept) {
 }
 
 /**
- * lastRunWithin finds the newest run whose history has only these messages. Usually it is the last but one.
+ * Finds the newest run whose history has only these messages. Usually it is the last but one.
  * @param {Nodes} nodes
  * @param {Thread} thread
  * @param {Branch} branch
@@ -74,7 +77,8 @@ export async function placeFor(nodes, thread, branch, kept) {
  */
 async function lastRunWithin(nodes, thread, branch, kept, from) {
   const { runIds, messages: all } = branch;
-  // After a purge, a branch can begin with results whose calls are gone. A copy without them would lose the run's summary.
+  // After a purge, a branch can begin with results whose calls are gone. A copy without them would lose the run's
+  // summary.
   const orphans = all.slice(0, Math.max(0, all.indexOf(kept[0]))).filter(({ role }) => role === "tool");
   const texts = new Set([...orphans, ...kept].map((message) => JSON.stringify(message)));
   /** @type {{ place: Place, lacking: any[], older?: number }} */

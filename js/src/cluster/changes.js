@@ -12,12 +12,15 @@ import { rowsOf } from "./lists.js";
 const waitMs = 5000;
 const editKinds = ["deleted", "purged", "updated", "threadUpdated"];
 
-/** tailOf returns the offset of the next change. @type {(nodes: Nodes, signal?: AbortSignal) => Promise<number>} */
+/**
+ * Returns the offset of the next change.
+ * @type {(nodes: Nodes, signal?: AbortSignal) => Promise<number>}
+ */
 const tailOf = async (nodes, signal) =>
   (await nodes.json("/v1/changes?from=tail&consistency=linearizable", { signal, patienceMs: Infinity })).tail;
 
 /**
- * poll returns the changes from an offset on, and where to continue.
+ * Returns the changes from an offset on, and where to continue.
  * @param {Nodes} nodes
  * @param {string} filter
  * @param {number | undefined} from
@@ -27,13 +30,14 @@ const tailOf = async (nodes, signal) =>
 async function poll(nodes, filter, from, signal) {
   const query = `waitMs=${waitMs}&partial=true${filter && `&${filter}`}${from === undefined ? "" : `&from=${encodeURIComponent(from)}`}`;
   const page = await nodes.json(`/v1/changes?${query}`, { signal, patienceMs: Infinity, heldMs: waitMs, polls: true });
-  page.next ??= page.changes.length > 0 ? page.changes.at(-1).offset + 1 : Math.max(from ?? 0, page.tail); // an older node
+  // An older node.
+  page.next ??= page.changes.length > 0 ? page.changes.at(-1).offset + 1 : Math.max(from ?? 0, page.tail);
   if (page.next === from) await pause(50, signal); // a node that stops answers at once
   return page;
 }
 
 /**
- * changes yields each change from an offset on once and in order, through any node. It does not end by itself.
+ * Yields each change from an offset on once and in order, through any node. It does not end by itself.
  * @param {Client} log
  * @param {ChangesOptions & { edits?: boolean }} options
  */
@@ -53,7 +57,7 @@ export async function* changes(log, { from, prefix, threadPrefix, edits, signal 
 }
 
 /**
- * sync lists the runs, and then follows their changes without a gap. It lists again if the cluster lacks the offset.
+ * Lists the runs, and then follows their changes without a gap. It lists again if the cluster lacks the offset.
  * @param {Client} log
  * @param {SyncOptions} options
  * @returns {AsyncGenerator<SyncItem, void, void>}
@@ -87,7 +91,10 @@ export async function* sync(log, { from, prefix, threadPrefix, signal }) {
   }
 }
 
-/** offsetOf also takes the forms in which databases return a large integer. @param {SyncOptions["from"]} from */
+/**
+ * offsetOf also takes the forms in which databases return a large integer.
+ * @param {SyncOptions["from"]} from
+ */
 function offsetOf(from) {
   if (from === undefined || from === null) return undefined;
   if (!/^\d+$/.test(String(from))) throw wrong("the option from of sync", "a saved `next`", from);

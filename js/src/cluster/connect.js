@@ -5,9 +5,15 @@ import { readBranch, readThread } from "./history.js";
 import { runPath, threadPath } from "./nodes.js";
 /** @import { Init, Json, Nodes } from "../types.js" */
 
-/** @typedef {(nodes: Nodes, input: { threadId: string, messages?: Json[] }, signal?: AbortSignal) => Promise<Response>} Connect */
+/**
+ * @typedef {(nodes: Nodes, input: { threadId: string, messages?: Json[] }, signal?: AbortSignal) => Promise<Response>}
+ *   Connect
+ */
 
-/** connectThread joins all runs of a thread. @type {Connect} */
+/**
+ * Joins all runs of a thread.
+ * @type {Connect}
+ */
 export function connectThread(nodes, input, signal) {
   const messages = Array.isArray(input.messages)
     ? input.messages.map((message) => ({ id: message?.id }))
@@ -17,16 +23,16 @@ export function connectThread(nodes, input, signal) {
 }
 
 /**
- * connectBranch joins the newest branch. The route of a run knows neither the client's messages nor the interrupts of other runs,
+ * Joins the newest branch. The route of a run knows neither the client's messages nor the interrupts of other runs,
  * so both are added here.
  * @type {Connect}
  */
 export async function connectBranch(nodes, input, signal) {
-  const thread = await readThread(nodes, input.threadId, { signal }),
-    run = thread.activeRun ?? thread.runs[0];
+  const thread = await readThread(nodes, input.threadId, { signal });
+  const run = thread.activeRun ?? thread.runs[0];
   if (!run?.tail) return connectThread(nodes, input, signal);
-  const { threadId } = input,
-    { runId, ended } = run;
+  const { threadId } = input;
+  const { runId, ended } = run;
   const { interrupts } =
     ended && thread.interrupts.length > 0
       ? await readBranch(nodes, thread, { signal, page: { turns: 1 } })
@@ -54,7 +60,7 @@ export async function connectBranch(nodes, input, signal) {
 }
 
 /**
- * open returns server-sent events with their attachments. Each chunk has whole lines.
+ * Returns server-sent events with their attachments. Each chunk has whole lines.
  * @param {Nodes} nodes
  * @param {string} threadId
  * @param {string} path with a query
@@ -76,7 +82,7 @@ function open(nodes, threadId, path, init) {
 }
 
 /**
- * resetFor returns the snapshot that makes a client drop its messages, unless they are the first ones of the branch. The client
+ * Returns the snapshot that makes a client drop its messages, unless they are the first ones of the branch. The client
  * merges a snapshot into its own order, and keeps its reasoning and activities if the snapshot has none.
  * @param {Json[]} known a client does not send its activities
  * @param {Json[]} messages
@@ -90,7 +96,7 @@ function resetFor(known, messages) {
 }
 
 /**
- * withPending returns what a client gets for an event of an ended run. The client reads open interrupts only from the last
+ * Returns what a client gets for an event of an ended run. The client reads open interrupts only from the last
  * RUN_FINISHED, and accepts that only if no span is open.
  * @param {Json} event
  * @param {{ threadId: string, runId: string }} ids
@@ -105,13 +111,13 @@ function withPending(event, ids, interrupts) {
 }
 
 /**
- * replacing returns a stream that replaces each event of `open`. An event that stays keeps its bytes.
+ * Returns a stream that replaces each event of `open`. An event that stays keeps its bytes.
  * @param {(event: Json) => Json[]} replace
  * @returns {TransformStream<Uint8Array, Uint8Array>}
  */
 function replacing(replace) {
-  const decoder = new TextDecoder(),
-    encoder = new TextEncoder();
+  const decoder = new TextDecoder();
+  const encoder = new TextEncoder();
   /** @param {string} line */
   function replaced(line) {
     if (!line.startsWith("data:")) return line;

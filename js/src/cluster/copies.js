@@ -1,5 +1,6 @@
-// What a client has read of a thread. A chat reads its thread several times in each turn. With a copy, the nodes send only the
-// new messages, and a mark with a digest in place of each attachment. Older nodes ignore that and send everything.
+// What a client has read of a thread. A chat reads its thread several times in each turn. With a copy, the nodes send
+// only the new messages, and a mark with a digest in place of each attachment. Older nodes ignore that and send
+// everything.
 import { RunlogError, fallback } from "../error.js";
 import { digest } from "../platform/digest.js";
 import { settlesWithin, unlessAborted } from "../platform/pause.js";
@@ -18,16 +19,22 @@ const copyChars = 256 << 20;
 /** Nodes leave shorter texts in their place. */
 const attachmentChars = 4096;
 const digestsInRequest = 100;
-/** A reader waits so long for the attachments that another one loads. In a serverless function, that other one may never end. */
+/**
+ * A reader waits so long for the attachments that another one loads. In a serverless function, that other one may never
+ * end.
+ */
 const sharedMs = 300_000;
 
-/** copiesOf returns the copies of a client. */
+/** Returns the copies of a client. */
 export const copiesOf = perObject((/** @type {Nodes} */ nodes) => new Copies(nodes));
 
-/** Copies has the threads that a client has read last. All ids are those of the cluster. */
+/** Has the threads that a client has read last. All ids are those of the cluster. */
 class Copies {
   #nodes;
-  /** The least recently used one comes first. @type {Map<string, Copy>} */
+  /**
+   * The least recently used one comes first.
+   * @type {Map<string, Copy>}
+   */
   #threads = new Map();
   /** The size of all copies. */
   #chars = 0;
@@ -41,7 +48,7 @@ class Copies {
   }
 
   /**
-   * of returns the copy of a thread, and drops old ones.
+   * Returns the copy of a thread, and drops old ones.
    * @param {string} threadId
    * @returns {Copy}
    */
@@ -64,7 +71,7 @@ class Copies {
   }
 
   /**
-   * sends notes the attachments that this client sends to a thread that it reads. So it never downloads them.
+   * Notes the attachments that this client sends to a thread that it reads. So it never downloads them.
    * @param {string | undefined} threadId
    * @param {string[]} attachments in base64
    */
@@ -109,19 +116,19 @@ class Copies {
   }
 
   /**
-   * completing returns a stream that puts the attachments into server-sent events.
+   * Returns a stream that puts the attachments into server-sent events.
    * @param {string} threadId
    * @param {AbortSignal | undefined} signal
    * @returns {TransformStream<Uint8Array, Uint8Array>}
    */
   completing(threadId, signal) {
-    const decoder = new TextDecoder(),
-      encoder = new TextEncoder();
+    const decoder = new TextDecoder();
+    const encoder = new TextEncoder();
     let begun = "";
     return new TransformStream({
       transform: async (bytes, out) => {
-        const text = decoder.decode(bytes, { stream: true }),
-          end = text.lastIndexOf("\n") + 1;
+        const text = decoder.decode(bytes, { stream: true });
+        const end = text.lastIndexOf("\n") + 1;
         if (end === 0) return void (begun += text);
         const lines = begun + text.slice(0, end);
         begun = text.slice(end);
@@ -142,16 +149,22 @@ class Copies {
   }
 }
 
-/** Copy has the attachments of one thread, and the lists of the last answers about it. */
+/** Has the attachments of one thread, and the lists of the last answers about it. */
 class Copy {
   #nodes;
   #threadId;
   #mark;
   #marks;
   #onGrowth;
-  /** By digest. @type {Map<string, string>} */
+  /**
+   * By digest.
+   * @type {Map<string, string>}
+   */
   #attachments = new Map();
-  /** The requests for attachments, by digest. @type {Map<string, Promise<void>>} */
+  /**
+   * The requests for attachments, by digest.
+   * @type {Map<string, Promise<void>>}
+   */
   #loading = new Map();
   /** @type {Record<string, (Lists & { chars: number }) | undefined>} */
   #last = {};
@@ -173,7 +186,7 @@ class Copy {
   }
 
   /**
-   * read returns the complete answer of a route. The caller owns it.
+   * Returns the complete answer of a route. The caller owns it.
    * @param {string} path with a query
    * @param {Init | undefined} init
    * @param {"thread" | "branch" | "page" | "short" | "prompt"} [scope] of its messages, if it has any
@@ -196,7 +209,7 @@ class Copy {
   }
 
   /**
-   * keepFrom takes the attachments that an answer needs from messages, the newest first.
+   * Takes the attachments that an answer needs from messages, the newest first.
    * @param {unknown[]} messages
    * @param {unknown} answer
    */
@@ -215,7 +228,8 @@ class Copy {
   }
 
   /**
-   * whole returns a deep copy of a value, with the attachments in place of their marks. It returns nothing if the thread lacks one.
+   * Returns a deep copy of a value, with the attachments in place of their marks. It returns nothing if the thread
+   * lacks one.
    * @template T
    * @param {T} value
    * @param {Init} [init]
@@ -251,14 +265,14 @@ class Copy {
   }
 
   /**
-   * load gets attachments, and reports whether the thread has all of them.
+   * Gets attachments, and reports whether the thread has all of them.
    * @param {string[]} names
    * @param {Init} init
    */
   async #load(names, { signal, patienceMs }) {
     while ((names = names.filter((name) => !this.#attachments.has(name))).length > 0) {
-      const shared = this.#loading.get(names[0]),
-        settled = shared && settlesWithin(shared, sharedMs);
+      const shared = this.#loading.get(names[0]);
+      const settled = shared && settlesWithin(shared, sharedMs);
       if (settled && (await (signal ? unlessAborted(settled, signal) : settled))) continue;
       const wanted = names.filter((name) => shared || !this.#loading.has(name)).slice(0, digestsInRequest);
       const loading = this.#request(wanted, { signal, patienceMs }).finally(() =>
@@ -283,7 +297,7 @@ class Copy {
 }
 
 /**
- * attachmentsIn returns the long texts in base64 that the strings of a JSON value have.
+ * Returns the long texts in base64 that the strings of a JSON value have.
  * @param {any} value
  * @returns {string[]}
  */
@@ -294,11 +308,14 @@ function attachmentsIn(value) {
     : value.split(/[^A-Za-z0-9+/=]/).filter(({ length }) => length >= attachmentChars);
 }
 
-/** deepCopy copies a JSON value. Unlike `structuredClone`, it shares the strings. @type {<T>(value: T) => T} */
+/**
+ * Copies a JSON value. Unlike `structuredClone`, it shares the strings.
+ * @type {<T>(value: T) => T}
+ */
 export const deepCopy = (value) => withStrings(value, (text) => text);
 
 /**
- * withStrings returns a deep copy of a JSON value with other strings.
+ * Returns a deep copy of a JSON value with other strings.
  * @param {any} value
  * @param {(text: string) => string} change
  * @returns {any}
@@ -313,7 +330,7 @@ function withStrings(value, change) {
 }
 
 /**
- * charsOf estimates the memory of a JSON value.
+ * Estimates the memory of a JSON value.
  * @param {any} value
  * @returns {number}
  */

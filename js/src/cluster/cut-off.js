@@ -6,12 +6,15 @@ import { perObject } from "../platform/per-object.js";
 import { runPath, threadPath } from "./nodes.js";
 /** @import { Branch, Init, Json, Nodes, RunInfo } from "../types.js" */
 
-/** What `actedOnBy` has found for ended runs. Each later turn needs it again. @type {(nodes: object) => Cache<string[]>} */
+/**
+ * What `actedOnBy` has found for ended runs. Each later turn needs it again.
+ * @type {(nodes: object) => Cache<string[]>}
+ */
 const cacheOf = perObject(() => new Cache());
 const entryChars = 1000;
 
 /**
- * withCutOff returns the interrupts of a branch. It marks those whose answer an earlier run has begun to act on. That run
+ * Returns the interrupts of a branch. It marks those whose answer an earlier run has begun to act on. That run
  * has failed, was cancelled or was lost, so the cluster has opened the interrupt again.
  * @param {Nodes} nodes
  * @param {string} threadId
@@ -34,7 +37,7 @@ export async function withCutOff(nodes, threadId, { interrupts, runIds }, init) 
 }
 
 /**
- * runsOf yields some runs of a thread.
+ * Yields some runs of a thread.
  * @param {Nodes} nodes
  * @param {string} threadId
  * @param {Set<string>} lacking their ids
@@ -54,16 +57,19 @@ async function* runsOf(nodes, threadId, lacking, init) {
 }
 
 /**
- * actedOnBy returns the ids of the interrupts that a run has resolved, if it has begun a step.
+ * Returns the ids of the interrupts that a run has resolved, if it has begun a step.
  * @param {Nodes} nodes
  * @param {RunInfo} run
  * @param {Init} init
  */
 async function actedOnBy(nodes, { runId, endedAt }, init) {
-  const key = `${endedAt} ${runId}`,
-    known = cacheOf(nodes).get(key);
+  const key = `${endedAt} ${runId}`;
+  const known = cacheOf(nodes).get(key);
   if (known) return known;
-  /** Middleware can write some events before the first step. @type {{ events: Json[] }} */
+  /**
+   * Middleware can write some events before the first step.
+   * @type {{ events: Json[] }}
+   */
   const { events } = await nodes.json(runPath(runId, "/events?limit=100&consistency=linearizable"), init);
   const decisions = events.some(({ event }) => isStepRecord(event)) ? decisionsIn(events[0].event.input) : [];
   const ids = decisions.flatMap(({ interruptId, status }) => (status === "resolved" ? [interruptId] : []));

@@ -3,11 +3,14 @@ import { copiesOf } from "./copies.js";
 import { follow } from "./tail.js";
 /** @import { Nodes, Thread } from "../types.js" */
 
-/** A cursor begins with the number of its run, and deleted runs keep their numbers. @param {string} cursor */
+/**
+ * A cursor begins with the number of its run, and deleted runs keep their numbers.
+ * @param {string} cursor
+ */
 export const ordinalOf = (cursor) => parseInt(cursor.replace(/^c/, ""));
 
 /**
- * wasDeleted reports whether somebody has deleted a thread, which may have begun again. A purge does not count, because an
+ * Reports whether somebody has deleted a thread, which may have begun again. A purge does not count, because an
  * app can keep its chats for longer than the cluster.
  * @param {Nodes} nodes
  * @param {Thread} thread

@@ -3,7 +3,7 @@ import { changesLevel, lifetimesLevel, retriesLevel } from "./level.js";
 /** @import { Client, Named, RunFilter } from "../types.js" */
 
 /**
- * filterQuery returns the query string of a list, a search or statistics. A program with a tenant gets only what belongs to this
+ * Returns the query string of a list, a search or statistics. A program with a tenant gets only what belongs to this
  * tenant, also from a node that serves everybody.
  * @param {Client} log
  * @param {RunFilter<Named> & { signal?: AbortSignal }} filter
@@ -36,7 +36,10 @@ export async function filterQuery({ _tenant: tenant, _level: level }, filter, mo
   return query;
 }
 
-/** labelsOf also refuses `undefined`. Without that filter, a user could get the threads of all others. @param {object} metadata */
+/**
+ * labelsOf also refuses `undefined`. Without that filter, a user could get the threads of all others.
+ * @param {object} metadata
+ */
 function labelsOf(metadata) {
   if (typeof metadata !== "object" || Symbol.iterator in metadata)
     throw wrong("metadata", "an object with names and values", metadata);

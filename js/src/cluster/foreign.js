@@ -1,10 +1,12 @@
-// Tells the answers of runlog from those of a proxy, a gateway or a login page. Such an answer never says what has happened to a request.
+// Tells the answers of runlog from those of a proxy, a gateway or a login page. Such an answer never says what has
+// happened to a request.
 import { RunlogError } from "../error.js";
 import { isObject, parsed } from "../json.js";
 /** @import { Answer } from "./node-http.js" */
 
 /**
- * The JSON of a successful answer has one of these members, in every version of runlog. Other routes may have any object.
+ * The JSON of a successful answer has one of these members, in every version of runlog. Other routes may have any
+ * object.
  * @type {Record<string, string[] | undefined>}
  */
 const members = {
@@ -64,7 +66,7 @@ export class ForeignAnswer extends Error {
 }
 
 /**
- * problemOf returns the error of a rejected request. It throws a ForeignAnswer if runlog has not rejected it.
+ * Returns the error of a rejected request. It throws a ForeignAnswer if runlog has not rejected it.
  * @param {Answer} response
  */
 export async function problemOf(response) {
@@ -78,7 +80,8 @@ export async function problemOf(response) {
 }
 
 /**
- * jsonOf returns the JSON of a successful answer, or "" for 204. It throws a ForeignAnswer if runlog does not answer in this way.
+ * Returns the JSON of a successful answer, or "" for 204. It throws a ForeignAnswer if runlog does not answer in this
+ * way.
  * @param {Answer} response
  * @param {string} text its body
  * @param {string} path
@@ -86,10 +89,10 @@ export async function problemOf(response) {
  */
 export function jsonOf(response, text, path, method) {
   const route = path
-      .split("?", 1)[0]
-      .slice("/v1/".length)
-      .replace(/\/[^/]*/, "/*"),
-    wanted = members[route];
+    .split("?", 1)[0]
+    .slice("/v1/".length)
+    .replace(/\/[^/]*/, "/*");
+  const wanted = members[route];
   if (response.status === 204 && (!wanted || method === "DELETE" || withoutContent.has(route))) return "";
   const value = parsed(text);
   if (!isObject(value) || (wanted && !wanted.some((name) => name in value))) throw new ForeignAnswer(response, text);
@@ -97,7 +100,7 @@ export function jsonOf(response, text, path, method) {
 }
 
 /**
- * checkEvents throws a ForeignAnswer unless a successful answer has server-sent events, or says that there are no more.
+ * Throws a ForeignAnswer unless a successful answer has server-sent events, or says that there are no more.
  * @param {Answer} response
  */
 export async function checkEvents(response) {

@@ -12,15 +12,17 @@ import { isTransient, runPath, threadPath } from "./nodes.js";
 /**
  * @typedef {ThreadInfo & { runs: RunInfo[], hasNewerRuns: boolean }} Thread `runs` has the
  *   newest run that has had its turn. Newer runs are queued, were removed from the queue, or were taken by that run
- * @typedef {History & { runIds: string[], nextCursor?: string, messagesOmitted?: number }} Branch `runIds` begins with the oldest run
+ * @typedef {History & { runIds: string[], nextCursor?: string, messagesOmitted?: number }} Branch `runIds` begins with
+ *   the oldest run
  * @typedef {{ turns: number, before?: string, from?: string }} Page some turns of a branch
  * @typedef {{ runId: string, at: number }} Position in the log of a run
- * @typedef {{ runId: string, messageId: string }} StoredSummary the result of a summary's step. A retry finds that of the failed run
+ * @typedef {{ runId: string, messageId: string }} StoredSummary the result of a summary's step. A retry finds that of
+ *   the failed run
  * @typedef {{ messages: Json[], before: string }} NextSummary what a summary must cover
  */
 
 /**
- * withNewestAnswers returns a history without the denials that a run overrules. The run with the "no" has stored them and has
+ * Returns a history without the denials that a run overrules. The run with the "no" has stored them and has
  * then failed, so the question has opened again. A denial stays if the conversation has gone on after it.
  * @param {History} history
  * @param {string} runId
@@ -38,20 +40,32 @@ export function withNewestAnswers({ messages, interrupts }, runId) {
   };
 }
 
-/** firstRunOf returns the run that has the input, and from which the keys of steps come. @param {Hold} hold */
+/**
+ * Returns the run that has the input, and from which the keys of steps come.
+ * @param {Hold} hold
+ */
 export const firstRunOf = ({ firstRunId, runId }) => firstRunId ?? runId;
 
-/** isRetry reports whether an event begins a retry, and so withdraws the half answer of the failed run. @param {any} event */
+/**
+ * Reports whether an event begins a retry, and so withdraws the half answer of the failed run.
+ * @param {any} event
+ */
 export const isRetry = (event) => event?.type === "RUN_STARTED" && event.metadata?.["runlog.retry"] !== undefined;
 
-/** isTaken reports whether an event brings the messages of a queued run into the run that has taken them. @param {any} event */
+/**
+ * Reports whether an event brings the messages of a queued run into the run that has taken them.
+ * @param {any} event
+ */
 export const isTaken = (event) => event?.type === "CUSTOM" && event.name === "runlog.taken";
 
-/** Whether a node is too old to know `scope=branch`. @param {unknown} error */
+/**
+ * Whether a node is too old to know `scope=branch`.
+ * @param {unknown} error
+ */
 const lacksBranches = (error) => hasCode(error, "bad_request") && error.problem?.name === "scope";
 
 /**
- * readThread returns the newest run, the queue and the interrupts of a thread. It passes over queued, skipped and taken runs.
+ * Returns the newest run, the queue and the interrupts of a thread. It passes over queued, skipped and taken runs.
  * @param {Nodes} nodes
  * @param {string} threadId
  * @param {Init} [init]
@@ -72,7 +86,10 @@ export async function readThread(nodes, threadId, init) {
   }
 }
 
-/** @param {string} runId @param {Record<string, string | number | boolean | undefined>} query */
+/**
+ * @param {string} runId
+ * @param {Record<string, string | number | boolean | undefined>} query
+ */
 function branchPath(runId, query) {
   const given = Object.entries(query).map(([name, value]) =>
     value === undefined ? "" : `&${name}=${encodeURIComponent(value)}`,
@@ -81,16 +98,17 @@ function branchPath(runId, query) {
 }
 
 /**
- * readBranch returns the branch of a run, by default of the newest one.
+ * Returns the branch of a run, by default of the newest one.
  * @param {Nodes} nodes
  * @param {Thread} thread
- * @param {Init & { runId?: string, at?: number, page?: Page, summarized?: boolean }} [options] `at`: only the events of the run before this offset
+ * @param {Init & { runId?: string, at?: number, page?: Page, summarized?: boolean }} [options] `at`: only the events of
+ *   the run before this offset
  * @returns {Promise<Branch>}
  */
 export async function readBranch(nodes, thread, { runId = thread.runs[0]?.runId, at, page, summarized, ...init } = {}) {
   if (runId === undefined) return { messages: [], interrupts: [], runIds: [] };
-  const path = branchPath(runId, { at, summarized, ...page }),
-    copy = copiesOf(nodes).of(thread.threadId);
+  const path = branchPath(runId, { at, summarized, ...page });
+  const copy = copiesOf(nodes).of(thread.threadId);
   const scope = page ? "page" : summarized ? "short" : "branch"; // one client can read all three in each turn
   const { messages, runIds, nextCursor, messagesOmitted } = await copy.read(
     path,
@@ -107,21 +125,27 @@ export async function readBranch(nodes, thread, { runId = thread.runs[0]?.runId,
   };
 }
 
-/** interruptsOf returns the interrupts that some runs have raised. @param {Thread} thread @param {string[]} runIds */
+/**
+ * Returns the interrupts that some runs have raised.
+ * @param {Thread} thread
+ * @param {string[]} runIds
+ */
 function interruptsOf({ interrupts }, runIds) {
   const asking = new Set(runIds);
   return interrupts.filter(({ runId }) => asking.has(runId));
 }
 
 /**
- * onPage leaves out the questions about calls of other pages, because models use ids again. The newest page has all open questions.
+ * Leaves out the questions about calls of other pages, because models use ids again. The newest page has all open
+ * questions.
  * @param {History["interrupts"]} interrupts
  * @param {History["messages"]} messages
  * @param {boolean} isNewest
  */
 function onPage(interrupts, messages, isNewest) {
   const calls = new Set(messages.flatMap(({ toolCalls }) => toolCalls ?? []).map(({ id }) => id));
-  const has = (/** @type {string} */ id) => calls.has(id) || (isNewest && calls.has(asSent(id))); // only another branch has used the id before
+  // Only another branch has used the id before.
+  const has = (/** @type {string} */ id) => calls.has(id) || (isNewest && calls.has(asSent(id)));
   return interrupts.filter(
     ({ interrupt, status }) =>
       !interrupt?.toolCallId || has(interrupt.toolCallId) || (isNewest && ["pending", "expired"].includes(status)),
@@ -129,19 +153,20 @@ function onPage(interrupts, messages, isNewest) {
 }
 
 /**
- * readQuestion returns the history up to the question of a run, for its host.
+ * Returns the history up to the question of a run, for its host.
  * @param {Nodes} nodes
  * @param {Hold} hold
  * @param {object} options
  * @param {Json} [options.input] of the run. Its RUN_STARTED need not be in the log yet
- * @param {boolean} options.forAdapter an adapter needs no `cutOff`, and takes the messages with which the agent has begun
+ * @param {boolean} options.forAdapter an adapter needs no `cutOff`, and takes the messages with which the agent has
+ *   begun
  * @returns {Promise<History>}
  */
 export async function readQuestion(nodes, hold, { input = {}, forAdapter }) {
   const { runId, threadId, tail, signal } = hold;
   const init = { signal, patienceMs: Infinity };
-  const thread = await readThread(nodes, threadId, init),
-    run = { runId, resume: decisionsIn(input) };
+  const thread = await readThread(nodes, threadId, init);
+  const run = { runId, resume: decisionsIn(input) };
   const begun = forAdapter && !hold.view && beginnings.get(hold);
   const branch = begun
     ? { ...deepCopy(begun), interrupts: interruptsOf(thread, begun.runIds.slice(0, -1)) }
@@ -172,7 +197,7 @@ export async function readQuestion(nodes, hold, { input = {}, forAdapter }) {
 }
 
 /**
- * readInput returns what a run was created with.
+ * Returns what a run was created with.
  * @param {Nodes} nodes
  * @param {Hold} hold
  * @returns {Promise<Json | undefined>}
@@ -185,22 +210,28 @@ export async function readInput(nodes, hold) {
   return events[0].event.input;
 }
 
-/** The runs of a run's branch, if its host has read them. @type {WeakMap<Hold, string[]>} */
+/**
+ * The runs of a run's branch, if its host has read them.
+ * @type {WeakMap<Hold, string[]>}
+ */
 export const branchRuns = new WeakMap();
 
-/** The branch up to the question of a run, as its agent has got it. @type {WeakMap<Hold, Omit<Branch, "interrupts">>} */
+/**
+ * The branch up to the question of a run, as its agent has got it.
+ * @type {WeakMap<Hold, Omit<Branch, "interrupts">>}
+ */
 const beginnings = new WeakMap();
 
 /**
- * readMessages returns the messages up to the question of a run. It reads them unless its claim has brought them.
+ * Returns the messages up to the question of a run. It reads them unless its claim has brought them.
  * @param {Nodes} nodes
  * @param {Hold} hold
  * @param {{ messages?: Json[], runIds?: string[] }} [claimed]
  * @returns {Promise<History["messages"]>}
  */
 export async function readMessages(nodes, hold, claimed) {
-  const path = runPath(firstRunOf(hold), "/transcript?at=1&scope=branch&consistency=linearizable"),
-    init = { signal: hold.signal, patienceMs: Infinity };
+  const path = runPath(firstRunOf(hold), "/transcript?at=1&scope=branch&consistency=linearizable");
+  const init = { signal: hold.signal, patienceMs: Infinity };
   const { messages, runIds } = claimed?.messages
     ? claimed
     : await copiesOf(nodes).of(hold.threadId).read(path, init, "branch");
@@ -211,7 +242,7 @@ export async function readMessages(nodes, hold, claimed) {
 }
 
 /**
- * readSummarized returns the short conversation of a run, or else the summary that is due. Later reads end at the same place.
+ * Returns the short conversation of a run, or else the summary that is due. Later reads end at the same place.
  * @param {Nodes} nodes
  * @param {Hold} hold
  * @param {StoredSummary | undefined} newest of this run

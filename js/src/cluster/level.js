@@ -22,7 +22,10 @@ export const packageLevel = 16;
 /** A new cluster, or one whose last node was just upgraded, needs a moment to raise its level. */
 const graceMs = 3000;
 
-/** Level finds out what all nodes of the cluster understand. An older node ignores the members of a request that it does not know. */
+/**
+ * Finds out what all nodes of the cluster understand. An older node ignores the members of a request that it does not
+ * know.
+ */
 export class Level {
   #nodes;
   #reached = 0;
@@ -33,20 +36,21 @@ export class Level {
   }
 
   /**
-   * has reports whether the cluster has a level. A level never goes down, so only a "no" is asked again.
+   * Reports whether the cluster has a level. A level never goes down, so only a "no" is asked again.
    * @param {number} wanted
    * @param {AbortSignal} [signal]
    * @param {number} [patienceMs] for a cluster that does not answer
    */
   async has(wanted, signal, patienceMs) {
     if (this.#reached >= wanted) return true;
-    const { level = 0 } = await this.#nodes.json("/v1/access", { signal, patienceMs }).catch(fallback({}, "not_found")); // a node from before access control
+    // A node from before access control.
+    const { level = 0 } = await this.#nodes.json("/v1/access", { signal, patienceMs }).catch(fallback({}, "not_found"));
     this.#reached = Math.max(this.#reached, level);
     return this.#reached >= wanted;
   }
 
   /**
-   * need rejects with `upgrade_pending` if the cluster does not have a level.
+   * Rejects with `upgrade_pending` if the cluster does not have a level.
    * @param {number} wanted
    * @param {string} what needs it
    * @param {AbortSignal} [signal]

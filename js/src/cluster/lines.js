@@ -1,14 +1,19 @@
-/** @typedef {{ getReader(): { read(): Promise<{ done: boolean, value?: Uint8Array }>, cancel(): Promise<void> } }} Bytes */
+/**
+ * @typedef {{ getReader(): { read(): Promise<{ done: boolean, value?: Uint8Array }>, cancel(): Promise<void> } }} Bytes
+ */
 
 /**
- * lineGroups yields the lines that each piece of a stream ends, which can be none. A last line without an end is dropped.
+ * Yields the lines that each piece of a stream ends, which can be none. A last line without an end is dropped.
  * @param {Bytes} body
  * @returns {AsyncGenerator<string[], void, void>}
  */
 export async function* lineGroups(body) {
   const reader = body.getReader();
   const decoder = new TextDecoder();
-  /** The parts of the current line. A line may have 16 MiB and come in many pieces. @type {string[]} */
+  /**
+   * The parts of the current line. A line may have 16 MiB and come in many pieces.
+   * @type {string[]}
+   */
   const parts = [];
   try {
     for (;;) {

@@ -3,7 +3,7 @@ import { filterQuery } from "./filter.js";
 /** @import { Client, Nodes } from "../types.js" */
 
 /**
- * rowsOf yields the rows of all pages. It reads a page when the caller needs it.
+ * Yields the rows of all pages. It reads a page when the caller needs it.
  * @param {Nodes} nodes
  * @param {string} kind
  * @param {URLSearchParams} query
@@ -20,7 +20,7 @@ export async function* rowsOf(nodes, kind, query, signal, patienceMs) {
 }
 
 /**
- * list yields the rows that match a filter, with the ids of the program.
+ * Yields the rows that match a filter, with the ids of the program.
  * @param {Client} log
  * @param {"runs" | "threads" | "interrupts" | "schedules"} kind
  * @param {any} [options]

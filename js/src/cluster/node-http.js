@@ -9,7 +9,8 @@ import { perObject } from "../platform/per-object.js";
  * @property {() => Promise<string>} text
  * @property {import("./lines.js").Bytes | null} body
  * @typedef {import("node:http").ClientRequest} Upload
- * @typedef {{ method?: string, headers: Record<string, string>, body?: string, upload?: (request: Upload) => void }} Request
+ * @typedef {{ method?: string, headers: Record<string, string>, body?: string, upload?: (request: Upload) => void }}
+ *   Request
  */
 
 const runtime = /** @type {any} */ (globalThis);
@@ -18,14 +19,20 @@ const builtin = (/** @type {string} */ name) => runtime.process.getBuiltinModule
 
 /** An unused connection is closed after this time, as `fetch` does. Many proxies close it after 5 s. */
 const idleMs = 4000;
-/** A reader that stops at the last event lets the answer end by itself for this time. So the connection can be used again. */
+/**
+ * A reader that stops at the last event lets the answer end by itself for this time. So the connection can be used
+ * again.
+ */
 const endMs = 200;
 
-/** All clients of a process share their connections. @type {Record<string, import("node:http").Agent>} */
+/**
+ * All clients of a process share their connections.
+ * @type {Record<string, import("node:http").Agent>}
+ */
 const agents = {};
 
 /**
- * isNodesFetch reports whether this is the `fetch` of Node.js, which no mock, tracer or framework has wrapped.
+ * Reports whether this is the `fetch` of Node.js, which no mock, tracer or framework has wrapped.
  * @param {unknown} fetch
  */
 export const isNodesFetch = (fetch) =>
@@ -36,10 +43,15 @@ export const isNodesFetch = (fetch) =>
 const dispatcherKeys = [1, 2].map((version) => Symbol.for(`undici.globalDispatcher.${version}`));
 const isKnownAsPlain = perObject(isPlain);
 
-/** hasOwnDispatcher reports whether the program has configured `fetch`: with `setGlobalDispatcher`, or with a proxy from the environment. */
+/**
+ * Reports whether the program has configured `fetch`: with `setGlobalDispatcher`, or with a proxy from the environment.
+ */
 export const hasOwnDispatcher = () => dispatcherKeys.some((key) => runtime[key] && !isKnownAsPlain(runtime[key]));
 
-/** isPlain reports whether a dispatcher is the one that undici makes by itself. In doubt, it is not. @param {any} dispatcher */
+/**
+ * Reports whether a dispatcher is the one that undici makes by itself. In doubt, it is not.
+ * @param {any} dispatcher
+ */
 function isPlain(dispatcher) {
   if (
     builtin("util").types.isProxy(dispatcher) ||
@@ -57,7 +69,7 @@ function isPlain(dispatcher) {
   );
 }
 
-/** NodeHttp sends requests to one address. */
+/** Sends requests to one address. */
 export class NodeHttp {
   #module;
   #agent;
@@ -77,7 +89,7 @@ export class NodeHttp {
   }
 
   /**
-   * send resolves when the head of the answer has come.
+   * Resolves when the head of the answer has come.
    * @param {string} path
    * @param {Request} request `upload` writes a body that stays open
    * @param {{ onAbort?: (why: any) => void }} attempt
@@ -96,7 +108,8 @@ export class NodeHttp {
       for (const [name, value] of Object.entries(headers)) {
         if (name.toLowerCase() !== "accept-encoding") own[name] = String(value).trim(); // Body decodes only gzip
       }
-      const target = this.#prefix + path.replace(/[^!-~]+/g, encodeURIComponent); // as `fetch` does, for example with a tenant in a stream's name
+      // As `fetch` does, for example with a tenant in a stream's name.
+      const target = this.#prefix + path.replace(/[^!-~]+/g, encodeURIComponent);
       const request = this.#module.request({
         agent: this.#agent,
         hostname: this.#hostname,
@@ -127,7 +140,7 @@ export class NodeHttp {
   }
 }
 
-/** Body reads an answer as the reader of a web stream does. It takes no more from the connection than its caller reads. */
+/** Reads an answer as the reader of a web stream does. It takes no more from the connection than its caller reads. */
 class Body {
   #message;
   /** @type {import("node:stream").Readable} */
@@ -187,7 +200,10 @@ class Body {
     if (this.#finish({ failed: true, why })) this.#message.destroy();
   }
 
-  /** finish reports whether this is the first end. @param {{ failed: boolean, why?: unknown }} end */
+  /**
+   * Reports whether this is the first end.
+   * @param {{ failed: boolean, why?: unknown }} end
+   */
   #finish(end) {
     if (this.#end) return false;
     this.#end = end;

@@ -25,12 +25,15 @@ import { ShortRequests } from "./slots.js";
  * @property {import("./rejections.js").LookUp<any>} [lookUp] finds the outcome if a proxy rejects the request
  * @property {boolean} [isUnknown] the caller has made an attempt that has no outcome
  * @property {boolean} [urgent] a lease or a cancel depends on the request, so it does not wait for a connection
- * @property {boolean} [sendsClock] adds the time of each attempt, so that the node can convert a time in the body to its own clock
+ * @property {boolean} [sendsClock] adds the time of each attempt, so that the node can convert a time in the body to
+ *   its own clock
  * @property {boolean} [once] make only one attempt, because the caller repeats the request in another form
  * @property {number} [attemptMs] how long one node may take to answer
  * @property {number} [heldMs] how long the request asks the node to wait. It is added to the default of `attemptMs`
- * @property {boolean} [polls] the node may be silent for long. So the request moves on when another one gets no answer from that node
- * @property {(failure: RunlogError) => boolean} [repeat] which rejections of runlog mean: ask again. The default is `isTransient`
+ * @property {boolean} [polls] the node may be silent for long. So the request moves on when another one gets no answer
+ *   from that node
+ * @property {(failure: RunlogError) => boolean} [repeat] which rejections of runlog mean: ask again. The default is
+ *   `isTransient`
  */
 
 /** Answers that mean: ask again, maybe another node. */
@@ -41,22 +44,28 @@ export const isTransient = ({ status = 0 }) => transient.has(status);
 
 /** A response that is silent for longer than this is dead. In a stream of events, nodes send something every 15 s. */
 export const silentMs = 20_000;
-/** If runlog has never answered a client, pages with another status mean a wrong address after this time. A deploy of a proxy is shorter. */
+/**
+ * If runlog has never answered a client, pages with another status mean a wrong address after this time. A deploy of a
+ * proxy is shorter.
+ */
 const wrongAddressMs = 3000;
 /** No proxy has a limit for bodies below this size. Its 413 is then a fault like any other. */
 const smallBytes = 4096;
-/** A firewall objects to the body of a request if it answers with pages for so long, while runlog answers other requests. */
+/**
+ * A firewall objects to the body of a request if it answers with pages for so long, while runlog answers other
+ * requests.
+ */
 export const blockedMs = 60_000;
 /**
- * A single address can be a proxy, which may give each request to a silent node. So the first attempts of a request that is usually
- * quick, or of a poll, get only this time. It is more than nginx needs to notice such a node.
+ * A single address can be a proxy, which may give each request to a silent node. So the first attempts of a request
+ * that is usually quick, or of a poll, get only this time. It is more than nginx needs to notice such a node.
  */
 const shortMs = 4000;
 const shortAttempts = 2;
 const quickRoutes = /^\/v1\/(access|append|runs|threads)\b/;
 
 /**
- * Nodes sends requests to the nodes of a cluster, one node after another, until one answers. A request may reach the
+ * Sends requests to the nodes of a cluster, one node after another, until one answers. A request may reach the
  * cluster several times, so callers send only what has the same effect when it is repeated.
  */
 export class Nodes {
@@ -64,14 +73,20 @@ export class Nodes {
   #at = 0;
   /** @type {typeof globalThis.fetch} */
   #fetch;
-  /** What is used in place of `fetch`, for each address. @type {NodeHttp[] | undefined} */
+  /**
+   * What is used in place of `fetch`, for each address.
+   * @type {NodeHttp[] | undefined}
+   */
   #direct;
   #headers;
   #access;
   /** @type {Promise<string> | undefined} */
   #credential;
   #onRetry;
-  /** The attempts in progress. @type {Set<Attempt>} */
+  /**
+   * The attempts in progress.
+   * @type {Set<Attempt>}
+   */
   #attempts = new Set();
   #short = new ShortRequests();
   /** Whether runlog has ever answered. */
@@ -105,7 +120,7 @@ export class Nodes {
   }
 
   /**
-   * json sends a request and resolves with the JSON of the answer. It throws a RunlogError if the request is rejected.
+   * Sends a request and resolves with the JSON of the answer. It throws a RunlogError if the request is rejected.
    * @param {string} path
    * @param {Init & { json?: unknown }} [init]
    * @returns {Promise<any>}
@@ -118,7 +133,7 @@ export class Nodes {
   }
 
   /**
-   * send resolves with what `use` makes of the first final answer. If `use` fails, for instance because the connection
+   * Resolves with what `use` makes of the first final answer. If `use` fails, for instance because the connection
    * breaks, the request is repeated. `use` must throw a ForeignAnswer if the answer is not from runlog.
    * @template T
    * @param {string} path
@@ -151,7 +166,10 @@ export class Nodes {
       attemptMs === undefined && (heldMs > 0 || (this.#urls.length === 1 && quickRoutes.test(path)))
         ? shortAttempts
         : 0;
-    /** The last answers, if all of them are foreign and do not say that the fault passes. @type {{ count: number, since: number } | undefined} */
+    /**
+     * The last answers, if all of them are foreign and do not say that the fault passes.
+     * @type {{ count: number, since: number } | undefined}
+     */
     let pages;
     for (let failures = 0; ;) {
       signal?.throwIfAborted();
@@ -234,8 +252,8 @@ export class Nodes {
   }
 
   /**
-   * judge decides about a request that has got a page from each address. It returns an error if a proxy rejects the request for
-   * good, and throws if the address is wrong.
+   * Decides about a request that has got a page from each address. It returns an error if a proxy rejects the request
+   * for good, and throws if the address is wrong.
    * @param {RunlogError} failure the last page
    * @param {number} ms since the first one
    * @param {number} bytes of the request
@@ -264,8 +282,9 @@ export class Nodes {
   }
 
   /**
-   * probe asks the current node a cheap question. If no answer comes in time, all requests at that node are repeated elsewhere.
-   * A single address gets three questions, so that a proxy gives one to each node. It reports whether none had an answer.
+   * Asks the current node a cheap question. If no answer comes in time, all requests at that node are repeated
+   * elsewhere. A single address gets three questions, so that a proxy gives one to each node. It reports whether none
+   * had an answer.
    * @param {number} ms
    * @param {AbortSignal} [signal]
    */
@@ -282,7 +301,7 @@ export class Nodes {
   }
 
   /**
-   * exchange sends a request to one node.
+   * Sends a request to one node.
    * @param {number} at
    * @param {string} path
    * @param {import("./node-http.js").Request} request
@@ -292,11 +311,14 @@ export class Nodes {
    */
   async #exchange(at, path, request, attempt, web) {
     attempt.throwIfAborted();
-    const { method, headers, body } = request,
-      base = this.#urls[at];
+    const { method, headers, body } = request;
+    const base = this.#urls[at];
     if (path.includes("%2F")) keepSlashes(headers, base, path);
     path = sendLevel(headers, base, path);
-    /** @param {string} url @param {"manual" | "follow"} redirect */
+    /**
+     * @param {string} url
+     * @param {"manual" | "follow"} redirect
+     */
     const fetch = (url, redirect) =>
       this.#fetch(url, {
         ...(method && { method }),
@@ -315,7 +337,7 @@ export class Nodes {
     return (await keepsRequests(base, request, attempt.signal, this.#fetch)) ? fetch(base + path, "follow") : answer;
   }
 
-  /** authorize returns the credential. A function is asked for a new one only when the last one is no longer valid. */
+  /** Returns the credential. A function is asked for a new one only when the last one is no longer valid. */
   #authorize() {
     const access = this.#access;
     if (typeof access !== "function") return access;
@@ -330,7 +352,8 @@ export class Nodes {
   }
 
   /**
-   * move ends some attempts at an address that does not answer. Behind the address of a proxy, their repetitions can reach another node.
+   * Ends some attempts at an address that does not answer. Behind the address of a proxy, their repetitions can reach
+   * another node.
    * @param {number} at
    * @param {(attempt: Attempt) => boolean | undefined} which
    */
@@ -338,7 +361,7 @@ export class Nodes {
     for (const attempt of this.#attempts) if (attempt.at === at && which(attempt)) attempt.abort(silent);
   }
 
-  /** next makes the following requests go to another node, unless they have left this one already. */
+  /** Makes the following requests go to another node, unless they have left this one already. */
   next(at = this.#at) {
     if (this.#at === at) this.#at = (at + 1) % this.#urls.length;
   }
@@ -359,13 +382,19 @@ export class Nodes {
 const silent = new Error("another request has got no answer");
 const unneeded = new Error("the stream is no longer needed");
 
-/** Attempt is one request to one node. It ends when the caller's signal aborts, or when no answer comes in time. */
+/** One request to one node. It ends when the caller's signal aborts, or when no answer comes in time. */
 class Attempt {
-  /** Only `fetch` needs one. @type {AbortController | undefined} */
+  /**
+   * Only `fetch` needs one.
+   * @type {AbortController | undefined}
+   */
   #controller;
   /** @type {{ why: unknown } | undefined} */
   #aborted;
-  /** Ends the request. @type {((why: unknown) => void) | undefined} */
+  /**
+   * Ends the request.
+   * @type {((why: unknown) => void) | undefined}
+   */
   onAbort;
   /** Whether the answer has not begun in time. */
   late = false;
@@ -405,11 +434,12 @@ class Attempt {
   }
 
   /**
-   * textOf reads a response, for as long as its bytes keep arriving.
+   * Reads a response, for as long as its bytes keep arriving.
    * @param {Answer} response
    */
   async textOf(response) {
-    const isUsed = "bodyUsed" in response && response.bodyUsed; // a program's own `fetch` can read the body, and replace `text`
+    // A program's own `fetch` can read the body, and replace `text`.
+    const isUsed = "bodyUsed" in response && response.bodyUsed;
     const reader = isUsed ? undefined : response.body?.getReader?.();
     for (const chunks = []; ;) {
       clearTimeout(this.#timer);
@@ -422,14 +452,14 @@ class Attempt {
     }
   }
 
-  /** keep lets a stream go on after `send` has returned. The caller then ends it with `abort`. */
+  /** Lets a stream go on after `send` has returned. The caller then ends it with `abort`. */
   keep() {
     clearTimeout(this.#timer);
     this.answered = () => {};
     return this;
   }
 
-  /** release frees what a kept attempt uses. */
+  /** Frees what a kept attempt uses. */
   release() {
     this.#unfollow();
     this.abort(unneeded);
@@ -442,13 +472,13 @@ class Attempt {
 }
 
 /**
- * timeFor returns how long a transfer may take whose progress is not visible. 64 kB/s are enough for large ones.
+ * Returns how long a transfer may take whose progress is not visible. 64 kB/s are enough for large ones.
  * @param {number} bytes
  */
 const timeFor = (bytes, isShort = false) => Math.round((isShort ? shortMs : 15_000) + bytes / 64);
 
 /**
- * decodeAll returns the text of a body. Most have one chunk, for which Node.js then needs no decoder with a state.
+ * Returns the text of a body. Most have one chunk, for which Node.js then needs no decoder with a state.
  * @param {Uint8Array[]} chunks
  */
 function decodeAll(chunks) {
@@ -474,8 +504,8 @@ function baseOf(address) {
 }
 
 /**
- * keepSlashes repeats the path in a header, because some proxies decode the "/" of an id. A browser does that only below a path of a
- * proxy, because the header costs it another request, and older nodes may not allow it.
+ * Repeats the path in a header, because some proxies decode the "/" of an id. A browser does that only below a path of
+ * a proxy, because the header costs it another request, and older nodes may not allow it.
  * @param {Record<string, string>} headers
  * @param {string} base
  * @param {string} path
@@ -486,8 +516,8 @@ function keepSlashes(headers, base, path) {
 }
 
 /**
- * sendLevel adds the package's level to a request, and returns its path. A page on another origin uses a parameter, because a header
- * costs it another request, and older nodes and proxies may not allow it.
+ * Adds the package's level to a request, and returns its path. A page on another origin uses a parameter, because a
+ * header costs it another request, and older nodes and proxies may not allow it.
  * @param {Record<string, string>} headers
  * @param {string} base
  * @param {string} path
@@ -500,10 +530,16 @@ function sendLevel(headers, base, path) {
   return path;
 }
 
-/** isLasting reports whether the status of a foreign answer is one that a wrong address would give. @param {RunlogError} failure */
+/**
+ * Reports whether the status of a foreign answer is one that a wrong address would give.
+ * @param {RunlogError} failure
+ */
 const isLasting = (failure) => !isTransient(failure) && (failure.status ?? 0) < 500;
 
-/** Only with 4xx does a proxy say that it has not passed a request on. @param {RunlogError} failure */
+/**
+ * Only with 4xx does a proxy say that it has not passed a request on.
+ * @param {RunlogError} failure
+ */
 const mayBeCarriedOut = ({ status = 0 }) => status < 400 || status === 408 || status >= 500;
 
 /**
@@ -524,7 +560,12 @@ const reasonOf = (error) =>
 /** @param {string} runId */
 export const runPath = (runId, rest = "") => `/v1/runs/${encodeURIComponent(runId)}${rest}`;
 
-/** readRun returns the present state of a run. @param {Nodes} nodes @param {string} runId @param {Init} [init] */
+/**
+ * Returns the present state of a run.
+ * @param {Nodes} nodes
+ * @param {string} runId
+ * @param {Init} [init]
+ */
 export const readRun = (nodes, runId, init) => nodes.json(runPath(runId, "?consistency=linearizable"), init);
 
 /** @param {string} threadId */

@@ -1,13 +1,16 @@
 /** @typedef {{ sentAt?: number, go?: () => void }} Ticket stands for one append */
 
 /**
- * Pace limits the appends of a client that have only text. Under load, text then waits in the host, where later deltas can
+ * Limits the appends of a client that have only text. Under load, text then waits in the host, where later deltas can
  * still join it, and not in the queues of the nodes, where they cannot.
  */
 export class Pace {
   #limit;
   #slowMs;
-  /** The oldest is the first. @type {Set<Ticket>} */
+  /**
+   * The oldest is the first.
+   * @type {Set<Ticket>}
+   */
   #underway = new Set();
   /** @type {Set<Ticket>} */
   #line = new Set();
@@ -24,7 +27,7 @@ export class Pace {
   }
 
   /**
-   * enter resolves when an append may be sent.
+   * Resolves when an append may be sent.
    * @param {Ticket} ticket
    * @returns {Promise<void>}
    */
@@ -37,7 +40,7 @@ export class Pace {
   }
 
   /**
-   * leave says that an append has its answer, or must not wait any longer.
+   * Says that an append has its answer, or must not wait any longer.
    * @param {Ticket} ticket
    */
   leave(ticket) {

@@ -7,7 +7,8 @@ import { isTransient, threadPath } from "./nodes.js";
 /** @import { Hold, Json, Nodes } from "../types.js" */
 
 /**
- * @typedef {{ format: string, maxChars: number, model?: string, resultsHead?: string, resultsAt?: number, leftOut?: string, allFiles?: boolean }} PromptQuery
+ * @typedef {{ format: string, maxChars: number, model?: string, resultsHead?: string, resultsAt?: number, leftOut?:
+ *   string, allFiles?: boolean }} PromptQuery
  * @typedef {{ messages: Json[], system?: string, omitted: number, pictures: string[] }} Prompt
  */
 
@@ -18,7 +19,7 @@ export const mayNotReadSteps =
   "this host may not read the steps of earlier runs, so prompts lack their signatures and keep rejected attachments. Give it write for the whole thread";
 
 /**
- * readPrompt returns the answer of the node, with all attachments.
+ * Returns the answer of the node, with all attachments.
  * @param {Nodes} nodes
  * @param {Hold} hold
  * @param {PromptQuery} query

@@ -1,10 +1,11 @@
-// Follows only the redirects that leave a request as it is. `fetch` would repeat a POST as a GET, or without its credential.
+// Follows only the redirects that leave a request as it is. `fetch` would repeat a POST as a GET, or without its
+// credential.
 /** @import { Answer } from "./node-http.js" */
 
 const maxRedirects = 5;
 
 /**
- * followed returns the answer at the end of some redirects, or the first redirect that would change the request.
+ * Returns the answer at the end of some redirects, or the first redirect that would change the request.
  * @param {Answer} answer the first one
  * @param {string} url
  * @param {import("./node-http.js").Request} request
@@ -27,7 +28,7 @@ export async function followed(answer, url, { method = "GET", headers, upload },
 }
 
 /**
- * keepsRequests reports whether a browser may follow the redirect of an address. It hides the status. So this sends the method to a
+ * Reports whether a browser may follow the redirect of an address. It hides the status. So this sends the method to a
  * route that only knows GET, and sees what arrives.
  * @param {string} base
  * @param {import("./node-http.js").Request} request

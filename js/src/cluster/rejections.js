@@ -1,10 +1,12 @@
-// A proxy that rejects a write knows nothing about the earlier attempts of that write. Only a node can say whether one was carried out.
+// A proxy that rejects a write knows nothing about the earlier attempts of that write. Only a node can say whether one
+// was carried out.
 import { RunlogError, hasCode } from "../error.js";
 /** @import { Child } from "../steps/calls.js" */
 
 /**
  * @template T
- * @typedef {(rejection: RunlogError, isUnknown: boolean) => Promise<T | undefined>} LookUp asks a node about a write without sending its
+ * @typedef {(rejection: RunlogError, isUnknown: boolean) => Promise<T | undefined>} LookUp asks a node about a write
+ *   without sending its
  * content. It resolves with the answer to the write if that was carried out, and with nothing if it never will be
  */
 
@@ -12,11 +14,14 @@ import { RunlogError, hasCode } from "../error.js";
 const noTail = String(Number.MAX_SAFE_INTEGER);
 const fence = '[{"type":"RAW","source":"runlog","event":{"omitted":"an append that a proxy has rejected"}}]';
 
-/** CallInDoubt says that a rejected call can still create its child. Only the end of the run prevents that, so its step must not fail. */
+/**
+ * Says that a rejected call can still create its child. Only the end of the run prevents that, so its step must not
+ * fail.
+ */
 export class CallInDoubt extends RunlogError {}
 
 /**
- * settle ends a request that a proxy has rejected for good. It throws the rejection only if the request was not carried out.
+ * Ends a request that a proxy has rejected for good. It throws the rejection only if the request was not carried out.
  * @template T
  * @param {RunlogError} rejection
  * @param {boolean} isUnknown whether an attempt has ended without an outcome
@@ -34,7 +39,7 @@ export async function settle(rejection, isUnknown, lookUp) {
 }
 
 /**
- * lookUpAppend sends another event with the producer number of an append. A node checks that number before the expected offset.
+ * Sends another event with the producer number of an append. A node checks that number before the expected offset.
  * If an attempt can still arrive, the event is stored as a fence: it uses the number up.
  * @param {(init: import("./nodes.js").Init) => Promise<any>} post sends a request to the events of the run
  * @param {Record<string, string>} headers of the append
@@ -56,7 +61,7 @@ export const lookUpAppend = (post, headers, onFence) => async (rejection, isUnkn
 };
 
 /**
- * lookUpCalls sends calls with an input that a node rejects. So it creates no child, and answers with those that exist.
+ * Sends calls with an input that a node rejects. So it creates no child, and answers with those that exist.
  * @param {(init: { json: unknown }) => Promise<{ calls: Child[] }>} post sends a request to the calls of the run
  * @param {string[]} keys
  * @returns {LookUp<{ calls: Child[] }>}

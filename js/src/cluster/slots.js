@@ -8,19 +8,20 @@ const slotsOfAKind = 64;
 /** Writes to these routes append, or get or keep a lease. */
 const ofHosts = /^\/v1\/(append|cancels|claims|leases|locks|test|runs\/[^/]+\/events)\b/;
 
-/** ShortRequests has slots for each kind, so that a host can read and a user can cancel while thousands of runs are created. */
+/** Has slots for each kind, so that a host can read and a user can cancel while thousands of runs are created. */
 export class ShortRequests {
   #reads = new Slots();
   #writes = new Slots();
   #cancels = new Slots();
 
   /**
-   * slotsFor returns nothing for a request that must not wait, or that can take long.
+   * Returns nothing for a request that must not wait, or that can take long.
    * @param {string} path
    * @param {import("./nodes.js").Init} init
    */
   slotsFor(path, { method = "GET", headers, urgent, polls }) {
-    // A Worker limits its connections itself. It also drops requests without an error, and their slots would stay taken.
+    // A Worker limits its connections itself. It also drops requests without an error, and their slots would stay
+    // taken.
     if (isBoundToRequests()) return undefined;
     if (urgent || polls || headers?.["Run-Epoch"] || headers?.Accept === "text/event-stream") return undefined;
     if (method === "GET") return this.#reads;
@@ -29,16 +30,19 @@ export class ShortRequests {
   }
 }
 
-/** Slots lets attempts take turns, in the order of their arrival. */
+/** Lets attempts take turns, in the order of their arrival. */
 class Slots {
   #free = slotsOfAKind;
   /** @type {Set<() => void>} */
   #waiting = new Set();
   #answeredAt = 0;
-  /** The failure of the last attempt, if no working node has answered it. @type {RunlogError | undefined} */
+  /**
+   * The failure of the last attempt, if no working node has answered it.
+   * @type {RunlogError | undefined}
+   */
   #outage;
 
-  /** take reports whether it has got a slot at once. */
+  /** Reports whether it has got a slot at once. */
   take() {
     if (this.#free === 0) return false;
     this.#free--;
@@ -46,8 +50,9 @@ class Slots {
   }
 
   /**
-   * wait gets a slot after `take` has failed, and resolves with the request's new deadline. The wait counts only since the last answer
-   * to another request. So a long queue fails no request, and an outage fails all of them in about their usual time.
+   * Gets a slot after `take` has failed, and resolves with the request's new deadline. The wait counts only since the
+   * last answer to another request. So a long queue fails no request, and an outage fails all of them in about their
+   * usual time.
    * @param {number} deadline
    * @param {AbortSignal | undefined} signal
    */
@@ -68,7 +73,10 @@ class Slots {
     throw new RunlogError("unreachable", `the requests before this one keep failing: ${cause.message}`, { cause });
   }
 
-  /** release gives a slot to the next attempt. @param {RunlogError | undefined} failure of the one that had it */
+  /**
+   * Gives a slot to the next attempt.
+   * @param {RunlogError | undefined} failure of the one that had it
+   */
   release(failure) {
     this.#outage = failure?.code === "unreachable" || (failure?.status ?? 0) >= 500 ? failure : undefined;
     if (!this.#outage) this.#answeredAt = Date.now();

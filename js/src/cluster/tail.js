@@ -6,21 +6,28 @@ import { lineGroups } from "./lines.js";
 import { runPath, silentMs, threadPath } from "./nodes.js";
 /** @import { Nodes } from "../types.js" */
 
-/** With HTTP/1.1, all tabs of a browser share six connections to a node. So a hidden tab keeps none, and asks this often. */
+/**
+ * With HTTP/1.1, all tabs of a browser share six connections to a node. So a hidden tab keeps none, and asks this
+ * often.
+ */
 const hiddenPollMs = 2000;
 
 /**
- * tail yields each event after an offset once and in order, through any node. It ends with the run. If it is not live, it ends when it
- * has yielded all events that the run had at the call.
+ * Yields each event after an offset once and in order, through any node. It ends with the run. If it is not live, it
+ * ends when it has yielded all events that the run had at the call.
  * @param {Nodes} nodes
  * @param {string} runId
- * @param {{ after?: number, live?: boolean, signal?: AbortSignal, query?: string }} options `query` has further parameters
+ * @param {{ after?: number, live?: boolean, signal?: AbortSignal, query?: string }} options `query` has further
+ *   parameters
  * @returns {AsyncGenerator<{ offset: number, event: any }, void, void>}
  */
 export async function* tail(nodes, runId, { after, live = true, signal, query = "" }) {
   let next = Number(after ?? -1) + 1; // Last-Event-ID is a text
   const path = () => runPath(runId, `/events?from=${next}${query}`);
-  /** The run's tail after the first response that has ended normally. @type {number | undefined} */
+  /**
+   * The run's tail after the first response that has ended normally.
+   * @type {number | undefined}
+   */
   let end;
   const isComplete = async () => next >= (end ??= await tailOf(nodes, runId, next, signal));
   for await (const { id, event } of connections(nodes, path, live ? undefined : isComplete, signal)) {
@@ -33,7 +40,7 @@ export async function* tail(nodes, runId, { after, live = true, signal, query = 
 }
 
 /**
- * tailOf returns the tail of a run, and throws if the run is deleted.
+ * Returns the tail of a run, and throws if the run is deleted.
  * @param {Nodes} nodes
  * @param {string} runId
  * @param {number} from where the page begins. It is usually the tail, so the page is empty
@@ -49,7 +56,7 @@ async function tailOf(nodes, runId, from, signal) {
 }
 
 /**
- * follow yields the events of a thread after a cursor, one run after the other. If it is live, it does not end by itself.
+ * Yields the events of a thread after a cursor, one run after the other. If it is live, it does not end by itself.
  * Otherwise it ends when a node has no further event, so that suits only a look at the next few.
  * @param {Nodes} nodes
  * @param {string} threadId
@@ -58,7 +65,8 @@ async function tailOf(nodes, runId, from, signal) {
  */
 export async function* follow(nodes, threadId, { after: cursor = "c0.0", live = true, signal, query = "" }) {
   const path = () => threadPath(threadId, `/events?after=${encodeURIComponent(cursor)}${query}`);
-  // A node sends its first events before it looks whether it must stop. Only while it waits for a leader, it sends comments.
+  // A node sends its first events before it looks whether it must stop. Only while it waits for a leader, it sends
+  // comments.
   const isComplete = (/** @type {boolean} */ isEmpty) => isEmpty;
   for await (const { id, event } of connections(nodes, path, live ? undefined : isComplete, signal)) {
     cursor = id;
@@ -67,12 +75,14 @@ export async function* follow(nodes, threadId, { after: cursor = "c0.0", live = 
 }
 
 /**
- * connections yields the events of one connection after the other. It ends if a node has no more events, or if the read is complete.
+ * Yields the events of one connection after the other. It ends if a node has no more events, or if the read is
+ * complete.
  * @param {Nodes} nodes
  * @param {() => string} path says where the next connection begins
- * @param {((isEmpty: boolean) => boolean | Promise<boolean>) | undefined} isComplete makes a read that is not live. It is asked after each
- *   response that has ended normally, because older nodes and some proxies also end one in this way when it is cut off. An empty
- *   response has neither events nor comments
+ * @param {((isEmpty: boolean) => boolean | Promise<boolean>) | undefined} isComplete makes a read that is not live. It
+ *   is asked after each
+ *   response that has ended normally, because older nodes and some proxies also end one in this way when it is cut off.
+ *   An empty response has neither events nor comments
  * @param {AbortSignal | undefined} signal
  */
 async function* connections(nodes, path, isComplete, signal) {
@@ -97,8 +107,8 @@ async function* connections(nodes, path, isComplete, signal) {
     }
     const leaveIfHidden = () => live && !polls && isHidden() && attempt.abort(new Error("the tab is hidden"));
     const unlisten = onVisibilityChange(leaveIfHidden);
-    let isEmpty = true,
-      hasEnded = false;
+    let isEmpty = true;
+    let hasEnded = false;
     try {
       leaveIfHidden();
       for await (const received of events({ body, attempt }, () => (isEmpty = false))) {
@@ -124,7 +134,10 @@ async function* connections(nodes, path, isComplete, signal) {
   }
 }
 
-/** untilNextPoll ends early if the tab is shown. @param {AbortSignal | undefined} signal */
+/**
+ * Ends early if the tab is shown.
+ * @param {AbortSignal | undefined} signal
+ */
 function untilNextPoll(signal) {
   let unlisten = () => {};
   return (
@@ -136,7 +149,7 @@ function untilNextPoll(signal) {
 }
 
 /**
- * events reads server-sent events.
+ * Reads server-sent events.
  * @param {{ body: import("./lines.js").Bytes, attempt: { abort(why: unknown): void } }} stream
  * @param {() => void} onComment
  */

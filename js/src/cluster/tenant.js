@@ -2,7 +2,9 @@ import { grantsOf } from "./access.js";
 import { isTaken } from "./history.js";
 /** @import { Grant, Nodes } from "../types.js" */
 
-/** The members that name a run, a thread or a schedule, and the members of a thread that have such members themselves. */
+/**
+ * The members that name a run, a thread or a schedule, and the members of a thread that have such members themselves.
+ */
 const ids = [
   "runId",
   "threadId",
@@ -20,7 +22,7 @@ const nested = ["activeRun", "runs", "queued", "interrupts"];
 const objects = ["prefix", "thread", "run", "stream"];
 
 /**
- * translate returns a copy of an object with other values for some of its members.
+ * Returns a copy of an object with other values for some of its members.
  * @template T
  * @param {T} object
  * @param {string[]} members
@@ -39,7 +41,7 @@ const isAboutQueue = (/** @type {any} */ event) =>
   event?.type === "CUSTOM" && event.name === "runlog.queued" && Array.isArray(event.value?.runIds);
 
 /**
- * Tenant translates between the ids of a program and those of the cluster. With the tenant `acme`, the program's `chat-1`
+ * Translates between the ids of a program and those of the cluster. With the tenant `acme`, the program's `chat-1`
  * is `acme:chat-1` in the cluster. So a library or a page can choose ids, and they always belong to this tenant.
  */
 export class Tenant {
@@ -61,7 +63,7 @@ export class Tenant {
   }
 
   /**
-   * inCluster returns the id that the cluster has. An id that has its tenant already stays as it is.
+   * Returns the id that the cluster has. An id that has its tenant already stays as it is.
    * @template T
    * @param {T} id
    * @returns {T}
@@ -72,7 +74,7 @@ export class Tenant {
   }
 
   /**
-   * inProgram is the reverse of `inCluster`.
+   * The reverse of `inCluster`.
    * @template T
    * @param {T} id
    * @returns {T}
@@ -84,7 +86,7 @@ export class Tenant {
   }
 
   /**
-   * sent returns an object with the ids of the cluster.
+   * Returns an object with the ids of the cluster.
    * @template T
    * @param {T} object
    * @returns {T}
@@ -94,7 +96,7 @@ export class Tenant {
   }
 
   /**
-   * received returns an object with the ids of the program: a run, a thread with its runs, or a question.
+   * Returns an object with the ids of the program: a run, a thread with its runs, or a question.
    * @template T
    * @param {T} object
    * @returns {T}
@@ -135,9 +137,9 @@ export class Tenant {
   }
 
   /**
-   * newRun returns an id for a run that the program does not name, or nothing if the cluster chooses one. A node with
-   * access control gives the run the tenant of its thread, and a ticket for a thread may not name runs. An open node gives
-   * the run no tenant.
+   * Returns an id for a run that the program does not name, or nothing if the cluster chooses one. A node with
+   * access control gives the run the tenant of its thread, and a ticket for a thread may not name runs. An open node
+   * gives the run no tenant.
    * @param {string | undefined} threadId
    * @param {string} key the same key gives the same id
    * @param {AbortSignal} [signal]

@@ -4,7 +4,7 @@ import { readRun, runPath } from "./nodes.js";
 /** @import { Hold, Nodes } from "../types.js" */
 
 /**
- * hasTrustedEdits reports whether a node has found that a credential with `write` has sent the edits, and has not
+ * Reports whether a node has found that a credential with `write` has sent the edits, and has not
  * forwarded them. In a lenient run, the sender can have written the mark.
  * @param {Nodes} nodes
  * @param {Hold} hold

@@ -1,4 +1,5 @@
-// Tools write into the context object of their framework, and a new host skips finished tools. So their records keep the changes.
+// Tools write into the context object of their framework, and a new host skips finished tools. So their records keep
+// the changes.
 import { RunlogError } from "../error.js";
 import { NotData, apply, changesBetween, snapshot } from "./snapshot.js";
 /** @import { Change } from "./snapshot.js" */
@@ -15,17 +16,23 @@ import { NotData, apply, changesBetween, snapshot } from "./snapshot.js";
 /** Larger changes would not fit into the append of the record. */
 const maxChars = 300_000;
 
-/** Context watches the context objects of one agent loop. */
+/** Watches the context objects of one agent loop. */
 export class Context {
-  /** The steps that run, with each state that their changes must replace. @type {Map<string, { repeat: boolean, states: Snapshot[] }>} */
+  /**
+   * The steps that run, with each state that their changes must replace.
+   * @type {Map<string, { repeat: boolean, states: Snapshot[] }>}
+   */
   #running = new Map();
   #snapshots = 0;
   #version = 0;
-  /** The context objects, by the names of their options. @type {Record<string, unknown>} */
+  /**
+   * The context objects, by the names of their options.
+   * @type {Record<string, unknown>}
+   */
   objects = {};
 
   /**
-   * begin says that the function of a step starts.
+   * Says that the function of a step starts.
    * @param {string} name
    * @param {boolean} repeat
    */
@@ -34,7 +41,7 @@ export class Context {
   }
 
   /**
-   * end returns what has changed while the function ran.
+   * Returns what has changed while the function ran.
    * @param {string} name
    * @returns {Changed | undefined}
    */
@@ -58,7 +65,7 @@ export class Context {
   }
 
   /**
-   * restore makes the changes of a step that this host skips. It returns an error if it cannot.
+   * Makes the changes of a step that this host skips. It returns an error if it cannot.
    * @param {string} tool
    * @param {Changed} changed
    * @param {(name: string) => boolean} hasFinished
@@ -83,7 +90,7 @@ export class Context {
   }
 
   /**
-   * restoreEarlier makes the changes of the tools that this run skips because an earlier run has finished them.
+   * Makes the changes of the tools that this run skips because an earlier run has finished them.
    * @param {import("../records/past.js").Finished[]} records
    */
   restoreEarlier(records) {
@@ -102,7 +109,8 @@ export class Context {
 }
 
 /**
- * storable returns the changes that turn each of these states into the present one. It returns nothing if no record can hold them.
+ * Returns the changes that turn each of these states into the present one. It returns nothing if no record can hold
+ * them.
  * @param {Snapshot[]} states the oldest first
  * @param {Snapshot} now
  */

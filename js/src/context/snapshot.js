@@ -2,8 +2,8 @@
 
 /**
  * @typedef {{ value: unknown, members?: Map<unknown, Snapshot>, whole?: string, hidden?: string }} Snapshot
- * `members` are those of an object, an array or a Map. `whole` is the content of a Set, a Date or bytes. `hidden` is what
- * getters show of private fields
+ * `members` are those of an object, an array or a Map. `whole` is the content of a Set, a Date or bytes. `hidden` is
+ * what getters show of private fields
  * @typedef {[how: "set" | "fill" | "delete", path: Array<string | number>, encoded?: unknown]} Change
  */
 
@@ -13,7 +13,10 @@ export class NotData extends Error {}
 /** An instance with one of these methods is a connection, a stream or a lock. What it keeps is its own affair. */
 const methodsOfResources = ["on", "addEventListener", "close", "end", "destroy", "connect", "query", "acquire", "then"];
 
-/** @param {unknown} value @returns {value is Record<any, any>} */
+/**
+ * @param {unknown} value
+ * @returns {value is Record<any, any>}
+ */
 const isComposite = (value) => typeof value === "object" && value !== null;
 
 /** @param {object} value */
@@ -36,7 +39,7 @@ function membersOf(value) {
 }
 
 /**
- * isResource reports whether an instance of a class is a client or a similar thing, and not data.
+ * Reports whether an instance of a class is a client or a similar thing, and not data.
  * @param {Record<string, unknown>} value
  */
 function isResource(value) {
@@ -46,7 +49,7 @@ function isResource(value) {
 }
 
 /**
- * snapshot remembers the content of a value. Of a resource it remembers only the identity.
+ * Remembers the content of a value. Of a resource it remembers only the identity.
  * @param {unknown} value
  * @param {number} [always] how many levels are read even if they look like resources
  * @param {Map<unknown, Snapshot>} [known]
@@ -65,7 +68,7 @@ export function snapshot(value, always = 0, known = new Map()) {
 }
 
 /**
- * privateFields returns what the getters of an instance show of its private fields. It leaves out a getter that calls or assigns
+ * Returns what the getters of an instance show of its private fields. It leaves out a getter that calls or assigns
  * something, because that can have an effect.
  * @param {object} instance
  */
@@ -98,7 +101,7 @@ function fingerprint(value) {
 }
 
 /**
- * changesBetween yields what has changed between two snapshots of one object. It throws NotData.
+ * Yields what has changed between two snapshots of one object. It throws NotData.
  * @param {Snapshot} before
  * @param {Snapshot} after
  * @param {unknown[]} [path]
@@ -109,8 +112,8 @@ export function* changesBetween(before, after, path = [], skipped = new Set()) {
   if (!Object.is(before.value, after.value)) return yield ["set", checked(path), encode(after.value)];
   if (before.whole !== after.whole) return yield ["fill", checked(path), encode(after.value)];
   if (before.hidden !== after.hidden) throw new NotData();
-  const { members: old } = before,
-    { members, value } = after;
+  const { members: old } = before;
+  const { members, value } = after;
   if (!old || !members || skipped.has(value)) return;
   skipped.add(value);
   const changes = (function* () {
@@ -134,7 +137,7 @@ function checked(path) {
 }
 
 /**
- * apply makes a change. It throws NotData if the object lacks the place of the change.
+ * Makes a change. It throws NotData if the object lacks the place of the change.
  * @param {unknown} root
  * @param {Change} change
  */
@@ -152,11 +155,17 @@ export function apply(root, [how, path, encoded]) {
     throw new NotData();
 }
 
-/** @param {unknown} value @param {string | number} key */
+/**
+ * @param {unknown} value
+ * @param {string | number} key
+ */
 const memberOf = (value, key) =>
   value instanceof Map ? value.get(key) : isComposite(value) && Object.hasOwn(value, key) ? value[key] : undefined;
 
-/** @param {any} place @param {any} content */
+/**
+ * @param {any} place
+ * @param {any} content
+ */
 function fill(place, content) {
   if (place instanceof Date) return void place.setTime(content);
   if (place instanceof Uint8Array) return place.set(content);
@@ -165,7 +174,7 @@ function fill(place, content) {
 }
 
 /**
- * encode returns a value that JSON keeps. An array names a type and has its content.
+ * Returns a value that JSON keeps. An array names a type and has its content.
  * @param {unknown} value
  * @param {unknown[]} [outer]
  * @returns {unknown}
@@ -207,7 +216,7 @@ function decode(encoded) {
     case "bytes":
       return Uint8Array.from(content);
     case "buffer":
-      return /** @type {any} */ ((globalThis).Buffer ?? Uint8Array).from(content);
+      return /** @type {any} */ (globalThis.Buffer ?? Uint8Array).from(content);
     case "array":
       return content.map(decode);
     case "map":

@@ -1,5 +1,5 @@
-// A posted list of AG-UI messages. Libraries split and join the messages of a reply in their own ways, so it is compared with the
-// log by turns: a user message and all messages up to the next one.
+// A posted list of AG-UI messages. Libraries split and join the messages of a reply in their own ways, so it is
+// compared with the log by turns: a user message and all messages up to the next one.
 import { parsed } from "../json.js";
 import { asSent } from "./call-ids.js";
 import { has, isUser, lastTurnOf, turnIn } from "./plan.js";
@@ -16,7 +16,7 @@ const isResult = (/** @type {Json} */ { role, toolCallId, content }) =>
   role === "tool" && typeof toolCallId === "string" && !parsed(content)?.pendingExecution;
 
 /**
- * listOf reads the input of `submit`. It sends the user messages at its end.
+ * Reads the input of `submit`. It sends the user messages at its end.
  * @param {{ messages: readonly Json[], resume?: Json[] }} input
  * @param {string} [shownRunId]
  * @returns {import("./plan.js").List}
@@ -25,9 +25,9 @@ export function listOf({ messages, resume }, shownRunId) {
   const list = messages
     .filter(({ role }) => role !== "system" && role !== "developer")
     .filter((message, i, { length }) => i === length - 1 || !isEmptyReply(message));
-  const start = list.findLastIndex((message) => !isUser(message)) + 1,
-    earlier = list.slice(0, start),
-    said = list.slice(start);
+  const start = list.findLastIndex((message) => !isUser(message)) + 1;
+  const earlier = list.slice(0, start);
+  const said = list.slice(start);
   return {
     said,
     earlier,
@@ -41,19 +41,20 @@ export function listOf({ messages, resume }, shownRunId) {
 }
 
 /**
- * endIn returns the index after a posted turn, if the log has it in the same version.
+ * Returns the index after a posted turn, if the log has it in the same version.
  * @param {Json[]} logged
  * @param {Json[]} posted
  */
 function endIn(logged, [question, ...reply]) {
   if (!question) return 0;
   const turn = turnIn(logged, question);
-  const ids = new Set(reply.filter(({ role }) => role !== "tool").map(({ id }) => asSent(id))); // models repeat the ids of calls
+  // Models repeat the ids of calls.
+  const ids = new Set(reply.filter(({ role }) => role !== "tool").map(({ id }) => asSent(id)));
   return turn?.reply.some(({ id }) => ids.has(asSent(id))) ? turn.end : undefined;
 }
 
 /**
- * resultsFor returns the posted results of the calls that have none in the log.
+ * Returns the posted results of the calls that have none in the log.
  * @param {Json[]} logged
  * @param {Json[]} posted
  */
@@ -63,14 +64,15 @@ function resultsFor(logged, posted) {
     (caller.toolCalls ?? []).flatMap((/** @type {Json} */ { id: toolCallId }) => {
       const result = !answered.has(toolCallId) && resultOf(toolCallId, logged.slice(0, at + 1), posted);
       if (!result) return [];
-      const id = has(logged, result.id) ? `${toolCallId}-result` : result.id; // the node ignores a message whose id it has
+      // The node ignores a message whose id it has.
+      const id = has(logged, result.id) ? `${toolCallId}-result` : result.id;
       return { caller, result: plain({ ...result, id, toolCallId }) };
     }),
   );
 }
 
 /**
- * resultOf finds the posted result of a call. If the model has used an id again, only the log may have made it unique. Then the
+ * Finds the posted result of a call. If the model has used an id again, only the log may have made it unique. Then the
  * nth result with that id in the turn belongs to the nth call.
  * @param {string} callId
  * @param {Json[]} logged the messages up to the call
@@ -80,8 +82,8 @@ function resultOf(callId, logged, posted) {
   const isNamesake = (/** @type {string} */ id) => asSent(id) === asSent(callId);
   const resultsIn = (/** @type {Json[]} */ messages) =>
     messages.filter((message) => isNamesake(String(message.toolCallId)) && isResult(message));
-  const question = logged.findLast(isUser),
-    start = logged.findLastIndex(isUser) + 1;
+  const question = logged.findLast(isUser);
+  const start = logged.findLastIndex(isUser) + 1;
   const from = posted.findIndex(({ id }) => id === question?.id) + 1;
   if (question && from === 0 && posted.some(isUser)) return undefined; // the turn of another tab
   const callsIn = (/** @type {Json[]} */ messages) =>
@@ -100,7 +102,7 @@ function resultOf(callId, logged, posted) {
 }
 
 /**
- * oldChatOf returns messages in which each call has one result. A host could run a call without one, and providers reject a
+ * Returns messages in which each call has one result. A host could run a call without one, and providers reject a
  * result without its call.
  * @param {Json[]} posted
  */
@@ -109,9 +111,9 @@ function oldChatOf(posted) {
     posted.filter(({ role }) => roles.includes(role)).map((message) => JSON.stringify(plain(message))),
   ); // the node drops exact repeats, too
   /** @type {Json[]} */
-  const messages = [...texts].map((text) => JSON.parse(text)),
-    open = new Map(),
-    paired = new Set();
+  const messages = [...texts].map((text) => JSON.parse(text));
+  const open = new Map();
+  const paired = new Set();
   for (const message of messages) {
     for (const call of message.toolCalls ?? []) open.set(call.id, call);
     if (!open.has(message.toolCallId) || !isResult(message)) continue;
@@ -128,7 +130,8 @@ function oldChatOf(posted) {
 }
 
 /**
- * plain returns a message with only the fields of AG-UI, and without the marks of a node. TanStack AI would read approvals from `parts`.
+ * Returns a message with only the fields of AG-UI, and without the marks of a node. TanStack AI would read approvals
+ * from `parts`.
  * @param {Json} message
  */
 function plain({ id, role, name, content, toolCalls, toolCallId, error, encryptedValue, subagentRunId, metadata }) {

@@ -1,8 +1,8 @@
 // Notes for rejected attachments. See _attachments.py.
 //
-// After an unclear error, such as "Bad request", the model gets the file once more when it has replied to two turns without
-// it. The error of an agent's own step counts for all models. It must name an attachment, and have the status 400, 413, 415
-// or 422.
+// After an unclear error, such as "Bad request", the model gets the file once more when it has replied to two turns
+// without it. The error of an agent's own step counts for all models. It must name an attachment, and have the status
+// 400, 413, 415 or 422.
 import { hasSummary } from "../events.js";
 import { digest } from "../platform/digest.js";
 import { writerOf } from "./earlier-records.js";
@@ -20,14 +20,20 @@ const contentMembers =
 /** The export has a text file as this line and its text. */
 const textFileHead = /^\[\w+ (text\/|application\/json).{0,999}\]\n(?!\[left out)/gm;
 
-/** @param {Json} message @returns {any[]} */
+/**
+ * @param {Json} message
+ * @returns {any[]}
+ */
 const partsOf = ({ role = "user", parts, content = parts }) => (role === "user" ? [content ?? []].flat() : []);
 
 /** @param {any} part */
 const isAttachment = (part) =>
   part?.type ? !/text$|^tool_/.test(part.type) : typeof part === "object" && contentOf(part);
 
-/** @param {any} part @returns {string} */
+/**
+ * @param {any} part
+ * @returns {string}
+ */
 const textOf = (part) =>
   [part, part?.text, part?.type === "text" && part.content].find((text) => typeof text === "string") ?? "";
 
@@ -35,10 +41,16 @@ const textOf = (part) =>
 export const filesOf = (message) =>
   partsOf(message).flatMap((part) => (isAttachment(part) ? [part] : (textOf(part).match(textFileHead) ?? [])));
 
-/** @param {Json} message @returns {Json[]} */
+/**
+ * @param {Json} message
+ * @returns {Json[]}
+ */
 export const attachmentsOf = (message) => partsOf(message).filter(isAttachment);
 
-/** @param {any} part @returns {string | undefined} */
+/**
+ * @param {any} part
+ * @returns {string | undefined}
+ */
 function contentOf(part) {
   if (typeof part === "string" || part instanceof URL) return String(part);
   if (part?.byteLength >= 0)
@@ -47,7 +59,10 @@ function contentOf(part) {
   return member && contentOf(part[member]);
 }
 
-/** sampleOf is the same for all spellings of base64. @param {Json} part */
+/**
+ * The same for all spellings of base64.
+ * @param {Json} part
+ */
 function sampleOf(part) {
   let text = String(contentOf(part)).replace(/^data:[^,]*,/, "");
   if (/^(\w{2,5}:|file)/.test(text)) return URL.canParse(text) ? new URL(text).href : text;
@@ -63,10 +78,11 @@ function sampleOf(part) {
 const nameOf = async (part) => (await digest(sampleOf(part))).slice(0, 8);
 
 /**
- * markOf names the attachments of a prompt for its record.
+ * Names the attachments of a prompt for its record.
  * @param {unknown} prompt
  * @param {string | undefined} model that gets it
- * @param {Set<string>} [expected] the models that the run has made histories for. If it asks another one, that gets their notes
+ * @param {Set<string>} [expected] the models that the run has made histories for. If it asks another one, that gets
+ *   their notes
  */
 export async function markOf(prompt, model, expected = new Set()) {
   const parts = [prompt]
@@ -78,14 +94,14 @@ export async function markOf(prompt, model, expected = new Set()) {
 }
 
 /**
- * readRejected returns the attachments of earlier messages that a model has rejected.
+ * Returns the attachments of earlier messages that a model has rejected.
  * @param {Steps} steps
  * @param {Json[]} messages up to the question of the run
  * @param {string} [model] without it, the calls of all models count
  */
 export async function readRejected({ earlierRecords, runId }, messages, model) {
-  const newest = messages.findLastIndex(({ role }) => role === "user"),
-    verdicts = new Verdicts(messages);
+  const newest = messages.findLastIndex(({ role }) => role === "user");
+  const verdicts = new Verdicts(messages);
   for (let at = 0; at < newest; at++)
     for (const part of attachmentsOf(messages[at]))
       verdicts.files.push({ at, part, name: await nameOf(part), failures: 0 });
@@ -97,7 +113,7 @@ export async function readRejected({ earlierRecords, runId }, messages, model) {
 }
 
 /**
- * readAhead reads the last run before this one. Usually `readRejected` then needs no request.
+ * Reads the last run before this one. Usually `readRejected` then needs no request.
  * @param {Steps} steps
  * @param {Json[]} messages up to the question of the run
  */
@@ -107,7 +123,7 @@ export async function readAhead({ earlierRecords }, messages) {
 }
 
 /**
- * follow reads the earlier runs, back to one that got answers with all attachments.
+ * Reads the earlier runs, back to one that got answers with all attachments.
  * @param {EarlierRecords} earlier
  * @param {Json[]} messages
  * @param {number} newest
@@ -115,14 +131,14 @@ export async function readAhead({ earlierRecords }, messages) {
  * @param {string} [model]
  */
 async function follow(earlier, messages, newest, verdicts, model) {
-  const runIds = await earlier.runIds(),
-    all = new Set(runIds),
-    runs = [];
+  const runIds = await earlier.runIds();
+  const all = new Set(runIds);
+  const runs = [];
   const spoken = new Map(messages.map(({ id, role }, at) => [role === "assistant" && writerOf(String(id), all), at]));
   for (const runId of runIds.reverse()) {
     const made = await callsOf(earlier, runId);
-    const calls = made.filter(({ models }) => !model || models.length === 0 || models.includes(model)),
-      works = calls.every(({ isAnswered }) => isAnswered);
+    const calls = made.filter(({ models }) => !model || models.length === 0 || models.includes(model));
+    const works = calls.every(({ isAnswered }) => isAnswered);
     let end = spoken.get(runId) ?? -1;
     if (end < 0 || !works) {
       const lastId = await earlier.once(
@@ -146,13 +162,19 @@ async function follow(earlier, messages, newest, verdicts, model) {
   for (const { made, calls, end } of runs) verdicts.judge(made, calls, end);
 }
 
-/** @param {EarlierRecords} earlier @param {string} runId */
+/**
+ * @param {EarlierRecords} earlier
+ * @param {string} runId
+ */
 const callsOf = (earlier, runId) => earlier.once(`calls ${runId}`, () => readCalls(earlier, runId));
 
-/** @param {EarlierRecords} earlier @param {string} runId */
+/**
+ * @param {EarlierRecords} earlier
+ * @param {string} runId
+ */
 async function readCalls(earlier, runId) {
-  const calls = [],
-    others = [];
+  const calls = [];
+  const others = [];
   let hasFailed = false;
   for await (const record of earlier.of(runId)) {
     hasFailed ||= "failure" in record;
@@ -169,15 +191,15 @@ async function readCalls(earlier, runId) {
 }
 
 /**
- * withNotes returns a prompt with notes in the place of rejected attachments.
+ * Returns a prompt with notes in the place of rejected attachments.
  * @param {any[]} prompt
  * @param {Json[]} messages the conversation
  * @param {Set<Json>} rejected
  */
 export function withNotes(prompt, messages, rejected) {
   if (rejected.size === 0) return prompt;
-  const known = messages.flatMap(attachmentsOf),
-    samples = known.map(sampleOf);
+  const known = messages.flatMap(attachmentsOf);
+  const samples = known.map(sampleOf);
   /** @type {Map<Json, Json | undefined>} */
   const originals = new Map();
   for (const part of prompt.flatMap(attachmentsOf).reverse()) {
@@ -186,8 +208,8 @@ export function withNotes(prompt, messages, rejected) {
     originals.set(part, known[at]);
   }
   for (const message of messages) {
-    const missing = attachmentsOf(message).filter((part) => samples[known.indexOf(part)]),
-      bad = missing.find((part) => rejected.has(part));
+    const missing = attachmentsOf(message).filter((part) => samples[known.indexOf(part)]);
+    const bad = missing.find((part) => rejected.has(part));
     const converted = bad
       ? attachmentsOf(copyOf(message, messages, prompt)).filter((part) => !originals.get(part))
       : [];
@@ -201,7 +223,11 @@ export function withNotes(prompt, messages, rejected) {
   );
 }
 
-/** copyOf finds a message in a host's prompt by its text, or else by its place. @param {Json} message @param {...Json[]} lists */
+/**
+ * Finds a message in a host's prompt by its text, or else by its place.
+ * @param {Json} message
+ * @param {...Json[]} lists
+ */
 function copyOf(message, ...lists) {
   const [known, asked] = lists.map((list) => list.filter(({ role }) => role === "user"));
   const [alike, copies] = [known, asked].map((list) =>

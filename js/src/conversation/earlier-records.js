@@ -8,11 +8,14 @@ import { perObject } from "../platform/per-object.js";
 import { warnOnce } from "../warnings.js";
 /** @import { Hold, Json, Nodes } from "../types.js" */
 
-/** What a client has read. Each later turn needs it again. @type {(nodes: object) => Cache<string>} */
+/**
+ * What a client has read. Each later turn needs it again.
+ * @type {(nodes: object) => Cache<string>}
+ */
 const cacheOf = perObject(() => new Cache());
 const entryChars = 200;
 
-/** EarlierRecords reads for the host of one run. */
+/** Reads for the host of one run. */
 export class EarlierRecords {
   #nodes;
   #hold;
@@ -26,7 +29,10 @@ export class EarlierRecords {
     this.#hold = hold;
   }
 
-  /** runIds returns the earlier runs, the oldest first. @returns {Promise<string[]>} */
+  /**
+   * Returns the earlier runs, the oldest first.
+   * @returns {Promise<string[]>}
+   */
   async runIds() {
     const runIds =
       branchRuns.get(this.#hold) ??
@@ -36,7 +42,11 @@ export class EarlierRecords {
     return runIds.filter((/** @type {string} */ runId) => runId !== this.#hold.runId);
   }
 
-  /** of yields the contents of a run's records. @param {string} runId @returns {AsyncGenerator<Json>} */
+  /**
+   * Yields the contents of a run's records.
+   * @param {string} runId
+   * @returns {AsyncGenerator<Json>}
+   */
   async *of(runId) {
     for (let page = { next: 0, tail: 1, records: /** @type {Json[]} */ ([]) }; page.next < page.tail;) {
       page = await this.read(runId, `/records?from=${page.next}`);
@@ -45,7 +55,7 @@ export class EarlierRecords {
   }
 
   /**
-   * once returns a copy of what a function has found out about an ended run.
+   * Returns a copy of what a function has found out about an ended run.
    * @template T
    * @param {string} key
    * @param {() => Promise<T>} find
@@ -59,7 +69,7 @@ export class EarlierRecords {
   }
 
   /**
-   * read returns an empty answer if this host may not read it, or if the run is gone.
+   * Returns an empty answer if this host may not read it, or if the run is gone.
    * @param {string} runId
    * @param {string} path with a query
    */
@@ -74,13 +84,13 @@ export class EarlierRecords {
 }
 
 /**
- * writerOf returns the run whose step has said a message. The id of such a message contains `RUN-EPOCH-NUMBER`.
+ * Returns the run whose step has said a message. The id of such a message contains `RUN-EPOCH-NUMBER`.
  * @param {string} id
  * @param {Set<unknown>} runIds
  */
 export function writerOf(id, runIds) {
-  const starts = [0, ...[...id.matchAll(/-/g)].map(({ index }) => index + 1)],
-    ends = [...id.matchAll(/(?=-\d+-\d+)/g)].reverse();
+  const starts = [0, ...[...id.matchAll(/-/g)].map(({ index }) => index + 1)];
+  const ends = [...id.matchAll(/(?=-\d+-\d+)/g)].reverse();
   for (const start of starts)
     for (const { index } of ends) if (runIds.has(id.slice(start, index))) return id.slice(start, index);
 }

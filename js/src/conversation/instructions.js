@@ -1,5 +1,5 @@
 /**
- * forModel returns a conversation without the `system` and `developer` messages that a web page has sent. The node marks them.
+ * Returns a conversation without the `system` and `developer` messages that a web page has sent. The node marks them.
  * @param {any[]} messages
  * @param {boolean} [allowUntrustedInstructions] keeps them
  */

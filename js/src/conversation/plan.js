@@ -1,5 +1,5 @@
-// What the list of a frontend means for its thread. `submit` and the adapter of the AI SDK both follow this rule. It reads and
-// writes nothing: client/post.js does that. All ids are those of the cluster.
+// What the list of a frontend means for its thread. `submit` and the adapter of the AI SDK both follow this rule. It
+// reads and writes nothing: client/post.js does that. All ids are those of the cluster.
 import { asSent, findCall } from "./call-ids.js";
 /** @import { Branch, Json, Thread } from "../types.js" */
 
@@ -14,16 +14,21 @@ import { asSent, findCall } from "./call-ids.js";
  * @property {Json[]} earlier the messages before them
  * @property {Json[]} [resume]
  * @property {string} [shownRunId] the last run that the frontend has got
- * @property {(queued: Json) => "same" | "edited" | "resent"} compare tells how the last message differs from its AG-UI message in the queue
- * @property {(logged: Json[]) => number | undefined} endIn returns the index after the end of `earlier`, if these messages have that end
- * @property {(version: Version) => Array<{ caller: Json, result: Json }>} resultsFor returns its AG-UI tool messages for open calls
+ * @property {(queued: Json) => "same" | "edited" | "resent"} compare tells how the last message differs from its AG-UI
+ *   message in the queue
+ * @property {(logged: Json[]) => number | undefined} endIn returns the index after the end of `earlier`, if these
+ *   messages have that end
+ * @property {(version: Version) => Array<{ caller: Json, result: Json }>} resultsFor returns its AG-UI tool messages
+ *   for open calls
  * @property {() => Json[]} [oldChat] returns what an empty thread gets of `earlier`
  */
 
 /**
  * @typedef {Object} Rules the intended differences between frontends
- * @property {"never" | "always" | "ifShown"} removesTurns whether logged turns after the end of the list are removed. A tab can also be behind others
- * @property {"open" | "pending"} answersCalls whether results count for all open calls of an ended reply, or only for those left to the frontend
+ * @property {"never" | "always" | "ifShown"} removesTurns whether logged turns after the end of the list are removed. A
+ *   tab can also be behind others
+ * @property {"open" | "pending"} answersCalls whether results count for all open calls of an ended reply, or only for
+ *   those left to the frontend
  * @property {boolean} dismissesInterrupts whether a message cancels the interrupts of the turns that stay, too
  */
 
@@ -34,7 +39,8 @@ import { asSent, findCall } from "./call-ids.js";
  * @property {V} newest
  * @property {V} [shown] the branch that the frontend has got
  * @property {V} [followed] the branch that has the end of the list
- * @property {Json[]} [edited] the logged messages after the changes of `setMessages`, or with the rows of an app's table
+ * @property {Json[]} [edited] the logged messages after the changes of `setMessages`, or with the rows of an app's
+ *   table
  * @property {boolean} [isDeleted]
  * @property {Json[]} [calls] the tool history of the branch
  */
@@ -45,7 +51,8 @@ import { asSent, findCall } from "./call-ids.js";
  * @property {string} [repeats] the run that already has what the list sends. No other run starts
  * @property {Queued[]} unqueued the queued runs to cancel, oldest first. After that, the list needs a new plan
  * @property {V} parent the branch that the run continues or changes
- * @property {Json[]} before the conversation before the new messages. Those that stay are the objects of `parent.logged`
+ * @property {Json[]} before the conversation before the new messages. Those that stay are the objects of
+ *   `parent.logged`
  * @property {Json[]} results
  * @property {Json[]} added
  * @property {boolean} replaces whether the newest branch loses turns. Their runs and interrupts are cancelled
@@ -65,7 +72,7 @@ const textOf = (/** @type {Json} */ { content }) =>
   Array.isArray(content) ? content.map(({ text }) => text ?? "").join("") : content;
 
 /**
- * planOf returns the parent of a list's run, its new messages, and what to cancel.
+ * Returns the parent of a list's run, its new messages, and what to cancel.
  * @template {Version} V
  * @param {List} list
  * @param {Known<V>} known
@@ -73,9 +80,10 @@ const textOf = (/** @type {Json} */ { content }) =>
  * @returns {Plan<V>}
  */
 export function planOf(list, known, rules) {
-  const { thread, newest } = known,
-    queued = queuedIn(thread);
-  const waits = (/** @type {Json} */ { id }) => has(queued, id) && !has(newest.branch.messages, id); // a run can take it between two reads
+  const { thread, newest } = known;
+  const queued = queuedIn(thread);
+  // A run can take it between two reads.
+  const waits = (/** @type {Json} */ { id }) => has(queued, id) && !has(newest.branch.messages, id);
   const { parent, kept } = list.said.some(({ id }) => has(queued, id))
     ? { parent: newest, kept: newest.logged }
     : cutOf(list, known, rules);
@@ -101,18 +109,18 @@ export function planOf(list, known, rules) {
 }
 
 /**
- * inQueue finds the queued run that a list repeats, or those that it replaces. An edit also replaces the messages behind it.
+ * Finds the queued run that a list repeats, or those that it replaces. An edit also replaces the messages behind it.
  * @param {List} list
  * @param {Known} known
  * @returns {{ repeats?: string, unqueued: Queued[] }}
  */
 function inQueue(list, known) {
-  const { queued = [] } = known.thread,
-    lastId = list.said.at(-1)?.id;
-  const own = queuedIn(known.thread).find(({ id }) => id === lastId),
-    change = own && list.compare(own);
-  const editedId = own?.id ?? firstTakenBack(list, known),
-    at = queued.findIndex(({ messages }) => has(messages, editedId));
+  const { queued = [] } = known.thread;
+  const lastId = list.said.at(-1)?.id;
+  const own = queuedIn(known.thread).find(({ id }) => id === lastId);
+  const change = own && list.compare(own);
+  const editedId = own?.id ?? firstTakenBack(list, known);
+  const at = queued.findIndex(({ messages }) => has(messages, editedId));
   if (lastId === undefined || editedId === undefined || at < 0) return { unqueued: [] };
   if (change === "same") return { repeats: queued[at].runId, unqueued: [] };
   return {
@@ -121,17 +129,17 @@ function inQueue(list, known) {
 }
 
 /**
- * firstTakenBack is for a frontend whose last run is queued. It returns the id of the oldest user message that the list has lost
- * since then. Other queued messages that it lacks come from other tabs.
+ * firstTakenBack is for a frontend whose last run is queued. It returns the id of the oldest user message that the list
+ * has lost since then. Other queued messages that it lacks come from other tabs.
  * @param {List} list
  * @param {Known} known
  * @returns {string | undefined}
  */
 function firstTakenBack({ earlier, said, shownRunId }, { thread, newest }) {
-  const messages = [...newest.branch.messages, ...queuedIn(thread)],
-    posted = [...earlier, ...said];
-  let first,
-    sought = thread.queued?.find(({ runId }) => runId === shownRunId)?.messages.findLast(isUser)?.id;
+  const messages = [...newest.branch.messages, ...queuedIn(thread)];
+  const posted = [...earlier, ...said];
+  let first;
+  let sought = thread.queued?.find(({ runId }) => runId === shownRunId)?.messages.findLast(isUser)?.id;
   for (const { id, metadata } of messages.reverse()) {
     if (sought !== undefined && id === sought && !has(posted, id)) [first, sought] = [id, metadata?.[followsKey]];
   }
@@ -139,7 +147,7 @@ function firstTakenBack({ earlier, said, shownRunId }, { thread, newest }) {
 }
 
 /**
- * cutOf returns the branch that a list continues, and the conversation before its new messages.
+ * Returns the branch that a list continues, and the conversation before its new messages.
  * @template {Version} V
  * @param {List} list
  * @param {Known<V>} known
@@ -154,7 +162,7 @@ function cutOf(list, known, rules) {
 }
 
 /**
- * editIn returns the index of the message that the user has reworded, or wants another reply to. A request that cancels an
+ * Returns the index of the message that the user has reworded, or wants another reply to. A request that cancels an
  * interrupt also ends with a logged message, if the agent has said nothing since.
  * @param {Json[]} messages
  * @param {List} list
@@ -171,7 +179,7 @@ function editIn(messages, { said, resume }) {
 }
 
 /**
- * returnOf finds the turn to which the user has gone back. It finds none for a tab that is only behind others.
+ * Finds the turn to which the user has gone back. It finds none for a tab that is only behind others.
  * @template {Version} V
  * @param {List} list
  * @param {Known<V>} known
@@ -179,8 +187,8 @@ function editIn(messages, { said, resume }) {
  * @returns {{ parent?: V, end?: number } | undefined}
  */
 function returnOf(list, known, { removesTurns }) {
-  const { newest, followed } = known,
-    { said, earlier } = list;
+  const { newest, followed } = known;
+  const { said, earlier } = list;
   if (removesTurns === "never") return undefined;
   if (removesTurns === "always") return followed && { parent: followed, end: list.endIn(followed.logged) };
 
@@ -189,14 +197,14 @@ function returnOf(list, known, { removesTurns }) {
   if (!shown?.logged.some(isUser) || isPlacedById || hasMissedReply(list, shown, known)) return undefined;
   const question = earlier.findLast(isUser);
   if (!question) return { end: Math.max(0, newest.logged.findIndex(isUser)) };
-  const parent = followed && list.endIn(shown.logged) === undefined ? followed : shown,
-    end = turnIn(parent.logged, question)?.end;
+  const parent = followed && list.endIn(shown.logged) === undefined ? followed : shown;
+  const end = turnIn(parent.logged, question)?.end;
   const continues = end === parent.logged.length && (parent === shown || parent === newest);
   return end === undefined || continues ? undefined : { parent, end };
 }
 
 /**
- * hasMissedReply reports whether a list lacks at most the last reply, and that reply stays. The tab may have lost its connection,
+ * Reports whether a list lacks at most the last reply, and that reply stays. The tab may have lost its connection,
  * and a model that forgets a call would make it again.
  * @param {List} list
  * @param {Version} shown
@@ -211,19 +219,20 @@ function hasMissedReply({ said }, shown, { thread, newest }) {
 }
 
 /**
- * turnIn returns the reply to a user message, and the index after it.
+ * Returns the reply to a user message, and the index after it.
  * @param {Json[]} messages
  * @param {Json} question
  */
 export function turnIn(messages, question) {
   const start = messages.findIndex(({ id }) => id === question.id) + 1;
-  const next = messages.findIndex((message, i) => i >= start && isUser(message)),
-    end = next < 0 ? messages.length : next;
+  const next = messages.findIndex((message, i) => i >= start && isUser(message));
+  const end = next < 0 ? messages.length : next;
   return start === 0 ? undefined : { reply: messages.slice(start, end), end };
 }
 
 /**
- * mayAnswer reports whether the frontend may give an open call its result. A call is also open while its host works on it, or was cut off.
+ * Reports whether the frontend may give an open call its result. A call is also open while its host works on it, or was
+ * cut off.
  * @param {Json} result
  * @param {Version} parent
  * @param {Known} known
@@ -235,7 +244,8 @@ function mayAnswer({ toolCallId }, parent, { thread, newest, calls = [] }, { ans
   if (!call || queuedIn(thread).some((message) => message.toolCallId === toolCallId)) return false;
   const beside = parent.branch.interrupts.filter(({ runId }) => runId === call.runId);
   const ids = calls.filter(({ runId }) => runId === call.runId).map((logged) => logged.toolCallId);
-  const open = parent.branch.interrupts.filter(({ status }) => status === "pending"); // a later run can ask about the call, too
+  // A later run can ask about the call, too.
+  const open = parent.branch.interrupts.filter(({ status }) => status === "pending");
   if (
     [...beside, ...open].some(
       ({ interrupt }) => interrupt?.toolCallId && findCall(ids, interrupt.toolCallId) === toolCallId,
@@ -243,12 +253,13 @@ function mayAnswer({ toolCallId }, parent, { thread, newest, calls = [] }, { ans
   )
     return false;
   if (call.status === "pending") return true;
-  // A run that ends with interrupts names no other pending calls. TanStack AI has none: it holds its own tools back for an approval.
+  // A run that ends with interrupts names no other pending calls. TanStack AI has none: it holds its own tools back for
+  // an approval.
   return beside.length > 0 && beside.every(({ interrupt }) => interrupt?.metadata?.kind !== "approval");
 }
 
 /**
- * runWithResult returns the run that goes on after the result at the end of a list, if the frontend has not got that run. Each
+ * Returns the run that goes on after the result at the end of a list, if the frontend has not got that run. Each
  * open tab runs the frontend's tool.
  * @param {List} list
  * @param {Known} known
@@ -265,8 +276,8 @@ function runWithResult(
   const { toolCallId } = earlier.at(-1) ?? {};
   if (said.length > 0 || resume?.length || !toolCallId || !shownRunId || !run || run.runId === shownRunId)
     return undefined;
-  const turn = lastTurnOf(newest.logged),
-    isLogged =
-      has(earlier, turn[0]?.id) && turn.some((message) => asSent(message.toolCallId ?? "") === asSent(toolCallId));
+  const turn = lastTurnOf(newest.logged);
+  const isLogged =
+    has(earlier, turn[0]?.id) && turn.some((message) => asSent(message.toolCallId ?? "") === asSent(toolCallId));
   return isLogged && ["running", "waiting", "completed"].includes(run.status) ? run.runId : undefined;
 }

@@ -10,7 +10,7 @@ const needsKey = "runlog.needs";
 const expectsKey = "runlog.expects";
 
 /**
- * needsOf checks an option that says who may answer.
+ * Checks an option that says who may answer.
  * @param {string} option
  * @param {unknown} needs
  * @returns {"write" | undefined}
@@ -21,7 +21,7 @@ export function needsOf(option, needs) {
 }
 
 /**
- * restricted returns an interrupt that needs a permission.
+ * Returns an interrupt that needs a permission.
  * @template {{ id: string, metadata?: object }} T
  * @param {T} interrupt
  * @param {"write" | undefined} needs
@@ -34,7 +34,7 @@ export const restricted = (interrupt, needs) =>
 export const isRestricted = (interrupt) => interrupt?.metadata?.[needsKey] !== undefined;
 
 /**
- * expecting returns an interrupt with the option `expects`.
+ * Returns an interrupt with the option `expects`.
  * @template {{ id: string, metadata?: object }} T
  * @param {T} interrupt
  * @param {unknown} expects
@@ -48,20 +48,33 @@ export function expecting(interrupt, expects) {
 /** @param {any} interrupt */
 export const expectsApproval = (interrupt) => interrupt?.metadata?.[expectsKey] !== undefined;
 
-/** askedBy returns the metadata with which an answer counts only for the interrupt of one run. @param {string} runId */
+/**
+ * Returns the metadata with which an answer counts only for the interrupt of one run.
+ * @param {string} runId
+ */
 export const askedBy = (runId) => ({ "runlog.askedBy": runId });
 
-/** decisionsIn returns the `resume` of an input. In a lenient run, that can be anything. @param {any} input @returns {Array<Record<string, any>>} */
+/**
+ * Returns the `resume` of an input. In a lenient run, that can be anything.
+ * @param {any} input
+ * @returns {Array<Record<string, any>>}
+ */
 export const decisionsIn = (input) => (Array.isArray(input?.resume) ? input.resume.filter(isObject) : []);
 
-/** approves reports whether the payload of an answer is a clear yes. @param {any} payload */
+/**
+ * Reports whether the payload of an answer is a clear yes.
+ * @param {any} payload
+ */
 export const approves = (payload) => payload === true || payload?.approved === true;
 
-/** refuses reports whether no tool may run after an answer. Forms and databases turn `false` into the other values. @param {any} payload */
+/**
+ * Reports whether no tool may run after an answer. Forms and databases turn `false` into the other values.
+ * @param {any} payload
+ */
 export const refuses = (payload) => payload === false || [false, null, 0, "", "false"].includes(payload?.approved);
 
 /**
- * isApprovedBy reports whether the `resume` of a run says yes. The cluster has checked who sent that. An approval that another
+ * Reports whether the `resume` of a run says yes. The cluster has checked who sent that. An approval that another
  * run has got does not count, or a page could use it again on a new branch.
  * @param {Asked} asked
  * @param {string} runId
@@ -81,7 +94,7 @@ export const outdatedApproval = (interruptId) =>
   );
 
 /**
- * closesOtherBranch reports whether a decision denies or cancels the interrupt of a turn that the user has replaced.
+ * Reports whether a decision denies or cancels the interrupt of a turn that the user has replaced.
  * @param {Asked[]} interrupts of the branch
  * @param {Record<string, any>} decision
  */
@@ -89,14 +102,15 @@ export const closesOtherBranch = (interrupts, { interruptId, status, payload }) 
   (status === "cancelled" || refuses(payload)) && !interrupts.some((asked) => asked.interruptId === interruptId);
 
 /**
- * onlyClosesOlder reports whether a run only denies or cancels interrupts of older or replaced turns, while the newest call still waits.
+ * Reports whether a run only denies or cancels interrupts of older or replaced turns, while the newest call still
+ * waits.
  * @param {import("../../index.js").History} history
  * @param {string} runId
  * @param {Array<Record<string, any>>} resume
  */
 export function onlyClosesOlder({ messages, interrupts }, runId, resume) {
-  const newest = interrupts.at(-1),
-    answered = interrupts.filter(({ byRunId }) => byRunId === runId);
+  const newest = interrupts.at(-1);
+  const answered = interrupts.filter(({ byRunId }) => byRunId === runId);
   const closesOlder = (/** @type {Asked} */ asked) =>
     asked.runId !== newest?.runId && (asked.status === "cancelled" || refuses(asked.response));
   const lastTurn = messages.slice(messages.findLastIndex(({ role }) => role === "user") + 1);

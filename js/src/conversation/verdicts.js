@@ -3,7 +3,8 @@
 
 /**
  * @typedef {ReturnType<typeof callOf> & { isOther?: boolean }} Call
- * @typedef {{ at: number, part: Json, name: string, failures: number, isReadable?: boolean, isAnswered?: boolean, isAccepted?: boolean, isLastTry?: boolean,
+ * @typedef {{ at: number, part: Json, name: string, failures: number, isReadable?: boolean, isAnswered?: boolean,
+ *   isAccepted?: boolean, isLastTry?: boolean,
  *   rejection?: { reason: string, turn: number, isFinal: boolean, answers: number } }} File
  */
 
@@ -12,10 +13,13 @@ export const mostNames = 32;
 
 export const refusals = [400, 413, 415, 422];
 
-const mostUnlikelyFailures = 3,
-  answersBeforeLastTry = 2;
+const mostUnlikelyFailures = 3;
+const answersBeforeLastTry = 2;
 
-/** What an error blames. The first match counts. @type {Array<[string, RegExp]>} */
+/**
+ * What an error blames. The first match counts.
+ * @type {Array<[string, RegExp]>}
+ */
 const blamed = [
   ["", /api.?key (not|exp)|credit balance|schema for|\btools[.[]\d|tool_result\.|_tokens is/i],
   ["unknown", /timeout while|timed out/i],
@@ -32,10 +36,10 @@ const blamed = [
 
 /** @param {Json} record */
 export function callOf(record) {
-  const { name, message, members, status = members?.statusCode } = record.cause ?? {},
-    text = String(message).slice(0, 2000);
-  const isDownload = name === "AI_DownloadError",
-    mark = isDownload ? {} : [record.value ?? record].flat()[0];
+  const { name, message, members, status = members?.statusCode } = record.cause ?? {};
+  const text = String(message).slice(0, 2000);
+  const isDownload = name === "AI_DownloadError";
+  const mark = isDownload ? {} : [record.value ?? record].flat()[0];
   let blames = blamed.find(([, words]) => words.test(text))?.[0] ?? (status === 413 ? "size" : "unknown");
   if (isDownload)
     blames = [400, 401, 403, 404, 410].includes(status) || /not allowed|exceed/.test(text) ? "attachment" : "setting";
@@ -64,7 +68,10 @@ export class Verdicts {
   /** @type {File[]} */
   files = [];
   #messages;
-  /** Why prompts without attachments fail. @type {string[]} */
+  /**
+   * Why prompts without attachments fail.
+   * @type {string[]}
+   */
   #unrelated = [];
 
   /** @param {Json[]} messages */
@@ -72,19 +79,23 @@ export class Verdicts {
     this.#messages = messages;
   }
 
-  /** @param {Call[]} all of the next run @param {Call[]} calls those that count for the model @param {number} end the place of its last message */
+  /**
+   * @param {Call[]} all of the next run
+   * @param {Call[]} calls those that count for the model
+   * @param {number} end the place of its last message
+   */
   judge(all, calls, end) {
-    const turn = this.#messages.findLastIndex(({ role }, at) => at <= end && role === "user"),
-      files = this.files.filter(({ at }) => at <= end);
-    const sent = files.filter(({ rejection }) => !rejection || rejection.turn === turn),
-      has = matcherOf(all, sent);
+    const turn = this.#messages.findLastIndex(({ role }, at) => at <= end && role === "user");
+    const files = this.files.filter(({ at }) => at <= end);
+    const sent = files.filter(({ rejection }) => !rejection || rejection.turn === turn);
+    const has = matcherOf(all, sent);
     /** @type {Array<[File, Call]>} */
     const failed = [];
     for (const file of sent) {
-      const hasReply = this.#hasReply(file.at, end),
-        own = calls.filter((call) => has(call, file) && !(call.isOther && hasReply));
-      const refusal = own.slice(hasReply ? -1 : 0).findLast(({ blames }) => blames),
-        isAnswered = own.some((call) => call.isAnswered);
+      const hasReply = this.#hasReply(file.at, end);
+      const own = calls.filter((call) => has(call, file) && !(call.isOther && hasReply));
+      const refusal = own.slice(hasReply ? -1 : 0).findLast(({ blames }) => blames);
+      const isAnswered = own.some((call) => call.isAnswered);
       file.isReadable ||= all.some((call) => call.isAnswered && has(call, file));
       file.isAnswered ||= isAnswered;
       if (refusal && !(isAnswered && file.isAccepted && refusal.blames !== "attachment")) failed.push([file, refusal]);
@@ -114,20 +125,29 @@ export class Verdicts {
     return signs.reduce((left, sign) => (left.some(sign) ? left.filter(sign) : left), failed);
   }
 
-  /** @param {File} file @param {Call} call @param {number} turn @param {boolean} hasWorked */
+  /**
+   * @param {File} file
+   * @param {Call} call
+   * @param {number} turn
+   * @param {boolean} hasWorked
+   */
   #blame(file, call, turn, hasWorked) {
-    const { blames, reason } = call,
-      isUnrelated = this.#unrelated.includes(reason);
+    const { blames, reason } = call;
+    const isUnrelated = this.#unrelated.includes(reason);
     const isSure = !isUnrelated && (blames === "attachment" || (blames === "size" && !hasWorked));
     const isUnlikely = !isSure && (isUnrelated || blames === "setting" || file.isAccepted);
     const allowed = isUnlikely ? mostUnlikelyFailures : hasWorked && !isQuoted(file, call) ? 1 : 0;
     if (++file.failures > allowed) file.rejection = { reason, turn, isFinal: file.isLastTry || isSure, answers: 0 };
   }
 
-  /** @param {Call[]} calls @param {File[]} leftOut @param {Array<[File, Call]>} suspects */
+  /**
+   * @param {Call[]} calls
+   * @param {File[]} leftOut
+   * @param {Array<[File, Call]>} suspects
+   */
   #review(calls, leftOut, suspects) {
-    const hasAnswer = calls.some(({ isAnswered }) => isAnswered),
-      reasons = calls.filter(({ blames }) => blames).map(({ reason }) => reason);
+    const hasAnswer = calls.some(({ isAnswered }) => isAnswered);
+    const reasons = calls.filter(({ blames }) => blames).map(({ reason }) => reason);
     if (calls.length > 0 && suspects.length === 0) this.#unrelated = hasAnswer ? [] : reasons;
     for (const file of leftOut) {
       const { rejection } = file;
@@ -142,7 +162,10 @@ export class Verdicts {
     }
   }
 
-  /** @param {number} at @param {number} end */
+  /**
+   * @param {number} at
+   * @param {number} end
+   */
   #hasReply(at, end) {
     while (++at <= end) if (this.#messages[at].role === "assistant") return true;
     return false;
@@ -153,7 +176,10 @@ export class Verdicts {
 const linkOf = ({ part: { source } }) =>
   String((source?.type !== "data" && source?.value) || "").replace(/^.*\bfiles\/(?=\w{10})/, "");
 
-/** @param {File} file @param {Call} call */
+/**
+ * @param {File} file
+ * @param {Call} call
+ */
 const isQuoted = (file, { text }) =>
   linkOf(file) &&
   text
@@ -162,12 +188,13 @@ const isQuoted = (file, { text }) =>
     .some((rest) => !/^\w/.test(rest));
 
 /**
- * matcherOf tells whether a call had an attachment. Unknown names stand for the last missing ones.
- * @param {Call[]} calls @param {File[]} files
+ * Tells whether a call had an attachment. Unknown names stand for the last missing ones.
+ * @param {Call[]} calls
+ * @param {File[]} files
  */
 function matcherOf(calls, files) {
-  const lists = calls.map(({ names = [] }) => names),
-    named = new Set(lists.flat());
+  const lists = calls.map(({ names = [] }) => names);
+  const named = new Set(lists.flat());
   const longest = lists.reduce((a, b) => (b.length > a.length ? b : a), []);
   const unknown = longest.filter((name) => !files.some((file) => file.name === name));
   const found = new Map(files.toReversed().map((file) => [file, named.has(file.name) ? file.name : unknown.pop()]));

@@ -6,16 +6,25 @@ const delayMs = 50;
 const waitMs = 5000;
 /** How long a cancel is remembered for a run whose lease may still be on its way. */
 const knownMs = 20_000;
-/** For how long renewals and appends are the only source of cancels after a node has rejected the request. An old node does. */
+/**
+ * For how long renewals and appends are the only source of cancels after a node has rejected the request. An old node
+ * does.
+ */
 const afterRejectionMs = 60_000;
 
-/** Cancels keeps one request open while a client works on runs, so that a cancel also reaches an agent that writes nothing. */
+/** Keeps one request open while a client works on runs, so that a cancel also reaches an agent that writes nothing. */
 export class Cancels {
   #nodes;
   #holder;
-  /** The runs, each with the time since which it is watched. The oldest is first. @type {Map<Hold, number>} */
+  /**
+   * The runs, each with the time since which it is watched. The oldest is first.
+   * @type {Map<Hold, number>}
+   */
   #holds = new Map();
-  /** The runs that the cluster has named. It would name them again at once. @type {Map<string, { epoch: number, until: number }>} */
+  /**
+   * The runs that the cluster has named. It would name them again at once.
+   * @type {Map<string, { epoch: number, until: number }>}
+   */
   #known = new Map();
   /** @type {Timer | undefined} */
   #timer;
@@ -41,7 +50,7 @@ export class Cancels {
   }
 
   /**
-   * forget ends the request with the last run, so that the process can exit.
+   * Ends the request with the last run, so that the process can exit.
    * @param {Hold} hold
    */
   forget(hold) {
@@ -66,7 +75,7 @@ export class Cancels {
   }
 
   /**
-   * ask waits for cancels, and stops their runs. It returns the time until the next request.
+   * Waits for cancels, and stops their runs. It returns the time until the next request.
    * @param {AbortSignal} signal
    */
   async #ask(signal) {

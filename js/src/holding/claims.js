@@ -7,7 +7,8 @@ import { Clock } from "./clock.js";
 /** @import { Init, Json, Level, Nodes, RunDetails } from "../types.js" */
 
 /**
- * @typedef {Pick<RunDetails, "runId" | "threadId" | "epoch" | "tail" | "takeoverMs"> & Partial<RunDetails> & Granted} Claimed a run whose
+ * @typedef {Pick<RunDetails, "runId" | "threadId" | "epoch" | "tail" | "takeoverMs"> & Partial<RunDetails> & Granted}
+ *   Claimed a run whose
  * lease a claim has given to this process
  * @typedef {Object} Granted
  * @property {Clock} clock
@@ -20,13 +21,17 @@ import { Clock } from "./clock.js";
  * @property {Json[]} [messages] the same, and if they are long
  * @property {Json} [metadata] the same. An older node never sends it
  * @property {string[]} [runIds] of the branch of `messages`, if the node names them
- * @typedef {{ holder: string, agent?: string, prefix: string, leaseMs: number, takeoverMs: number, maxTakeovers: number }} Wanted
+ * @typedef {{ holder: string, agent?: string, prefix: string, leaseMs: number, takeoverMs: number, maxTakeovers: number
+ *   }} Wanted
  * @typedef {{ runId: string, epoch: number }} Lease
  */
 
 /** The most runs that one claim can ask for. */
 const maxRuns = 1000;
-/** A claim asks for this many runs, or for half more than the last one has got. So the fastest host does not take a whole burst. */
+/**
+ * A claim asks for this many runs, or for half more than the last one has got. So the fastest host does not take a
+ * whole burst.
+ */
 const fewRuns = 4;
 /** How long a host tries to say that it leaves. */
 const leaveMs = 1000;
@@ -35,7 +40,7 @@ const messageBytes = 128 << 10;
 /** Makes a node ask before each takeover. */
 const nothingConfirmed = "none";
 
-/** Claims asks the cluster for the runs of one `serve`. */
+/** Asks the cluster for the runs of one `serve`. */
 export class Claims {
   #nodes;
   #level;
@@ -49,7 +54,10 @@ export class Claims {
   #hasClaimed = false;
   /** Ends the requests that follow the last claim. */
   #abandon = new AbortController();
-  /** Ends the wait of the claim in progress. @type {(() => void) | undefined} */
+  /**
+   * Ends the wait of the claim in progress.
+   * @type {(() => void) | undefined}
+   */
   hurry;
 
   /**
@@ -68,7 +76,7 @@ export class Claims {
   }
 
   /**
-   * possible resolves when the cluster has claims, or the signal aborts. It does not wait for a cluster that lacks summaries.
+   * Resolves when the cluster has claims, or the signal aborts. It does not wait for a cluster that lacks summaries.
    * @param {AbortSignal} signal
    */
   async possible(signal) {
@@ -85,7 +93,7 @@ export class Claims {
   }
 
   /**
-   * next returns up to `max` runs. When the signal aborts, it returns the runs that the cluster has given until then.
+   * Returns up to `max` runs. When the signal aborts, it returns the runs that the cluster has given until then.
    * @param {number} max
    * @param {number} waitMs
    * @param {AbortSignal} signal
@@ -115,7 +123,9 @@ export class Claims {
     }
   }
 
-  /** leave says that this host is gone, so that the next ready run wakes another one at once. If it fails, that takes a lease. */
+  /**
+   * Says that this host is gone, so that the next ready run wakes another one at once. If it fails, that takes a lease.
+   */
   async leave() {
     if (!this.#hasClaimed) return;
     const init = {
@@ -128,13 +138,13 @@ export class Claims {
     await this.#nodes.json(`/v1/claims?instance=${this.#instance}&leaves=true`, init).catch(() => {});
   }
 
-  /** abandon ends the last requests, because the time of a drain is over. */
+  /** Ends the last requests, because the time of a drain is over. */
   abandon() {
     this.#abandon.abort();
   }
 
   /**
-   * unlessHurried lets `hurry` end a claim with repetitions. It does not abort the claim, because a repetition can overtake it,
+   * Lets `hurry` end a claim with repetitions. It does not abort the claim, because a repetition can overtake it,
    * and then nobody would get its runs.
    * @param {string} key
    * @param {number} max
@@ -161,7 +171,8 @@ export class Claims {
   }
 
   /**
-   * send makes a claim. Before a takeover, the node names the expired leases. This host renews its own, and confirms the others.
+   * Makes a claim. Before a takeover, the node names the expired leases. This host renews its own, and confirms the
+   * others.
    * @param {string} key
    * @param {number} max
    * @param {number} waitMs
@@ -170,8 +181,8 @@ export class Claims {
    * @returns {Promise<Claimed[]>}
    */
   async #send(key, max, waitMs, init, confirmed = nothingConfirmed) {
-    const sentAt = performance.now(),
-      short = this.#aboveChars ? `&summarized=true&aboveChars=${this.#aboveChars}` : "";
+    const sentAt = performance.now();
+    const short = this.#aboveChars ? `&summarized=true&aboveChars=${this.#aboveChars}` : "";
     const path = `/v1/claims?instance=${this.#instance}&confirmed=${confirmed}&messageBytes=${messageBytes}${short}`;
     const {
       runs,
@@ -197,7 +208,7 @@ export class Claims {
   }
 
   /**
-   * renew reports whether it has renewed all of these leases.
+   * Reports whether it has renewed all of these leases.
    * @param {Lease[]} leases
    * @param {AbortSignal | undefined} signal
    */

@@ -4,7 +4,8 @@
  * @property {number} [clock] the time that a majority of the nodes has reached
  * @property {number} [leaps] how far `now` has moved while no leader measured it
  * @property {number} [skippedMs] how far tests have moved `now`. Only a temporary node sends it
- * @typedef {{ skew: number, leaps: number }} Stamp the member `clock` of a record. It relates `until` to the time of the log
+ * @typedef {{ skew: number, leaps: number }} Stamp the member `clock` of a record. It relates `until` to the time of
+ *   the log
  */
 
 /** A larger difference between the wall clock and the monotonic one means that somebody has set the wall clock. */
@@ -14,18 +15,29 @@ const toleranceInTestsMs = 2;
 /** Up to this, a difference between two machines may only be the time that an answer has taken. */
 const latencyMs = 2000;
 
-/** Clock is the time of the waits of a run on this host, in milliseconds since 1970. Setting the host's clock does not move it. */
+/**
+ * The time of the waits of a run on this host, in milliseconds since 1970. Setting the host's clock does not move it.
+ */
 export class Clock {
   #origin = Date.now() - performance.now();
   /** How far the log is ahead of this clock, at least. */
   #skew;
-  /** How far the clocks of the nodes are ahead of this one. @type {number | undefined} */
+  /**
+   * How far the clocks of the nodes are ahead of this one.
+   * @type {number | undefined}
+   */
   #ahead;
-  /** The skips that the reading includes. @type {number | undefined} */
+  /**
+   * The skips that the reading includes.
+   * @type {number | undefined}
+   */
   #skippedBefore;
   /** How far later skips have moved this clock. */
   #skipped = 0;
-  /** What goes into each record with `until`. @type {Stamp | undefined} */
+  /**
+   * What goes into each record with `until`.
+   * @type {Stamp | undefined}
+   */
   stamp;
 
   /**
@@ -44,7 +56,10 @@ export class Clock {
     return this.#skippedBefore !== undefined;
   }
 
-  /** skipTo moves this clock as far as the cluster's. @param {number} skippedMs the sum of all skips */
+  /**
+   * Moves this clock as far as the cluster's.
+   * @param {number} skippedMs the sum of all skips
+   */
   skipTo(skippedMs) {
     this.#skipped = Math.max(this.#skipped, skippedMs - (this.#skippedBefore ?? 0));
   }
@@ -53,7 +68,10 @@ export class Clock {
     return this.fromWall(Date.now());
   }
 
-  /** fromWall converts a time of the host's present wall clock. @param {number} time */
+  /**
+   * Converts a time of the host's present wall clock.
+   * @param {number} time
+   */
   fromWall(time) {
     const setBack = this.#origin + performance.now() - Date.now();
     return (
@@ -63,7 +81,10 @@ export class Clock {
     );
   }
 
-  /** after returns the time at which a duration from now has surely passed. `now` rounds down. @param {number} ms */
+  /**
+   * Returns the time at which a duration from now has surely passed. `now` rounds down.
+   * @param {number} ms
+   */
   after(ms) {
     return Math.min(this.now() + (ms > 0 ? Math.ceil(ms) + 1 : 0), Number.MAX_SAFE_INTEGER);
   }
@@ -79,7 +100,7 @@ export class Clock {
   }
 
   /**
-   * fromRecord converts the `until` that any host has stored. If the log's time may have jumped since, it believes the hosts.
+   * Converts the `until` that any host has stored. If the log's time may have jumped since, it believes the hosts.
    * @param {number} until
    * @param {Stamp | undefined} stamp
    */
@@ -90,7 +111,8 @@ export class Clock {
   }
 
   /**
-   * expiry converts the end of a question to the clock of the nodes. It never makes it earlier, because that clock may be the wrong one.
+   * Converts the end of a question to the clock of the nodes. It never makes it earlier, because that clock may be the
+   * wrong one.
    * @param {string | undefined} expiresAt in ISO 8601
    */
   expiry(expiresAt) {

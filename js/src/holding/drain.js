@@ -1,14 +1,16 @@
 // What lets a drain end on time, although nodes are silent.
 import { pause, settlesWithin } from "../platform/pause.js";
 
-/** After the time of a drain, the last requests end when no run has been released for this time. The leases then expire. */
+/**
+ * After the time of a drain, the last requests end when no run has been released for this time. The leases then expire.
+ */
 const lastRequestsMs = 2000;
 const betweenProbesMs = 250;
 /** The time for the answer to a probe. It grows with each failure, so that a slow cluster still gets the requests. */
 const firstProbeMs = 500;
 
 /**
- * avoidSilentNodes moves all requests away from a node that does not answer, until the signal aborts.
+ * Moves all requests away from a node that does not answer, until the signal aborts.
  * @param {import("../cluster/nodes.js").Nodes} nodes
  * @param {AbortSignal} signal
  */
@@ -22,7 +24,7 @@ export async function avoidSilentNodes(nodes, signal) {
 }
 
 /**
- * endsInTime reports whether the last requests of a client end before they are overdue.
+ * Reports whether the last requests of a client end before they are overdue.
  * @param {Promise<void>} requests
  * @param {number} leftMs of the time of the drain
  * @param {() => number} unreleased counts runs

@@ -21,7 +21,8 @@ import { batches } from "./written.js";
  * @typedef {Object} Test
  * @property {number} earlierMs the most time that an earlier host has needed to call a step
  * @property {boolean} [onlyReads] the host stops before its first new work
- * @typedef {{ until?: number, message?: boolean, calls?: string[] }} Wake the first of these things makes a released run ready
+ * @typedef {{ until?: number, message?: boolean, calls?: string[] }} Wake the first of these things makes a released
+ *   run ready
  */
 
 /** Each epoch has one writer, so all hosts can use the same producer name. */
@@ -32,7 +33,7 @@ const lookMs = 500;
 const endWithinMs = 10_000;
 
 /**
- * Hold is a run whose lease this process has. It appends events in order and each of them once, also if answers get
+ * A run whose lease this process has. It appends events in order and each of them once, also if answers get
  * lost.
  */
 export class Hold {
@@ -50,11 +51,17 @@ export class Hold {
   #sequence = 0;
   /** When the newest request was sent whose answer has confirmed the lease. */
   #confirmedAt;
-  /** Set while the run is sent again. @type {Alignment | undefined} */
+  /**
+   * Set while the run is sent again.
+   * @type {Alignment | undefined}
+   */
   #alignment;
   /** @type {Promise<unknown> | undefined} */
   #farewell;
-  /** What the run waits for after its release. @type {Wake | undefined} */
+  /**
+   * What the run waits for after its release.
+   * @type {Wake | undefined}
+   */
   wake;
   /**
    * What this process does with the run. `claimed`: a lock protects it, and whoever has the lock may write.
@@ -72,23 +79,42 @@ export class Hold {
   over = false;
   /** Whether the end of a serverless invocation has stopped the work. */
   isCutOff = false;
-  /** Returns the events to store before the run is released. @type {(() => string[]) | undefined} */
+  /**
+   * Returns the events to store before the run is released.
+   * @type {(() => string[]) | undefined}
+   */
   onRelease;
-  /** Is called when the client begins to drain. @type {(() => void) | undefined} */
+  /**
+   * Is called when the client begins to drain.
+   * @type {(() => void) | undefined}
+   */
   onDrain;
-  /** The waits of the run's steps. @type {import("../steps/waits.js").Waits | undefined} */
+  /**
+   * The waits of the run's steps.
+   * @type {import("../steps/waits.js").Waits | undefined}
+   */
   waits;
-  /** Set if the agent gets the short conversation. It says where that ends. @type {{ summarized: true, runId?: string, at?: number } | undefined} */
+  /**
+   * Set if the agent gets the short conversation. It says where that ends.
+   * @type {{ summarized: true, runId?: string, at?: number } | undefined}
+   */
   view;
-  /** Set if this host only tries its code. @type {Test | undefined} */
+  /**
+   * Set if this host only tries its code.
+   * @type {Test | undefined}
+   */
   test;
-  /** Lets a crash test end this host. @type {import("../testing/probe.js").Probe | undefined} */
+  /**
+   * Lets a crash test end this host.
+   * @type {import("../testing/probe.js").Probe | undefined}
+   */
   probe;
 
   /**
    * @param {Nodes} nodes
    * @param {import("../cluster/appends.js").Appends} appends
-   * @param {{ runId: string, threadId: string, holder: string, epoch: number, tail: number, leaseMs: number, takeoverMs: number, askedAt: number, claim?: Claim }
+   * @param {{ runId: string, threadId: string, holder: string, epoch: number, tail: number, leaseMs: number,
+   *   takeoverMs: number, askedAt: number, claim?: Claim }
    *   & Pick<RunInfo, "retryOf" | "firstRunId" | "createdBy" | "scheduledAt" | "agent" | "metadata">} run
    * `askedAt`: when the request for the lease was sent, as `performance.now` gives it
    */
@@ -114,7 +140,10 @@ export class Hold {
     this.tail = run.tail;
     this.leaseMs = run.leaseMs;
     this.takeoverMs = run.takeoverMs;
-    /** Whether a claim has given the run. The cluster then counts its takeovers, and gives it to a host again after a release. */
+    /**
+     * Whether a claim has given the run. The cluster then counts its takeovers, and gives it to a host again after a
+     * release.
+     */
     this.served = run.claim !== undefined;
     this.claim = run.claim;
     this.clock = run.claim?.clock ?? new Clock();
@@ -132,7 +161,7 @@ export class Hold {
     return { signal: this.#abandon.signal, patienceMs: 5000, attemptMs: 5000, urgent: true };
   }
 
-  /** abandon ends those requests. */
+  /** Ends those requests. */
   abandon() {
     this.#abandon.abort(new RunlogError("unreachable", "the cluster has not answered within the time of the drain"));
   }
@@ -164,13 +193,13 @@ export class Hold {
   }
 
   /**
-   * awaitFunctions keeps a cancelled run while its functions run, if its end would let other work begin. The cluster ends the run
+   * Keeps a cancelled run while its functions run, if its end would let other work begin. The cluster ends the run
    * when the time of the cancel is over. A host that gives the run up does not wait. One that cannot read the run does.
    * @param {Promise<unknown>} returned
    */
   async awaitFunctions(returned) {
-    const { signal } = this.#mayEnd,
-      end = () => this.#mayEnd.abort();
+    const { signal } = this.#mayEnd;
+    const end = () => this.#mayEnd.abort();
     const waits = () =>
       readRun(this.#nodes, this.runId, { signal, patienceMs: Infinity, urgent: true }).then(
         (run) => run.cancelWaits,
@@ -183,7 +212,7 @@ export class Hold {
   }
 
   /**
-   * awaitFunctionsBefore delays an end that starts a deferred child, because the function of a step that has timed out can still run.
+   * Delays an end that starts a deferred child, because the function of a step that has timed out can still run.
    * @param {string} status of that end
    * @param {Promise<unknown>} returned
    */
@@ -200,13 +229,13 @@ export class Hold {
     over.abort();
   }
 
-  /** replay says that the next events are the run from its first event on. */
+  /** Says that the next events are the run from its first event on. */
   replay() {
     if (this.tail > 0) this.#alignment = new Alignment((from) => this.#read(from), this);
   }
 
   /**
-   * append resolves when the events are in the log, or are known to be there from an earlier host. `exact` is false if
+   * Resolves when the events are in the log, or are known to be there from an earlier host. `exact` is false if
    * their offsets are not known because of a replay.
    * @param {string[]} events
    * @returns {Promise<{ tail: number, exact: boolean }>}
@@ -216,14 +245,14 @@ export class Hold {
   }
 
   /**
-   * appendWhole writes all events in one append, or none of them.
+   * Writes all events in one append, or none of them.
    * @param {string[]} events
    */
   appendWhole(events) {
     return this.#inOrder(() => this.#send(events));
   }
 
-  /** flush says that the run will not be sent any further. It resolves when everything is in the log. */
+  /** Says that the run will not be sent any further. It resolves when everything is in the log. */
   flush() {
     return this.#inOrder(async () => {
       this.#alignment?.end();
@@ -232,7 +261,7 @@ export class Hold {
   }
 
   /**
-   * release gives the run up. With a takeover window of 0 the cluster ends it at once.
+   * Gives the run up. With a takeover window of 0 the cluster ends it at once.
    * @param {number} [takeoverMs]
    * @returns {Promise<void>}
    */
@@ -256,7 +285,7 @@ export class Hold {
   }
 
   /**
-   * giveBack releases the run for the other hosts. It reports whether the cluster can do that.
+   * Releases the run for the other hosts. It reports whether the cluster can do that.
    * @param {string} message of the run's error, if no host can continue it
    */
   async giveBack(message) {
@@ -269,7 +298,8 @@ export class Hold {
   }
 
   /**
-   * request sends a request that only the holder of the run may send. Unless the caller can handle its failure, it stops the work.
+   * Sends a request that only the holder of the run may send. Unless the caller can handle its failure, it stops the
+   * work.
    * @param {string} below the path below the run
    * @param {Init & { json?: unknown }} [init]
    */
@@ -296,20 +326,20 @@ export class Hold {
   }
 
   /**
-   * appendLast stores events after the work has stopped. It has its own producer, because the outcome of the last append may
+   * Stores events after the work has stopped. It has its own producer, because the outcome of the last append may
    * be unknown. So a hold can call it only once.
    * @param {string[]} events
    */
   async appendLast(events) {
     if (events.length === 0) return;
-    const { runId, epoch } = this,
-      headers = headersOf({
-        runId,
-        runEpoch: epoch,
-        producerId: `${producer}-release`,
-        producerEpoch: epoch,
-        producerSeq: 0,
-      });
+    const { runId, epoch } = this;
+    const headers = headersOf({
+      runId,
+      runEpoch: epoch,
+      producerId: `${producer}-release`,
+      producerEpoch: epoch,
+      producerSeq: 0,
+    });
     await this.#nodes.json(runPath(runId, "/events"), {
       method: "POST",
       headers,
@@ -325,8 +355,8 @@ export class Hold {
    */
   #inOrder(work) {
     this.#requests++;
-    const done = this.#last.then(work),
-      over = () => this.#requests--;
+    const done = this.#last.then(work);
+    const over = () => this.#requests--;
     this.#last = done.then(over, over);
     return done;
   }
@@ -354,7 +384,7 @@ export class Hold {
   }
 
   /**
-   * read returns events of the log from an offset on.
+   * Returns events of the log from an offset on.
    * @param {number} from
    * @returns {Promise<any[]>}
    */
@@ -382,10 +412,12 @@ export class Hold {
     if (this.over) throw new RunlogError("released", `this process has given up run ${this.runId}`);
     const { runId, epoch, signal } = this;
     const head = { runId, runEpoch: epoch, producerId: producer, producerEpoch: epoch, producerSeq: this.#sequence };
-    // An outage does not count for the lease, so only the cluster knows whether the run is over. But a caller waits for `record`.
+    // An outage does not count for the lease, so only the cluster knows whether the run is over. But a caller waits for
+    // `record`.
     const patienceMs = this.served ? Infinity : this.leaseMs + this.takeoverMs + 10_000;
     const sentAt = performance.now();
-    // While renewals keep the run, the append waits for the verdict about a firewall. Another host would only repeat the step.
+    // While renewals keep the run, the append waits for the verdict about a firewall. Another host would only repeat
+    // the step.
     const extraMs = () => Math.min(Math.max(this.#confirmedAt - sentAt, 0), 2 * blockedMs);
     const advance = (/** @type {number} */ tail) => {
       this.#sequence++;
@@ -412,7 +444,7 @@ export class Hold {
 export const isRepeated = (failure) => isTransient(failure) && failure.code !== "upgrade_pending";
 
 /**
- * isRefusedEvent reports whether the log refuses an event for what it says. The run itself can continue.
+ * Reports whether the log refuses an event for what it says. The run itself can continue.
  * @param {unknown} error
  * @returns {error is RunlogError}
  */
@@ -427,7 +459,7 @@ export const cancelled = (runId) =>
 export const givenUp = (cause) => new RunlogError("released", "the caller gave the run up", { cause });
 
 /**
- * outlasted returns the error of a run that one serverless invocation after the other has cut off.
+ * Returns the error of a run that one serverless invocation after the other has cut off.
  * @param {string} what
  * @param {number} times
  */

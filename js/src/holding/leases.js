@@ -12,7 +12,7 @@ import { Upkeep, needsLease } from "./upkeep.js";
  * bundlers make them. They must know of each other, or one of them waits forever for a run that another one has.
  * @type {Set<Hold>}
  */
-const held = /** @type {any} */ ((globalThis)[Symbol.for("@runlog/client/1/held")] ??= new Set());
+const held = /** @type {any} */ (globalThis[Symbol.for("@runlog/client/1/held")] ??= new Set());
 
 /**
  * @typedef {RecordOptions & { retries?: boolean }} Wanted `retries`: the caller can continue a failed run
@@ -26,14 +26,17 @@ const acquiringMs = 90_000;
 const free = (/** @type {Hold} */ hold, /** @type {Use} */ use) =>
   hold.use === "idle" || (hold.use === "claimed" && use === "written");
 
-/** Leases acquires and renews the leases of one client. */
+/** Acquires and renews the leases of one client. */
 export class Leases {
   #nodes;
   #defaults;
   #holder;
   /** @type {Map<string, { over: Promise<unknown>, until: number }>} */
   #acquiring = new Map();
-  /** That of all runs, where they can share one. @type {Upkeep | undefined} */
+  /**
+   * That of all runs, where they can share one.
+   * @type {Upkeep | undefined}
+   */
   #shared;
   /** @type {WeakMap<Hold, Upkeep>} */
   #upkeeps = new WeakMap();
@@ -49,8 +52,8 @@ export class Leases {
   }
 
   /**
-   * The name of this process. It is made at its first use: Cloudflare Workers have no random values while a module loads, and all
-   * copies of a snapshot would get the same name.
+   * The name of this process. It is made at its first use: Cloudflare Workers have no random values while a module
+   * loads, and all copies of a snapshot would get the same name.
    */
   get holder() {
     return (this.#holder ??= `js-${crypto.randomUUID()}`);
@@ -66,7 +69,7 @@ export class Leases {
     return [...held].filter((hold) => hold.keeper === this);
   }
 
-  /** upkeep returns the upkeep for the runs that the caller gets. */
+  /** Returns the upkeep for the runs that the caller gets. */
   upkeep() {
     if (this.#shared) return this.#shared;
     for (const hold of this.kept) dropIfOrphan(hold);
@@ -81,7 +84,7 @@ export class Leases {
   }
 
   /**
-   * isOrphan reports whether the platform has ended the request that has worked on a run of this client.
+   * Reports whether the platform has ended the request that has worked on a run of this client.
    * @param {Hold} hold
    */
   isOrphan(hold) {
@@ -89,7 +92,7 @@ export class Leases {
   }
 
   /**
-   * worksUnder reports whether this client still needs a lease, which may have expired.
+   * Reports whether this client still needs a lease, which may have expired.
    * @param {import("./claims.js").Lease} lease
    */
   worksUnder({ runId, epoch }) {
@@ -99,14 +102,15 @@ export class Leases {
   }
 
   /**
-   * adopt keeps a run that a claim has given. If another host had it meanwhile, this process may still work with an older epoch.
+   * Keeps a run that a claim has given. If another host had it meanwhile, this process may still work with an older
+   * epoch.
    * @param {import("./claims.js").Claimed} run
    * @param {import("./seats.js").Seat} seat
    * @param {Upkeep} upkeep
    */
   adopt({ runId, threadId, epoch, tail, askedAt, retryOf, firstRunId, createdBy, scheduledAt, ...run }, seat, upkeep) {
-    const { holder } = this,
-      { leaseMs } = this.#defaults;
+    const { holder } = this;
+    const { leaseMs } = this.#defaults;
     const older = holdOf(runId, holder);
     older?.stop(new RunlogError("fenced", `this process has got run ${runId} again, after its lease had expired`));
     if (older) drop(older);
@@ -140,7 +144,7 @@ export class Leases {
   }
 
   /**
-   * dropped says that a run of this client is over.
+   * Says that a run of this client is over.
    * @param {Hold} hold
    */
   dropped(hold) {
@@ -148,15 +152,16 @@ export class Leases {
   }
 
   /**
-   * acquire creates a run, or takes over a run whose host is gone.
+   * Creates a run, or takes over a run whose host is gone.
    * @param {Wanted} wanted
    * @param {Use} [use]
    * @returns {Promise<Hold>}
    */
   async acquire(wanted, use = "written") {
-    const { runId } = wanted,
-      upkeep = this.upkeep();
-    if (runId === undefined) return this.#keep(await this.#create(wanted, upkeep), use, upkeep); // the cluster chooses the id
+    const { runId } = wanted;
+    const upkeep = this.upkeep();
+    // The cluster chooses the id.
+    if (runId === undefined) return this.#keep(await this.#create(wanted, upkeep), use, upkeep);
     for (let other; (other = this.#acquiring.get(runId)) && Date.now() < other.until;)
       await settlesWithin(other.over, other.until - Date.now());
     const hold = this.#acquire({ ...wanted, runId }, use, upkeep);
@@ -212,7 +217,8 @@ export class Leases {
         ? await this.#nodes.json(runPath(run.firstRunId), { signal, urgent: true })
         : run;
       const hold = new Hold(this.#nodes, upkeep.appends, { ...run, createdBy, holder, leaseMs, takeoverMs, askedAt });
-      // Without a claim, records do not relate their times to the log. So the clock of each such host includes all skips.
+      // Without a claim, records do not relate their times to the log. So the clock of each such host includes all
+      // skips.
       if (run.skippedMs !== undefined) (hold.clock = new Clock({ skippedMs: 0 })).skipTo(run.skippedMs);
       return hold;
     } catch (error) {
@@ -223,7 +229,7 @@ export class Leases {
   }
 
   /**
-   * wait returns when the run may be free.
+   * Returns when the run may be free.
    * @param {string} runId
    * @param {number} ms
    * @param {Hold | undefined} here the run, if this process has it
@@ -261,7 +267,7 @@ export class Leases {
 }
 
 /**
- * drop forgets a run that is over.
+ * Forgets a run that is over.
  * @param {Hold} hold
  */
 export function drop(hold) {
@@ -271,7 +277,7 @@ export function drop(hold) {
 }
 
 /**
- * dropIfOrphan forgets a run on which nothing works any more, so that this process can take it over. It reports whether it has.
+ * Forgets a run on which nothing works any more, so that this process can take it over. It reports whether it has.
  * @param {Hold} hold
  */
 function dropIfOrphan(hold) {
@@ -280,11 +286,14 @@ function dropIfOrphan(hold) {
   return held.delete(hold); // its timers and requests are gone
 }
 
-/** The keeper can be from an older copy of this package. @param {Hold} hold */
+/**
+ * The keeper can be from an older copy of this package.
+ * @param {Hold} hold
+ */
 const keeperOf = (hold) => /** @type {Partial<Leases> | undefined} */ (hold.keeper);
 
 /**
- * holdOf returns the run with this id that this process has.
+ * Returns the run with this id that this process has.
  * @param {string} runId
  * @param {string} [holder]
  */

@@ -1,9 +1,14 @@
 import { unlessAborted } from "../platform/pause.js";
 
-/** Seats counts the runs of one `serve` against its `concurrency`. A run that has left its seat gets one before any new run. */
+/**
+ * Counts the runs of one `serve` against its `concurrency`. A run that has left its seat gets one before any new run.
+ */
 export class Seats {
   #events;
-  /** The runs that wait for a seat. @type {Set<() => void>} */
+  /**
+   * The runs that wait for a seat.
+   * @type {Set<() => void>}
+   */
   #returning = new Set();
 
   /**
@@ -15,7 +20,10 @@ export class Seats {
     this.#events = events;
   }
 
-  /** reserve takes free seats for a claim. @param {number} count */
+  /**
+   * Takes free seats for a claim.
+   * @param {number} count
+   */
   reserve(count) {
     this.free -= count;
   }
@@ -31,7 +39,7 @@ export class Seats {
     if (this.free > 0) this.#events.onFree();
   }
 
-  /** seat turns a reserved seat into that of a run. */
+  /** Turns a reserved seat into that of a run. */
   seat() {
     let seated = true;
     let admit = () => {};

@@ -4,7 +4,7 @@ import { pause } from "../platform/pause.js";
 const waitMs = 20_000;
 
 /**
- * Skips keeps one request open at a temporary node while a client has runs there. It tells the node which runs only wait, and
+ * Keeps one request open at a temporary node while a client has runs there. It tells the node which runs only wait, and
  * moves their clocks when a test skips time.
  */
 export class Skips {
@@ -27,7 +27,10 @@ export class Skips {
     if (!this.#following) void this.#follow((this.#following = new AbortController()).signal);
   }
 
-  /** forget ends the request with the last run, so that the process can exit. @param {Hold} hold */
+  /**
+   * Ends the request with the last run, so that the process can exit.
+   * @param {Hold} hold
+   */
   forget(hold) {
     if (!this.#holds.delete(hold) || this.#holds.size > 0) return;
     this.#following?.abort();

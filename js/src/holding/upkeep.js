@@ -7,7 +7,10 @@ import { cancelled } from "./hold.js";
 import { Skips } from "./skips.js";
 /** @import { Hold, Nodes, Timer } from "../types.js" */
 
-/** Whether work on a run goes on. @param {Hold} hold */
+/**
+ * Whether work on a run goes on.
+ * @param {Hold} hold
+ */
 export const needsLease = (hold) => !hold.signal.aborted || hold.awaitsFunctions;
 
 /**
@@ -22,7 +25,10 @@ function warnOfDelay(lateMs, leaseMs) {
   );
 }
 
-/** Upkeep has the timers and requests that runs share: for their renewals, their appends, their cancels and the clock of a test. */
+/**
+ * Has the timers and requests that runs share: for their renewals, their appends, their cancels and the clock of a
+ * test.
+ */
 export class Upkeep {
   #nodes;
   #keeper;
@@ -34,7 +40,8 @@ export class Upkeep {
 
   /**
    * @param {Nodes} nodes
-   * @param {{ holder: string, holds(): Hold[], drop(hold: Hold): void }} keeper `holds` returns the runs that are kept up here
+   * @param {{ holder: string, holds(): Hold[], drop(hold: Hold): void }} keeper `holds` returns the runs that are kept
+   *   up here
    */
   constructor(nodes, keeper) {
     this.#nodes = nodes;
@@ -58,7 +65,7 @@ export class Upkeep {
   }
 
   /**
-   * hasEnded reports whether the platform has ended the request in which a run was kept up. Nothing says so, but the timer
+   * Reports whether the platform has ended the request in which a run was kept up. Nothing says so, but the timer
    * fires no more. A renewal takes at most a lease and a quarter.
    * @param {Hold} hold
    */
@@ -66,7 +73,7 @@ export class Upkeep {
     return isBoundToRequests() && Date.now() > this.#due + 1.5 * hold.leaseMs;
   }
 
-  /** plan makes sure that the next renewal comes after a quarter of the shortest lease. */
+  /** Makes sure that the next renewal comes after a quarter of the shortest lease. */
   #plan() {
     const ms = Math.min(...this.#keeper.holds().map((hold) => hold.leaseMs)) / 4;
     const due = Date.now() + ms;
@@ -83,7 +90,7 @@ export class Upkeep {
   }
 
   /**
-   * after sets a timer. It warns if the timer is late by more than half a lease.
+   * Sets a timer. It warns if the timer is late by more than half a lease.
    * @param {number} ms a quarter of the lease
    * @param {() => unknown} callback
    */
@@ -99,7 +106,7 @@ export class Upkeep {
   }
 
   /**
-   * renew renews all runs with one request. It never concludes from the time that a lease is lost: a run belongs to this
+   * Renews all runs with one request. It never concludes from the time that a lease is lost: a run belongs to this
    * process until another one takes it.
    * @param {number} ms
    */
@@ -117,7 +124,8 @@ export class Upkeep {
       for (const [i, run] of runs.entries()) {
         if (run.ok) holds[i].confirm?.(sentAt); // the hold can be from an older copy of this package
         if (run.cancelRequested) holds[i].stop(cancelled(run.runId));
-        if (run.code === "run_ended" && holds[i].writes) continue; // the append may have ended the run. Its answer tells
+        // The append may have ended the run. Its answer tells.
+        if (run.code === "run_ended" && holds[i].writes) continue;
         if (!run.ok)
           holds[i].stop(new RunlogError(run.code, `this process no longer has run ${run.runId}: ${run.code}`));
         if (holds[i].signal.aborted && holds[i].use === "idle") this.#keeper.drop(holds[i]);

@@ -9,7 +9,7 @@ const eventBytes = (16 << 20) + (3 << 10);
 const besideBytes = 1 << 20;
 
 /**
- * write returns an event as JSON. It is written at once, because agents may change an event after they have sent it.
+ * Returns an event as JSON. It is written at once, because agents may change an event after they have sent it.
  * @param {any} event
  * @returns {string}
  */
@@ -22,7 +22,7 @@ export function write(event) {
 }
 
 /**
- * batches divides events into appends that a node accepts.
+ * Divides events into appends that a node accepts.
  * @param {string[]} events
  * @returns {Generator<string[], void, void>}
  */
@@ -44,7 +44,7 @@ export function* batches(events) {
 }
 
 /**
- * checkOneAppend returns events that must not be divided. It throws if no node would take them: a node may close the
+ * Returns events that must not be divided. It throws if no node would take them: a node may close the
  * connection before it has read so much, and then its answer is lost.
  * @param {string[]} events
  */

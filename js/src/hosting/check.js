@@ -24,13 +24,15 @@ import { checkSummarize, summarizing } from "./summarizing.js";
 const lanes = 16;
 /** An agent that needs longer probably waits for a missing call. Its lane goes on, so that these waits overlap. */
 const laneMs = 100;
-/** The time of the earlier hosts includes the sleeps that they have kept. So only this much of it delays the verdict. */
+/**
+ * The time of the earlier hosts includes the sleeps that they have kept. So only this much of it delays the verdict.
+ */
 const earlierMs = 10_000;
 /** How long an agent may stay in code outside steps before the end of the records. */
 const patienceMs = 30_000;
 
 /**
- * check calls an agent for the open runs. index.d.ts describes it.
+ * Calls an agent for the open runs. index.d.ts describes it.
  * @param {Client} log
  * @param {(context: any) => unknown} agent
  * @param {CheckOptions & { declared: boolean }} options
@@ -38,14 +40,14 @@ const patienceMs = 30_000;
  */
 export async function check(log, agent, options) {
   if (typeof agent !== "function") throw wrong("the first argument of check", "a function", agent);
-  const { signal, declared, summarize } = options,
-    max = options.max ?? Infinity;
+  const { signal, declared, summarize } = options;
+  const max = options.max ?? Infinity;
   if (max !== Infinity) checkCount("max", max);
   checkSummarize(summarize);
   if (summarize) await log._level.need(lifetimesLevel, "summarize", signal);
   signal?.throwIfAborted();
-  const stop = sharedController(),
-    unfollow = abortWith(signal, stop);
+  const stop = sharedController();
+  const unfollow = abortWith(signal, stop);
 
   let leftOut = 0;
   /** @type {RunInfo | undefined} */
@@ -94,7 +96,7 @@ export async function check(log, agent, options) {
 }
 
 /**
- * openRuns yields the selected runs, the oldest first, with the ids of the cluster. A list can only select by the id of the run,
+ * Yields the selected runs, the oldest first, with the ids of the cluster. A list can only select by the id of the run,
  * and `serve` selects by that of the thread.
  * @param {Client} log
  * @param {CheckOptions & { max: number }} options
@@ -115,7 +117,8 @@ async function* openRuns(log, { agent, prefix, max, signal }, onLeftOut) {
 }
 
 /**
- * replay returns why an agent must not continue a run, or undefined if it skips the run. It rejects if the cluster does not give the run.
+ * Returns why an agent must not continue a run, or undefined if it skips the run. It rejects if the cluster does not
+ * give the run.
  * @param {Client} log
  * @param {(context: any) => unknown} agent
  * @param {RunInfo} run
@@ -128,12 +131,16 @@ async function replay(log, agent, run, { signal, declared }, onCall) {
   const { _nodes: nodes, _tenant: tenant } = log;
   const { createdBy } = run.firstRunId ? await nodes.json(runPath(run.firstRunId), { signal }) : run;
   const hold = new Reading(nodes, { ...run, createdBy });
-  /** Set when the agent is called. @type {Steps | undefined} */
+  /**
+   * Set when the agent is called.
+   * @type {Steps | undefined}
+   */
   let called;
   /** @type {Timer | undefined} */
   let timer;
   const { runId, done } = log._start(hold, agent, { signal }, async (steps) => {
-    if (!steps.used) throw new RunlogError("released", "the run has no steps"); // an agent that returns events would begin its work
+    // An agent that returns events would begin its work.
+    if (!steps.used) throw new RunlogError("released", "the run has no steps");
     const [input = {}, messages] = await Promise.all([readInput(nodes, hold), readMessages(nodes, hold)]);
     const inputs = await inputsOf(nodes, hold, input, declared);
     const context = {
@@ -174,7 +181,7 @@ function messageOf(step, error) {
   return `The agent throws before it calls the step ${step}: ${textOf(error)}`;
 }
 
-/** Reading stands for the hold of a run's next host. It has no lease, and drops what it should write. */
+/** Stands for the hold of a run's next host. It has no lease, and drops what it should write. */
 class Reading extends Hold {
   /**
    * @param {Nodes} nodes

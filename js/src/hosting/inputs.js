@@ -6,7 +6,7 @@ import { RunlogError, fallback } from "../error.js";
 const whyUnknown = "the run that began this work is deleted, this credential may not read it, or the node is too old";
 
 /**
- * inputsOf returns both members. If the first input is not known, only an agent that reads it fails.
+ * Returns both members. If the first input is not known, only an agent that reads it fails.
  * @param {Nodes} nodes
  * @param {Hold} hold
  * @param {Json} input what the run was created with
@@ -29,7 +29,7 @@ export async function inputsOf(nodes, { runId, signal }, input, declared) {
 }
 
 /**
- * completed returns an answer with the members of the first input that it lacks. The conversation already has the messages.
+ * Returns an answer with the members of the first input that it lacks. The conversation already has the messages.
  * @param {Json} answer
  * @param {Json} first
  */

@@ -1,5 +1,5 @@
 /**
- * Queue holds what one part of the program has produced and another one has not yet taken.
+ * Holds what one part of the program has produced and another one has not yet taken.
  * @template T
  */
 export class Queue {
@@ -18,7 +18,7 @@ export class Queue {
   }
 
   /**
-   * put resolves when there is room for the next item, with false if nobody will take it.
+   * Resolves when there is room for the next item, with false if nobody will take it.
    * @param {T} item
    */
   async put(item) {
@@ -29,14 +29,14 @@ export class Queue {
     return !this.#closed;
   }
 
-  /** end says that there are no more items. */
+  /** Says that there are no more items. */
   end() {
     this.#closed = true;
     this.#wake();
   }
 
   /**
-   * fail makes `take` throw, at once and from then on.
+   * Makes `take` throw, at once and from then on.
    * @param {unknown} error
    */
   fail(error) {
@@ -46,7 +46,7 @@ export class Queue {
     this.#room();
   }
 
-  /** take waits for items and returns all that there are. At the end it returns none. */
+  /** Waits for items and returns all that there are. At the end it returns none. */
   async take() {
     while (!this.#failure && !this.#closed && this.#items.length === 0) {
       await new Promise((wake) => (this.#wake = () => wake(undefined)));

@@ -14,13 +14,16 @@ import { warnOnce } from "../warnings.js";
 import { Queue } from "./queue.js";
 /** @import { Hold, Nodes, Outcome, Steps, Tenant } from "../types.js" */
 
-/** @typedef {{ tenant: Tenant, input?: Record<string, unknown>, onTakeover?: "replay" | "continue", result?: boolean, maxCutOffs?: number }} Options */
+/**
+ * @typedef {{ tenant: Tenant, input?: Record<string, unknown>, onTakeover?: "replay" | "continue", result?: boolean,
+ *   maxCutOffs?: number }} Options
+ */
 
 /** How many events wait for the append in progress, which has at most as many. */
 const ahead = 1000;
 
 /**
- * recordRun calls an agent and writes its run, until one of them ends. It does not reject.
+ * Calls an agent and writes its run, until one of them ends. It does not reject.
  * @param {Nodes} nodes
  * @param {Hold} hold
  * @param {Steps} steps
@@ -54,7 +57,7 @@ export async function recordRun(nodes, hold, steps, agent, options) {
 }
 
 /**
- * endSteps ends the run of an agent that uses steps, after the last of them.
+ * Ends the run of an agent that uses steps, after the last of them.
  * @param {Hold} hold
  * @param {Steps} steps
  * @param {Promise<unknown>} called
@@ -77,7 +80,8 @@ async function endSteps(hold, steps, called, showsResult) {
     const isChild = Boolean(hold.claim?.callerRunId);
     const answer =
       (isChild || showsResult) && statusOf(finished) === "completed" ? await steps.answerOf(result) : undefined;
-    const returned = isChild && !showsResult && answer !== undefined ? [stepRecord({ returned: answer })] : []; // a caller also finds `result`
+    // A caller also finds `result`.
+    const returned = isChild && !showsResult && answer !== undefined ? [stepRecord({ returned: answer })] : [];
     const events = checkOneAppend([...returned, showsResult ? { ...finished, result: answer } : finished].map(write));
     if (steps.hasFunctions) await awaitFunctions(hold, steps, statusOf(finished));
     await hold.appendWhole(events);
@@ -91,7 +95,7 @@ async function endSteps(hold, steps, called, showsResult) {
 }
 
 /**
- * awaitFunctions resolves when the run may end with a status. It rejects if the work stops meanwhile.
+ * Resolves when the run may end with a status. It rejects if the work stops meanwhile.
  * @param {Hold} hold it can be from an older copy of this package
  * @param {Steps} steps
  * @param {Outcome["status"]} status
@@ -102,7 +106,7 @@ async function awaitFunctions(hold, steps, status) {
 }
 
 /**
- * recordSource writes what a source sends into a run.
+ * Writes what a source sends into a run.
  * @param {Nodes} nodes
  * @param {Hold} hold
  * @param {() => any} source
@@ -155,7 +159,8 @@ async function recordSource(nodes, hold, source, { tenant, input, onTakeover = "
     for (let events; (events = await queue.take()).length > 0;) await hold.append(events);
     await hold.flush();
     if (thrown && hold.served && last === undefined) {
-      if (hasCode(thrown.error, "unreachable", "unavailable", "overloaded")) throw thrown.error; // the cluster was the cause, so another host tries
+      // The cluster was the cause, so another host tries.
+      if (hasCode(thrown.error, "unreachable", "unavailable", "overloaded")) throw thrown.error;
       return await fail(hold, thrown.error, errorEvent(thrown.error));
     }
     if (thrown) return await fail(hold, thrown.error);
@@ -172,7 +177,7 @@ async function recordSource(nodes, hold, source, { tenant, input, onTakeover = "
 }
 
 /**
- * statusOf returns what became of a run that ended with this event.
+ * Returns what became of a run that ended with this event.
  * @param {any} end
  * @returns {Outcome["status"]}
  */
@@ -183,7 +188,7 @@ function statusOf(end) {
 }
 
 /**
- * fail ends the run with an error of its source.
+ * Ends the run with an error of its source.
  * @param {Hold} hold
  * @param {any} error
  * @param {object} [end] the RUN_ERROR
@@ -213,7 +218,7 @@ async function fail(hold, error, end, withCause = hold.served) {
 }
 
 /**
- * appendUnlessRefused reports whether the log has taken the events.
+ * Reports whether the log has taken the events.
  * @param {Hold} hold
  * @param {object[]} events
  */
@@ -224,7 +229,7 @@ const appendUnlessRefused = (hold, events) =>
   );
 
 /**
- * leave stops the work on a run that did not end as its source did.
+ * Stops the work on a run that did not end as its source did.
  * @param {Nodes} nodes
  * @param {Hold} hold
  * @param {unknown} error
@@ -235,8 +240,8 @@ async function leave(nodes, hold, error, returned) {
   if (hasCode(error, "cancelled")) {
     await hold.awaitFunctions?.(returned); // the hold can be from an older copy of this package
     await hold.release(0).catch(() => {}); // the cluster closes what is open
-    const run = await ended(nodes, hold),
-      { status, tail } = run; // the agent's own end may have been on its way
+    const run = await ended(nodes, hold);
+    const { status, tail } = run; // the agent's own end may have been on its way
     return (
       timeoutIn(run) ?? {
         status: status === "completed" || status === "waiting" || status === "failed" ? status : "cancelled",
@@ -246,8 +251,8 @@ async function leave(nodes, hold, error, returned) {
   }
   if (hasCode(error, "fenced", "epoch_required")) return { status: "fenced", tail: hold.tail, error };
   if (hasCode(error, "run_ended", "run_deleted")) {
-    const run = await ended(nodes, hold),
-      { status, tail } = run;
+    const run = await ended(nodes, hold);
+    const { status, tail } = run;
     return timeoutIn(run) ?? (status === "cancelled" ? { status, tail } : { status: "ended", tail, error });
   }
   if (error instanceof CallInDoubt) {
@@ -267,7 +272,7 @@ async function leave(nodes, hold, error, returned) {
 }
 
 /**
- * timeoutIn returns the outcome of a run that has timed out. The cluster stops its host as for a cancel.
+ * Returns the outcome of a run that has timed out. The cluster stops its host as for a cancel.
  * @param {Awaited<ReturnType<typeof ended>>} run
  * @returns {Outcome | undefined}
  */
@@ -277,7 +282,7 @@ const timeoutIn = ({ error, tail }) =>
     : undefined;
 
 /**
- * abandon gives up a run of `serve` after an error. A release would bring the run and the error back at once, without an end.
+ * Gives up a run of `serve` after an error. A release would bring the run and the error back at once, without an end.
  * So the lease expires, and the cluster counts that. Nobody can continue a run whose replay differs, so that one ends.
  * @param {Hold} hold
  * @param {unknown} error
@@ -291,7 +296,7 @@ async function abandon(hold, error) {
 }
 
 /**
- * tailOf returns where a released run stands. The answer to the last append may have got lost.
+ * Returns where a released run stands. The answer to the last append may have got lost.
  * @param {Nodes} nodes
  * @param {Hold} hold
  * @returns {Promise<number>}
@@ -301,14 +306,18 @@ async function tailOf(nodes, hold) {
   return run?.epoch === hold.epoch ? run.tail : hold.tail;
 }
 
-/** lastLook returns a run after the end of the work, if the cluster gives it. @param {Nodes} nodes @param {Hold} hold */
+/**
+ * Returns a run after the end of the work, if the cluster gives it.
+ * @param {Nodes} nodes
+ * @param {Hold} hold
+ */
 const lastLook = (nodes, hold) =>
   readRun(nodes, hold.runId, hold.lastRequest).catch((error) =>
     error instanceof RunlogError ? undefined : Promise.reject(error),
   );
 
 /**
- * ended waits for the end that the cluster writes.
+ * Waits for the end that the cluster writes.
  * @param {Nodes} nodes
  * @param {Hold} hold
  * @returns {Promise<{ status?: string, tail: number, error?: { code?: string, message: string } }>}

@@ -23,7 +23,7 @@ const emptyMs = 50;
 /** For this time a full host only waits for a free place. So short runs cost no claim that must be aborted. */
 const fullMs = 250;
 
-/** Serving is one call of `serve`: a loop of claims, and the runs that they have given. */
+/** One call of `serve`: a loop of claims, and the runs that they have given. */
 export class Serving {
   #log;
   #claims;
@@ -31,11 +31,17 @@ export class Serving {
   #options;
   #seats;
   #upkeep;
-  /** The runs in work, each with the end of that work. @type {Map<Hold, Promise<void>>} */
+  /**
+   * The runs in work, each with the end of that work.
+   * @type {Map<Hold, Promise<void>>}
+   */
   #runs = new Map();
   /** Aborts when no more runs are wanted. */
   #stop = new AbortController();
-  /** While the host is full, it aborts when that ends. @type {AbortController | undefined} */
+  /**
+   * While the host is full, it aborts when that ends.
+   * @type {AbortController | undefined}
+   */
   #full;
   #lastWork = performance.now();
 
@@ -54,7 +60,7 @@ export class Serving {
     this.#seats = new Seats(options.concurrency, { onFree: () => this.#full?.abort(), onLack: () => claims.hurry?.() });
   }
 
-  /** run claims and answers runs. It settles when it claims no more, and all its runs have ended or were given up. */
+  /** Claims and answers runs. It settles when it claims no more, and all its runs have ended or were given up. */
   async run() {
     const unfollow = onAbort(shared(this.#options.signal), (cause) => {
       this.stop();
@@ -71,19 +77,21 @@ export class Serving {
     }
   }
 
-  /** stop ends the claims. The runs go on. */
+  /** Ends the claims. The runs go on. */
   stop() {
     this.#stop.abort();
     this.#full?.abort();
   }
 
-  /** abandon ends the last requests, because the time of a drain is over. */
+  /** Ends the last requests, because the time of a drain is over. */
   abandon() {
     this.#claims.abandon();
     for (const hold of this.#runs.keys()) hold.abandon();
   }
 
-  /** claim fills the free places. Only an answer of the cluster can show that there is no work, so it also ends an idle host. */
+  /**
+   * Fills the free places. Only an answer of the cluster can show that there is no work, so it also ends an idle host.
+   */
   async #claim() {
     const { idleMs } = this.#options;
     const { signal } = this.#stop;
@@ -105,7 +113,7 @@ export class Serving {
     if (this.#seats.free > 0) await pause(Math.max(began + emptyMs - performance.now(), 0), signal);
   }
 
-  /** whileFull tells the cluster that this host is alive, until a place is free. */
+  /** Tells the cluster that this host is alive, until a place is free. */
   async #whileFull() {
     const { signal } = (this.#full = new AbortController());
     for (await pause(fullMs, signal); !signal.aborted; await pause(emptyMs, signal))
@@ -114,12 +122,13 @@ export class Serving {
   }
 
   /**
-   * begin starts the work on a run, or gives back a run that has come too late.
+   * Starts the work on a run, or gives back a run that has come too late.
    * @param {Claimed} run
    */
   async #begin(run) {
     const seat = this.#seats.seat();
-    const stayMs = this.#options.idleMs === Infinity ? run.stayMs : 0; // a run that stays would keep this host from ending
+    // A run that stays would keep this host from ending.
+    const stayMs = this.#options.idleMs === Infinity ? run.stayMs : 0;
     const hold = this.#log._leases.adopt({ ...run, stayMs }, seat, this.#upkeep);
     if (this.#stop.signal.aborted) {
       await hold.release().catch(() => {}); // the lease expires by itself
@@ -139,15 +148,15 @@ export class Serving {
   }
 
   /**
-   * answer records the answer to a run, and reports its outcome.
+   * Records the answer to a run, and reports its outcome.
    * @param {Hold} hold
    * @param {Claimed} run
    */
   async #answer(hold, run) {
     const { onTakeover, onEnd, result, declared, summarize } = this.#options;
-    const nodes = this.#log._nodes,
-      agent = summarizing(this.#agent, summarize, run.messages),
-      { tail } = hold;
+    const nodes = this.#log._nodes;
+    const agent = summarizing(this.#agent, summarize, run.messages);
+    const { tail } = hold;
     const input = run.input ?? (await readInput(nodes, hold).catch((error) => hold.stop(error))) ?? {};
     const { runId, threadId, done } = this.#log._start(hold, agent, { input, onTakeover, result }, async (steps) => {
       const messages = summarize ? [] : await steps.completed(await readMessages(nodes, hold, run));

@@ -5,7 +5,10 @@ import { isSource } from "../sources/source.js";
 import { stepsMember } from "../steps/scope.js";
 /** @import { Json, Summarize } from "../types.js" */
 
-/** checkSummarize throws unless the option is absent or complete. @param {Summarize | null | undefined} options */
+/**
+ * Throws unless the option is absent or complete.
+ * @param {Summarize | null | undefined} options
+ */
 export function checkSummarize(options) {
   if (options === undefined || options === null) return;
   if (typeof options !== "object") throw wrong("summarize", "an object with aboveChars and write", options);
@@ -17,7 +20,7 @@ export function checkSummarize(options) {
 }
 
 /**
- * summarizing returns an agent that gets the short conversation, if the option is set.
+ * Returns an agent that gets the short conversation, if the option is set.
  * @param {(run: any) => any} agent
  * @param {Summarize | undefined} options
  * @param {Json[]} [claimed] the messages of a claim with these options

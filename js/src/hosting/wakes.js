@@ -10,7 +10,7 @@ const maxBytes = 16_384;
 /** Requests with an unknown key make the client read the cluster's keys only once in this time. */
 const rereadMs = 1000;
 
-/** Refusal is the answer to a request that starts no work. The cluster logs its status, and sends the wake again. */
+/** The answer to a request that starts no work. The cluster logs its status, and sends the wake again. */
 export class Refusal extends Error {
   /**
    * @param {number} status
@@ -22,11 +22,11 @@ export class Refusal extends Error {
   }
 }
 
-/** tooLate returns the answer of an invocation that has not learnt whether there is work. */
+/** Returns the answer of an invocation that has not learnt whether there is work. */
 export const tooLate = () => new Refusal(503, "the cluster has not answered within workMs");
 
 /**
- * respond returns the answer to a webhook.
+ * Returns the answer to a webhook.
  * @param {() => Promise<number>} work returns the number of runs that it has worked on
  */
 export async function respond(work) {
@@ -45,14 +45,20 @@ export async function respond(work) {
   }
 }
 
-/** Wakes checks the webhooks with which the cluster starts a host. */
+/** Checks the webhooks with which the cluster starts a host. */
 export class Wakes {
   #nodes;
   #level;
-  /** The public keys of the cluster. @type {Array<{ kid: string, x: string }>} */
+  /**
+   * The public keys of the cluster.
+   * @type {Array<{ kid: string, x: string }>}
+   */
   #keys = [];
   #readAt = -Infinity;
-  /** The wakes that this process has taken, each with the time at which its signature expires. @type {Map<string, number>} */
+  /**
+   * The wakes that this process has taken, each with the time at which its signature expires.
+   * @type {Map<string, number>}
+   */
   #taken = new Map();
 
   /**
@@ -65,7 +71,7 @@ export class Wakes {
   }
 
   /**
-   * take resolves if a request is a new wake of the cluster for these runs.
+   * Resolves if a request is a new wake of the cluster for these runs.
    * @param {Request} request
    * @param {{ agent?: string, prefix: string }} served
    * @param {AbortSignal} signal
@@ -83,8 +89,8 @@ export class Wakes {
       throw new Refusal(401, "the request has no valid header Webhook-Signature");
     if (Math.abs(Date.now() - t * 1000) > toleranceMs)
       throw new Refusal(401, "the signature is more than five minutes from the time of this host");
-    const body = await textOf(request),
-      signed = `${t}.${body}`;
+    const body = await textOf(request);
+    const signed = `${t}.${body}`;
     const key = await crypto.subtle.importKey("raw", bytesOf(await this.#keyOf(kid, signal)), "Ed25519", false, [
       "verify",
     ]);
@@ -117,7 +123,7 @@ export class Wakes {
 }
 
 /**
- * checkRuns refuses the wake of a subscription whose runs the handler would never get.
+ * Refuses the wake of a subscription whose runs the handler would never get.
  * @param {{ agent?: string, prefix?: string } | undefined} ready
  * @param {{ agent?: string, prefix: string }} served
  */
@@ -135,8 +141,8 @@ function checkRuns(ready, { agent, prefix }) {
 async function textOf(request) {
   if (request.bodyUsed)
     throw new Refusal(400, "the body was read before. Give the handler the request as it has arrived, or a clone");
-  const reader = request.body?.getReader(),
-    decoder = new TextDecoder();
+  const reader = request.body?.getReader();
+  const decoder = new TextDecoder();
   let text = "";
   for (let part; reader && !(part = await reader.read()).done;) {
     if ((text += decoder.decode(part.value, { stream: true })).length > maxBytes)

@@ -1,7 +1,7 @@
 // The answer of a model: how it is read, what is stored of it, and how it is rebuilt.
 //
-// The stored value must stay stable. It has `format`, the request's id in `headers`, and either the answer's `body` or the
-// joined `frames` of a stream:
+// The stored value must stay stable. It has `format`, the request's id in `headers`, and either the answer's `body` or
+// the joined `frames` of a stream:
 //
 //   - `chat`: one chunk with all choices
 //   - `responses`: the last event. Members that repeat the request are null, also in a `body`, and `echoed` names them
@@ -12,13 +12,14 @@
 //
 //   - `sent`: the stream as it came, with known deltas joined. It is a JSON list of frames, compressed with zlib, as
 //     base64. In it, `{"runlog.same":PATH}` means a value in `frames`. Without `sent`, the stream is rebuilt from `frames`
-//   - `late`: the built-in tools, sources and files that did not fit into the record's append. Each of its `places` has the
-//     number `at` among these extras, and ids. A host of the run `runId` appends those without a `shown` record
+//   - `late`: the built-in tools, sources and files that did not fit into the record's append. Each of its `places` has
+//     the number `at` among these extras, and ids. A host of the run `runId` appends those without a `shown` record
 //   - `openCalls`: the built-in tools without a result, each with the provider's id and that of the conversation
-//   - `background`: the `id`, `model` and `isSilent` of a response that was queued. The retrieval that has shown it adds
-//     `hasEnded`
+//   - `background`: the `id`, `model` and `isSilent` of a response that was queued. The retrieval that has shown it
+//     adds `hasEnded`
 //   - `callIds`: the conversation's call ids, if those of the answer differ
-//   - `askedAt`: for a reply with calls, a digest of the results in its request. A request with the same ones answers none of them
+//   - `askedAt`: for a reply with calls, a digest of the results in its request. A request with the same ones answers
+//     none of them
 //   - `model`, `messageId`: how the node finds the answer for a prompt, together with `format`. It then reads `body` or
 //     `frames`
 //   - `attachments`: the digests of the prompt's last 32 attachments. A prompt without any has `textOnly` instead
@@ -36,8 +37,8 @@
 // These further steps belong to model calls:
 //
 //   - `call:…`: a durable tool outside the conversation
-//   - `call:NAME:DIGEST:unsure`: a durable tool that fits several calls. The next request gives these calls their results,
-//     as it does for a tool that is not durable. A `shown` record follows each such result
+//   - `call:NAME:DIGEST:unsure`: a durable tool that fits several calls. The next request gives these calls their
+//     results, as it does for a tool that is not durable. A `shown` record follows each such result
 //   - `history:results`: the log position up to which a history takes results for the calls of earlier runs
 //   - `denial:CALL`: a stored denial
 import { asSent, shortIdOf } from "../conversation/call-ids.js";
@@ -64,7 +65,8 @@ import { done, framesOf } from "./sse.js";
  * @property {string} [messageId] the ids of its messages begin with this. A silent answer has none
  * @property {string} [askedAt]
  * @property {string[]} [callIds] the ids of the calls in the conversation, if they are not those of the provider
- * @property {Array<[unknown, string]>} [openCalls] the calls of built-in tools without a result: the id of the provider, and that in the conversation
+ * @property {Array<[unknown, string]>} [openCalls] the calls of built-in tools without a result: the id of the
+ *   provider, and that in the conversation
  * @property {{ runId: string, places: import("./extra-events.js").Place[] }} [late] the extras that follow the record
  * @property {import("./background.js").Background} [background]
  */
@@ -84,13 +86,14 @@ export const isEventStream = ({ streams }, { headers }) =>
     : /event-stream/i.test(headers.get("content-type") ?? "");
 
 /**
- * readAnswer reads a response with the status 200. It throws unless that is a whole answer.
+ * Reads a response with the status 200. It throws unless that is a whole answer.
  * @param {ModelRequest} request
  * @param {Response} response
  * @param {Pick<Attempt["step"], "key" | "usage">} step
  * @param {Pick<import("./speaker.js").Speaker, "say">} [speaker]
  * @param {Set<string>} [taken] the ids that its calls must not have. It adds theirs
- * @param {() => Promise<Array<{ id: string }>>} [earlierCalls] those that can still get a result, also if the prompt lacks them
+ * @param {() => Promise<Array<{ id: string }>>} [earlierCalls] those that can still get a result, also if the prompt
+ *   lacks them
  * @returns {Promise<Answer>}
  */
 export async function readAnswer(request, response, step, speaker, taken = new Set(), earlierCalls = async () => []) {
@@ -121,8 +124,8 @@ export async function readAnswer(request, response, step, speaker, taken = new S
     idsIn(answer.body ?? answer.frames).length > 0 && replaceRepeatedIds(request, answer, newId, await earlierCalls());
   const body = bodyOf(request, answer);
 
-  const ids = format.callsOf(body).map(({ id }) => id),
-    short = await Promise.all(ids.map((id) => shortIdOf(id) ?? id));
+  const ids = format.callsOf(body).map(({ id }) => id);
+  const short = await Promise.all(ids.map((id) => shortIdOf(id) ?? id));
   const callIds = short.map((id, at) =>
     typeof id === "string" && id !== "" && short.indexOf(id) === at && !taken.has(id) ? id : newId(at),
   );
@@ -148,9 +151,9 @@ function setEchoes(responses, names, values) {
 }
 
 /**
- * replaceRepeatedIds gives a call another id if the prompt or the answer has it already. A history must have unique ids, so the prompts
- * of later runs would otherwise differ from those of this one. A provider that keeps the conversation needs its own ids.
- * It reports whether it has changed the answer.
+ * Gives a call another id if the prompt or the answer has it already. A history must have unique ids, so the prompts
+ * of later runs would otherwise differ from those of this one. A provider that keeps the conversation needs its own
+ * ids. It reports whether it has changed the answer.
  * @param {ModelRequest} request
  * @param {Answer} answer
  * @param {(at: number) => string} newId
@@ -170,7 +173,11 @@ function replaceRepeatedIds({ body }, answer, newId, earlier) {
   return hasChanged;
 }
 
-/** idsIn finds the calls of OpenAI and Anthropic, each with the name of its id. @param {unknown} value @returns {Array<[Json, string]>} */
+/**
+ * Finds the calls of OpenAI and Anthropic, each with the name of its id.
+ * @param {unknown} value
+ * @returns {Array<[Json, string]>}
+ */
 function idsIn(value) {
   if (!isObject(value)) return Array.isArray(value) ? value.flatMap(idsIn) : [];
   if (value.type === "tool_use") return [[value, "id"]];
@@ -234,22 +241,20 @@ function countTokens(step, { format, model: asked }, body) {
 export const bodyOf = ({ format }, { body, frames = [] }) => body ?? format.bodyOf(frames);
 
 /**
- * callsIn returns the calls of an answer, with their ids in the conversation and those of the provider.
+ * Returns the calls of an answer, with their ids in the conversation and those of the provider.
  * @param {Pick<ModelRequest, "format">} request
  * @param {Answer} answer
  */
 export const callsIn = (request, answer) =>
-  request.format
-    .callsOf(bodyOf(request, answer))
-    .map(({ id, name, args }, at) => ({
-      id: answer.callIds?.[at] ?? String(id),
-      sentId: id,
-      name: String(name || "unnamed"),
-      args: (typeof args === "string" ? args : JSON.stringify(args)) || "{}",
-    }));
+  request.format.callsOf(bodyOf(request, answer)).map(({ id, name, args }, at) => ({
+    id: answer.callIds?.[at] ?? String(id),
+    sentId: id,
+    name: String(name || "unnamed"),
+    args: (typeof args === "string" ? args : JSON.stringify(args)) || "{}",
+  }));
 
 /**
- * rebuilt returns the body that the library gets.
+ * Returns the body that the library gets.
  * @param {ModelRequest} request
  * @param {Answer} stored
  * @returns {Promise<{ json: string } | { events: string[] }>}

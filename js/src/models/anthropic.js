@@ -1,4 +1,5 @@
-// Anthropic's Messages API. A stream is stored as its events, but each content block is one entry with its joined deltas.
+// Anthropic's Messages API. A stream is stored as its events, but each content block is one entry with its joined
+// deltas.
 import { parsed } from "../json.js";
 import { isBuiltInBlock } from "./extras.js";
 import { emptyObject, objectsIn, overlay, sum, textIn } from "./format.js";
@@ -63,7 +64,10 @@ export const anthropic = {
     })),
 };
 
-/** @param {Json} message @returns {import("./format.js").Input[]} */
+/**
+ * @param {Json} message
+ * @returns {import("./format.js").Input[]}
+ */
 function inputsIn({ role, content }) {
   const blocksOf = (/** @type {string} */ type) => objectsIn(content).filter((block) => block.type === type);
   if (role === "assistant")
@@ -77,12 +81,15 @@ function inputsIn({ role, content }) {
   return results.length > 0 ? results : [{ asks: textIn(content) }];
 }
 
-/** blockOf applies the deltas of a stored block. `json` is the input of a call as the model has written it. @param {Json} frame */
+/**
+ * Applies the deltas of a stored block. `json` is the input of a call as the model has written it.
+ * @param {Json} frame
+ */
 function blockOf({ content_block, deltas }) {
   const block = { ...content_block };
   for (const { type, ...delta } of objectsIn(deltas)) {
-    const member = texts.get(type),
-      name = member === "partial_json" ? "json" : member;
+    const member = texts.get(type);
+    const name = member === "partial_json" ? "json" : member;
     if (member && name) block[name] = (block[name] ?? "") + delta[member];
     else if (delta.citation) block.citations = [...objectsIn(block.citations), delta.citation];
     else for (const [other, value] of Object.entries(delta)) if (value !== null) block[other] = value;
@@ -91,7 +98,7 @@ function blockOf({ content_block, deltas }) {
 }
 
 /**
- * piecesIn reads a block or a delta. Citations cut a text into several blocks, so these stay one message.
+ * Reads a block or a delta. Citations cut a text into several blocks, so these stay one message.
  * @param {Json} block
  * @param {number} index
  * @returns {Piece[]}
@@ -108,14 +115,17 @@ function piecesIn({ type, text, thinking, signature, data }, index) {
 class EventJoiner {
   /** @type {Json[]} */
   frames = [];
-  /** The deltas of each block. @type {Map<number, Json[]>} */
+  /**
+   * The deltas of each block.
+   * @type {Map<number, Json[]>}
+   */
   #deltas = new Map();
   isOver = false;
 
   /** @param {Json} event */
   add(event) {
-    const { type, ...members } = event,
-      { index } = members;
+    const { type, ...members } = event;
+    const { index } = members;
     if (type === "content_block_delta") return this.#addDelta(index, event.delta);
     if (type === "content_block_start") {
       this.#deltas.set(index, []);
@@ -132,9 +142,9 @@ class EventJoiner {
    * @param {Json} delta
    */
   #addDelta(index, delta) {
-    const deltas = this.#deltas.get(index),
-      last = deltas?.at(-1),
-      member = texts.get(delta.type);
+    const deltas = this.#deltas.get(index);
+    const last = deltas?.at(-1);
+    const member = texts.get(delta.type);
     if (!deltas) throw new Error(`the block ${index} has no start`);
     if (member && last && last.type === delta.type) last[member] += delta[member];
     else deltas.push({ ...delta });

@@ -1,5 +1,5 @@
-// Whose request or tool call this is. A queue begins its next job in the async context of the job that has just ended. If runs share
-// the queue, an answer would go into the conversation of another user. So the program names the run.
+// Whose request or tool call this is. A queue begins its next job in the async context of the job that has just ended.
+// If runs share the queue, an answer would go into the conversation of another user. So the program names the run.
 import { wrong } from "../options/checks.js";
 import { currentMarks, fixedTo, isBound, scopeAt } from "../runtime/current.js";
 import { workingAgents } from "../runtime/working-agents.js";
@@ -14,10 +14,17 @@ const advice = "Name the run with fetchFor(run) and bindToRun(tool, run)";
 /** Why a request or a tool is rejected. */
 export const endedText = `this call belongs to a run or a step that has ended on this host. ${advice}`;
 
-/** The runs that the program has named. @type {WeakSet<object>} */
+/**
+ * The runs that the program has named.
+ * @type {WeakSet<object>}
+ */
 const named = new WeakSet();
 
-/** marksOf returns none for the step of a tool outside runs. @param {string} what @param {any} owner */
+/**
+ * Returns none for the step of a tool outside runs.
+ * @param {string} what
+ * @param {any} owner
+ */
 export function marksOf(what, owner) {
   if (owner?.[markMember] === undefined)
     throw wrong(what, "the run that the agent gets, or the step that its function gets", typeof owner);
@@ -41,16 +48,19 @@ export function bindToRun(fn, owner) {
   return bound(currentMarks(), fn);
 }
 
-/** callerOf returns nothing outside runs, and in an agent that returns events. @returns {Caller | "ended" | undefined} */
+/**
+ * Returns nothing outside runs, and in an agent that returns events.
+ * @returns {Caller | "ended" | undefined}
+ */
 export function callerOf() {
-  const mark = currentMarks().at(-1),
-    steps = mark?.run.steps.deref(),
-    scope = scopeAt(mark);
+  const mark = currentMarks().at(-1);
+  const steps = mark?.run.steps.deref();
+  const scope = scopeAt(mark);
   if (mark && !mark.run.returnsEvents) return steps && scope ? { steps, scope } : "ended";
 }
 
 /**
- * warnIfUnbound warns of a call that may belong to another agent. In a shared queue, the calls of that agent never show its own run.
+ * Warns of a call that may belong to another agent. In a shared queue, the calls of that agent never show its own run.
  * @param {Caller | undefined} caller
  */
 export function warnIfUnbound(caller) {

@@ -60,9 +60,10 @@ export const chat = {
   piecesOf: ({ choices }) => piecesIn(choices[0]?.message),
   callsOf: ({ choices }) => objectsIn(choices[0]?.message?.tool_calls).map(callOf),
   usageOf: ({ model, usage, x_groq }) => {
-    const used = usage ?? x_groq?.usage ?? {},
-      { completion_tokens: output, total_tokens: total, prompt_tokens_details: details } = used;
-    const input = used.prompt_audio_seconds ? total - output : used.prompt_tokens; // Mistral counts audio only in the total
+    const used = usage ?? x_groq?.usage ?? {};
+    const { completion_tokens: output, total_tokens: total, prompt_tokens_details: details } = used;
+    // Mistral counts audio only in the total
+    const input = used.prompt_audio_seconds ? total - output : used.prompt_tokens;
     return [
       {
         model,
@@ -78,20 +79,29 @@ export const chat = {
   },
 };
 
-/** Snowflake sends an empty `custom` beside each `function`. @param {Json} call */
+/**
+ * Snowflake sends an empty `custom` beside each `function`.
+ * @param {Json} call
+ */
 const callOf = ({ id, type, function: called, custom }) =>
   custom && (type === "custom" || !called)
     ? { id, name: custom.name, args: JSON.stringify(custom.input) }
     : { id, name: called?.name, args: called?.arguments };
 
-/** @param {Json} message @returns {import("./format.js").Input[]} */
+/**
+ * @param {Json} message
+ * @returns {import("./format.js").Input[]}
+ */
 function inputsIn({ role, content, tool_calls, tool_call_id }) {
   if (role === "user") return [{ asks: textIn(content) }];
   if (role === "assistant") return [{ calls: objectsIn(tool_calls).map(callOf) }];
   return role === "tool" || role === "function" ? [{ id: tool_call_id, content }] : [];
 }
 
-/** deltasOf splits a joined delta, because programs expect one kind of content in a chunk, and at most one call. @param {Json} delta */
+/**
+ * Splits a joined delta, because programs expect one kind of content in a chunk, and at most one call.
+ * @param {Json} delta
+ */
 function deltasOf({ content, tool_calls, ...rest }) {
   const thinks = content && Object.keys(rest).some((name) => name.startsWith("reasoning") && rest[name]);
   return [
@@ -100,16 +110,19 @@ function deltasOf({ content, tool_calls, ...rest }) {
   ];
 }
 
-/** @param {Json | undefined} message or a delta @returns {Piece[]} */
+/**
+ * @param {Json | undefined} message or a delta
+ * @returns {Piece[]}
+ */
 function piecesIn(message) {
   const { reasoning_content, reasoning, reasoning_text, reasoning_details, executed_tools, content, refusal, audio } =
     message ?? {};
   const details = objectsIn(reasoning_details)
-      .map(({ text, summary }) => textIn(text ?? summary))
-      .join(""),
-    thinking = objectsIn(content)
-      .map((part) => textIn(part.thinking))
-      .join("");
+    .map(({ text, summary }) => textIn(text ?? summary))
+    .join("");
+  const thinking = objectsIn(content)
+    .map((part) => textIn(part.thinking))
+    .join("");
   return [
     { kind: "REASONING", text: reasoning_content || reasoning || reasoning_text || details || thinking },
     ...objectsIn(executed_tools).map(({ index }) => /** @type {Piece} */ ({ kind: "TOOL", block: index })),
@@ -154,7 +167,8 @@ class ChunkJoiner {
   }
 
   /**
-   * Some servers send no finish_reason. A gateway can add `[DONE]` to half an answer, but not the usage that the request asks for.
+   * Some servers send no finish_reason. A gateway can add `[DONE]` to half an answer, but not the usage that the
+   * request asks for.
    * @type {import("./format.js").Joiner["isComplete"]}
    */
   isComplete(request, isDone) {
@@ -171,7 +185,7 @@ class ChunkJoiner {
 }
 
 /**
- * callFor returns the call that a part belongs to. Some servers give all calls the same index, or none.
+ * Returns the call that a part belongs to. Some servers give all calls the same index, or none.
  * @param {Json[]} calls
  * @param {Json} part
  */
@@ -182,7 +196,7 @@ function callFor(calls, { index, id, function: called }) {
 }
 
 /**
- * join adds a delta to those before it.
+ * Adds a delta to those before it.
  * @param {Json} into
  * @param {Json} delta
  */
@@ -200,7 +214,11 @@ function join(into, delta) {
   return into;
 }
 
-/** Mistral sends the content as a list while it thinks, and as a text afterwards. @param {unknown} value @returns {any[]} */
+/**
+ * Mistral sends the content as a list while it thinks, and as a text afterwards.
+ * @param {unknown} value
+ * @returns {any[]}
+ */
 const listOf = (value) =>
   Array.isArray(value) ? value : typeof value === "string" && value !== "" ? [{ type: "text", text: value }] : [];
 

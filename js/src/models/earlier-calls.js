@@ -1,4 +1,5 @@
-// A run can end before the tool of a call has run, usually to ask for an approval. A later run then gives that call its result.
+// A run can end before the tool of a call has run, usually to ask for an approval. A later run then gives that call its
+// result.
 import { asSent, shortIdOf } from "../conversation/call-ids.js";
 import { refuses } from "../conversation/questions.js";
 import { fallback } from "../error.js";
@@ -18,18 +19,22 @@ import { objectsIn } from "./format.js";
  * @property {unknown} args
  * @property {(typeof states)[number]} [question] the state of the question about it
  * @property {unknown[]} payloads of the resolved answers that this run has for it
- * @property {boolean} hasBegun in a run that did not finish. The step of its tool continues that work, or returns its result
+ * @property {boolean} hasBegun in a run that did not finish. The step of its tool continues that work, or returns its
+ *   result
  * @property {boolean} isDue whether it is part of the last answer, or the run answers a question
  * @property {boolean} hasDenial as its result
  */
 
-/** This run denies, approves or cancels a question. Another run has closed it. If a call has several, the first state counts. */
+/**
+ * This run denies, approves or cancels a question. Another run has closed it. If a call has several, the first state
+ * counts.
+ */
 const states = /** @type {const} */ (["denied", "pending", "approved", "cancelled", "expired", "closed"]);
 
 const readCallsOnce = perObject(readCalls);
 
 /**
- * earlierCallsOf returns the calls of earlier runs that a run may answer, those of the newest message first.
+ * Returns the calls of earlier runs that a run may answer, those of the newest message first.
  * @param {Steps} steps
  */
 export function earlierCallsOf(steps) {
@@ -38,17 +43,23 @@ export function earlierCallsOf(steps) {
   return steps.keep(() => calls);
 }
 
-/** conversationOf returns the messages up to the question of a run. An agent of `serve` has them already. @param {Steps} steps */
+/**
+ * Returns the messages up to the question of a run. An agent of `serve` has them already.
+ * @param {Steps} steps
+ */
 export async function conversationOf(steps) {
   const given = workingAgents.get(steps);
   await steps.ready();
   return objectsIn(given ?? (await steps.history()).messages);
 }
 
-/** @param {Steps} steps @returns {Promise<EarlierCall[]>} */
+/**
+ * @param {Steps} steps
+ * @returns {Promise<EarlierCall[]>}
+ */
 async function readCalls(steps) {
-  const messages = await conversationOf(steps),
-    begun = steps.earlier.callIds;
+  const messages = await conversationOf(steps);
+  const begun = steps.earlier.callIds;
   const isDenial = new Map(messages.map(({ toolCallId, metadata }) => [toolCallId, metadata?.denied === true]));
   const made = messages
     .filter(({ role }) => role === "assistant")
@@ -56,9 +67,9 @@ async function readCalls(steps) {
     .map(({ toolCalls }) => objectsIn(toolCalls));
   const open = made.flat().filter(({ id }) => begun.has(id) || (isDenial.get(id) ?? true));
   if (open.length === 0) return [];
-  const { interrupts, resume } = await steps.history(),
-    answers = objectsIn(resume),
-    asked = await statesOf(interrupts, answers, made.flat());
+  const { interrupts, resume } = await steps.history();
+  const answers = objectsIn(resume);
+  const asked = await statesOf(interrupts, answers, made.flat());
   for (const { begin = "" } of steps.past.records) {
     for (const { id } of open)
       if (`/${begin}`.endsWith(`/tool:${escaped(id)}#1`))
@@ -82,7 +93,7 @@ async function readCalls(steps) {
 }
 
 /**
- * wasMisread reports whether an older host has begun a tool after a refusal such as `{ approved: 0 }`. The agent must call that
+ * Reports whether an older host has begun a tool after a refusal such as `{ approved: 0 }`. The agent must call that
  * step again, or the run would diverge.
  * @param {Steps} steps
  * @param {string} id of the call
@@ -95,7 +106,7 @@ function wasMisread({ past }, id, payload) {
 }
 
 /**
- * unansweredQuestionAbout returns the state of the question about a call with a result, unless this run answers it.
+ * Returns the state of the question about a call with a result, unless this run answers it.
  * @param {Steps} steps
  * @param {string} id
  */
@@ -108,7 +119,7 @@ export async function unansweredQuestionAbout(steps, id) {
 }
 
 /**
- * statesOf returns the call, the state and this run's payload for each question of the branch.
+ * Returns the call, the state and this run's payload for each question of the branch.
  * @param {import("../conversation/questions.js").Asked[]} interrupts
  * @param {Json[]} answers of this run
  * @param {Json[]} calls the newest first, because a provider can use an id again
@@ -117,8 +128,8 @@ function statesOf(interrupts, answers, calls) {
   const newest = new Map(interrupts.map((asked) => [asked.interruptId, asked]));
   return Promise.all(
     interrupts.map(async (asked) => {
-      const { toolCallId } = asked.interrupt,
-        id = (await shortIdOf(toolCallId)) ?? toolCallId;
+      const { toolCallId } = asked.interrupt;
+      const id = (await shortIdOf(toolCallId)) ?? toolCallId;
       const answer = answers.find(({ interruptId }) => newest.get(interruptId) === asked);
       return {
         call: calls.find((call) => call.id === id || asSent(call.id) === id),
@@ -140,7 +151,7 @@ function stateOf(status, answer) {
 }
 
 /**
- * settleCalls gives the denied calls their results. If the run can have given any result to an earlier call, it returns up to where
+ * Gives the denied calls their results. If the run can have given any result to an earlier call, it returns up to where
  * the log has them. That is a step, because a new host would also find the results that have come later.
  * @param {Steps} steps
  * @param {Scope} scope
@@ -152,14 +163,16 @@ export async function settleCalls(steps, scope) {
   for (const call of calls.filter(
     ({ question, hasBegun }) => (question === "denied" || question === "cancelled") && !hasBegun,
   )) {
-    if (isStored("history:results") && !isStored(`denial:${call.id}`)) continue; // an older host has seen no refusal in the answer
+    // An older host has seen no refusal in the answer.
+    if (isStored("history:results") && !isStored(`denial:${call.id}`)) continue;
     const events =
       call.hasDenial || steps.toolPlaces.has(call.id)
         ? []
         : [resultEvent(call.id, { status: "denied" }, { denied: true })];
     await scope
       .step(`denial:${call.id}`, (attempt) => attempt.emit(...events))
-      .catch((error) => error instanceof StepFailed || Promise.reject(error)); // the log refuses it only if the call has a result
+      // The log refuses it only if the call has a result.
+      .catch((error) => error instanceof StepFailed || Promise.reject(error));
     call.hasDenial = true;
   }
   if (calls.some(({ isDue, hasBegun }) => isDue || hasBegun))

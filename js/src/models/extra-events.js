@@ -1,5 +1,5 @@
-// How the extras of an answer get into the log. An append has room for only one large event, and that is the record. So pictures and
-// other large extras follow it, each in its own append. The next host stores those that are missing.
+// How the extras of an answer get into the log. An append has room for only one large event, and that is the record. So
+// pictures and other large extras follow it, each in its own append. The next host stores those that are missing.
 import { callEvents, resultEvent } from "../events.js";
 import { perObject } from "../platform/per-object.js";
 import { bodyOf } from "./answer.js";
@@ -10,19 +10,24 @@ import { earlierAnswers } from "./names.js";
 /** @import { Attempt, Json, ModelRequest, Steps } from "../types.js" */
 /** @import { Answer } from "./answer.js" */
 
-/** @typedef {{ at: number, messageId?: string, callId?: string }} Place the number of an extra, and its ids in the conversation */
+/**
+ * @typedef {{ at: number, messageId?: string, callId?: string }} Place the number of an extra, and its ids in the
+ *   conversation
+ */
 
 /** What the append of a record takes of the extras. */
-const roomChars = 100_000,
-  roomEvents = 300;
+const roomChars = 100_000;
+const roomEvents = 300;
 
-/** The built-in tools whose results a request can bring. It maps the ids of the provider to those of the conversation. */
+/**
+ * The built-in tools whose results a request can bring. It maps the ids of the provider to those of the conversation.
+ */
 const openCallsOf = perObject(
   (/** @type {Steps} */ steps) => new Map(earlierAnswers(steps).flatMap(({ openCalls = [] }) => openCalls)),
 );
 
 /**
- * emitExtras adds the extras of an answer to its attempt. It returns what the answer must store for `finishExtras`.
+ * Adds the extras of an answer to its attempt. It returns what the answer must store for `finishExtras`.
  * @param {{ steps: Steps, attempt: Attempt, speaker: import("./speaker.js").Speaker }} writer
  * @param {ModelRequest} request
  * @param {Json} body
@@ -30,14 +35,14 @@ const openCallsOf = perObject(
  * @returns {Pick<Answer, "late" | "openCalls">}
  */
 export function emitExtras({ steps, attempt, speaker }, request, body, callIds) {
-  const late = [],
-    openCalls = /** @type {Array<[unknown, string]>} */ ([]),
-    taken = new Set(callIds);
-  let chars = 0,
-    count = 0;
+  const late = [];
+  const openCalls = /** @type {Array<[unknown, string]>} */ ([]);
+  const taken = new Set(callIds);
+  let chars = 0;
+  let count = 0;
   for (const [at, extra] of extrasOf(request, body).entries()) {
-    const { activity, id, name } = extra,
-      place = /** @type {Place} */ ({ at });
+    const { activity, id, name } = extra;
+    const place = /** @type {Place} */ ({ at });
     if (name) {
       const isFree = typeof id === "string" && /^[!-~]{1,200}$/.test(id) && !taken.has(id) && !steps.hasCall(id);
       taken.add((place.callId = isFree ? id : `call_${attempt.step.key.slice(0, 16)}_${callIds.length + at}`));
@@ -57,7 +62,7 @@ export function emitExtras({ steps, attempt, speaker }, request, body, callIds) 
 }
 
 /**
- * finishExtras stores the extras that follow the record of an answer. Each host calls it before the library gets that answer.
+ * Stores the extras that follow the record of an answer. Each host calls it before the library gets that answer.
  * @param {Steps} steps
  * @param {ModelRequest} request
  * @param {Answer} answer
@@ -71,7 +76,7 @@ export async function finishExtras(steps, request, answer) {
 }
 
 /**
- * builtInResults returns the events for the results that a request of Responses gives to built-in tools, such as a shell.
+ * Returns the events for the results that a request of Responses gives to built-in tools, such as a shell.
  * A call of an earlier run counts only if the provider keeps the conversation. A history has a made-up result for it.
  * @param {Steps} steps
  * @param {Json} request
@@ -108,7 +113,12 @@ function eventsOf({ activity, id, name, args, result, failed }, { messageId = ""
   ];
 }
 
-/** readable leaves out what only the provider can read. The record has it. @this {Json} @param {string} name @param {unknown} value */
+/**
+ * Leaves out what only the provider can read. The record has it.
+ * @this {Json}
+ * @param {string} name
+ * @param {unknown} value
+ */
 function readable(name, value) {
   return name.startsWith("encrypted_") || (name === "data" && this.type === "base64") ? undefined : value;
 }

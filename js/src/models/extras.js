@@ -1,4 +1,5 @@
-// The extras of an answer are all that it has beside text, reasoning and calls of functions: built-in tools, sources and files.
+// The extras of an answer are all that it has beside text, reasoning and calls of functions: built-in tools, sources
+// and files.
 import { isObject } from "../json.js";
 import { objectsIn } from "./format.js";
 /** @import { Json } from "../types.js" */
@@ -14,24 +15,34 @@ import { objectsIn } from "./format.js";
  */
 
 /** The members of an item of Responses that are no arguments. */
-const outcome = /^(status|outputs?|results?|error)$/,
-  bookkeeping = /^(id|type|call_id|fingerprint)$/;
+const outcome = /^(status|outputs?|results?|error)$/;
+const bookkeeping = /^(id|type|call_id|fingerprint)$/;
 
-/** isBuiltInItem reports whether an item of Responses calls a built-in tool. @param {Json} item */
+/**
+ * Reports whether an item of Responses calls a built-in tool.
+ * @param {Json} item
+ */
 export const isBuiltInItem = ({ type, call_id }) =>
   !/^(function|custom_tool)_call$|_output$/.test(type) && Boolean(call_id || /_call$|_approval_request$/.test(type));
 
-/** The same for a block of Anthropic. @param {Json} block */
+/**
+ * The same for a block of Anthropic.
+ * @param {Json} block
+ */
 export const isBuiltInBlock = ({ type }) => /_tool_use$/.test(type);
 
-/** The same for a part of Gemini. @param {Json} part */
+/**
+ * The same for a part of Gemini.
+ * @param {Json} part
+ */
 export const isBuiltInPart = ({ executableCode, toolCall }) => isObject(executableCode ?? toolCall);
 
 /** @type {Record<string, (body: Json, request: Json) => Extra[]>} */
 const readers = {
   chat({ choices, search_results, citations }, request) {
     const { executed_tools, images, annotations, content, audio } = choices[0]?.message ?? {};
-    const tools = new Map(objectsIn(executed_tools).map((tool) => [tool.index ?? tool, tool])); // a stream repeats each with its output
+    // A stream repeats each with its output.
+    const tools = new Map(objectsIn(executed_tools).map((tool) => [tool.index ?? tool, tool]));
     return [
       ...[...tools.values()].map(({ name, type, arguments: args, output }) => ({
         name: String(name ?? type),
@@ -99,13 +110,13 @@ const readers = {
 };
 
 /**
- * extrasOf returns the extras of an answer. Each result joins its call, and each source stands once.
+ * Returns the extras of an answer. Each result joins its call, and each source stands once.
  * @param {import("../types.js").ModelRequest} request
  * @param {Json} body
  */
 export function extrasOf({ format, body: asked }, body) {
-  const extras = /** @type {Extra[]} */ ([]),
-    sources = new Set();
+  const extras = /** @type {Extra[]} */ ([]);
+  const sources = new Set();
   for (const extra of readers[format.name](body, asked)) {
     const { activity, id, name, result, failed } = extra;
     const call =
@@ -117,11 +128,14 @@ export function extrasOf({ format, body: asked }, body) {
   return extras;
 }
 
-/** @param {Json} item @returns {Extra[]} */
+/**
+ * @param {Json} item
+ * @returns {Extra[]}
+ */
 function builtInItem(item) {
-  const type = String(item.type),
-    asks = type.endsWith("_request"),
-    given = asks ? {} : item;
+  const type = String(item.type);
+  const asks = type.endsWith("_request");
+  const given = asks ? {} : item;
   const args = given.arguments ?? only(item, (name) => !bookkeeping.test(name) && !outcome.test(name));
   const call = { id: item.call_id || item.id, name: String(given.name || type.replace(/_call$/, "")), args };
   if (asks || item.call_id || type === "tool_search_call") return [call]; // the result is another item
@@ -131,10 +145,13 @@ function builtInItem(item) {
   return [{ ...call, result: { status: "completed" } }, inline(`image/${item.output_format ?? "png"}`, item.result)];
 }
 
-/** @param {Json} part @returns {Extra | []} */
+/**
+ * @param {Json} part
+ * @returns {Extra | []}
+ */
 function extrasOfPart(part) {
-  const { executableCode: code, codeExecutionResult: ran, toolCall, toolResponse, inlineData, fileData } = part,
-    type = part.thought ? "reasoning-file" : "file";
+  const { executableCode: code, codeExecutionResult: ran, toolCall, toolResponse, inlineData, fileData } = part;
+  const type = part.thought ? "reasoning-file" : "file";
   if (isBuiltInPart(part))
     return code
       ? { id: code.id, name: "code_execution", args: code }
@@ -149,7 +166,11 @@ function extrasOfPart(part) {
     : unknown("google", names[0]);
 }
 
-/** only returns some members of an object, without those that are null. @param {Json} object @param {(name: string) => boolean} isWanted */
+/**
+ * Returns some members of an object, without those that are null.
+ * @param {Json} object
+ * @param {(name: string) => boolean} isWanted
+ */
 const only = (object, isWanted) =>
   Object.fromEntries(Object.entries(object).filter(([name, value]) => value !== null && isWanted(name)));
 
@@ -164,12 +185,16 @@ const inline = (mediaType, data, type) => file(`data:${mediaType};base64,${data}
 /** @type {(provider: string, type: unknown) => Extra} */
 const unknown = (provider, type) => ({ activity: { type: "custom", kind: `${provider}.${type ?? "unknown"}` } });
 
-/** source reads a citation of any provider. @param {Json} cited @returns {Extra} */
+/**
+ * Reads a citation of any provider.
+ * @param {Json} cited
+ * @returns {Extra}
+ */
 function source(cited) {
   const first = (/** @type {string[]} */ ...names) =>
     names.map((name) => cited[name]).find((text) => typeof text === "string" && text !== "");
-  const url = first("url", "uri", "retrievedUrl", "source"),
-    title = first("title", "document_title", "filename", "name");
+  const url = first("url", "uri", "retrievedUrl", "source");
+  const title = first("title", "document_title", "filename", "name");
   if (/^https?:/.test(url)) return { activity: { type: "source-url", sourceId: url, url, title } };
   const sourceId =
     url ?? first("file_id") ?? title ?? first("fileSearchStore") ?? `document-${cited.document_index ?? 0}`;

@@ -18,8 +18,8 @@ import { dataEvent, namedEvent } from "./sse.js";
 
 // The library gets an HTTP error, gets an error in the stream that it reads, or has aborted the request.
 const refusedCode = "model_refused";
-export const brokeOffCode = "model_broke_off",
-  abortedCode = "model_aborted";
+export const brokeOffCode = "model_broke_off";
+export const abortedCode = "model_aborted";
 
 /** A provider that asks for a longer delay gets the next attempt after this time. */
 const longestDelayMs = 86_400_000;
@@ -28,7 +28,7 @@ const longestDelayMs = 86_400_000;
 const lasting =
   /invalid|authentication|permission|not_found|too_large|billing|insufficient_quota|context_length|content_filter|policy|image/;
 
-/** ModelError fails an attempt. Its members are in the record, so each host gives the library the same answer. */
+/** Fails an attempt. Its members are in the record, so each host gives the library the same answer. */
 export class ModelError extends Error {
   name = "ModelError";
   code = refusedCode;
@@ -51,14 +51,14 @@ export class ModelError extends Error {
 const isTransient = (status) => status === 408 || status === 409 || status === 429 || status >= 500;
 
 /**
- * refusalOf returns the error for an answer with an error status. It follows the rules of the SDKs of OpenAI and Anthropic.
+ * Returns the error for an answer with an error status. It follows the rules of the SDKs of OpenAI and Anthropic.
  * @param {Response} response
  */
 export async function refusalOf(response) {
-  const { status, headers } = response,
-    body = await response.text().catch(() => "");
-  const error = [parsed(body)].flat()[0]?.error,
-    advice = headers.get("x-should-retry");
+  const { status, headers } = response;
+  const body = await response.text().catch(() => "");
+  const error = [parsed(body)].flat()[0]?.error;
+  const advice = headers.get("x-should-retry");
   return new ModelError(body, {
     status: status >= 400 && status <= 599 ? status : 502,
     transient: advice === "true" || (advice !== "false" && isTransient(status) && error?.code !== "insufficient_quota"),
@@ -72,8 +72,8 @@ export async function refusalOf(response) {
  * @param {Json | undefined} error Gemini has the delay in its details
  */
 function delayOf(headers, error) {
-  const after = headers.get("retry-after") ?? "",
-    detail = objectsIn(error?.details).find(({ retryDelay }) => retryDelay);
+  const after = headers.get("retry-after") ?? "";
+  const detail = objectsIn(error?.details).find(({ retryDelay }) => retryDelay);
   const delays = [
     parseFloat(headers.get("retry-after-ms") ?? ""),
     1000 * Number(after || NaN),
@@ -85,7 +85,7 @@ function delayOf(headers, error) {
 }
 
 /**
- * throwErrorIn throws if a frame or a body with the status 200 reports an error.
+ * Throws if a frame or a body with the status 200 reports an error.
  * @param {Json} frame
  */
 export function throwErrorIn(frame) {
@@ -112,7 +112,7 @@ export function throwErrorIn(frame) {
 }
 
 /**
- * unanswered returns the error for a request without a whole answer. Were it thrown to the library, that would try again, too.
+ * Returns the error for a request without a whole answer. Were it thrown to the library, that would try again, too.
  * @param {string} message
  * @param {number} [status]
  * @param {boolean} [transient]
@@ -121,7 +121,7 @@ export const unanswered = (message, status = 502, transient = true) =>
   new ModelError(JSON.stringify({ error: { type: "api_error", code: status, message } }), { status, transient });
 
 /**
- * understood returns what a reader makes of JSON that has arrived whole. If the reader fails, the step makes no further attempt.
+ * Returns what a reader makes of JSON that has arrived whole. If the reader fails, the step makes no further attempt.
  * That would cost the same, and fail again.
  * @template T
  * @param {() => T} read
@@ -136,12 +136,15 @@ export function understood(read) {
   }
 }
 
-/** OpenAI and Anthropic have different names for this header. @param {Failure} failure */
+/**
+ * OpenAI and Anthropic have different names for this header.
+ * @param {Failure} failure
+ */
 export const requestIdHeaders = ({ requestId }) =>
   requestId ? { "x-request-id": requestId, "request-id": requestId } : undefined;
 
 /**
- * refusalFor returns the answer that the library gets for a failure.
+ * Returns the answer that the library gets for a failure.
  * @param {Failure} failure
  */
 export function refusalFor(failure) {
@@ -156,7 +159,7 @@ export function refusalFor(failure) {
 }
 
 /**
- * mistake returns the answer to a request that is not sent. A library would take an exception for a broken connection.
+ * Returns the answer to a request that is not sent. A library would take an exception for a broken connection.
  * @param {string} text
  */
 export const mistake = (text) =>
@@ -169,14 +172,14 @@ export const mistake = (text) =>
   });
 
 /**
- * tooLate returns the answer to a job of a queue whose run or step has ended. After an exception, the library would try again for
- * minutes, and other runs would wait for its place.
+ * Returns the answer to a job of a queue whose run or step has ended. After an exception, the library would try again
+ * for minutes, and other runs would wait for its place.
  * @param {Scope} scope
  */
 export const tooLate = (scope) => scope.refusals.refuse(undefined, true).catch(() => mistake(endedText));
 
 /**
- * failRun ends the agent with an error, and returns that. A library would catch an exception.
+ * Ends the agent with an error, and returns that. A library would catch an exception.
  * @param {Scope} scope
  * @param {string} code
  * @param {string} message
@@ -190,7 +193,7 @@ export function failRun(scope, code, message) {
 }
 
 /**
- * errorEventFor returns the event that ends a stream after a failure. Each SDK throws when it reads it.
+ * Returns the event that ends a stream after a failure. Each SDK throws when it reads it.
  * @param {Failure} failure
  * @param {Format} format
  */

@@ -16,14 +16,17 @@ import { fetchUseOf } from "./unused.js";
 
 const defaultRetry = { attempts: 5, delayMs: 500 };
 
-/** A program can make a durable fetch the global one. This member of `init` then says that a request has been here already. */
+/**
+ * A program can make a durable fetch the global one. This member of `init` then says that a request has been here
+ * already.
+ */
 const passed = Symbol("passed");
 const originalFetch = globalThis.fetch;
 
 /** @type {typeof import("../../models.js").fetchFor} */
 export function fetchFor(owner, options) {
-  const marks = marksOf("the first argument of fetchFor", owner),
-    durable = bound(marks, fetchWith("fetchFor", options));
+  const marks = marksOf("the first argument of fetchFor", owner);
+  const durable = bound(marks, fetchWith("fetchFor", options));
   const steps = marks[0]?.run.steps.deref();
   if (steps) fetchUseOf(steps);
   return durable;
@@ -35,7 +38,10 @@ export function createDurableFetch(options) {
   return fetchWith("createDurableFetch", options);
 }
 
-/** @type {(taker: "fetchFor" | "createDurableFetch", options?: import("../../models.js").DurableFetchOptions) => import("../../models.js").Fetch} */
+/**
+ * @type {(taker: "fetchFor" | "createDurableFetch", options?: import("../../models.js").DurableFetchOptions) =>
+ *   import("../../models.js").Fetch}
+ */
 function fetchWith(taker, options) {
   const { fetch: own, retry, timeoutMs: limit, silent, storeInstructions } = checkOptions(taker, options);
   if (own !== undefined && typeof own !== "function") throw wrong("fetch", "a function", own);
@@ -66,8 +72,8 @@ function fetchWith(taker, options) {
     if (caller?.scope.outer?.isModelCall) return send(given);
     if (addressOf(input).format) warnIfUnbound(caller);
     if (!caller) return send(given);
-    const { steps, scope } = caller,
-      { request = readRetrieval(steps, input, given), init, isUnread } = await readRequest(input, given);
+    const { steps, scope } = caller;
+    const { request = readRetrieval(steps, input, given), init, isUnread } = await readRequest(input, given);
     if (isUnread && !scope.outer)
       return mistake(
         "the durable fetch cannot store this API of Bedrock, so a new host would get another answer. Call it inside run.step with fetchFor(step), or use Anthropic's Messages without a stream",

@@ -11,13 +11,16 @@ import { isObject } from "../json.js";
  * @property {string} [redacted] the data of Anthropic's redacted thinking
  * @typedef {{ id?: string, name: string, args: string }} Call `args` is JSON, unless the model has failed to write that
  * @typedef {{ id?: unknown, name: unknown, args: unknown }} SentCall a call as a later request repeats it
- * @typedef {{ id?: unknown, name?: unknown, content: unknown, failed?: boolean }} Result `content` is a text or a list of parts, in the form of the provider
- * @typedef {{ asks: string } | { calls: SentCall[] } | Result} Input a message of the user, a message or an item of the model, or the result of a call
+ * @typedef {{ id?: unknown, name?: unknown, content: unknown, failed?: boolean }} Result `content` is a text or a list
+ *   of parts, in the form of the provider
+ * @typedef {{ asks: string } | { calls: SentCall[] } | Result} Input a message of the user, a message or an item of the
+ *   model, or the result of a call
  *
  * @typedef {Object} Joiner joins the frames of one stream
  * @property {(frame: Json) => Piece[]} add
  * @property {Json[]} frames what is stored of the frames so far
- * @property {(request: Json, isDone: boolean) => boolean} isComplete whether the answer has its end. `isDone`: the stream has ended with `[DONE]`
+ * @property {(request: Json, isDone: boolean) => boolean} isComplete whether the answer has its end. `isDone`: the
+ *   stream has ended with `[DONE]`
  * @property {boolean} [isOver] whether nothing can follow
  *
  * @typedef {Object} Format
@@ -29,7 +32,8 @@ import { isObject } from "../json.js";
  * @property {string[]} [echoes] the members of a request that the answer repeats
  * @property {() => Joiner} joiner
  * @property {import("./sent.js").DeltaForm} deltas
- * @property {(frames: Json[], request: Json) => Iterable<Json>} streamOf rebuilds a stream from joined frames, for a record without `sent`
+ * @property {(frames: Json[], request: Json) => Iterable<Json>} streamOf rebuilds a stream from joined frames, for a
+ *   record without `sent`
  * @property {(stream: Json[]) => string[]} eventsOf
  * @property {(frames: Json[]) => Json} bodyOf returns as much of the answer without a stream as the next functions read
  * @property {(body: Json) => boolean} isAnswer
@@ -38,10 +42,16 @@ import { isObject } from "../json.js";
  * @property {(body: Json) => import("../../index.js").Usage[]} usageOf one entry for each pass of a model
  */
 
-/** objectsIn returns the objects of a list. Anything else has none. @param {unknown} list */
+/**
+ * Returns the objects of a list. Anything else has none.
+ * @param {unknown} list
+ */
 export const objectsIn = (list) => (Array.isArray(list) ? list.filter(isObject) : []);
 
-/** textIn returns a text, or the texts of a list of parts. @param {unknown} content */
+/**
+ * Returns a text, or the texts of a list of parts.
+ * @param {unknown} content
+ */
 export const textIn = (content) =>
   typeof content === "string"
     ? content
@@ -49,14 +59,17 @@ export const textIn = (content) =>
         .map(({ text }) => (typeof text === "string" ? text : ""))
         .join("");
 
-/** sum adds the counts that a provider has reported. @param {...unknown} counts */
+/**
+ * Adds the counts that a provider has reported.
+ * @param {...unknown} counts
+ */
 export const sum = (...counts) =>
   counts.some(Number.isFinite)
     ? counts.reduce((/** @type {number} */ total, count) => total + (Number(count) || 0), 0)
     : undefined;
 
 /**
- * outputOf returns the tokens of an answer. Some servers count reasoning only in the total.
+ * Returns the tokens of an answer. Some servers count reasoning only in the total.
  * @param {number | undefined} input
  * @param {number | undefined} output
  * @param {number | undefined} total
@@ -64,11 +77,14 @@ export const sum = (...counts) =>
 export const outputOf = (input, output, total) =>
   Number(total) > (sum(input, output) ?? Infinity) ? Number(total) - (input ?? 0) : output;
 
-/** emptyObject returns an object for members with any name, also `__proto__`. @returns {Json} */
+/**
+ * Returns an object for members with any name, also `__proto__`.
+ * @returns {Json}
+ */
 export const emptyObject = () => Object.create(null);
 
 /**
- * overlay gives an object the members of a later frame. `null` replaces nothing.
+ * Gives an object the members of a later frame. `null` replaces nothing.
  * @param {Json} into
  * @param {Json} from
  */

@@ -1,4 +1,5 @@
-// The forms of a request that its digests cover. A request repeats most of an earlier one, so only its new blocks are searched.
+// The forms of a request that its digests cover. A request repeats most of an earlier one, so only its new blocks are
+// searched.
 import { Cache } from "../platform/cache.js";
 
 /**
@@ -17,15 +18,19 @@ const time =
 
 const blockChars = 8192;
 /**
- * The end of a block. No pattern above reaches across its last character. A near quote or backslash comes first: these are rare,
- * so the later blocks stay the same when a clock changes its length.
+ * The end of a block. No pattern above reaches across its last character. A near quote or backslash comes first: these
+ * are rare, so the later blocks stay the same when a clock changes its length.
  */
 const blockEnd = /[^"\\]{0,4096}["\\]|.*?(?:["\\,/]|[a-z] |$)/sy;
 
 /** @type {Cache<Forms>} */
 const searched = new Cache();
 
-/** formsOf returns the forms of a request's body. @param {string} text @returns {Forms} */
+/**
+ * Returns the forms of a request's body.
+ * @param {string} text
+ * @returns {Forms}
+ */
 export function formsOf(text) {
   const forms = { shape: "", timeless: "", whole: "" };
   for (let start = 0, end; start < text.length; start = end) {
@@ -42,14 +47,18 @@ export function formsOf(text) {
 /** @param {string} block */
 function searchOnce(block) {
   let forms = searched.get(block);
-  if (!forms) searched.set(structuredClone(block), (forms = search(block)), 4 * block.length); // a slice would keep its whole request
+  // A slice would keep its whole request.
+  if (!forms) searched.set(structuredClone(block), (forms = search(block)), 4 * block.length);
   return forms;
 }
 
-/** @param {string} block @returns {Forms} */
+/**
+ * @param {string} block
+ * @returns {Forms}
+ */
 function search(block) {
-  const whole = escaped(block),
-    timeless = block.replace(time, "");
+  const whole = escaped(block);
+  const timeless = block.replace(time, "");
   const shape = escaped(block.replace(variable, (word) => (/\d/.test(word) ? "" : word)));
   return { shape, timeless: timeless === block ? whole : escaped(timeless), whole };
 }

@@ -8,12 +8,15 @@ export const frameworks = {
   mastra: { api: "openai", convert: ({ messages }) => ({ messages: forMastra(messages) }) },
 };
 
-/** forAgents converts items of the Responses API. OpenAI Agents sends `providerData` as it is. @param {Json[]} items */
+/**
+ * Converts items of the Responses API. OpenAI Agents sends `providerData` as it is.
+ * @param {Json[]} items
+ */
 function forAgents(items) {
   const names = new Map(items.filter(({ name }) => name).map(({ call_id, name }) => [call_id, name]));
   return items.map((item) => {
-    const { type, id, role, content, call_id: callId, summary, ...rest } = item,
-      status = "completed";
+    const { type, id, role, content, call_id: callId, summary, ...rest } = item;
+    const status = "completed";
     if (role === "assistant")
       return { type: "message", id, role, status, ...rest, content: [content].flat().map(answerPartOf) };
     if (role === "user") return { role, content: typeof content === "string" ? content : content.map(questionPartOf) };
@@ -47,7 +50,10 @@ function questionPartOf({ image_url, file_data, file_url, file_id, ...part }) {
     : part;
 }
 
-/** forMastra converts messages of Chat Completions to those of the AI SDK. @param {Json[]} messages */
+/**
+ * Converts messages of Chat Completions to those of the AI SDK.
+ * @param {Json[]} messages
+ */
 function forMastra(messages) {
   const names = new Map(
     messages.flatMap(({ tool_calls }) => objectsIn(tool_calls)).map((call) => [call.id, call.function.name]),

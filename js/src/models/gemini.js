@@ -34,8 +34,8 @@ export const gemini = {
         : [],
     ),
   usageOf({ modelVersion, usageMetadata: usage }) {
-    const input = sum(usage?.promptTokenCount, usage?.toolUsePromptTokenCount),
-      total = usage?.totalTokenCount;
+    const input = sum(usage?.promptTokenCount, usage?.toolUsePromptTokenCount);
+    const total = usage?.totalTokenCount;
     return [
       {
         model: modelVersion,
@@ -49,7 +49,10 @@ export const gemini = {
   },
 };
 
-/** @param {Json} content @returns {import("./format.js").Input[]} */
+/**
+ * @param {Json} content
+ * @returns {import("./format.js").Input[]}
+ */
 function inputsIn({ role, parts }) {
   if (role === "model")
     return [{ calls: objectsIn(parts).flatMap((part) => part.functionCall ?? part.function_call ?? []) }];
@@ -59,7 +62,10 @@ function inputsIn({ role, parts }) {
   return results.length > 0 ? results : [{ asks: textIn([parts].flat()) }];
 }
 
-/** By Google's convention, a response has its value in `output` or `result`, and a failure in `error`. @param {Json} result */
+/**
+ * By Google's convention, a response has its value in `output` or `result`, and a failure in `error`.
+ * @param {Json} result
+ */
 function resultOf({ id, name, response, parts }) {
   const value =
     (Object.keys(response ?? {}).length === 1 ? (response.output ?? response.result) : undefined) ?? response ?? null;
@@ -74,30 +80,38 @@ function resultOf({ id, name, response, parts }) {
 /** @param {Json | undefined} candidate */
 const partsOf = (candidate) => objectsIn(candidate?.content?.parts);
 
-/** @param {Json} part @returns {Piece} */
+/**
+ * @param {Json} part
+ * @returns {Piece}
+ */
 const pieceOf = (part) => ({
   kind: isBuiltInPart(part) ? "TOOL" : part.thought ? "REASONING" : "TEXT",
   text: part.text,
 });
 
-/** chunksOf gives each part before the calls a chunk of its own, because Google's SDK can hide a chunk that has a call. @param {Json} response */
+/**
+ * Gives each part before the calls a chunk of its own, because Google's SDK can hide a chunk that has a call.
+ * @param {Json} response
+ */
 function chunksOf(response) {
   if (response.candidates?.length !== 1 || partsOf(response.candidates[0]).length < 2) return [response];
-  const [candidate] = response.candidates,
-    { content, index } = candidate,
-    parts = partsOf(candidate);
+  const [candidate] = response.candidates;
+  const { content, index } = candidate;
+  const parts = partsOf(candidate);
   const last = parts.findIndex((part, at) => part.functionCall || at === parts.length - 1);
-  const early = parts
-    .slice(0, last)
-    .map((part) => ({
-      ...response,
-      candidates: [{ content: { ...content, parts: [part] }, index }],
-      usageMetadata: undefined,
-    }));
+  const early = parts.slice(0, last).map((part) => ({
+    ...response,
+    candidates: [{ content: { ...content, parts: [part] }, index }],
+    usageMetadata: undefined,
+  }));
   return [...early, { ...response, candidates: [{ ...candidate, content: { ...content, parts: parts.slice(last) } }] }];
 }
 
-/** A part with a signature must stay as it is. @param {Json | undefined} part @returns {part is Json} */
+/**
+ * A part with a signature must stay as it is.
+ * @param {Json | undefined} part
+ * @returns {part is Json}
+ */
 const isPlainText = (part) =>
   typeof part?.text === "string" &&
   Object.keys(part).every((name) => name === "text" || name === "thought" || part[name] === null);
@@ -111,11 +125,11 @@ class ChunkJoiner {
   add({ candidates, ...head }) {
     overlay(this.#head, head);
     return objectsIn(candidates).flatMap((next) => {
-      const index = next.index ?? 0,
-        { candidate, parts } = this.#candidates.get(index) ?? {
-          candidate: emptyObject(),
-          parts: /** @type {Json[]} */ ([]),
-        };
+      const index = next.index ?? 0;
+      const { candidate, parts } = this.#candidates.get(index) ?? {
+        candidate: emptyObject(),
+        parts: /** @type {Json[]} */ ([]),
+      };
       this.#candidates.set(index, { candidate, parts });
       for (const part of partsOf(next)) {
         const last = parts.at(-1);
@@ -150,7 +164,7 @@ class ChunkJoiner {
 }
 
 /**
- * addCall adds a call, or a piece of the last one. Vertex AI can stream arguments as values at JSON paths.
+ * Adds a call, or a piece of the last one. Vertex AI can stream arguments as values at JSON paths.
  * @param {Json[]} parts
  * @param {Json} part
  */
@@ -171,7 +185,10 @@ function addCall(parts, { functionCall: { partialArgs, ...given }, ...rest }) {
   }
 }
 
-/** withValue returns a copy with a change at a path. @type {(holder: any, path: Array<string | number>, change: (before: any) => unknown) => unknown} */
+/**
+ * Returns a copy with a change at a path.
+ * @type {(holder: any, path: Array<string | number>, change: (before: any) => unknown) => unknown}
+ */
 function withValue(holder, [key, ...rest], change) {
   if (key === undefined) return change(holder);
   const value = withValue(holder && Object.hasOwn(holder, key) ? holder[key] : undefined, rest, change);
@@ -181,7 +198,7 @@ function withValue(holder, [key, ...rest], change) {
 }
 
 /**
- * withLists returns the members of two objects, with the items of both in each list.
+ * Returns the members of two objects, with the items of both in each list.
  * @param {Json} before
  * @param {Json} next
  */

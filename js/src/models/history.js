@@ -13,10 +13,13 @@ import { expectThinking, hasThinking, isAsSigned, withoutThinking } from "./thin
 /** @import { Json, Steps } from "../types.js" */
 
 /** The limits of the cluster's export. */
-const minChars = 1000,
-  mostChars = 10_000_000;
+const minChars = 1000;
+const mostChars = 10_000_000;
 
-/** The members of a request for the messages and the instructions. @type {Record<string, string[]>} */
+/**
+ * The members of a request for the messages and the instructions.
+ * @type {Record<string, string[]>}
+ */
 const members = {
   openai: ["messages"],
   responses: ["input"],
@@ -28,8 +31,8 @@ const members = {
 export async function historyFor(run, api, options) {
   if (Object.hasOwn(frameworks, api))
     return frameworks[api].convert(await historyFor(run, /** @type {any} */ (frameworks[api].api), options));
-  const scope = scopeOf(run),
-    { maxChars = mostChars, thinking, model } = checkOptions("historyFor", options);
+  const scope = scopeOf(run);
+  const { maxChars = mostChars, thinking, model } = checkOptions("historyFor", options);
   if (!Object.hasOwn(members, api))
     throw wrong(
       "the second argument of historyFor",
@@ -42,10 +45,10 @@ export async function historyFor(run, api, options) {
     throw wrong("model", "the name of a model", model);
   const withThinking = flagOf("thinking", thinking ?? true) ?? false;
   await scope.ready();
-  const steps = /** @type {Steps} */ (/** @type {any} */ (run)[stepsMember]),
-    end = await settleCalls(steps, scope);
-  const conversation = await steps.keep(() => conversationOf(steps)),
-    query = { format: api, maxChars, model, resultsHead: end?.runId, resultsAt: end?.at };
+  const steps = /** @type {Steps} */ (/** @type {any} */ (run)[stepsMember]);
+  const end = await settleCalls(steps, scope);
+  const conversation = await steps.keep(() => conversationOf(steps));
+  const query = { format: api, maxChars, model, resultsHead: end?.runId, resultsAt: end?.at };
   const prompt = await steps.keep(() => asBegun(steps, query, conversation));
   if (prompt.omitted > 0 && prompt.messages.every(({ role }) => role === "system" || role === "developer")) {
     throw wrong("maxChars", "large enough for the newest message", maxChars);
@@ -60,8 +63,8 @@ export async function historyFor(run, api, options) {
 }
 
 /**
- * asBegun returns the prompt in the form with which the run has begun. An older package gets notes for some files of Responses, and
- * these are part of the names of its steps.
+ * Returns the prompt in the form with which the run has begun. An older package gets notes for some files of Responses,
+ * and these are part of the names of its steps.
  * @param {Steps} steps
  * @param {PromptQuery} query
  * @param {Json[]} conversation
@@ -76,7 +79,7 @@ async function asBegun(steps, query, conversation) {
 }
 
 /**
- * withoutRejected returns the prompt with notes for the attachments that the model has rejected.
+ * Returns the prompt with notes for the attachments that the model has rejected.
  * @param {Steps} steps
  * @param {PromptQuery} query
  * @param {Json[]} conversation
@@ -93,12 +96,20 @@ async function withoutRejected(steps, query, conversation) {
   return steps.prompt({ ...query, leftOut: (await Promise.all(places)).join() }, conversation);
 }
 
-/** asAttachment returns the activity with a model's picture as the prompt shows it. @param {Json} activity @returns {Json} */
+/**
+ * Returns the activity with a model's picture as the prompt shows it.
+ * @param {Json} activity
+ * @returns {Json}
+ */
 const asAttachment = ({ id, content }) => ({
   id,
   role: "user",
   content: [{ type: "image", source: { type: "data", value: content?.url } }],
 });
 
-/** placeOf names a part of a message for the node. @param {string | undefined} id @param {number} at */
+/**
+ * Names a part of a message for the node.
+ * @param {string | undefined} id
+ * @param {number} at
+ */
 const placeOf = async (id, at) => `${(await digest(id ?? "")).slice(0, 8)}.${at}`;

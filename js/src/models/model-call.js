@@ -31,14 +31,18 @@ import { closeCalls, expectCalls, isInTool } from "./tools.js";
 /** @import { Attempt, Cause, ModelRequest } from "../types.js" */
 /** @import { Answer } from "./answer.js" */
 
-/** @typedef {{ attempts: number, delayMs: number, timeoutMs?: number, silent: boolean, storeInstructions?: boolean }} Settings */
+/**
+ * @typedef {{ attempts: number, delayMs: number, timeoutMs?: number, silent: boolean, storeInstructions?: boolean }}
+ *   Settings
+ */
 
 /** A new host waits this much longer than the earlier one for the library to abort a request. */
 const abortGraceMs = 1000;
 
 /**
- * ModelCall is one request of a library, as a step. The library gets the body only when it is stored, because it cannot take back half
- * an answer, and would start tools. It gets the head of a stream at once, because the timeouts of the SDKs end there.
+ * One request of a library, as a step. The library gets the body only when it is stored, because it cannot take back
+ * half an answer, and would start tools. It gets the head of a stream at once, because the timeouts of the SDKs end
+ * there.
  */
 export class ModelCall {
   #steps;
@@ -52,19 +56,34 @@ export class ModelCall {
   #unwanted = sharedController();
   /** @type {(response: Response) => void} */
   #respond = () => {};
-  /** The stream that the library has got. @type {ReadableStreamDefaultController<Uint8Array> | undefined} */
+  /**
+   * The stream that the library has got.
+   * @type {ReadableStreamDefaultController<Uint8Array> | undefined}
+   */
   #stream;
-  /** Its headers. They are those of the first attempt that has come so far. @type {Record<string, string> | undefined} */
+  /**
+   * Its headers. They are those of the first attempt that has come so far.
+   * @type {Record<string, string> | undefined}
+   */
   #head;
   #isCancelled = false;
   #name = "";
-  /** How far the conversation in the request has come. @type {string | undefined} */
+  /**
+   * How far the conversation in the request has come.
+   * @type {string | undefined}
+   */
   #position;
-  /** For Anthropic: the digest of the system prompt and the tools. @type {string | undefined} */
+  /**
+   * For Anthropic: the digest of the system prompt and the tools.
+   * @type {string | undefined}
+   */
   #setup;
   /** How long the last attempt of an earlier host has run. */
   #tookMs = 0;
-  /** The answer that this host has got. Its stored form can refer to events. @type {Answer | undefined} */
+  /**
+   * The answer that this host has got. Its stored form can refer to events.
+   * @type {Answer | undefined}
+   */
   #own;
 
   /**
@@ -99,9 +118,9 @@ export class ModelCall {
 
   /** @returns {Promise<Answer>} */
   async #step() {
-    const scope = this.#scope,
-      { format, body, streams } = this.#request,
-      { attempts, delayMs } = this.#settings;
+    const scope = this.#scope;
+    const { format, body, streams } = this.#request;
+    const { attempts, delayMs } = this.#settings;
     const results = resultsIn(format.inputsOf(body));
     closeCalls(
       scope,
@@ -144,8 +163,8 @@ export class ModelCall {
 
   /** @param {import("./results.js").SentResult[]} results of the request */
   async #storeResults(results) {
-    const scope = this.#scope,
-      pairing = pairingOf(this.#steps);
+    const scope = this.#scope;
+    const pairing = pairingOf(this.#steps);
     if (results.length === 0 || scope.isStopped || this.#steps.isClosed) return;
     if (isInTool(scope)) return; // a tool that passes the conversation on must make up results for the open calls
     const storing = pairing
@@ -157,9 +176,9 @@ export class ModelCall {
 
   /** @param {Attempt} attempt */
   async #ask(attempt) {
-    const request = this.#request,
-      { timeoutMs } = this.#settings,
-      stop = new AbortController();
+    const request = this.#request;
+    const { timeoutMs } = this.#settings;
+    const stop = new AbortController();
     const unfollow = [attempt.step.signal, this.#unwanted.signal].map((signal) => abortWith(signal, stop));
     const timer =
       timeoutMs &&
@@ -167,7 +186,8 @@ export class ModelCall {
         () => stop.abort(unanswered(`the model has not answered within ${timeoutMs} ms`, 504)),
         Math.min(timeoutMs, longestTimerMs),
       );
-    for (const result of await builtInResults(this.#steps, request.body)) this.#steps.stream(result); // the log drops one that it has
+    // The log drops one that it has.
+    for (const result of await builtInResults(this.#steps, request.body)) this.#steps.stream(result);
     if (!request.retrieves)
       attempt.mark = await markOf(
         request.body.messages ?? request.body.input ?? request.body.contents,
@@ -196,12 +216,16 @@ export class ModelCall {
     }
   }
 
-  /** read puts an answer into the conversation. @param {Attempt} attempt @param {Response} response */
+  /**
+   * Puts an answer into the conversation.
+   * @param {Attempt} attempt
+   * @param {Response} response
+   */
   async #read(attempt, response) {
-    const request = this.#request,
-      steps = this.#steps,
-      { model } = request,
-      speaker = this.#isSilent ? undefined : new Speaker(attempt);
+    const request = this.#request;
+    const steps = this.#steps;
+    const { model } = request;
+    const speaker = this.#isSilent ? undefined : new Speaker(attempt);
     const answer = await readAnswer(
       request,
       response,
@@ -211,8 +235,8 @@ export class ModelCall {
       () => earlierCallsOf(steps),
     );
     if (this.#stream && !answer.frames) throw new Error("the answer is no stream, unlike that of an earlier attempt");
-    const body = bodyOf(request, answer),
-      calls = callsIn(request, answer);
+    const body = bodyOf(request, answer);
+    const calls = callsIn(request, answer);
     if (isUnfinished(request, answer.body)) {
       const background = { id: body.id, model, isSilent: this.#isSilent };
       backgroundsOf(steps).set(body.id, background);
@@ -237,7 +261,7 @@ export class ModelCall {
   }
 
   /**
-   * retrieve shows and counts a response only the first time that it has its end.
+   * Shows and counts a response only the first time that it has its end.
    * @param {Attempt} attempt
    * @param {Response} response
    * @param {import("./background.js").Background} background
@@ -256,7 +280,10 @@ export class ModelCall {
     }
   }
 
-  /** failureFor returns what the record keeps of an error. @param {any} error */
+  /**
+   * Returns what the record keeps of an error.
+   * @param {any} error
+   */
   #failureFor(error) {
     if (this.#unwanted.signal.aborted) {
       return Object.assign(
@@ -291,7 +318,11 @@ export class ModelCall {
     this.#respond(new Response(body.json, { headers: { ...answer.headers, "content-type": "application/json" } }));
   }
 
-  /** prepare returns the body when the library may get it. @param {Answer} answer @param {import("./tools.js").Call[]} calls */
+  /**
+   * Returns the body when the library may get it.
+   * @param {Answer} answer
+   * @param {import("./tools.js").Call[]} calls
+   */
   async #prepare(answer, calls) {
     await finishExtras(this.#steps, this.#request, answer);
     const body = await rebuilt(this.#request, answer);
@@ -299,7 +330,10 @@ export class ModelCall {
     return body;
   }
 
-  /** fail gives the library the failure as it is stored. Other errors say that the run has stopped. @param {unknown} error */
+  /**
+   * Gives the library the failure as it is stored. Other errors say that the run has stopped.
+   * @param {unknown} error
+   */
   async #fail(error) {
     if (!(error instanceof StepFailed)) {
       if (this.#isJob && !this.#stream && (this.#scope.isStopped || this.#scope.ended))
@@ -318,13 +352,13 @@ export class ModelCall {
   }
 
   /**
-   * abortAsBefore waits for the library's own abort, unless the library has tried again after it. An SDK takes any other abort for its
-   * timeout, and would then try again where the earlier host has not.
+   * Waits for the library's own abort, unless the library has tried again after it. An SDK takes any other abort for
+   * its timeout, and would then try again where the earlier host has not.
    * @param {boolean} hadHead
    */
   async #abortAsBefore(hadHead) {
-    const scope = this.#scope,
-      { signal } = this.#unwanted;
+    const scope = this.#scope;
+    const { signal } = this.#unwanted;
     if (hadHead) this.#open();
     if (hadHead || scope.past.attemptsOf(scope.nextName(this.#name)) === 0) {
       const unfollow = abortWith(scope.signal, this.#unwanted);
@@ -335,7 +369,10 @@ export class ModelCall {
       : new DOMException("The request was aborted on an earlier host.", "AbortError");
   }
 
-  /** open gives the library the head of a stream. @param {Record<string, string>} [headers] */
+  /**
+   * Gives the library the head of a stream.
+   * @param {Record<string, string>} [headers]
+   */
   #open(headers = {}) {
     if (this.#stream) return;
     this.#head = headers;

@@ -1,5 +1,5 @@
-// The names of the steps of model calls. A new host must find each answer again, although a clock or a deploy can change a request,
-// and although parallel calls come in no fixed order.
+// The names of the steps of model calls. A new host must find each answer again, although a clock or a deploy can
+// change a request, and although parallel calls come in no fixed order.
 import { digest } from "../platform/digest.js";
 import { pause } from "../platform/pause.js";
 import { perObject } from "../platform/per-object.js";
@@ -12,7 +12,8 @@ import { formsOf } from "./forms.js";
 
 /**
  * @typedef {string[]} Digests of a request, from coarse to exact
- * @typedef {{ name: string, step: string, digests: Digests, number: number, began: number, ended: number, retried?: boolean }} Recorded a call of an
+ * @typedef {{ name: string, step: string, digests: Digests, number: number, began: number, ended: number, retried?:
+ *   boolean }} Recorded a call of an
  * earlier host, with the places of its records. `retried`: its outcome is from a failed run
  */
 
@@ -23,10 +24,10 @@ import { formsOf } from "./forms.js";
  * 3. the request without its times
  * 4. the whole request
  */
-const byQuestion = 1,
-  byWords = 2,
-  byAllButTimes = 3,
-  exactly = 4;
+const byQuestion = 1;
+const byWords = 2;
+const byAllButTimes = 3;
+const exactly = 4;
 
 /** How long the first changed request of a scope leaves a stored answer to a parallel call that fits it better. */
 const patienceMs = 500;
@@ -36,13 +37,20 @@ const momentMs = 5;
 /** @param {unknown[]} parts */
 const short = async (...parts) => (await digest(JSON.stringify(parts))).slice(0, 8);
 
-/** shortWith is `short` with one more string, which is escaped already. @param {unknown[]} parts @param {string} form */
+/**
+ * shortWith is `short` with one more string, which is escaped already.
+ * @param {unknown[]} parts
+ * @param {string} form
+ */
 const shortWith = async (parts, form) => (await digest(`${JSON.stringify(parts).slice(0, -1)},"${form}"]`)).slice(0, 8);
 
-/** questionOf returns the first digest. @param {Pick<ModelRequest, "format" | "body" | "streams">} request */
+/**
+ * Returns the first digest.
+ * @param {Pick<ModelRequest, "format" | "body" | "streams">} request
+ */
 function questionOf({ format, body, streams }) {
-  const inputs = format.inputsOf(body).filter((input) => !("calls" in input)),
-    asked = inputs.findLastIndex((input) => "asks" in input);
+  const inputs = format.inputsOf(body).filter((input) => !("calls" in input));
+  const asked = inputs.findLastIndex((input) => "asks" in input);
   return short(
     format.name,
     streams,
@@ -53,7 +61,7 @@ function questionOf({ format, body, streams }) {
 }
 
 /**
- * wasAsked reports whether an earlier host has sent a request with the same last message of the user.
+ * Reports whether an earlier host has sent a request with the same last message of the user.
  * @param {import("../types.js").Steps} steps
  * @param {ModelRequest["format"]} format
  * @param {ModelRequest["body"]} body
@@ -65,10 +73,13 @@ export async function wasAsked({ past }, format, body) {
   );
 }
 
-/** @param {ModelRequest} request @returns {Promise<Digests>} */
+/**
+ * @param {ModelRequest} request
+ * @returns {Promise<Digests>}
+ */
 export function digestsOf({ format, url, body, text, streams }) {
-  const { shape, timeless, whole } = formsOf(text),
-    exact = shortWith([url.host], whole);
+  const { shape, timeless, whole } = formsOf(text);
+  const exact = shortWith([url.host], whole);
   return Promise.all([
     questionOf({ format, body, streams }),
     shortWith([url.pathname, body.model], shape),
@@ -77,7 +88,10 @@ export function digestsOf({ format, url, body, text, streams }) {
   ]);
 }
 
-/** The name of a request without times has its last digest only once. @param {Digests} digests */
+/**
+ * The name of a request without times has its last digest only once.
+ * @param {Digests} digests
+ */
 const nameOf = (digests) => ["model", ...(digests[2] === digests[3] ? digests.slice(0, 3) : digests)].join(":");
 
 /**
@@ -87,23 +101,26 @@ const nameOf = (digests) => ["model", ...(digests[2] === digests[3] ? digests.sl
 const fit = (a, b) => [...a, "end"].findIndex((one, at) => one !== b[at]);
 
 /**
- * earlierAnswers returns the answers that earlier hosts have stored, also inside steps that this host skips.
+ * Returns the answers that earlier hosts have stored, also inside steps that this host skips.
  * @type {(steps: import("../types.js").Steps) => import("./answer.js").Answer[]}
  */
 export const earlierAnswers = ({ past }) =>
   past.records.filter(({ step = "", value }) => isModelCall(step) && value).map(({ value }) => unwrapped(value));
 
-/** namesIn returns the names of a scope that is ready. */
+/** Returns the names of a scope that is ready. */
 export const namesIn = perObject((/** @type {Scope} */ scope) => new Names(scope));
 
-/** Names decides which recorded call of a scope a request is. If it cannot tell, the run diverges. */
+/** Decides which recorded call of a scope a request is. If it cannot tell, the run diverges. */
 class Names {
   #scope;
   /** @type {Recorded[]} */
   #recorded;
   /** The steps among them whose replies nothing has used. */
   #spare;
-  /** The changed requests that have got a stored answer, each with the request that the answer was for. @type {Array<{ taker: Digests, owner: Digests }>} */
+  /**
+   * The changed requests that have got a stored answer, each with the request that the answer was for.
+   * @type {Array<{ taker: Digests, owner: Digests }>}
+   */
   #lent = [];
   /** @type {Set<Digests>} */
   #undecided = new Set();
@@ -140,7 +157,7 @@ class Names {
   }
 
   /**
-   * start calls a function with the name of the step for a request. The function must call that step at once.
+   * Calls a function with the name of the step for a request. The function must call that step at once.
    * @template T
    * @param {Digests} own
    * @param {(name: string) => Promise<T>} step
@@ -153,7 +170,8 @@ class Names {
       await (this.#hasChanged
         ? pause(momentMs)
         : (this.#patience ??= pause(patienceMs).then(() => void (this.#patience = undefined))));
-      for (let turn = byAllButTimes; turn > this.#candidates(own).best; turn--) await pause(momentMs); // those that fit better choose first
+      // Those that fit better choose first.
+      for (let turn = byAllButTimes; turn > this.#candidates(own).best; turn--) await pause(momentMs);
       this.#undecided.delete(own);
     }
     return step(this.#closestTo(own));
@@ -184,16 +202,17 @@ class Names {
   }
 
   /**
-   * checkLent throws if a request has the same right to an answer that another one has got, or more. Only their order could tell the
-   * two apart, and timers can reverse that. The requests of a loop differ only in their times, so for these it warns.
+   * Throws if a request has the same right to an answer that another one has got, or more. Only their order could tell
+   * the two apart, and timers can reverse that. The requests of a loop differ only in their times, so for these it
+   * warns.
    * @param {Digests} own
    * @param {number} best how well it fits a call that is left
    */
   #checkLent(own, best) {
     for (const { taker, owner } of this.#lent) {
-      const right = fit(taker, owner),
-        likeness = fit(own, taker),
-        isRival = best <= right && likeness >= right;
+      const right = fit(taker, owner);
+      const likeness = fit(own, taker);
+      const isRival = best <= right && likeness >= right;
       if (fit(own, owner) > right || (isRival && likeness < byAllButTimes)) throw this.#diverge(own);
       if (isRival && likeness === byAllButTimes) {
         warnOnce(
@@ -203,7 +222,10 @@ class Names {
     }
   }
 
-  /** candidates returns the calls that fit a request best, among those that this host has not made yet. @param {Digests} own */
+  /**
+   * Returns the calls that fit a request best, among those that this host has not made yet.
+   * @param {Digests} own
+   */
   #candidates(own) {
     const open = this.#recorded.filter(
       (call) =>
@@ -215,11 +237,15 @@ class Names {
     return { best, calls: open.filter(({ digests }) => fit(own, digests) === best) };
   }
 
-  /** leastFit returns how well a request must fit a call to get its answer. @param {Recorded} call */
+  /**
+   * Returns how well a request must fit a call to get its answer.
+   * @param {Recorded} call
+   */
   #leastFit({ step, retried }) {
     // A dropped call can be about another dropped reply. The run can be from an older copy of this package.
     if (this.#scope.order.replies?.isDropped(step)) return byAllButTimes;
-    return retried && this.#spare.has(step) ? byWords : byQuestion; // in the retry of a failed step, other words are the repair
+    // In the retry of a failed step, other words are the repair.
+    return retried && this.#spare.has(step) ? byWords : byQuestion;
   }
 
   /** @param {Digests} own */

@@ -1,5 +1,5 @@
-// Gives a call the result that a later request has for it, unless the step of a tool stores one. That is the only result of a tool
-// that is not durable, or that cannot tell which call it answers.
+// Gives a call the result that a later request has for it, unless the step of a tool stores one. That is the only
+// result of a tool that is not durable, or that cannot tell which call it answers.
 import { asSent, shortIdOf } from "../conversation/call-ids.js";
 import { resultEvent } from "../events.js";
 import { canonical } from "../json.js";
@@ -23,7 +23,8 @@ import { contentOf, keyOf } from "./results.js";
  * @property {string} name
  * @property {string} key
  * @property {string} [reply] the same for the calls of one reply. It is missing if readers do not see that
- * @property {string} [askedAt] the position of the request that has got this call. Another request there cannot have its result
+ * @property {string} [askedAt] the position of the request that has got this call. Another request there cannot have
+ *   its result
  * @property {import("./earlier-calls.js").EarlierCall} [earlier]
  * @property {boolean} [hasResult] from an earlier host or from a request
  * @property {boolean} [isDelivered] whether the library has got it on this host
@@ -34,17 +35,29 @@ import { contentOf, keyOf } from "./results.js";
 /** Part of each text that a node puts into a history in place of a result. */
 const madeUp = "It may have taken effect all the same: check before making it again.";
 
-/** The names of all durable tools. @type {Set<string>} */
+/**
+ * The names of all durable tools.
+ * @type {Set<string>}
+ */
 export const durableNames = new Set();
 
-/** positionOf returns a digest of how far a request with these results has come. @param {SentResult[]} results */
+/**
+ * Returns a digest of how far a request with these results has come.
+ * @param {SentResult[]} results
+ */
 export const positionOf = async (results) =>
   results.length > 0 ? (await digest(canonical([results.length, results.at(-1)?.result]))).slice(0, 8) : undefined;
 
-/** @param {Known[]} calls @param {(call: Known) => boolean} isBetter */
+/**
+ * @param {Known[]} calls
+ * @param {(call: Known) => boolean} isBetter
+ */
 const preferring = (calls, isBetter) => (calls.some(isBetter) ? calls.filter(isBetter) : calls);
 
-/** resultKey returns the key with which the result from a request is stored. @param {Known} [call] */
+/**
+ * Returns the key with which the result from a request is stored.
+ * @param {Known} [call]
+ */
 const resultKey = (call) => `result ${call?.reply} ${call?.id}`;
 
 /** The calls of one run. */
@@ -66,7 +79,7 @@ class Pairing {
   }
 
   /**
-   * expect takes the calls of a reply that the library gets.
+   * Takes the calls of a reply that the library gets.
    * @param {ModelRequest} request
    * @param {Answer} answer
    * @param {{ askedAt?: string, isReplayed: boolean }} origin
@@ -81,13 +94,16 @@ class Pairing {
     }
   }
 
-  /** isAnswered reports whether a request has given a call its result. @param {string} id */
+  /**
+   * Reports whether a request has given a call its result.
+   * @param {string} id
+   */
   isAnswered(id) {
     return !this.#steps.toolPlaces.has(id) && this.#newest(id)?.hasResult === true;
   }
 
   /**
-   * storeResults stores those results of a request that the conversation lacks. It returns the ids of their calls.
+   * Stores those results of a request that the conversation lacks. It returns the ids of their calls.
    * @param {Scope} scope
    * @param {SentResult[]} results
    * @param {Sender} sender
@@ -124,10 +140,13 @@ class Pairing {
     }));
   }
 
-  /** add returns the call as it was first added. @param {Known} call */
+  /**
+   * Returns the call as it was first added.
+   * @param {Known} call
+   */
   #add(call) {
-    const identity = canonical([call.reply, call.id, call.key]),
-      known = this.#calls.get(identity) ?? call;
+    const identity = canonical([call.reply, call.id, call.key]);
+    const known = this.#calls.get(identity) ?? call;
     this.#calls.set(identity, known);
     return known;
   }
@@ -137,7 +156,7 @@ class Pairing {
     return [...this.#calls.values()].findLast((call) => call.id === id && call.reply !== undefined);
   }
 
-  /** addSkipped adds the calls from the steps that this host has skipped. During a replay, some still lie ahead. */
+  /** Adds the calls from the steps that this host has skipped. During a replay, some still lie ahead. */
   #addSkipped() {
     this.#hasSkipped = true;
     const calls = earlierAnswers(this.#steps)
@@ -145,7 +164,8 @@ class Pairing {
       .flatMap((answer) => this.#callsIn({ format: formatNamed(answer.format) }, answer, true));
     const newest = new Map(calls.filter(({ reply }) => reply !== undefined).map((call) => [call.id, call]));
     for (const call of calls) {
-      const hasResult = call.hasResult || (call.reply !== undefined && newest.get(call.id) !== call); // only then can its id come again
+      // Only then can its id come again.
+      const hasResult = call.hasResult || (call.reply !== undefined && newest.get(call.id) !== call);
       this.#add({ ...call, hasResult, isPaired: hasResult });
     }
   }
@@ -159,21 +179,22 @@ class Pairing {
   }
 
   /**
-   * callOf returns nothing if a result is old, or fits the calls of several replies. Providers repeat ids, or give none.
+   * Returns nothing if a result is old, or fits the calls of several replies. Providers repeat ids, or give none.
    * @param {SentResult} sent
    * @param {string | undefined} loggedId
    * @param {Sender} sender
    */
   #callOf({ id, call: shown, isNewest }, loggedId, { position, isSilent }) {
-    const key = shown && keyOf(shown),
-      all = [...this.#calls.values()];
+    const key = shown && keyOf(shown);
+    const all = [...this.#calls.values()];
     const hasId = (/** @type {Known} */ call) =>
       id !== undefined && (call.earlier ? [call.id, asSent(call.id)].includes(String(loggedId)) : call.sentId === id);
     if (!isNewest) {
       const [call, other] = all.filter((one) => hasId(one) && (key === undefined || key === one.key));
       return other || call?.isPaired ? undefined : call;
     }
-    let calls = all.filter((call) => hasId(call) || (call.key === key && !(id && call.sentId))); // libraries invent and drop ids
+    // Libraries invent and drop ids.
+    let calls = all.filter((call) => hasId(call) || (call.key === key && !(id && call.sentId)));
     calls = preferring(calls, hasId);
     calls = preferring(calls, (call) => call.key === key);
     calls = preferring(calls, ({ reply }) => (reply === undefined) === isSilent);
@@ -183,13 +204,13 @@ class Pairing {
   }
 
   /**
-   * pair reports whether the result of a call comes from a request.
+   * Reports whether the result of a call comes from a request.
    * @param {Known} call
    * @param {SentResult} sent
    */
   async #pair(call, { id: sentId, result }) {
-    const { id, name, earlier } = call,
-      content = contentOf(result);
+    const { id, name, earlier } = call;
+    const content = contentOf(result);
     if (earlier && (await this.#isFromHistory([id, sentId], content))) return false;
     call.isPaired = true;
     if (call.reply === undefined || this.#hasOpenQuestion(call) || this.#hasStep(call)) return false;
@@ -229,7 +250,10 @@ class Pairing {
     );
   }
 
-  /** hasStep reports whether the step of a tool gives the result, on any host. @param {Known} call */
+  /**
+   * Reports whether the step of a tool gives the result, on any host.
+   * @param {Known} call
+   */
   #hasStep({ id, earlier, hasResult }) {
     const { toolPlaces, executions, past } = this.#steps;
     if (toolPlaces.has(id) || earlier?.hasBegun || (earlier && executions.has(id))) return true;
@@ -238,5 +262,5 @@ class Pairing {
   }
 }
 
-/** pairingOf takes the steps of a run. */
+/** Takes the steps of a run. */
 export const pairingOf = perObject((/** @type {Steps} */ steps) => new Pairing(steps));

@@ -1,4 +1,5 @@
-// Keeps the jobs of p-queue 6 in their runs, for the programs that do not name their run. Do not extend it to other queues.
+// Keeps the jobs of p-queue 6 in their runs, for the programs that do not name their run. Do not extend it to other
+// queues.
 import { currentMarks, fixedTo, isBound } from "../runtime/current.js";
 import { workingAgents } from "../runtime/working-agents.js";
 import { warnOnce } from "../warnings.js";
@@ -9,7 +10,10 @@ const extended = new WeakSet();
 const { process } = /** @type {any} */ (globalThis);
 let hasLooked = false;
 
-/** loadLangChainsQueue loads that small module if the program has LangChain.js, which it may import only inside an agent. @param {any} loader */
+/**
+ * Loads that small module if the program has LangChain.js, which it may import only inside an agent.
+ * @param {any} loader
+ */
 function loadLangChainsQueue({ createRequire }) {
   hasLooked = true;
   try {
@@ -20,18 +24,18 @@ function loadLangChainsQueue({ createRequire }) {
 }
 
 /**
- * followQueues makes the jobs of p-queue 6 keep their run. LangChain.js has that queue inside each model.
+ * Makes the jobs of p-queue 6 keep their run. LangChain.js has that queue inside each model.
  * The cache of `require` has each copy, also after an `import`, but not the one in a bundle.
  */
 export function followQueues() {
-  const loader = process?.getBuiltinModule?.("node:module"),
-    modules = loader?._cache ?? {};
+  const loader = process?.getBuiltinModule?.("node:module");
+  const modules = loader?._cache ?? {};
   if (loader && !hasLooked) loadLangChainsQueue(loader);
   for (const path of Object.keys(modules)) {
     const queue = /[\\/]p-queue[\\/]dist[\\/]index\.js$/.test(path)
-        ? modules[path]?.exports?.default?.prototype
-        : undefined,
-      add = queue?.add;
+      ? modules[path]?.exports?.default?.prototype
+      : undefined;
+    const add = queue?.add;
     if (typeof add !== "function" || extended.has(queue)) continue;
     extended.add(queue);
     if (workingAgents.size > 0)

@@ -22,7 +22,10 @@ import { responses } from "./responses.js";
 
 const formats = [chat, responses, anthropic, gemini];
 
-/** formatNamed returns the format of a stored reply. @param {string} name */
+/**
+ * Returns the format of a stored reply.
+ * @param {string} name
+ */
 export const formatNamed = (name) =>
   /** @type {import("./format.js").Format} */ (formats.find((format) => format.name === name));
 
@@ -32,10 +35,13 @@ const unreadPath = /\/model\/.+\/(converse|converse-stream|invoke-with-response-
 /** Google, Azure and Bedrock name the model in the address. Of an ARN, only the last part counts. */
 const modelInPath = /\/(?:models?|tunedModels|endpoints|deployments)\/(?:arn[:%].*?(?:\/|%2F))?([^/:%]+)/i;
 
-/** addressOf returns the URL of a request, and the format that its path stands for. @param {any} input */
+/**
+ * Returns the URL of a request, and the format that its path stands for.
+ * @param {any} input
+ */
 export function addressOf(input) {
-  const address = String(input?.url ?? input),
-    url = URL.canParse(address) ? new URL(address) : undefined;
+  const address = String(input?.url ?? input);
+  const url = URL.canParse(address) ? new URL(address) : undefined;
   return {
     url,
     format: url && formats.find(({ path }) => path.test(url.pathname.replace(/%3A/gi, ":").replace(/\/$/, ""))),
@@ -43,14 +49,15 @@ export function addressOf(input) {
 }
 
 /**
- * readRequest returns the request to a model, if it is one. In both cases `init` has a body that can be sent again.
+ * Returns the request to a model, if it is one. In both cases `init` has a body that can be sent again.
  * @param {any} input
  * @param {RequestInit} [init]
- * @returns {Promise<{ request?: ModelRequest, init?: RequestInit, isUnread?: boolean }>} `isUnread`: it asks a model in another format
+ * @returns {Promise<{ request?: ModelRequest, init?: RequestInit, isUnread?: boolean }>} `isUnread`: it asks a model in
+ *   another format
  */
 export async function readRequest(input, init) {
-  const { url, format } = addressOf(input),
-    given = init?.body ?? undefined;
+  const { url, format } = addressOf(input);
+  const given = init?.body ?? undefined;
   if (!url || (init?.method ?? input.method)?.toUpperCase() !== "POST" || given instanceof FormData) return { init };
   if (!format) return { init, isUnread: unreadPath.test(url.pathname) };
 
@@ -58,15 +65,15 @@ export async function readRequest(input, init) {
     typeof given === "string"
       ? given
       : await (given === undefined && input.clone ? input.clone() : new Response(given)).arrayBuffer();
-  const text = typeof bytes === "string" ? bytes : new TextDecoder().decode(bytes),
-    body = parsed(text);
+  const text = typeof bytes === "string" ? bytes : new TextDecoder().decode(bytes);
+  const body = parsed(text);
   const again = given instanceof Blob || given instanceof URLSearchParams ? init : { ...init, body: bytes };
   if (!isObject(body)) return { init: again };
   if (!format.accepts(body))
     return { init: again, isUnread: url.pathname.endsWith("/invoke") && ("messages" in body || "prompt" in body) };
 
-  const isGeminiStream = /streamGenerateContent\/?$/.test(url.pathname),
-    isList = isGeminiStream && url.searchParams.get("alt") !== "sse";
+  const isGeminiStream = /streamGenerateContent\/?$/.test(url.pathname);
+  const isList = isGeminiStream && url.searchParams.get("alt") !== "sse";
   const streams = format === gemini ? isGeminiStream && !isList : body.stream === true;
   const model = body.model ?? modelInPath.exec(url.pathname)?.[1];
   return {
@@ -86,7 +93,7 @@ export async function readRequest(input, init) {
 }
 
 /**
- * withoutKeys returns a text without the credentials of a request. Errors of providers and of `fetch` can quote them.
+ * Returns a text without the credentials of a request. Errors of providers and of `fetch` can quote them.
  * @param {string} text
  * @param {ModelRequest} request
  */

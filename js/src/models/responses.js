@@ -4,14 +4,20 @@ import { objectsIn, outputOf, textIn } from "./format.js";
 import { namedEvent } from "./sse.js";
 /** @import { Format, Json, Piece } from "../types.js" */
 
-/** The member with the input of a call, and the name of the events that stream it. @type {Map<string, string[]>} */
+/**
+ * The member with the input of a call, and the name of the events that stream it.
+ * @type {Map<string, string[]>}
+ */
 const inputs = new Map([
   ["function_call", ["arguments", "function_call_arguments"]],
   ["custom_tool_call", ["input", "custom_tool_call_input"]],
   ["mcp_call", ["arguments", "mcp_call_arguments"]],
   ["code_interpreter_call", ["code", "code_interpreter_call_code"]],
 ]);
-/** The same for the text of a part. @type {Map<string, string[]>} */
+/**
+ * The same for the text of a part.
+ * @type {Map<string, string[]>}
+ */
 const parts = new Map([
   ["output_text", ["text", "output_text"]],
   ["refusal", ["refusal", "refusal"]],
@@ -81,7 +87,10 @@ const isCall = ({ type }) => type === "function_call" || type === "custom_tool_c
 /** @param {Json} item */
 const callOf = (item) => ({ id: item.call_id, name: item.name, args: item.arguments ?? JSON.stringify(item.input) });
 
-/** @param {Json} item @returns {import("./format.js").Input[]} */
+/**
+ * @param {Json} item
+ * @returns {import("./format.js").Input[]}
+ */
 function inputsIn(item) {
   if (item.role === "user") return [{ asks: textIn(item.content) }];
   if (/_output$/.test(item.type)) return [{ id: item.call_id, content: item.output }];
@@ -116,14 +125,17 @@ class EventJoiner {
   frames = [];
   /** @type {Json[]} */
   #items = [];
-  /** The types of the items that readers have got, by their indexes. @type {Map<unknown, string>} */
+  /**
+   * The types of the items that readers have got, by their indexes.
+   * @type {Map<unknown, string>}
+   */
   #shown = new Map();
   isOver = false;
 
   /** @param {Json} event */
   add(event) {
-    const { type, item } = event,
-      isDone = type === "response.output_item.done";
+    const { type, item } = event;
+    const isDone = type === "response.output_item.done";
     const at = event.output_index ?? event.item_id ?? item?.id; // llama.cpp sends no index
     if (type === "response.completed" || type === "response.incomplete") return this.#end(event);
     if (isDone) this.#items.push(event);
@@ -137,7 +149,10 @@ class EventJoiner {
     return [pieceOf(what.startsWith("reasoning"), event.delta, at, event.summary_index)];
   }
 
-  /** Some servers do not repeat the output. Others stream only a part of it, with other indexes. @param {Json} event */
+  /**
+   * Some servers do not repeat the output. Others stream only a part of it, with other indexes.
+   * @param {Json} event
+   */
   #end({ response, ...event }) {
     const output =
       response.output?.length > 0
@@ -156,14 +171,14 @@ class EventJoiner {
 }
 
 /**
- * itemEvents yields the events of one item of the output. Those that only report progress are left out.
+ * Yields the events of one item of the output. Those that only report progress are left out.
  * @param {Json} item
  * @param {number} output_index
  */
 function* itemEvents(item, output_index) {
   const place = { item_id: item.id, output_index };
-  const [member, name] = inputs.get(item.type) ?? [],
-    hasInput = typeof item[member] === "string";
+  const [member, name] = inputs.get(item.type) ?? [];
+  const hasInput = typeof item[member] === "string";
   const lists = ["summary", "content"].filter(
     (list) => ["message", "reasoning"].includes(item.type) && Array.isArray(item[list]),
   );
@@ -193,8 +208,8 @@ function* itemEvents(item, output_index) {
  * @param {Json} place
  */
 function* partEvents(kind, part, place) {
-  const [member, name] = parts.get(part.type) ?? [],
-    { annotations, logprobs } = part;
+  const [member, name] = parts.get(part.type) ?? [];
+  const { annotations, logprobs } = part;
   yield {
     type: `response.${kind}.added`,
     ...place,

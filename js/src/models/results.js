@@ -11,12 +11,15 @@ import { canonical, isObject, parsed } from "../json.js";
  * @property {boolean} isNewest whether no reply follows it
  */
 
-/** keyOf stands for the name and the arguments of a call. @param {{ name: unknown, args: unknown }} call */
+/**
+ * Stands for the name and the arguments of a call.
+ * @param {{ name: unknown, args: unknown }} call
+ */
 export const keyOf = ({ name, args }) =>
   canonical([name, (typeof args === "string" ? (parsed(args) ?? args) : args) || {}]);
 
 /**
- * resultsIn gives each result of a request its call. Results without ids have the order of their calls.
+ * Gives each result of a request its call. Results without ids have the order of their calls.
  * @param {Input[]} inputs
  * @returns {SentResult[]}
  */
@@ -37,23 +40,33 @@ export function resultsIn(inputs) {
   });
 }
 
-/** contentOf returns a text, or the parts of AG-UI if the result has a file. @param {Result} result */
+/**
+ * Returns a text, or the parts of AG-UI if the result has a file.
+ * @param {Result} result
+ */
 export function contentOf({ content }) {
   const parts = [content ?? []].flat().map((part) => fileIn(part) ?? { type: "text", text: textOf(part) });
   return parts.every(({ type }) => type === "text") ? parts.map(({ text }) => text).join("\n") : parts;
 }
 
-/** A part of an unknown type stays JSON. @param {any} part */
+/**
+ * A part of an unknown type stays JSON.
+ * @param {any} part
+ */
 function textOf(part) {
   const text = isObject(part) ? part.text : part;
   return typeof text === "string" ? text : JSON.stringify(part);
 }
 
-/** fileIn reads a file in any of the four formats. @param {any} part @returns {Json | undefined} */
+/**
+ * Reads a file in any of the four formats.
+ * @param {any} part
+ * @returns {Json | undefined}
+ */
 function fileIn(part) {
   if (!isObject(part)) return undefined;
-  const { type, image_url, input_audio, source } = part,
-    file = part.file ?? part;
+  const { type, image_url, input_audio, source } = part;
+  const file = part.file ?? part;
   if (type === "image_url") return fileOf("image", { url: image_url?.url });
   if (type === "input_image") return fileOf("image", { url: image_url, id: part.file_id });
   if (type === "input_audio")
@@ -69,8 +82,8 @@ function fileIn(part) {
       provider: "anthropic",
     });
   }
-  const media = part.inlineData ?? part.inline_data ?? part.fileData ?? part.file_data,
-    mimeType = media?.mimeType ?? media?.mime_type;
+  const media = part.inlineData ?? part.inline_data ?? part.fileData ?? part.file_data;
+  const mimeType = media?.mimeType ?? media?.mime_type;
   const kind = /^(image|audio|video)\//.exec(mimeType)?.[1] ?? "document";
   return fileOf(kind, { mimeType, data: media?.data, url: media?.fileUri ?? media?.file_uri });
 }

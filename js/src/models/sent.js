@@ -4,7 +4,8 @@ import { fromBase64, toBase64 } from "../values.js";
 /** @import { Json } from "../types.js" */
 
 /**
- * @typedef {Object} DeltaForm Each pattern takes the path of a member of a frame, without the indexes of lists: `.choices.delta.content`.
+ * @typedef {Object} DeltaForm Each pattern takes the path of a member of a frame, without the indexes of lists:
+ *   `.choices.delta.content`.
  * @property {RegExp} grows the texts that the next delta continues, and their lists of `logprobs`
  * @property {RegExp} [counts] bookkeeping, of which only the newest value matters
  * @property {RegExp} [lanes] the numbers of choices and calls, whose deltas can alternate
@@ -23,15 +24,18 @@ const reference = "runlog.same";
 const shortChars = 300;
 
 /** A stream that adds more to its record, before or after the compression, is rebuilt from the joined answer. */
-const mostChars = 4_000_000,
-  mostBytes = 300_000;
+const mostChars = 4_000_000;
+const mostBytes = 300_000;
 
-/** Sent collects the frames of one stream. */
+/** Collects the frames of one stream. */
 export class Sent {
   /** @type {Json[]} */
   frames = [];
   #form;
-  /** The delta that each lane can continue. @type {Map<string, { kind: string, slots: Slot[] }>} */
+  /**
+   * The delta that each lane can continue.
+   * @type {Map<string, { kind: string, slots: Slot[] }>}
+   */
   #open = new Map();
 
   /** @param {DeltaForm} form */
@@ -41,9 +45,9 @@ export class Sent {
 
   /** @param {Json} given */
   add(given) {
-    const frame = JSON.parse(JSON.stringify(given)),
-      delta = deltaIn(frame, this.#form),
-      last = delta && this.#open.get(delta.lane);
+    const frame = JSON.parse(JSON.stringify(given));
+    const delta = deltaIn(frame, this.#form);
+    const last = delta && this.#open.get(delta.lane);
     if (!last || last.kind !== delta.kind) {
       this.frames.push(frame);
       return void (delta ? this.#open.set(delta.lane, delta) : this.#open.clear());
@@ -57,21 +61,22 @@ export class Sent {
 }
 
 /**
- * deltaIn reads a frame, if that is a delta of the known form. Two deltas have the same kind if they differ only in their slots.
+ * Reads a frame, if that is a delta of the known form. Two deltas have the same kind if they differ only in their
+ * slots.
  * @param {Json} frame
  * @param {DeltaForm} form
  */
 function deltaIn(frame, form) {
   if (form.types?.test(frame.type) === false) return undefined;
-  const slots = /** @type {Slot[]} */ ([]),
-    kind = /** @type {unknown[]} */ ([]),
-    grown = new Set();
+  const slots = /** @type {Slot[]} */ ([]);
+  const kind = /** @type {unknown[]} */ ([]);
+  const grown = new Set();
   let lane = "";
   /** @type {(holder: Json, outer: string) => boolean} */
   const isKnown = (holder, outer) =>
     Object.entries(holder).every(([name, value]) => {
-      const path = Array.isArray(holder) ? outer : `${outer}.${name}`,
-        isEmpty = value === null || value.length === 0;
+      const path = Array.isArray(holder) ? outer : `${outer}.${name}`;
+      const isEmpty = value === null || value.length === 0;
       const grows =
         !isEmpty &&
         !Array.isArray(holder) &&
@@ -91,7 +96,10 @@ function deltaIn(frame, form) {
   return isKnown(frame, "") && grown.size > 0 ? { kind: JSON.stringify(kind), lane, slots } : undefined;
 }
 
-/** joinParts joins the neighbours in a list that differ only in their `text`. One frame can have several deltas. @param {any[]} parts */
+/**
+ * Joins the neighbours in a list that differ only in their `text`. One frame can have several deltas.
+ * @param {any[]} parts
+ */
 function joinParts(parts) {
   const kindOf = (/** @type {any} */ part) =>
     typeof part?.text === "string" &&
@@ -103,7 +111,7 @@ function joinParts(parts) {
 }
 
 /**
- * packed returns the stored form of a stream, unless it has none. Frames repeat most of each other, so they are compressed.
+ * Returns the stored form of a stream, unless it has none. Frames repeat most of each other, so they are compressed.
  * @param {Json[]} sent
  * @param {Json[]} joined
  */
@@ -121,7 +129,7 @@ export async function packed(sent, joined) {
 }
 
 /**
- * unpacked returns the frames that `packed` has got.
+ * Returns the frames that `packed` has got.
  * @param {string} stored
  * @param {Json[]} joined
  * @returns {Promise<Json[]>}
@@ -140,7 +148,7 @@ export async function unpacked(stored, joined) {
 const through = (transform, content) => new Response(new Response(content).body?.pipeThrough(transform));
 
 /**
- * mapLong copies JSON, and replaces the long values for which a function returns something.
+ * Copies JSON, and replaces the long values for which a function returns something.
  * @param {any} value
  * @param {Array<string | number>} path
  * @param {(json: string, path: Array<string | number>) => unknown} replacement

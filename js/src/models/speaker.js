@@ -1,15 +1,21 @@
 import { callEvents } from "../events.js";
 /** @import { Attempt, Piece } from "../types.js" */
 
-/** Speaker writes one answer of a model into the conversation. */
+/** Writes one answer of a model into the conversation. */
 export class Speaker {
   #attempt;
-  /** The ids of the messages with Anthropic's thinking, by signature. @type {Map<unknown, string>} */
+  /**
+   * The ids of the messages with Anthropic's thinking, by signature.
+   * @type {Map<unknown, string>}
+   */
   #signed = new Map();
   #messages = 0;
   /** @type {{ id: string, kind: string, block: unknown } | undefined} */
   #last;
-  /** The messages that have the calls of built-in tools, in their order. @type {string[]} */
+  /**
+   * The messages that have the calls of built-in tools, in their order.
+   * @type {string[]}
+   */
   #parents = [];
   /** The blocks of these calls. */
   #tools = new Set();
@@ -20,7 +26,7 @@ export class Speaker {
   }
 
   /**
-   * say streams a piece. Signatures and redacted thinking go where the export for Anthropic looks for them.
+   * Streams a piece. Signatures and redacted thinking go where the export for Anthropic looks for them.
    * @param {Piece} piece
    */
   say({ kind, block, text, signature, redacted }) {
@@ -46,7 +52,7 @@ export class Speaker {
   }
 
   /**
-   * call adds the calls of the answer after all that was said.
+   * Adds the calls of the answer after all that was said.
    * @param {Required<import("./format.js").Call>[]} calls
    */
   call(calls) {
@@ -55,17 +61,23 @@ export class Speaker {
       this.#attempt.emit(...callEvents({ parentMessageId, toolCallId: id, toolCallName: name, args }));
   }
 
-  /** sign adds metadata to Anthropic's thinking. @param {Map<unknown, Record<string, string>>} metadata by signature */
+  /**
+   * Adds metadata to Anthropic's thinking.
+   * @param {Map<unknown, Record<string, string>>} metadata by signature
+   */
   sign(metadata) {
     for (const [signature, id] of this.#signed) this.#attempt.endWith(id, { ...metadata.get(signature) });
   }
 
-  /** parentOfBuiltIn returns the id of the message for the next call of a built-in tool. */
+  /** Returns the id of the message for the next call of a built-in tool. */
   parentOfBuiltIn() {
     return this.#parents.shift() ?? this.#parent();
   }
 
-  /** keepPlace gives a call its message now, because the call itself comes with the record. Later text begins another one. @param {unknown} block */
+  /**
+   * Gives a call its message now, because the call itself comes with the record. Later text begins another one.
+   * @param {unknown} block
+   */
   #keepPlace(block) {
     if (this.#tools.has(block)) return;
     this.#tools.add(block);
@@ -78,7 +90,7 @@ export class Speaker {
     return this.#last?.kind === "TEXT" ? this.#last.id : this.nextId();
   }
 
-  /** nextId returns the id for a further message of the answer. */
+  /** Returns the id for a further message of the answer. */
   nextId() {
     return `${this.#attempt.id}-${++this.#messages}`;
   }

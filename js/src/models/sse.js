@@ -4,14 +4,20 @@ import { isObject } from "../json.js";
 /** The last frame of a stream of Chat Completions. */
 export const done = "[DONE]";
 
-/** dataEvent returns an event without a name. @param {unknown} frame */
+/**
+ * Returns an event without a name.
+ * @param {unknown} frame
+ */
 export const dataEvent = (frame) => `data: ${frame === done ? done : JSON.stringify(frame)}\n\n`;
 
-/** namedEvent returns an event whose name is the type of its frame. @param {Record<string, any>} frame */
+/**
+ * Returns an event whose name is the type of its frame.
+ * @param {Record<string, any>} frame
+ */
 export const namedEvent = (frame) => (frame.type ? `event: ${frame.type}\n` : "") + dataEvent(frame);
 
 /**
- * framesOf yields the JSON objects of a stream, and `done` if it ends with that. It throws if an event has no JSON.
+ * Yields the JSON objects of a stream, and `done` if it ends with that. It throws if an event has no JSON.
  * @param {ReadableStream<Uint8Array>} body
  * @returns {AsyncGenerator<Record<string, any> | typeof done, void, void>}
  */
@@ -25,11 +31,14 @@ export async function* framesOf(body) {
   }
 }
 
-/** eventsOf also yields JSON that stands outside events. Gemini ends a stream with an error in this way. @param {ReadableStream<Uint8Array>} body */
+/**
+ * eventsOf also yields JSON that stands outside events. Gemini ends a stream with an error in this way.
+ * @param {ReadableStream<Uint8Array>} body
+ */
 async function* eventsOf(body) {
-  let name = "",
-    data = /** @type {string[]} */ ([]),
-    bare = /** @type {string[]} */ ([]);
+  let name = "";
+  let data = /** @type {string[]} */ ([]);
+  let bare = /** @type {string[]} */ ([]);
   for await (const line of linesOf(body)) {
     if (line === "") {
       if (data.length + bare.length > 0) yield { name, data: (data.length > 0 ? data : bare).join("\n") };
@@ -42,12 +51,15 @@ async function* eventsOf(body) {
   }
 }
 
-/** linesOf ends with an empty line, because the SDKs accept a last event without one. @param {ReadableStream<Uint8Array>} body */
+/**
+ * Ends with an empty line, because the SDKs accept a last event without one.
+ * @param {ReadableStream<Uint8Array>} body
+ */
 async function* linesOf(body) {
-  const reader = body.getReader(),
-    decoder = new TextDecoder();
-  let line = "",
-    afterReturn = false;
+  const reader = body.getReader();
+  const decoder = new TextDecoder();
+  let line = "";
+  let afterReturn = false;
   try {
     for (let next; !(next = await reader.read()).done;) {
       const text = decoder.decode(next.value, { stream: true });

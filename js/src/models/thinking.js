@@ -1,6 +1,7 @@
-// Anthropic signs thinking together with all messages before it, and rejects it after other messages. A library can have sent those
-// in another form than the conversation has, for example the error of a tool. Every later run of the thread would then fail.
-// The signature also covers the system prompt and the tools, which a clock or a deploy changes. Only the next request shows those.
+// Anthropic signs thinking together with all messages before it, and rejects it after other messages. A library can
+// have sent those in another form than the conversation has, for example the error of a tool. Every later run of the
+// thread would then fail. The signature also covers the system prompt and the tools, which a clock or a deploy changes.
+// Only the next request shows those.
 import { canonical } from "../json.js";
 import { digest } from "../platform/digest.js";
 import { perObject } from "../platform/per-object.js";
@@ -15,7 +16,11 @@ const signedWithKey = "runlog.signedWith";
 /** @param {Json} block */
 const isThinking = ({ type }) => type === "thinking" || type === "redacted_thinking";
 
-/** blocksOf returns the blocks of all messages, each with its role. @param {unknown} messages @returns {Json[]} */
+/**
+ * Returns the blocks of all messages, each with its role.
+ * @param {unknown} messages
+ * @returns {Json[]}
+ */
 const blocksOf = (messages) =>
   objectsIn(messages).flatMap(({ role, content }) =>
     (typeof content === "string" ? [{ type: "text", text: content }] : objectsIn(content)).map((block) => ({
@@ -25,7 +30,7 @@ const blocksOf = (messages) =>
   );
 
 /**
- * continued adds a block to a digest. It leaves out what does not reach the model, such as `cache_control`.
+ * Adds a block to a digest. It leaves out what does not reach the model, such as `cache_control`.
  * @param {string} before
  * @param {Json} block
  */
@@ -61,7 +66,7 @@ function continued(
 const threadsIn = perObject(() => new Map());
 
 /**
- * digestOf returns the digest of the messages of a request, with those of the thread that it continues.
+ * Returns the digest of the messages of a request, with those of the thread that it continues.
  * @param {object} scope
  * @param {Json} request
  */
@@ -72,12 +77,15 @@ async function digestOf(scope, { messages, thread }) {
   return all;
 }
 
-/** setupOf returns the digest of the system prompt and the tools of a request. @param {Json} request */
+/**
+ * Returns the digest of the system prompt and the tools of a request.
+ * @param {Json} request
+ */
 const setupOf = ({ system, tools }) =>
   digest(canonical([textIn(system), objectsIn(tools).map((tool) => ({ ...tool, cache_control: undefined }))]));
 
 /**
- * setupIn returns the digest of the setup that the model gets. A request that continues a thread need not repeat it.
+ * Returns the digest of the setup that the model gets. A request that continues a thread need not repeat it.
  * @param {object} scope
  * @param {Json} request
  */
@@ -85,14 +93,14 @@ export const setupIn = (scope, request) =>
   threadsIn(scope).get(request.thread?.previous_message_id)?.setup ?? setupOf(request);
 
 /**
- * signedIn returns the metadata for the thinking of an answer, by signature. It has the digests of what that is signed with.
+ * Returns the metadata for the thinking of an answer, by signature. It has the digests of what that is signed with.
  * @param {object} scope
  * @param {Json} request
  * @param {Json} answer
  */
 export async function signedIn(scope, request, { content }) {
-  const messages = [{ role: "assistant", content }],
-    metadata = new Map();
+  const messages = [{ role: "assistant", content }];
+  const metadata = new Map();
   if (!hasThinking(messages)) return metadata;
   const setup = await setupIn(scope, request);
   for await (const [signature, before] of thinkingIn(messages, await digestOf(scope, request)))
@@ -101,7 +109,7 @@ export async function signedIn(scope, request, { content }) {
 }
 
 /**
- * thinkingIn yields each signature, with the digest of all up to the last other block before it.
+ * Yields each signature, with the digest of all up to the last other block before it.
  * @param {Json[]} messages
  * @param {string} all the digest of what comes before the messages
  */
@@ -115,7 +123,7 @@ async function* thinkingIn(messages, all) {
 }
 
 /**
- * continueThread takes an answer that a later request may continue, without its messages. The SDK's tool runner does that.
+ * Takes an answer that a later request may continue, without its messages. The SDK's tool runner does that.
  * @param {object} scope
  * @param {Json} request
  * @param {Json} answer
@@ -134,7 +142,7 @@ export const hasThinking = (messages) => blocksOf(messages).some(isThinking);
 export const withoutThinking = (messages) => without(messages, isThinking);
 
 /**
- * without drops blocks, and the messages that have no others.
+ * Drops blocks, and the messages that have no others.
  * @param {Json[]} messages
  * @param {(block: Json) => boolean} isUnwanted
  */
@@ -146,7 +154,7 @@ const without = (messages, isUnwanted) =>
   });
 
 /**
- * bySignature returns one member of the metadata of all thinking in a conversation.
+ * Returns one member of the metadata of all thinking in a conversation.
  * @param {Json[]} conversation AG-UI messages
  * @param {string} key
  * @returns {Map<string, string | undefined>}
@@ -159,11 +167,14 @@ const bySignature = (conversation, key) =>
     ]),
   );
 
-/** For each run, the thinking of its history and of other setups, with the setups that it was signed with. @type {(steps: object) => Map<string, string | undefined>} */
+/**
+ * For each run, the thinking of its history and of other setups, with the setups that it was signed with.
+ * @type {(steps: object) => Map<string, string | undefined>}
+ */
 const setupsOf = perObject(() => new Map());
 
 /**
- * expectThinking says that the requests of a run can have the thinking of an export.
+ * Says that the requests of a run can have the thinking of an export.
  * @param {object} steps
  * @param {Json[]} exported
  * @param {Json[]} conversation the same as AG-UI messages
@@ -175,7 +186,7 @@ export function expectThinking(steps, exported, conversation) {
 }
 
 /**
- * expectStale takes a stored answer that an earlier host has got with another system prompt or other tools.
+ * Takes a stored answer that an earlier host has got with another system prompt or other tools.
  * @param {object} steps
  * @param {Json} answer
  */
@@ -185,30 +196,31 @@ export function expectStale(steps, { content }) {
 }
 
 /**
- * withoutStaleThinking drops all thinking of earlier runs and hosts if some was signed with another system prompt or other tools.
+ * Drops all thinking of earlier runs and hosts if some was signed with another system prompt or other tools.
  * @param {object} steps
  * @param {ModelRequest} request
  * @returns {Promise<{ body: Json, changes?: RequestInit }>}
  */
 export async function withoutStaleThinking(steps, { body, headers: given }) {
   const setups = setupsOf(steps);
-  if (setups.size === 0 || given.get("authorization")?.startsWith("AWS4-")) return { body }; // that signature covers the body
-  const isEarlier = (/** @type {Json} */ block) => isThinking(block) && setups.has(block.signature ?? block.data),
-    setup = await setupOf(body);
+  // That signature covers the body.
+  if (setups.size === 0 || given.get("authorization")?.startsWith("AWS4-")) return { body };
+  const isEarlier = (/** @type {Json} */ block) => isThinking(block) && setups.has(block.signature ?? block.data);
+  const setup = await setupOf(body);
   if (
     blocksOf(body.messages)
       .filter(isEarlier)
       .every(({ signature, data }) => (setups.get(signature ?? data) ?? setup) === setup)
   )
     return { body };
-  const fresh = { ...body, messages: without(body.messages, isEarlier) },
-    headers = new Headers(given);
+  const fresh = { ...body, messages: without(body.messages, isEarlier) };
+  const headers = new Headers(given);
   headers.delete("content-length");
   return { body: fresh, changes: { headers, body: JSON.stringify(fresh) } };
 }
 
 /**
- * isAsSigned reports whether all thinking of an export follows the messages that it was signed with, as far as that is known.
+ * Reports whether all thinking of an export follows the messages that it was signed with, as far as that is known.
  * @param {Json[]} exported
  * @param {Json[]} conversation the same as AG-UI messages
  */

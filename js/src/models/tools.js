@@ -27,30 +27,34 @@ import { durableNames, pairingOf } from "./pairing.js";
  * @property {string} name
  * @property {unknown} args
  * @property {boolean} isSilent whether the conversation lacks it
- * @typedef {Call & { answer: { at: number, calls: Call[] }, mayHaveRun?: boolean }} Expected a call that no tool has taken. `at`: when the library has got it
- * @typedef {{ name: string, args: unknown, id?: string, ownStep: string }} Use one call of a tool's function. `ownStep` answers no call
- * @typedef {{ callId: string, isRefused?: boolean } | { step: string }} Choice the call whose result a use stores, or else the name of its step
+ * @typedef {Call & { answer: { at: number, calls: Call[] }, mayHaveRun?: boolean }} Expected a call that no tool has
+ *   taken. `at`: when the library has got it
+ * @typedef {{ name: string, args: unknown, id?: string, ownStep: string }} Use one call of a tool's function. `ownStep`
+ *   answers no call
+ * @typedef {{ callId: string, isRefused?: boolean } | { step: string }} Choice the call whose result a use stores, or
+ *   else the name of its step
  */
 
 /** How long the tools of an answer have to begin, before the library gets another answer with an equal call. */
 const headStartMs = 3000;
 
 /**
- * The calls of each scope, those of the newest answer first. Other scopes do not see them, because a new host skips finished steps, and
- * would find other calls. @type {(scope: Scope) => { expected: Expected[], begun: Set<string> }}
+ * The calls of each scope, those of the newest answer first. Other scopes do not see them, because a new host skips
+ * finished steps, and would find other calls.
+ * @type {(scope: Scope) => { expected: Expected[], begun: Set<string> }}
  */
 const callsOf = perObject(() => ({ expected: [], begun: new Set() }));
 
 /**
- * expectCalls takes the calls of an answer, and resolves when the library may get that. The tools of parallel agents could not tell
+ * Takes the calls of an answer, and resolves when the library may get that. The tools of parallel agents could not tell
  * equal calls apart, so the earlier one must begin first.
  * @param {Scope} scope
  * @param {Call[]} made
  */
 export async function expectCalls(scope, made) {
-  const calls = callsOf(scope),
-    answer = { at: 0, calls: made },
-    own = made.map((call) => ({ ...call, answer }));
+  const calls = callsOf(scope);
+  const answer = { at: 0, calls: made };
+  const own = made.map((call) => ({ ...call, answer }));
   const isAhead = (/** @type {Expected} */ other) =>
     durableNames.has(other.name) &&
     performance.now() < other.answer.at + headStartMs &&
@@ -61,17 +65,20 @@ export async function expectCalls(scope, made) {
 }
 
 /**
- * closeCalls drops the calls that a request answers.
+ * Drops the calls that a request answers.
  * @param {Scope} scope
  * @param {Array<string | undefined>} ids
  */
 export function closeCalls(scope, ids) {
-  const calls = callsOf(scope),
-    closed = new Set(ids);
+  const calls = callsOf(scope);
+  const closed = new Set(ids);
   calls.expected = calls.expected.filter(({ id }) => !closed.has(id));
 }
 
-/** A summary counts as a tool, because its calls do not belong to the conversation either. @param {Scope} scope */
+/**
+ * A summary counts as a tool, because its calls do not belong to the conversation either.
+ * @param {Scope} scope
+ */
 export const isInTool = ({ prefix }) => isOfSummary(prefix) || /(^|\/)(tool|execute|call):/.test(prefix);
 
 /** @type {typeof import("../../models.js").durableTool} */
@@ -80,14 +87,14 @@ export const durableTool = (/** @type {string} */ name, /** @type {Function} */ 
   stepOptionsOf("tool", options);
   durableNames.add(name);
   return async (/** @type {any} */ args, /** @type {any[]} */ ...context) => {
-    const caller = callerOf(),
-      work = (/** @type {unknown} */ step) => fn(args, step, ...context);
+    const caller = callerOf();
+    const work = (/** @type {unknown} */ step) => fn(args, step, ...context);
     if (caller === "ended") throw new RunlogError("run_ended", endedText);
     warnIfUnbound(caller);
     if (!caller)
       return work({ key: crypto.randomUUID(), attempt: 1, signal: new AbortController().signal, [markMember]: null });
-    const runner = caller.scope.forUsers(),
-      id = context.map(idIn).find((found) => typeof found === "string");
+    const runner = caller.scope.forUsers();
+    const id = context.map(idIn).find((found) => typeof found === "string");
     const use = { name, args, id, ownStep: `call:${name}:${(await digest(canonical(args))).slice(0, 8)}` };
     const isOwn =
       id === undefined ||
@@ -104,13 +111,19 @@ export const durableTool = (/** @type {string} */ name, /** @type {Function} */ 
   };
 };
 
-/** @param {Scope} scope @param {string} step */
+/**
+ * @param {Scope} scope
+ * @param {string} step
+ */
 const isRecorded = (scope, step) => scope.past.attemptsOf(scope.nextName(step)) > 0;
 
 /** @param {Call} call */
 const stepOf = ({ id, isSilent }) => `${isSilent ? "call" : "tool"}:${id}`;
 
-/** idIn finds the id of the call in what a library passes beside the arguments. @param {any} context */
+/**
+ * Finds the id of the call in what a library passes beside the arguments.
+ * @param {any} context
+ */
 const idIn = (context) =>
   context?.toolCallId ??
   context?.agent?.toolCallId ??
@@ -121,14 +134,14 @@ const idIn = (context) =>
   context?.toolUseBlock?.id;
 
 /**
- * takeCall chooses among the calls of this run.
+ * Chooses among the calls of this run.
  * @param {Caller} caller
  * @param {Use} use
  * @returns {Choice | undefined}
  */
 function takeCall({ steps, scope }, { name, args, id, ownStep }) {
-  const calls = callsOf(scope),
-    named = calls.expected.filter((call) => call.name === name);
+  const calls = callsOf(scope);
+  const named = calls.expected.filter((call) => call.name === name);
   const withId = calls.expected.filter(({ sentId }) => id !== undefined && sentId === id);
   const isElsewhere = id !== undefined && withId.length === 0 && steps.hasCall(id); // in another step, or taken
   if (isElsewhere && pairingOf(steps).isAnswered(id) && !isRecorded(scope, `tool:${id}`)) return { step: ownStep };
@@ -146,11 +159,12 @@ function takeCall({ steps, scope }, { name, args, id, ownStep }) {
     best.find((one) => isRecorded(scope, stepOf(one))) ?? best.find(({ mayHaveRun }) => !mayHaveRun) ?? best[0];
   if (steps.asksAbout(call.sentId || call.id)) throw notApproved(call.id, "pending");
 
-  const step = `${ownStep}:unsure`,
-    isSure = withId.length === 1 || (!isElsewhere && showsCall(args, best));
-  const wasSure = isRecorded(scope, stepOf(call)),
-    wasUnsure = isRecorded(scope, step); // the choice of an earlier host stays
-  if (!wasSure && !wasUnsure && isRecorded(scope, ownStep)) return undefined; // an older host has misread the name of the call
+  const step = `${ownStep}:unsure`;
+  const isSure = withId.length === 1 || (!isElsewhere && showsCall(args, best));
+  const wasSure = isRecorded(scope, stepOf(call));
+  const wasUnsure = isRecorded(scope, step); // the choice of an earlier host stays
+  // An older host has misread the name of the call.
+  if (!wasSure && !wasUnsure && isRecorded(scope, ownStep)) return undefined;
   if (wasSure === wasUnsure ? !isSure : wasUnsure) {
     warnOnce(`the arguments of the tool ${name} do not show its call. Pass { toolCallId } after them`);
     call.mayHaveRun = true;
@@ -162,7 +176,7 @@ function takeCall({ steps, scope }, { name, args, id, ownStep }) {
 }
 
 /**
- * showsCall reports whether arguments leave no doubt. Taken calls compete, too, because a program can run a tool twice.
+ * Reports whether arguments leave no doubt. Taken calls compete, too, because a program can run a tool twice.
  * @param {unknown} given
  * @param {Expected[]} best
  */
@@ -176,12 +190,15 @@ function showsCall(given, [{ name, args, answer }, ...others]) {
   );
 }
 
-/** earlierCallsFor returns the calls of earlier runs that a tool can answer. @param {Caller} caller */
+/**
+ * Returns the calls of earlier runs that a tool can answer.
+ * @param {Caller} caller
+ */
 const earlierCallsFor = async ({ steps, scope }) =>
   isInTool(scope) || scope.isStopped || steps.isClosed ? [] : earlierCallsOf(steps);
 
 /**
- * isFree reports whether no tool has taken an earlier call, also in a scope that this host has skipped.
+ * Reports whether no tool has taken an earlier call, also in a scope that this host has skipped.
  * @param {Caller} caller
  * @param {EarlierCall} call
  */
@@ -196,9 +213,9 @@ const isFree = ({ steps, scope }, { id }) =>
  * @param {Use} use
  */
 async function takeEarlierById(caller, sentId, { ownStep }) {
-  const calls = await earlierCallsFor(caller),
-    id = (await shortIdOf(sentId)) ?? sentId,
-    call = calls.find((one) => one.id === id || asSent(one.id) === id);
+  const calls = await earlierCallsFor(caller);
+  const id = (await shortIdOf(sentId)) ?? sentId;
+  const call = calls.find((one) => one.id === id || asSent(one.id) === id);
   if (call && !isFree(caller, call))
     throw new RunlogError(
       "invalid_event",
@@ -210,7 +227,7 @@ async function takeEarlierById(caller, sentId, { ownStep }) {
 }
 
 /**
- * takeEarlierByArguments needs all arguments of a call, because a program can also call a tool by itself.
+ * Needs all arguments of a call, because a program can also call a tool by itself.
  * @param {Caller} caller
  * @param {Use} use
  */
@@ -239,7 +256,7 @@ async function takeEarlierByArguments(caller, { name, args: given, ownStep }) {
 }
 
 /**
- * takeEarlier throws if a call lacks its approval, because the run that gets one would have the effect again.
+ * Throws if a call lacks its approval, because the run that gets one would have the effect again.
  * @param {Caller} caller
  * @param {EarlierCall} call
  * @param {string} ownStep commit 55acc7f4 has run the tool as this step, which must keep its key
@@ -270,7 +287,7 @@ const notApproved = (id, state) =>
   );
 
 /**
- * likeliest returns the earlier calls that fit equally well to the arguments of a tool.
+ * Returns the earlier calls that fit equally well to the arguments of a tool.
  * @param {EarlierCall[]} calls
  * @param {unknown} given
  */
@@ -297,22 +314,27 @@ function likeliest(calls, given) {
 const argumentsOf = (given) => (typeof given === "string" ? (parsed(given) ?? given) : given);
 
 /**
- * bestFor returns the calls whose arguments agree best. The schema of a tool can add, drop and change members.
+ * Returns the calls whose arguments agree best. The schema of a tool can add, drop and change members.
  * @template {{ args: unknown }} T
  * @param {unknown} given
  * @param {T[]} calls
  */
 function bestFor(given, calls) {
-  const args = argumentsOf(given),
-    scores = calls.map((call) => (canonical(call.args) === canonical(args) ? Infinity : agreement(call.args, args)));
+  const args = argumentsOf(given);
+  const scores = calls.map((call) =>
+    canonical(call.args) === canonical(args) ? Infinity : agreement(call.args, args),
+  );
   return calls.filter((_, at) => scores[at] === Math.max(...scores));
 }
 
-/** valuesIn counts values. @param {unknown} args */
+/**
+ * Counts values.
+ * @param {unknown} args
+ */
 const valuesIn = (args) => agreement(args, args);
 
 /**
- * agreement counts the values that are equal and at the same place.
+ * Counts the values that are equal and at the same place.
  * @param {any} a
  * @param {any} b
  * @returns {number}
@@ -322,6 +344,9 @@ function agreement(a, b) {
   return Object.keys(a).reduce((total, name) => total + agreement(a[name], b?.[name]), 0);
 }
 
-/** asToolResult gives a step that was cut off the result that a tool has then. @param {unknown} error */
+/**
+ * Gives a step that was cut off the result that a tool has then.
+ * @param {unknown} error
+ */
 const asToolResult = (error) =>
   error instanceof StepInterrupted ? interruptedResult(error.code) : Promise.reject(error);

@@ -6,7 +6,7 @@ import { warnOnce } from "../warnings.js";
 /** The step of a request, or that of an adapter above the durable fetch. A new host can skip all of them. */
 const modelStep = /(^|\/)model(:[0-9a-f]{8})*#/;
 
-/** fetchUseOf says whether any durable fetch of a run was used. A program can have more of them than each run needs. */
+/** Says whether any durable fetch of a run was used. A program can have more of them than each run needs. */
 export const fetchUseOf = perObject((/** @type {Steps} */ steps) => {
   const use = { hasRequest: false };
   steps.lastChecks?.push((pauses) => {

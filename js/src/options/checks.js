@@ -3,7 +3,7 @@ import { checkOptions } from "./names.js";
 /** @import { AskOptions, Priority } from "../types.js" */
 
 /**
- * checkName throws unless an option is absent, or is a text that is not empty.
+ * Throws unless an option is absent, or is a text that is not empty.
  * @param {string} option
  * @param {unknown} value
  */
@@ -13,7 +13,7 @@ export function checkName(option, value) {
 }
 
 /**
- * checkCount throws unless an option is a whole number from 1 on.
+ * Throws unless an option is a whole number from 1 on.
  * @param {string} option
  * @param {unknown} value
  */
@@ -22,7 +22,7 @@ export function checkCount(option, value) {
 }
 
 /**
- * checkDuration throws unless an option is a number of milliseconds. Infinity is one.
+ * Throws unless an option is a number of milliseconds. Infinity is one.
  * @param {string} option
  * @param {unknown} value
  */
@@ -35,7 +35,7 @@ export function checkDuration(option, value) {
 const longestTimeoutMs = 400 * 86_400_000;
 
 /**
- * timeoutOf returns a timeout in whole milliseconds. `null` means absent.
+ * Returns a timeout in whole milliseconds. `null` means absent.
  * @param {string} option
  * @param {unknown} value
  */
@@ -47,7 +47,8 @@ export function timeoutOf(option, value) {
 }
 
 /**
- * retentionOf returns `retainMs` as the cluster takes it, with -1 for ever. JSON would turn a number that is not finite into `null`.
+ * Returns `retainMs` as the cluster takes it, with -1 for ever. JSON would turn a number that is not finite into
+ * `null`.
  * @param {number | null | undefined} value
  */
 export function retentionOf(value) {
@@ -61,7 +62,8 @@ export function retentionOf(value) {
 const earliestMs = 5e11;
 
 /**
- * timeOfDate returns milliseconds since 1970. A Date is no such mistake, so one from long ago becomes 0, which the cluster accepts.
+ * Returns milliseconds since 1970. A Date is no such mistake, so one from long ago becomes 0, which the cluster
+ * accepts.
  * @param {Date} date
  */
 export const timeOfDate = (date) => (date.getTime() < earliestMs ? 0 : date.getTime());
@@ -77,7 +79,7 @@ export function limitOf(limit) {
 }
 
 /**
- * flagOf returns true for an option that is on, and nothing for one that is off or absent.
+ * Returns true for an option that is on, and nothing for one that is off or absent.
  * @param {string} option
  * @param {unknown} value
  */
@@ -87,7 +89,7 @@ export function flagOf(option, value) {
 }
 
 /**
- * checkTakeover throws unless the option `onTakeover` has one of its values. `null` means absent.
+ * Throws unless the option `onTakeover` has one of its values. `null` means absent.
  * @param {unknown} value
  */
 export function checkTakeover(value) {
@@ -96,7 +98,7 @@ export function checkTakeover(value) {
 }
 
 /**
- * priorityOf returns a priority. `null` means absent.
+ * Returns a priority. `null` means absent.
  * @param {Priority | null | undefined} priority
  */
 export function priorityOf(priority) {
@@ -106,7 +108,7 @@ export function priorityOf(priority) {
 }
 
 /**
- * wrong returns the error for an option.
+ * Returns the error for an option.
  * @param {string} option
  * @param {string} expected
  * @param {unknown} value

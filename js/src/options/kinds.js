@@ -1,11 +1,14 @@
-// Finds the values of options that JSON or JavaScript would turn into another value, or into none. Programs that work can have
-// them, so they get a warning.
+// Finds the values of options that JSON or JavaScript would turn into another value, or into none. Programs that work
+// can have them, so they get a warning.
 import { warnOnce } from "../warnings.js";
 
 /** @type {(value: any) => boolean} */
 const hasMembers = (value) => typeof value === "object" && !(Symbol.iterator in value) && !(value instanceof Date);
 
-/** What the options with these names must be. The first row that matches counts. @type {Array<[RegExp, string, (value: any) => boolean]>} */
+/**
+ * What the options with these names must be. The first row that matches counts.
+ * @type {Array<[RegExp, string, (value: any) => boolean]>}
+ */
 const kinds = [
   [/^(?:lease|takeover|expiresIn)Ms$/, "a finite number", Number.isFinite],
   [/Ms$|^maxTakeovers$/, "a number", (value) => typeof value === "number" && !Number.isNaN(value)],
@@ -26,7 +29,7 @@ const kinds = [
 ];
 
 /**
- * warnOfValues takes `null` as absent.
+ * Takes `null` as absent.
  * @param {string} taker
  * @param {readonly string[]} names the options that it has
  * @param {Record<string, any>} options

@@ -1,4 +1,5 @@
-// The names of all options. No other name is ignored in silence: a mistake that is certain is refused, and the rest gets a warning.
+// The names of all options. No other name is ignored in silence: a mistake that is certain is refused, and the rest
+// gets a warning.
 import { warnOnce } from "../warnings.js";
 import { warnOfValues } from "./kinds.js";
 import { nearMiss, stem } from "./near-miss.js";
@@ -160,10 +161,16 @@ export const optionNames = /** @type {const} */ ({
 
 /** @typedef {keyof typeof optionNames} Taker a function with options, or an option with members */
 
-/** Further names that are no mistakes. The cluster reads those of `ask`, and `connect` gets the second argument of `fetch`. @type {Partial<Record<Taker, string[]>>} */
+/**
+ * Further names that are no mistakes. The cluster reads those of `ask`, and `connect` gets the second argument of
+ * `fetch`.
+ * @type {Partial<Record<Taker, string[]>>}
+ */
 const tolerated = { ask: ["grammar"], connect: ["method", "headers", "body", "credentials", "cache", "mode"] };
 
-/** What other systems and our other packages call an option. A key begins with the option. Case and units do not count. */
+/**
+ * What other systems and our other packages call an option. A key begins with the option. Case and units do not count.
+ */
 const foreignNames = {
   key: "idempotencyKey dedupeKey deduplicationKey deduplicationId requestId",
   agent: "name agentName queue queueName taskQueue workflow workflowName",
@@ -211,7 +218,10 @@ const stepMistakes = {
 };
 const invokeMistakes = { "noRepeat: [names of tools]": "repeat", "toolTimeoutMs for the tools": "timeoutMs" };
 
-/** What is done in another way, or has another meaning in other functions. @type {Partial<Record<Taker, Record<string, string>>>} */
+/**
+ * What is done in another way, or has another meaning in other functions.
+ * @type {Partial<Record<Taker, Record<string, string>>>}
+ */
 const ownMistakes = {
   step: stepMistakes,
   tool: stepMistakes,
@@ -224,7 +234,7 @@ const ownMistakes = {
 };
 
 /**
- * checkOptions refuses an option that was certainly meant as another one, and warns once about other unknown options.
+ * Refuses an option that was certainly meant as another one, and warns once about other unknown options.
  * @template T
  * @param {Taker} taker
  * @param {T} options
@@ -253,7 +263,7 @@ export function warnOfOptions(name, [options], advice = "It ignores them") {
 }
 
 /**
- * refuseMistakes leaves the other unknown options alone. It is for functions that pass them on to a framework.
+ * Leaves the other unknown options alone. It is for functions that pass them on to a framework.
  * @param {Taker} taker
  * @param {object} options
  */
@@ -267,7 +277,7 @@ export function refuseMistakes(taker, options) {
 }
 
 /**
- * refuseUnknown refuses every option that is not known.
+ * Refuses every option that is not known.
  * @param {Taker} taker
  * @param {object} options
  */
@@ -306,7 +316,7 @@ function complaint(taker, name) {
 }
 
 /**
- * adviceFor returns what to write in place of an unknown option, if that is certain.
+ * Returns what to write in place of an unknown option, if that is certain.
  * @param {Taker} taker
  * @param {string} name
  */
@@ -324,7 +334,7 @@ function adviceFor(taker, name) {
 const optionIn = (advice) => advice.split(/[ :]/)[0];
 
 /**
- * listOf returns names as a part of a sentence.
+ * Returns names as a part of a sentence.
  * @param {readonly string[]} names
  */
 export const listOf = (names, last = "and") => names.join(", ").replace(/, (?=\w+$)/, ` ${last} `);

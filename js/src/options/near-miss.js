@@ -3,14 +3,20 @@
 const unit =
   /(?<=[a-z])(?:Ms|MS|Millis|Milliseconds|S|Secs?|Seconds|Minutes|Id|ID|[_-](?:ms|millis|milliseconds|s|secs?|seconds|minutes|id))$/;
 
-/** plain makes `thread_id` and `threadID` the same. @param {string} name */
+/**
+ * Makes `thread_id` and `threadID` the same.
+ * @param {string} name
+ */
 const plain = (name) => name.toLowerCase().replace(/[_-]/g, "");
 
-/** stem makes `timeout`, `timeoutMs` and `timeout_seconds` the same, and `thread` and `threadId`. @param {string} name */
+/**
+ * Makes `timeout`, `timeoutMs` and `timeout_seconds` the same, and `thread` and `threadId`.
+ * @param {string} name
+ */
 export const stem = (name) => plain(name.replace(unit, ""));
 
 /**
- * nearMiss returns the one of `names` from which `given` differs only by its style, a unit or a slip of the finger.
+ * Returns the one of `names` from which `given` differs only by its style, a unit or a slip of the finger.
  * @param {string} given
  * @param {readonly string[]} names
  */
@@ -24,11 +30,15 @@ export function nearMiss(given, names) {
   );
 }
 
-/** isSlip allows one slip for four letters, so that the name stays recognizable. @type {(slips: number, name: string, typed: string) => boolean} */
+/**
+ * Allows one slip for four letters, so that the name stays recognizable.
+ * @type {(slips: number, name: string, typed: string) => boolean}
+ */
 const isSlip = (slips, name, typed) => name.length >= 4 * slips && isWithin(slips, name, typed);
 
 /**
- * isWithin reports whether two texts are equal after at most so many slips: a letter is missing, added, wrong, or swapped with the next.
+ * Reports whether two texts are equal after at most so many slips: a letter is missing, added, wrong, or swapped with
+ * the next.
  * @param {number} slips
  * @param {string} a
  * @param {string} b

@@ -1,9 +1,15 @@
 /** A cache keeps about so many characters. */
 const maxChars = 32 << 20;
 
-/** Cache keeps the values that were set last. @template T */
+/**
+ * Keeps the values that were set last.
+ * @template T
+ */
 export class Cache {
-  /** The oldest comes first. @type {Map<string, { value: T, chars: number }>} */
+  /**
+   * The oldest comes first.
+   * @type {Map<string, { value: T, chars: number }>}
+   */
   #entries = new Map();
   #chars = 0;
 
@@ -12,7 +18,11 @@ export class Cache {
     return this.#entries.get(key)?.value;
   }
 
-  /** @param {string} key @param {T} value @param {number} chars its size */
+  /**
+   * @param {string} key
+   * @param {T} value
+   * @param {number} chars its size
+   */
   set(key, value, chars) {
     this.#chars += chars - (this.#entries.get(key)?.chars ?? 0);
     this.#entries.delete(key);

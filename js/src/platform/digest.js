@@ -5,7 +5,7 @@ import { sha256 } from "./sha256.js";
 const nodeCrypto = /** @type {any} */ (globalThis).process?.getBuiltinModule?.("node:crypto");
 
 /**
- * digest returns the first 16 bytes of the SHA-256 of a text, in hex.
+ * Returns the first 16 bytes of the SHA-256 of a text, in hex.
  * @param {string} text
  */
 export async function digest(text) {

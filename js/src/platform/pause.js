@@ -1,7 +1,7 @@
 import { onAbort } from "./signals.js";
 
 /**
- * pause resolves after some time, or at once when the signal aborts.
+ * Resolves after some time, or at once when the signal aborts.
  * @param {number} ms
  * @param {AbortSignal} [signal]
  * @returns {Promise<void>}
@@ -20,7 +20,7 @@ export function pause(ms, signal) {
 }
 
 /**
- * unlessAborted settles as a promise does, but rejects at once when the signal aborts.
+ * Settles as a promise does, but rejects at once when the signal aborts.
  * @template T
  * @param {Promise<T>} promise
  * @param {AbortSignal} signal
@@ -36,13 +36,13 @@ export function unlessAborted(promise, signal) {
 export const longestTimerMs = 2 ** 31 - 1;
 
 /**
- * settlesWithin waits for a promise, but only for some time. It reports whether that was enough.
+ * Waits for a promise, but only for some time. It reports whether that was enough.
  * @param {Promise<unknown>} promise
  * @param {number} ms
  */
 export async function settlesWithin(promise, ms) {
-  const settled = new AbortController(),
-    end = () => settled.abort();
+  const settled = new AbortController();
+  const end = () => settled.abort();
   promise.then(end, end);
   await pause(Math.min(Math.max(ms, 0), longestTimerMs), settled.signal);
   return settled.signal.aborted;
@@ -54,7 +54,7 @@ const { setImmediate, MessageChannel } = /** @type {any} */ (globalThis);
 let waiting = 0;
 
 /**
- * afterTurn calls a function when all reactions to promises have run. It avoids `setTimeout`, which waits 1 to 4 ms.
+ * Calls a function when all reactions to promises have run. It avoids `setTimeout`, which waits 1 to 4 ms.
  * @param {() => void} callback
  */
 export function afterTurn(callback) {
@@ -78,13 +78,13 @@ export const turn = () => new Promise(afterTurn);
 const turnsInRound = 32;
 
 /**
- * quickTurns returns `afterTurn` for one callback that needs many turns, one after the other. A round of the event loop costs more
+ * Returns `afterTurn` for one callback that needs many turns, one after the other. A round of the event loop costs more
  * than a stored result. Node runs all reactions between two immediates of a round, so this asks for several in advance.
  * @param {() => void} callback
  */
 export function quickTurns(callback) {
-  let spare = 0,
-    isDue = false;
+  let spare = 0;
+  let isDue = false;
   const fire = () => {
     spare--;
     if (!isDue) return;

@@ -1,5 +1,5 @@
 /**
- * perObject returns a function that creates one value for each object. The value lives as long as its object.
+ * Returns a function that creates one value for each object. The value lives as long as its object.
  * @template {object} K
  * @template V
  * @param {(owner: K) => V} create

@@ -2,35 +2,35 @@
 // Hosts do not use this module: their ids protect leases, so they require Web Crypto.
 import { hexOf } from "./hex.js";
 
-/** hasSecureRandom reports whether nobody can predict the ids of this module. */
+/** Reports whether nobody can predict the ids of this module. */
 export const hasSecureRandom = () => typeof globalThis.crypto?.getRandomValues === "function";
 
 /** The number of weak ids so far. */
 let drawn = 0;
 
 /**
- * weakBytes has the time and a counter, because two starts of an app can give `Math.random` the same seed.
+ * Has the time and a counter, because two starts of an app can give `Math.random` the same seed.
  * @param {number} length at least 10
  */
 function weakBytes(length) {
-  const bytes = Uint8Array.from({ length }, () => Math.random() * 256),
-    view = new DataView(bytes.buffer);
+  const bytes = Uint8Array.from({ length }, () => Math.random() * 256);
+  const view = new DataView(bytes.buffer);
   view.setUint32(0, view.getUint32(0) ^ Date.now());
   view.setUint16(4, drawn++);
   return bytes;
 }
 
 /**
- * randomHex returns random bytes in hex.
+ * Returns random bytes in hex.
  * @param {number} length in bytes, at least 10
  */
 export const randomHex = (length) =>
   hexOf(hasSecureRandom() ? crypto.getRandomValues(new Uint8Array(length)) : weakBytes(length));
 
-/** randomUUID returns a UUID of version 4. */
+/** Returns a UUID of version 4. */
 export function randomUUID() {
   if (typeof globalThis.crypto?.randomUUID === "function") return crypto.randomUUID(); // it is much faster
-  const hex = randomHex(16),
-    variant = "89ab"[parseInt(hex[16], 16) % 4];
+  const hex = randomHex(16);
+  const variant = "89ab"[parseInt(hex[16], 16) % 4];
   return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-4${hex.slice(13, 16)}-${variant}${hex.slice(17, 20)}-${hex.slice(20)}`;
 }

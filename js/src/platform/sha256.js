@@ -1,4 +1,5 @@
-// SHA-256 (FIPS 180-4) for runtimes without `crypto.subtle`. The package has no dependencies, because nodes serve it as it is.
+// SHA-256 (FIPS 180-4) for runtimes without `crypto.subtle`. The package has no dependencies, because nodes serve it as
+// it is.
 
 const initialState = [0x6a09e667, 0xbb67ae85, 0x3c6ef372, 0xa54ff53a, 0x510e527f, 0x9b05688c, 0x1f83d9ab, 0x5be0cd19];
 const roundConstants = Int32Array.of(
@@ -73,13 +74,13 @@ const blockBytes = 64;
 const rotate = (word, bits) => (word >>> bits) | (word << (32 - bits));
 
 /**
- * sha256 returns the 32 bytes of the hash.
+ * Returns the 32 bytes of the hash.
  * @param {Uint8Array} bytes
  */
 export function sha256(bytes) {
-  const message = padded(bytes),
-    state = Int32Array.from(initialState),
-    schedule = new Int32Array(roundConstants.length);
+  const message = padded(bytes);
+  const state = Int32Array.from(initialState);
+  const schedule = new Int32Array(roundConstants.length);
   for (let start = 0; start < message.byteLength; start += blockBytes) {
     for (let i = 0; i < 16; i++) schedule[i] = message.getInt32(start + 4 * i);
     expand(schedule);
@@ -90,10 +91,13 @@ export function sha256(bytes) {
   return new Uint8Array(hash.buffer);
 }
 
-/** padded returns whole blocks: the bytes, a set bit, zeros, and the length in bits. @param {Uint8Array} bytes */
+/**
+ * Returns whole blocks: the bytes, a set bit, zeros, and the length in bits.
+ * @param {Uint8Array} bytes
+ */
 function padded(bytes) {
-  const blocks = new Uint8Array(Math.ceil((bytes.length + 9) / blockBytes) * blockBytes),
-    view = new DataView(blocks.buffer);
+  const blocks = new Uint8Array(Math.ceil((bytes.length + 9) / blockBytes) * blockBytes);
+  const view = new DataView(blocks.buffer);
   const bits = 8 * bytes.length;
   blocks.set(bytes);
   blocks[bytes.length] = 0x80;
@@ -102,11 +106,14 @@ function padded(bytes) {
   return view;
 }
 
-/** expand computes the words after the first 16. @param {Int32Array} schedule */
+/**
+ * Computes the words after the first 16.
+ * @param {Int32Array} schedule
+ */
 function expand(schedule) {
   for (let i = 16; i < schedule.length; i++) {
-    const far = schedule[i - 15],
-      near = schedule[i - 2];
+    const far = schedule[i - 15];
+    const near = schedule[i - 2];
     const sigma0 = rotate(far, 7) ^ rotate(far, 18) ^ (far >>> 3);
     const sigma1 = rotate(near, 17) ^ rotate(near, 19) ^ (near >>> 10);
     schedule[i] = schedule[i - 16] + sigma0 + schedule[i - 7] + sigma1;
@@ -114,15 +121,15 @@ function expand(schedule) {
 }
 
 /**
- * compress adds one block to the state.
+ * Adds one block to the state.
  * @param {Int32Array} state
  * @param {Int32Array} schedule
  */
 function compress(state, schedule) {
   let [a, b, c, d, e, f, g, h] = state;
   for (let i = 0; i < schedule.length; i++) {
-    const choice = (e & f) ^ (~e & g),
-      majority = (a & b) ^ (a & c) ^ (b & c);
+    const choice = (e & f) ^ (~e & g);
+    const majority = (a & b) ^ (a & c) ^ (b & c);
     const first = (h + (rotate(e, 6) ^ rotate(e, 11) ^ rotate(e, 25)) + choice + roundConstants[i] + schedule[i]) | 0;
     const second = ((rotate(a, 2) ^ rotate(a, 13) ^ rotate(a, 22)) + majority) | 0;
     h = g;

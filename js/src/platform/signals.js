@@ -3,7 +3,7 @@ import { perObject } from "./per-object.js";
 // Node.js warns of a leak when a signal has more than ten listeners. Each parallel tool and request of a run adds one.
 const events = /** @type {any} */ (globalThis).process?.getBuiltinModule?.("node:events");
 
-/** sharedController returns a controller whose signal can have any number of listeners. */
+/** Returns a controller whose signal can have any number of listeners. */
 export function sharedController() {
   const controller = new AbortController();
   events?.setMaxListeners?.(Infinity, controller.signal);
@@ -11,7 +11,7 @@ export function sharedController() {
 }
 
 /**
- * onAbort calls a function when a signal aborts, or at once if it has. It returns the function that stops listening.
+ * Calls a function when a signal aborts, or at once if it has. It returns the function that stops listening.
  * @param {AbortSignal | null | undefined} signal
  * @param {(reason: any) => void} react
  */
@@ -22,7 +22,11 @@ export function onAbort(signal, react) {
   return () => signal?.removeEventListener("abort", listener);
 }
 
-/** abortWith is `onAbort` for a controller. @param {AbortSignal | undefined} signal @param {AbortController} controller */
+/**
+ * abortWith is `onAbort` for a controller.
+ * @param {AbortSignal | undefined} signal
+ * @param {AbortController} controller
+ */
 export const abortWith = (signal, controller) => onAbort(signal, (reason) => controller.abort(reason));
 
 const childrenOf = perObject((/** @type {AbortSignal} */ parent) => {
@@ -33,7 +37,7 @@ const childrenOf = perObject((/** @type {AbortSignal} */ parent) => {
 });
 
 /**
- * childController returns a controller that also aborts with a signal of a run. It lives as long as that signal. In Node.js 20, a
+ * Returns a controller that also aborts with a signal of a run. It lives as long as that signal. In Node.js 20, a
  * signal of `AbortSignal.any` lives for ever if somebody leaves a listener on it.
  * @param {AbortSignal} parent
  */
@@ -47,7 +51,7 @@ export function childController(parent) {
 const followerOf = perObject(childController);
 
 /**
- * shared returns a signal that aborts with a caller's signal. All its users together add one listener to that.
+ * Returns a signal that aborts with a caller's signal. All its users together add one listener to that.
  * @template {AbortSignal | null | undefined} Signal
  * @param {Signal} signal
  * @returns {Signal}

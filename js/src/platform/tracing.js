@@ -1,5 +1,5 @@
-// Connects the package with OpenTelemetry, if the program has registered a context manager. All copies of @opentelemetry/api 1.x
-// find each other by these two symbols, so the package needs no import.
+// Connects the package with OpenTelemetry, if the program has registered a context manager. All copies of @opentelemetry/api
+// 1.x find each other by these two symbols, so the package needs no import.
 const apiKey = Symbol.for("opentelemetry.js.api.1");
 const spanKey = Symbol.for("OpenTelemetry Context Key SPAN");
 
@@ -10,7 +10,7 @@ const contextManager = () => /** @type {any} */ (globalThis)[apiKey]?.context;
 const form = /^00-(?!0{32})([0-9a-f]{32})-(?!0{16})[0-9a-f]{16}-([0-9a-f]{2})$/;
 
 /**
- * traceHeader returns the header with the program's active span, unless the program has set that header itself.
+ * Returns the header with the program's active span, unless the program has set that header itself.
  * @param {Record<string, string> | undefined} given
  */
 export function traceHeader(given) {
@@ -21,12 +21,18 @@ export function traceHeader(given) {
   return form.test(traceparent) ? { traceparent } : undefined;
 }
 
-/** Spans names the spans that the cluster will export for a run, so that the program's own spans get them as parents. */
+/** Names the spans that the cluster will export for a run, so that the program's own spans get them as parents. */
 export class Spans {
   #run;
-  /** It is not set if the cluster exports no runs. @type {Omit<SpanContext, "spanId"> | undefined} */
+  /**
+   * It is not set if the cluster exports no runs.
+   * @type {Omit<SpanContext, "spanId"> | undefined}
+   */
   #trace;
-  /** The number of this host's attempts, by step. @type {Map<string, number>} */
+  /**
+   * The number of this host's attempts, by step.
+   * @type {Map<string, number>}
+   */
   #begun = new Map();
 
   /** @param {{ runId: string, epoch: number }} run */
@@ -35,7 +41,7 @@ export class Spans {
   }
 
   /**
-   * around returns an agent that works in the span of its run.
+   * Returns an agent that works in the span of its run.
    * @param {(run: any) => any} agent
    * @returns {(run: any) => any}
    */
@@ -56,7 +62,7 @@ export class Spans {
   }
 
   /**
-   * inAttempt calls a function in the span of a step's next attempt.
+   * Calls a function in the span of a step's next attempt.
    * @template T
    * @param {string} step
    * @param {() => T} work
@@ -74,20 +80,23 @@ export class Spans {
    * @param {() => any} work
    */
   #inside(name, work) {
-    const manager = contextManager(),
-      span = new ExportedSpan({ ...this.#trace, spanId: spanId(name), isRemote: true });
+    const manager = contextManager();
+    const span = new ExportedSpan({ ...this.#trace, spanId: spanId(name), isRemote: true });
     return manager ? manager.with(manager.active().setValue(spanKey, span), work) : work();
   }
 }
 
-/** spanId is FNV-1a, as in the Go package internal/traceparent. @param {string} name */
+/**
+ * spanId is FNV-1a, as in the Go package internal/traceparent.
+ * @param {string} name
+ */
 function spanId(name) {
   let hash = 0xcbf29ce484222325n;
   for (const byte of new TextEncoder().encode(name)) hash = BigInt.asUintN(64, (hash ^ BigInt(byte)) * 0x100000001b3n);
   return hash.toString(16).padStart(16, "0");
 }
 
-/** ExportedSpan is a span of OpenTelemetry that records nothing, because the cluster computes it. */
+/** A span of OpenTelemetry that records nothing, because the cluster computes it. */
 class ExportedSpan {
   #context;
 

@@ -4,7 +4,7 @@ const scope = /** @type {any} */ (globalThis);
 export const isHidden = () => scope.document?.visibilityState === "hidden";
 
 /**
- * onVisibilityChange adds a listener, and returns the function that removes it.
+ * Adds a listener, and returns the function that removes it.
  * @param {(event: unknown) => unknown} listener
  * @returns {() => void}
  */

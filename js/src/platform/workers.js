@@ -1,2 +1,5 @@
-/** Whether timers and requests end with the incoming request that has made them. Runs of different requests then can share none. */
+/**
+ * Whether timers and requests end with the incoming request that has made them. Runs of different requests then can
+ * share none.
+ */
 export const isBoundToRequests = () => globalThis.navigator?.userAgent === "Cloudflare-Workers";

@@ -1,4 +1,5 @@
-// The steps of earlier runs that got an answer to the same question, and did not finish. The node has decided what counts.
+// The steps of earlier runs that got an answer to the same question, and did not finish. The node has decided what
+// counts.
 /** @import { Finished, Json } from "../types.js" */
 
 /**
@@ -12,14 +13,17 @@
  * @property {Array<{ event: any, events?: any[] }>} records of the step, and of the steps inside a tool
  */
 
-/** Earlier gives each earlier step to the step of this run that continues it. */
+/** Gives each earlier step to the step of this run that continues it. */
 export class Earlier {
   /** @type {EarlierStep[]} */
   #tools;
   #others;
   /** The TOOL_CALL_RESULTs that this run owes to the conversation. */
   results;
-  /** The records of the tools that have ended. @type {Finished[]} */
+  /**
+   * The records of the tools that have ended.
+   * @type {Finished[]}
+   */
   finishedTools;
   /** The ids of the calls whose tools have begun. */
   callIds;
@@ -36,7 +40,7 @@ export class Earlier {
   }
 
   /**
-   * takeTool returns the earlier tool of a call. From then on, the id means another call.
+   * Returns the earlier tool of a call. From then on, the id means another call.
    * @param {string} id
    */
   takeTool(id) {
@@ -54,7 +58,7 @@ export class Earlier {
 }
 
 /**
- * hasOpenCalls reports whether a conversation has a call without a result.
+ * Reports whether a conversation has a call without a result.
  * @param {Json[]} messages
  */
 export function hasOpenCalls(messages) {
@@ -63,7 +67,7 @@ export function hasOpenCalls(messages) {
 }
 
 /**
- * withResults returns a conversation in which these results follow their calls. They replace what a call has: a denial, or a
+ * Returns a conversation in which these results follow their calls. They replace what a call has: a denial, or a
  * result from the page that does not know of the effect.
  * @param {any[]} messages
  * @param {Json[]} results TOOL_CALL_RESULTs

@@ -4,15 +4,21 @@ import { isModelCall } from "./replies.js";
 export const withoutNumber = (name) => name.slice(0, name.lastIndexOf("#"));
 
 /**
- * EarlyCalls notices when the steps with one name may get each other's results. Their numbers follow the order of the calls. So a call
- * that comes before a result that it has followed on an earlier host can be that of another branch.
+ * Notices when the steps with one name may get each other's results. Their numbers follow the order of the calls. So a
+ * call that comes before a result that it has followed on an earlier host can be that of another branch.
  */
 export class EarlyCalls {
   #recorded;
   #onReordered;
-  /** The first early step with each name. @type {Map<string, string>} */
+  /**
+   * The first early step with each name.
+   * @type {Map<string, string>}
+   */
   #early = new Map();
-  /** The first early step whose name repeats. @type {string | undefined} */
+  /**
+   * The first early step whose name repeats.
+   * @type {string | undefined}
+   */
   reordered;
 
   /**

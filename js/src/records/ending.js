@@ -3,12 +3,13 @@ import { publicIn, refusalIn } from "./failure.js";
 
 /**
  * @typedef {{ provider?: string, model?: string } & Record<string, string | number | undefined>} Usage
- * @typedef {{ interrupt?: { id: string } & Record<string, unknown>, usage?: Usage, metadata?: Record<string, unknown> }} Note `usage`
+ * @typedef {{ interrupt?: { id: string } & Record<string, unknown>, usage?: Usage, metadata?: Record<string, unknown>
+ *   }} Note `usage`
  * comes from the records of older versions, which do not have that member themselves
  */
 
 /**
- * finishedEvent returns the RUN_FINISHED of an agent that uses steps.
+ * Returns the RUN_FINISHED of an agent that uses steps.
  * @param {{ runId: string, threadId: string }} run
  * @param {Note[]} notes
  * @param {Usage[]} usage
@@ -29,7 +30,7 @@ export function finishedEvent({ runId, threadId }, notes, usage) {
 }
 
 /**
- * errorEvent returns the RUN_ERROR of an agent that uses steps. Readers do not get the text of an exception, because it
+ * Returns the RUN_ERROR of an agent that uses steps. Readers do not get the text of an exception, because it
  * can contain what only the host may know. They do get that of a PublicError.
  * @param {unknown} error
  * @param {Usage[]} [usage]
@@ -40,11 +41,14 @@ export function errorEvent(error, usage = []) {
   return { type: "RUN_ERROR", message, code, ...(usage.length > 0 && { usage }) };
 }
 
-/** counted returns the sums of the models that have reported tokens. @param {Usage[]} calls */
+/**
+ * Returns the sums of the models that have reported tokens.
+ * @param {Usage[]} calls
+ */
 export const counted = (calls) => sums(calls).filter((model) => Object.values(model).some(Number.isFinite));
 
 /**
- * sums adds the tokens up for each provider and model.
+ * Adds the tokens up for each provider and model.
  * @param {Usage[]} calls
  */
 export function sums(calls) {

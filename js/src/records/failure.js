@@ -17,9 +17,15 @@ import { publicText } from "../steps/public-error.js";
  * @typedef {Pick<Finished, "error" | "stack" | "cause" | "code" | "runId" | "by">} Failure
  */
 
-/** The step that an error stands for. @type {WeakMap<object, string>} */
+/**
+ * The step that an error stands for.
+ * @type {WeakMap<object, string>}
+ */
 const steps = new WeakMap();
-/** The `refusal` of the cause that an error stands for. @type {WeakMap<object, string>} */
+/**
+ * The `refusal` of the cause that an error stands for.
+ * @type {WeakMap<object, string>}
+ */
 const refusals = new WeakMap();
 
 const maxBlamed = 100;
@@ -30,7 +36,7 @@ const ownMembers = ["name", "message", "stack", "cause", "code", "status"];
 const builtIn = [TypeError, RangeError, SyntaxError, ReferenceError, URIError, EvalError];
 
 /**
- * stepFailureOf returns the members of the record of a step whose function has thrown. If that is the failure of an inner step,
+ * Returns the members of the record of a step whose function has thrown. If that is the failure of an inner step,
  * they repeat it.
  * @param {unknown} error
  * @returns {Failure}
@@ -52,13 +58,13 @@ export function stepFailureOf(error) {
 }
 
 /**
- * agentFailureOf returns the record of an agent that has thrown.
+ * Returns the record of an agent that has thrown.
  * @param {unknown} error
  */
 export function agentFailureOf(error) {
   const failed = wrappedIn(error).find((link) => link instanceof StepFailed);
-  const shown = { public: publicIn(error) },
-    cause = failed && { ...stepFailureOf(failed).cause, ...shown }; // a caller gets `cause` if there is one
+  const shown = { public: publicIn(error) };
+  const cause = failed && { ...stepFailureOf(failed).cause, ...shown }; // a caller gets `cause` if there is one
   return {
     failure: /** @type {Cause & { cause?: Cause }} */ ({ ...causeOf(error), ...shown, stack: stackOf(error), cause }),
     by: blamedFor(error),
@@ -66,7 +72,7 @@ export function agentFailureOf(error) {
 }
 
 /**
- * publicIn returns the code and the message of the outermost PublicError in an exception, also in a step or in a child.
+ * Returns the code and the message of the outermost PublicError in an exception, also in a step or in a child.
  * @param {unknown} error
  * @returns {Cause["public"]}
  */
@@ -82,7 +88,7 @@ export function publicIn(error) {
 }
 
 /**
- * refusalIn returns the text with which runlog itself has made an agent fail, also in a step or in a child.
+ * Returns the text with which runlog itself has made an agent fail, also in a step or in a child.
  * @param {unknown} error
  */
 export function refusalIn(error) {
@@ -91,7 +97,7 @@ export function refusalIn(error) {
 }
 
 /**
- * errorOf returns what a step throws that has failed or was interrupted.
+ * Returns what a step throws that has failed or was interrupted.
  * @param {Finished} record
  * @param {{ name: string, call?: unknown }} step
  */
@@ -115,7 +121,7 @@ export function errorOf(record, { name, call }) {
 }
 
 /**
- * standInFor returns an error that is the same on each host. The thrown one is not: no other host could make its class again.
+ * Returns an error that is the same on each host. The thrown one is not: no other host could make its class again.
  * @param {Cause} cause
  * @param {string} [stack]
  */
@@ -129,7 +135,7 @@ export function standInFor({ name = "Error", message, code, status, members, ref
 }
 
 /**
- * causeIn returns the cause of a record that has only a text. Older versions and the cluster write such records.
+ * Returns the cause of a record that has only a text. Older versions and the cluster write such records.
  * @param {string} text
  * @returns {Cause}
  */
@@ -139,7 +145,7 @@ export function causeIn(text) {
 }
 
 /**
- * blame says that an error stands for the failure of a step. If it ends the agent, a retry of the run tries that step again.
+ * Says that an error stands for the failure of a step. If it ends the agent, a retry of the run tries that step again.
  * @template T
  * @param {T} error
  * @param {string} name of the step
@@ -149,14 +155,17 @@ export function blame(error, name) {
   return error;
 }
 
-/** blamedFor returns the steps whose failures are in an exception. @param {unknown} error */
+/**
+ * Returns the steps whose failures are in an exception.
+ * @param {unknown} error
+ */
 function blamedFor(error) {
   const names = new Set(wrappedIn(error).flatMap((link) => steps.get(link) ?? []));
   return names.size > 0 ? [...names].slice(0, maxBlamed) : undefined;
 }
 
 /**
- * wrappedIn returns an exception and all that it wraps, but nothing inside the failure of a step.
+ * Returns an exception and all that it wraps, but nothing inside the failure of a step.
  * @param {any} error
  */
 function wrappedIn(error) {

@@ -9,24 +9,36 @@ import { Past, takeEvents } from "./past.js";
 import { retriedRecords } from "./retried.js";
 /** @import { Finished, Hold, Json, Kind, Nodes, Thread, Usage } from "../types.js" */
 
-/** Whether a node refuses step records because it, or another member, has an older version. @param {unknown} error */
+/**
+ * Whether a node refuses step records because it, or another member, has an older version.
+ * @param {unknown} error
+ */
 const needsUpgrade = (error) => hasCode(error, "upgrade_pending", "not_found");
 
-/** rowOf converts a record from an older node. @param {{ offset: number, epoch: number, time: number, event: any }} envelope */
+/**
+ * Converts a record from an older node.
+ * @param {{ offset: number, epoch: number, time: number, event: any }} envelope
+ */
 const rowOf = ({ offset, epoch, time, event }) => [offset, epoch, time, event.event];
 
-/** Journal reads what the earlier hosts of a run have left in the log. */
+/** Reads what the earlier hosts of a run have left in the log. */
 export class Journal {
   #nodes;
   #hold;
-  /** The records that refer to events before them, by the offsets of these. @type {Map<number, Finished>} */
+  /**
+   * The records that refer to events before them, by the offsets of these.
+   * @type {Map<number, Finished>}
+   */
   #referring = new Map();
   /** The number of the lease in which a step last finished, plus the releases since then. */
   #excused = 1;
   /** Whether the records were read, with all that a host needs to know about earlier runs. */
   #complete = false;
   #knowsInput;
-  /** The ids of the calls that have their result in a run that this one retries. @type {Set<string>} */
+  /**
+   * The ids of the calls that have their result in a run that this one retries.
+   * @type {Set<string>}
+   */
   #retriedResults = new Set();
   /** How many serverless invocations have cut the run off since its last finished step. */
   cutOffs = 0;
@@ -34,21 +46,41 @@ export class Journal {
   known = false;
   /** Whether the run has a step record. */
   hasRecords = false;
-  /** When the first records came, as `performance.now` gives it. The time before says nothing about the size of the run. */
+  /**
+   * When the first records came, as `performance.now` gives it. The time before says nothing about the size of the run.
+   */
   answeredAt = 0;
   past = new Past();
   earlier = new Earlier([]);
-  /** The ids of the calls that this run has made, or a run that it retries. @type {Set<string>} */
+  /**
+   * The ids of the calls that this run has made, or a run that it retries.
+   * @type {Set<string>}
+   */
   calls = new Set();
-  /** Those without a result. The durable fetch and its tools keep this current. @type {Set<string>} */
+  /**
+   * Those without a result. The durable fetch and its tools keep this current.
+   * @type {Set<string>}
+   */
   unanswered = new Set();
-  /** The TOOL_CALL_RESULTs of this run for calls of earlier runs, by the ids of these. @type {Map<string, Json>} */
+  /**
+   * The TOOL_CALL_RESULTs of this run for calls of earlier runs, by the ids of these.
+   * @type {Map<string, Json>}
+   */
   results = new Map();
-  /** The tokens of all attempts of this run, on all its hosts. @type {Usage[]} */
+  /**
+   * The tokens of all attempts of this run, on all its hosts.
+   * @type {Usage[]}
+   */
   usage = [];
-  /** The digests of the instructions that this run has stored. @type {Set<string>} */
+  /**
+   * The digests of the instructions that this run has stored.
+   * @type {Set<string>}
+   */
   told = new Set();
-  /** The keys of the events that were stored once, outside steps. @type {Set<string>} */
+  /**
+   * The keys of the events that were stored once, outside steps.
+   * @type {Set<string>}
+   */
   shown = new Set();
 
   /**
@@ -81,7 +113,7 @@ export class Journal {
     if (Array.isArray(usage)) this.usage = sums([...this.usage, ...usage]);
   }
 
-  /** peek reads the records, unless the cluster is too old to have any. */
+  /** Reads the records, unless the cluster is too old to have any. */
   async peek() {
     try {
       if (!this.#complete) await this.#readRecords((failure) => isTransient(failure) && !needsUpgrade(failure));
@@ -91,7 +123,7 @@ export class Journal {
   }
 
   /**
-   * read waits until the cluster has step records, and reads all that a host needs. It returns the events with which a host
+   * Waits until the cluster has step records, and reads all that a host needs. It returns the events with which a host
    * begins. They withdraw what earlier hosts have left open, and show what the tools of earlier runs have done.
    */
   async read() {
@@ -108,14 +140,14 @@ export class Journal {
     return [...withdrawals, ...this.earlier.results.map(({ event }) => event).filter(isOwed)];
   }
 
-  /** readAgain returns the past with all that this host has stored since it began. */
+  /** Returns the past with all that this host has stored since it began. */
   async readAgain() {
     const journal = new Journal(this.#nodes, this.#hold, false, true);
     await journal.read();
     return journal.past;
   }
 
-  /** isFirstAnswer reports whether the run directly follows the run whose questions it answers. */
+  /** Reports whether the run directly follows the run whose questions it answers. */
   async #isFirstAnswer() {
     const { runId, threadId, signal } = this.#hold;
     /** @type {Thread} */
@@ -153,7 +185,7 @@ export class Journal {
   }
 
   /**
-   * takeRetried takes what the failed runs before a retry have done.
+   * Takes what the failed runs before a retry have done.
    * @param {{ retried?: import("./retried.js").Retried[], retriedCalls?: string[], retriedResults?: string[] }} page
    */
   #takeRetried({ retried, retriedCalls, retriedResults }) {
@@ -165,12 +197,13 @@ export class Journal {
 
   /** @param {any[]} row */
   #take(row) {
-    const offset = row[0],
-      epoch = row[1],
-      record = row[3] ?? {},
-      joined = row.length > 4,
-      time = joined ? row[2] - row[4] : row[2];
-    if (this.#hold.test?.onlyReads && offset >= this.#hold.tail) return; // the run's host goes on, and the events are read up to `tail`
+    const offset = row[0];
+    const epoch = row[1];
+    const record = row[3] ?? {};
+    const joined = row.length > 4;
+    const time = joined ? row[2] - row[4] : row[2];
+    // The run's host goes on, and the events are read up to `tail`.
+    if (this.#hold.test?.onlyReads && offset >= this.#hold.tail) return;
     this.addUsage(record.usage);
     if (record.told && typeof record.instructions === "string") this.told.add(record.digest);
     if (record.shown) this.shown.add(record.shown);

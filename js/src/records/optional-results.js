@@ -1,13 +1,19 @@
 // The results of a failed run that the agent of its retry need not ask for.
 import { afterTurn } from "../platform/pause.js";
 
-/** OptionalResults have no place among the calls of the retry. But they keep their own order, so a race keeps its winner. */
+/**
+ * OptionalResults have no place among the calls of the retry. But they keep their own order, so a race keeps its
+ * winner.
+ */
 export class OptionalResults {
-  /** The earliest turn is first. @type {{ turn: number, handOver: () => void }[]} */
+  /**
+   * The earliest turn is first.
+   * @type {{ turn: number, handOver: () => void }[]}
+   */
   #waiting = [];
 
   /**
-   * add calls a function when the code has reacted to each result with an earlier turn that it has asked for.
+   * Calls a function when the code has reacted to each result with an earlier turn that it has asked for.
    * @param {number} turn
    * @param {() => void} handOver
    */

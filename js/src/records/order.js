@@ -28,7 +28,10 @@ const testGraceMs = 2000;
 /** A shorter replay would leave most of its quick turns unused. */
 const manyEntries = 32;
 
-/** Order hands over the results of one scope, each in a turn of its own. It holds new work back until the stored results are used. */
+/**
+ * Hands over the results of one scope, each in a turn of its own. It holds new work back until the stored results are
+ * used.
+ */
 export class Order {
   #entries;
   /** The index of the first entry that the replay has not passed. */
@@ -44,16 +47,28 @@ export class Order {
   #seen = 0;
   /** The number of calls that wait for their result. */
   #open = 0;
-  /** Who waits for a stored result, or for the last entry. @type {Map<Recorded | symbol, () => void>} */
+  /**
+   * Who waits for a stored result, or for the last entry.
+   * @type {Map<Recorded | symbol, () => void>}
+   */
   #waiting = new Map();
-  /** Resolves when the newest result was handed over. @type {Promise<void> | undefined} */
+  /**
+   * Resolves when the newest result was handed over.
+   * @type {Promise<void> | undefined}
+   */
   #line;
   #replaying;
-  /** Ends the replay. It is set when the first step waits. @type {(() => void) | undefined} */
+  /**
+   * Ends the replay. It is set when the first step waits.
+   * @type {(() => void) | undefined}
+   */
   #end;
   /** Whether the next result waits for its turn. */
   #pausing = false;
-  /** The time limit for the next call. @type {ReturnType<typeof setTimeout> | undefined} */
+  /**
+   * The time limit for the next call.
+   * @type {ReturnType<typeof setTimeout> | undefined}
+   */
   #limit;
   /** @type {(() => void) | undefined} */
   #quickTurn;
@@ -85,7 +100,8 @@ export class Order {
   }
 
   /**
-   * call notes a call. It returns the members of the step's first `begin` that the place and the time of that record do not tell.
+   * Notes a call. It returns the members of the step's first `begin` that the place and the time of that record do not
+   * tell.
    * @param {string} name
    * @param {boolean} [streams] whether code outside the step sees its progress, as the callbacks of a model call do
    */
@@ -133,14 +149,17 @@ export class Order {
     return this.#line;
   }
 
-  /** hasCall reports whether the recorded order has the call of a step. @param {string} name */
+  /**
+   * Reports whether the recorded order has the call of a step.
+   * @param {string} name
+   */
   hasCall(name) {
     return this.#recorded.has(name);
   }
 
   /**
-   * stored calls a function when it is the turn of a stored result, or the scope has stopped. A result from before a retry has no
-   * place in the order.
+   * Calls a function when it is the turn of a stored result, or the scope has stopped. A result from before a retry has
+   * no place in the order.
    * @param {string} name
    * @param {() => void} handOver
    * @param {number} [turn] of such a result
@@ -156,13 +175,13 @@ export class Order {
     else (this.#optional ??= new OptionalResults()).add(turn, reached);
   }
 
-  /** replayed resolves when this host has made all recorded calls, and has got all stored results. */
+  /** Resolves when this host has made all recorded calls, and has got all stored results. */
   async replayed() {
     if (this.#replaying) await new Promise((resolve) => this.#wait(Symbol(), () => resolve(undefined)));
     this.#scope.throwIfStopped();
   }
 
-  /** live resolves when it is the turn of a result that was just stored. */
+  /** Resolves when it is the turn of a result that was just stored. */
   live() {
     const before = this.#line ?? Promise.resolve();
     return (this.#line = new Promise((resolve) => {
@@ -176,7 +195,7 @@ export class Order {
   }
 
   /**
-   * find returns the first such entry that lies ahead, and is not optional.
+   * Returns the first such entry that lies ahead, and is not optional.
    * @param {(entry: Entry) => boolean} isWanted
    */
   #find(isWanted) {
@@ -188,7 +207,7 @@ export class Order {
   }
 
   /**
-   * excuseCallsDuring makes the calls optional that the progress of a step may have caused. A callback that awaits its steps falls
+   * Makes the calls optional that the progress of a step may have caused. A callback that awaits its steps falls
    * behind the stream. So its names stay optional after the result, until the next step of that kind.
    * @param {Recorded} streaming
    */
@@ -223,8 +242,8 @@ export class Order {
 
   /** @returns {Promise<void>} the end of the replay */
   #begin() {
-    const signals = [this.#path.signal, this.#scope.signal],
-      advance = () => queueMicrotask(() => this.#advance());
+    const signals = [this.#path.signal, this.#scope.signal];
+    const advance = () => queueMicrotask(() => this.#advance());
     for (const signal of signals) signal.addEventListener("abort", advance);
     return new Promise((resolve) => {
       this.#end = () => {
@@ -239,7 +258,7 @@ export class Order {
     });
   }
 
-  /** advance passes the calls that this host has made, up to the next result. */
+  /** Passes the calls that this host has made, up to the next result. */
   #advance() {
     if (!this.#replaying || !this.#end || this.#pausing) return;
     if (this.#scope.isStopped) return this.#end();
@@ -261,8 +280,8 @@ export class Order {
 
   #handOver = () => {
     if (!this.#scope.isStopped) {
-      const { step } = this.#entries[this.#at++],
-        reached = this.#waiting.get(step);
+      const { step } = this.#entries[this.#at++];
+      const reached = this.#waiting.get(step);
       this.#seen++;
       step.passed = true;
       this.#waiting.delete(step);
@@ -273,7 +292,7 @@ export class Order {
   };
 
   /**
-   * expect sets a time limit for a call, but only while somebody waits. Otherwise the agent is busy with its own code.
+   * Sets a time limit for a call, but only while somebody waits. Otherwise the agent is busy with its own code.
    * @param {Recorded} step
    */
   #expect({ name, ms }) {
@@ -300,7 +319,7 @@ export class Order {
 }
 
 /**
- * entriesOf returns the calls and the results of a scope, in the order in which its code has seen them, and their steps by name.
+ * Returns the calls and the results of a scope, in the order in which its code has seen them, and their steps by name.
  * @param {Stored[]} records
  * @param {string} prefix
  * @returns {[Entry[], Map<string, Recorded>]}
@@ -310,9 +329,12 @@ function entriesOf(records, prefix) {
   const steps = new Map();
   /** @type {Entry[]} */
   const entries = [];
-  let results = 0,
-    isSorted = true;
-  /** The time of each host's first record. So time without a host does not count. @type {Map<number, number>} */
+  let results = 0;
+  let isSorted = true;
+  /**
+   * The time of each host's first record. So time without a host does not count.
+   * @type {Map<number, number>}
+   */
   const starts = new Map();
   /** A model call that was once dropped has lost its place. A later host can have made it at any time. */
   const unplaced = new Set(

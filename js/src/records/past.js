@@ -23,32 +23,44 @@ import { typesKey } from "../values.js";
  * @property {boolean} [retried] it is from a run that this one retries. The journal adds this
  * @property {number} [turn] its place among the optional records of such runs. The node adds this
  * @property {Note[]} [notes] what the step has added to the end of the run
- * @property {import("../context/context.js").Changed} [context] what the step has changed in the context of its framework
- * @typedef {import("./order.js").Stored & { record: any, optional?: boolean, joined?: boolean }} Stored `optional`: the step began after a failure that a retry
- * tries again, so the agent need not call it. Its outcome has no place in the order. `joined`: the outcome also stands for the begin
- * directly before it, and has its time
+ * @property {import("../context/context.js").Changed} [context] what the step has changed in the context of its
+ *   framework
+ * @typedef {import("./order.js").Stored & { record: any, optional?: boolean, joined?: boolean }} Stored `optional`: the
+ *   step began after a failure that a retry
+ * tries again, so the agent need not call it. Its outcome has no place in the order. `joined`: the outcome also stands
+ * for the begin directly before it, and has its time
  * @typedef {Object} Known what the records say about one step
  * @property {number} attempts
  * @property {number} failures the number of its `retry` records
  * @property {boolean} isCutOff its last attempt has no end
  * @property {boolean} wasCalled it has a record that is not optional
- * @property {{ until?: number, clock?: import("../holding/clock.js").Stamp } | undefined} last its last record. It can say when a wait ends, or the next attempt begins
+ * @property {{ until?: number, clock?: import("../holding/clock.js").Stamp } | undefined} last its last record. It can
+ *   say when a wait ends, or the next attempt begins
  * @property {Finished | undefined} finished
  */
 
-/** Past is what earlier hosts have recorded about the steps of a run. */
+/** What earlier hosts have recorded about the steps of a run. */
 export class Past {
   /** @type {Map<string, Known>} */
   #steps = new Map();
-  /** The steps that the agent has cancelled. @type {Set<string>} */
+  /**
+   * The steps that the agent has cancelled.
+   * @type {Set<string>}
+   */
   #cancelled = new Set();
-  /** The records, by the prefix of their scope. @type {Map<string, import("./order.js").Stored[]>} */
+  /**
+   * The records, by the prefix of their scope.
+   * @type {Map<string, import("./order.js").Stored[]>}
+   */
   #scopes = new Map();
-  /** All records. Those of earlier runs have the epoch 0, and those of retried runs -1. @type {Stored[]} */
+  /**
+   * All records. Those of earlier runs have the epoch 0, and those of retried runs -1.
+   * @type {Stored[]}
+   */
   #all = [];
 
   /**
-   * add takes the next record. It reports whether the record is about a step.
+   * Takes the next record. It reports whether the record is about a step.
    * @param {Stored} stored
    */
   add(stored) {
@@ -78,15 +90,15 @@ export class Past {
     }
     if (stored.optional) return true;
     step.wasCalled = true;
-    const prefix = prefixOf(name),
-      records = this.#scopes.get(prefix);
+    const prefix = prefixOf(name);
+    const records = this.#scopes.get(prefix);
     if (records) records.push(stored);
     else this.#scopes.set(prefix, [stored]);
     return true;
   }
 
   /**
-   * resetInside forgets the order of the steps inside a step, and their errors. The error of a tool stays, because the
+   * Forgets the order of the steps inside a step, and their errors. The error of a tool stays, because the
    * conversation has it as the result of the call. So does that of a step whose result could not be stored.
    * @param {string} name
    */
@@ -110,7 +122,10 @@ export class Past {
     return this.#steps.size;
   }
 
-  /** All records about steps, also those that have no place in the order. @returns {Array<{ begin?: string, step?: string, value?: unknown, retried?: boolean }>} */
+  /**
+   * All records about steps, also those that have no place in the order.
+   * @returns {Array<{ begin?: string, step?: string, value?: unknown, retried?: boolean }>}
+   */
   get records() {
     return this.#all.flatMap(apart).map(({ record }) => record);
   }
@@ -139,7 +154,10 @@ export class Past {
     return this.#steps.get(name)?.attempts ?? 0;
   }
 
-  /** wasCalled reports whether an earlier host has called a step on the path that this host repeats. @param {string} name */
+  /**
+   * Reports whether an earlier host has called a step on the path that this host repeats.
+   * @param {string} name
+   */
   wasCalled(name) {
     return this.#steps.get(name)?.wasCalled ?? false;
   }
@@ -155,7 +173,7 @@ export class Past {
   }
 
   /**
-   * recordsIn returns the calls and the results of one scope. The agent has not seen the result of a cancelled step.
+   * Returns the calls and the results of one scope. The agent has not seen the result of a cancelled step.
    * @param {string} prefix
    */
   recordsIn(prefix) {
@@ -166,7 +184,7 @@ export class Past {
   }
 
   /**
-   * continuing returns the past of a step that continues one of an earlier run: the earlier records under the present name,
+   * Returns the past of a step that continues one of an earlier run: the earlier records under the present name,
    * and then those of this run.
    * @param {string} name
    * @param {EarlierStep} earlier
@@ -186,7 +204,7 @@ export class Past {
   }
 
   /**
-   * renewed returns this past with newer records of this run.
+   * Returns this past with newer records of this run.
    * @param {Past} newer
    */
   renewed(newer) {
@@ -196,7 +214,11 @@ export class Past {
   }
 }
 
-/** apart returns the one or two records for which a row stands. @param {Stored} stored @returns {Stored[]} */
+/**
+ * Returns the one or two records for which a row stands.
+ * @param {Stored} stored
+ * @returns {Stored[]}
+ */
 const apart = (stored) => (stored.joined ? [{ ...stored, record: { begin: stored.record.step } }, stored] : [stored]);
 
 /** @param {any} record */
@@ -206,7 +228,7 @@ const nameIn = (record) => record.cancelled ?? record.retry ?? record.step ?? re
 const prefixOf = (name) => name.slice(0, name.lastIndexOf("/") + 1);
 
 /**
- * takeEvents completes a record with the events that it refers to.
+ * Completes a record with the events that it refers to.
  * @param {Finished} record
  * @param {any[]} events
  */

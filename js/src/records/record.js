@@ -10,13 +10,15 @@ import { errorOf, stepFailureOf } from "./failure.js";
 /**
  * @typedef {{ id: string, metadata?: (value: unknown) => Metadata | undefined, edit?: object[] }} Call
  * `edit` has the events that give the call the input of its approver. They are stored only together with its result
- * @typedef {(value: any, events: any[]) => any} Recall completes a stored value from the events that the step has emitted
- * @typedef {{ name: string, call?: Call, recall?: Recall, exact?: boolean } & Pick<Finished, "notes" | "context">} Subject the step. A tool has a `call`.
+ * @typedef {(value: any, events: any[]) => any} Recall completes a stored value from the events that the step has
+ *   emitted
+ * @typedef {{ name: string, call?: Call, recall?: Recall, exact?: boolean } & Pick<Finished, "notes" | "context">}
+ *   Subject the step. A tool has a `call`.
  * `exact` is the option of `encode`
  */
 
 /**
- * storeValue stores the success of a step. It returns the value as a later host reads it.
+ * Stores the success of a step. It returns the value as a later host reads it.
  * @param {Outbox} outbox
  * @param {Subject} subject
  * @param {Attempt} attempt
@@ -41,14 +43,14 @@ export async function storeValue(outbox, { name, call, recall, exact, notes, con
 }
 
 /**
- * withEdit returns the events that give a call its result.
+ * Returns the events that give a call its result.
  * @param {Call} call
  * @param {object} result
  */
 const withEdit = ({ edit = [] }, result) => [...edit, result].map((event) => write(event));
 
 /**
- * storeError stores the failure of a step.
+ * Stores the failure of a step.
  * @param {Outbox} outbox
  * @param {Subject} subject
  * @param {Attempt | undefined} attempt
@@ -63,7 +65,7 @@ export function storeError(outbox, { name, call, notes, context }, attempt, erro
 }
 
 /**
- * storeRetry stores the failure of an attempt that is not the last one.
+ * Stores the failure of an attempt that is not the last one.
  * @param {Outbox} outbox
  * @param {Attempt} attempt
  * @param {{ name: string, until: number, clock?: import("../holding/clock.js").Stamp, error: unknown }} failure
@@ -76,7 +78,7 @@ export function storeRetry(outbox, attempt, { name, until, clock, error }) {
 }
 
 /**
- * storeInterruption stores that a step was cut off or has timed out, and does not run again.
+ * Stores that a step was cut off or has timed out, and does not run again.
  * @param {Outbox} outbox
  * @param {Subject} subject
  * @param {Attempt} [attempt] that has timed out
@@ -93,7 +95,7 @@ export function storeInterruption(outbox, { name, call, notes, context }, attemp
 }
 
 /**
- * storeCutOff withdraws the text of an attempt that gets no record, and stores its tokens.
+ * Withdraws the text of an attempt that gets no record, and stores its tokens.
  * @param {Outbox} outbox
  * @param {Attempt} attempt
  */
@@ -105,7 +107,7 @@ export async function storeCutOff(outbox, attempt) {
 }
 
 /**
- * storeCopy stores the outcome that a step has had in an earlier run. The conversation has its events already.
+ * Stores the outcome that a step has had in an earlier run. The conversation has its events already.
  * @param {Outbox} outbox
  * @param {object} begin
  * @param {Finished} earlier
@@ -146,15 +148,15 @@ async function storeFailure(outbox, record, result, attempt) {
 }
 
 /**
- * outcomeOf returns the value of a record, or throws its failure.
+ * Returns the value of a record, or throws its failure.
  * @param {Finished} record
  * @param {Subject} subject
  * @returns {any}
  */
 export function outcomeOf(record, subject) {
   if (record.interrupted || typeof record.error === "string") throw errorOf(record, subject);
-  const { value = null, types, events = [] } = record,
-    { recall } = subject;
+  const { value = null, types, events = [] } = record;
+  const { recall } = subject;
   const decoded = types ? decode(structuredClone(value), types) : value;
   return recall ? recall(decoded, events) : decoded;
 }

@@ -1,18 +1,29 @@
-// The step of a model call is named after its request. So a changed prompt is another step, and the old one is never called.
+// The step of a model call is named after its request. So a changed prompt is another step, and the old one is never
+// called.
 
-/** isModelCall reports whether a step is a request of the durable fetch. @param {string} name */
+/**
+ * Reports whether a step is a request of the durable fetch.
+ * @param {string} name
+ */
 export const isModelCall = (name) => /(^|\/)model(:[0-9a-f]{8}){3,4}#\d+$/.test(name);
 
 /**
- * Replies decides which recorded model calls a scope can do without. The function of a step needs none after which only other model
- * calls began, because nothing has acted on these replies. They keep their order until this host sends another request.
+ * Decides which recorded model calls a scope can do without. The function of a step needs none after which only other
+ * model calls began, because nothing has acted on these replies. They keep their order until this host sends another
+ * request.
  */
 export class Replies {
   #prefix;
   #recorded;
-  /** The calls that this host has not made, and may drop. @type {Set<string>} */
+  /**
+   * The calls that this host has not made, and may drop.
+   * @type {Set<string>}
+   */
   #spare = new Set();
-  /** The calls that no host needs to make. @type {Set<string>} */
+  /**
+   * The calls that no host needs to make.
+   * @type {Set<string>}
+   */
   #dropped;
   /** Whether the log lacks a change of `dropped`. */
   #isUnstored = false;
@@ -34,7 +45,7 @@ export class Replies {
   }
 
   /**
-   * call notes the call of any step. It returns the member `dropped` of its first `begin`.
+   * Notes the call of any step. It returns the member `dropped` of its first `begin`.
    * @param {string} name
    */
   call(name) {
@@ -50,7 +61,10 @@ export class Replies {
     return this.#dropped.has(name);
   }
 
-  /** actsOnReply reports whether the `begin` of a step is what keeps a later host from dropping a reply. @param {string} name */
+  /**
+   * Reports whether the `begin` of a step is what keeps a later host from dropping a reply.
+   * @param {string} name
+   */
   actsOnReply(name) {
     return this.#hasAsked && this.#prefix !== "" && !isModelCall(name);
   }
@@ -72,7 +86,7 @@ export class Replies {
 }
 
 /**
- * spareAmong returns the model calls after which no other step began.
+ * Returns the model calls after which no other step began.
  * @param {Iterable<string>} steps of one scope, in the order in which they began
  */
 export function spareAmong(steps) {

@@ -4,7 +4,7 @@ import { takeEvents } from "./past.js";
 /** @typedef {{ event: any, events?: any[], optional?: boolean }} Retried */
 
 /**
- * retriedRecords returns the records as those of an earlier host. Their tokens count in their own runs.
+ * Returns the records as those of an earlier host. Their tokens count in their own runs.
  * @param {Retried[]} retried
  * @returns {import("./past.js").Stored[]}
  */
@@ -21,7 +21,7 @@ export function retriedRecords(retried) {
 }
 
 /**
- * withoutGiveUp removes the failures that the node cannot see. Older versions have stored the failure of the AI SDK's loop as
+ * Removes the failures that the node cannot see. Older versions have stored the failure of the AI SDK's loop as
  * the result of a step. It stays if the agent has caught it, and has finished another step.
  * @param {Retried[]} records
  */
@@ -35,7 +35,8 @@ function withoutGiveUp(records) {
   const finished = records.slice(0, at).findLastIndex(hasFinished);
   const from = records.findIndex(({ event }, i) => i > finished && event.step !== undefined);
   const failed = records.slice(from, at + 1).flatMap(({ event }) => event.step ?? []);
-  const again = records.findIndex(({ event }, i) => i > at && failed.includes(event.begin)); // here an earlier retry has begun
+  // Here an earlier retry has begun.
+  const again = records.findIndex(({ event }, i) => i > at && failed.includes(event.begin));
   const end = again < 0 ? records.length : again;
   if (records.slice(at + 1, end).some(hasFinished)) return records;
   const begun = records

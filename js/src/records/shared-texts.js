@@ -1,10 +1,13 @@
-// The value of a model call repeats texts of its events, such as signatures and arguments. An append has room for only one
-// large event. So the value can refer to a text of an event in the place of a copy.
+// The value of a model call repeats texts of its events, such as signatures and arguments. An append has room for only
+// one large event. So the value can refer to a text of an event in the place of a copy.
 
 /** The only member of a reference. It has the path of the text in the list of the step's events. */
 const reference = "runlog.textAt";
 
-/** The only member of a value with references. Earlier versions of this package fail on it. They would take a reference for the text. */
+/**
+ * The only member of a value with references. Earlier versions of this package fail on it. They would take a reference
+ * for the text.
+ */
 const wrapper = "runlog.shared";
 
 export const longText = 16_000;
@@ -16,7 +19,7 @@ const room = 1 << 20;
 const recordBytes = 8000;
 
 /**
- * needsSharing reports whether the append of a step can be too large. Other values stay whole, because earlier versions of
+ * Reports whether the append of a step can be too large. Other values stay whole, because earlier versions of
  * this package cannot read references.
  * @param {unknown} value
  * @param {string[]} events
@@ -30,7 +33,7 @@ export function needsSharing(value, events) {
 }
 
 /**
- * withReferences returns a value without the long texts that some events have.
+ * Returns a value without the long texts that some events have.
  * @param {unknown} value
  * @param {unknown[]} events
  * @returns {any}
@@ -42,11 +45,14 @@ export function withReferences(value, events) {
   return { [wrapper]: mapped(value, (part) => paths.has(part) && { [reference]: paths.get(part) }) };
 }
 
-/** unwrapped returns a value in which long texts can still be references. @param {any} value */
+/**
+ * Returns a value in which long texts can still be references.
+ * @param {any} value
+ */
 export const unwrapped = (value) => value?.[wrapper] ?? value;
 
 /**
- * withTexts returns the value that `withReferences` has got.
+ * Returns the value that `withReferences` has got.
  * @param {any} value
  * @param {any[]} events
  */
@@ -59,7 +65,7 @@ export const withTexts = (value, events) =>
   });
 
 /**
- * mapped copies plain data, and replaces the parts for which a function returns something.
+ * Copies plain data, and replaces the parts for which a function returns something.
  * @param {any} value
  * @param {(part: any, path: Array<string | number>) => unknown} replacement
  * @param {Array<string | number>} [path]

@@ -1,4 +1,5 @@
-// What a model is told beside the conversation. The providers and the frameworks have similar requests, so one reader serves all.
+// What a model is told beside the conversation. The providers and the frameworks have similar requests, so one reader
+// serves all.
 
 /** @typedef {{ instructions: string, tools: string[], settings: Record<string, unknown> }} Told */
 
@@ -8,7 +9,10 @@ const settingChars = 4000;
 const maxTools = 500;
 const nameChars = 128;
 
-/** The members of a request that are stored, without case and "_". Others can have messages, credentials, or ids of one call. */
+/**
+ * The members of a request that are stored, without case and "_". Others can have messages, credentials, or ids of one
+ * call.
+ */
 const settingNames = new Set(
   `model temperature topp topk seed n stop stopsequences maxtokens maxoutputtokens maxcompletiontokens
   presencepenalty frequencypenalty toolchoice toolconfig paralleltoolcalls responseformat text verbosity outputconfig reasoning
@@ -21,7 +25,7 @@ const settingNames = new Set(
 const secretName = /auth|secret|password|credential|header|cookie|mcp|(?:key|token)$/i;
 
 /**
- * toldIn returns the instructions of a request, the names of its tools, and its settings.
+ * Returns the instructions of a request, the names of its tools, and its settings.
  * @param {Record<string, any>} request
  * @returns {Told}
  */
@@ -53,17 +57,27 @@ export function toldIn(request) {
   };
 }
 
-/** @param {unknown} value @returns {any[]} */
+/**
+ * @param {unknown} value
+ * @returns {any[]}
+ */
 const listOf = (value) => (Array.isArray(value) ? value : []);
 
-/** @param {any} value @returns {string[]} */
+/**
+ * @param {any} value
+ * @returns {string[]}
+ */
 function textsIn(value) {
   if (!value) return [];
   if (typeof value === "string") return [value];
   return Array.isArray(value) ? value.flatMap(textsIn) : textsIn(value.text ?? value.content ?? value.parts);
 }
 
-/** A tool of the provider has only a type, or one member. @param {any} tool @returns {unknown[]} */
+/**
+ * A tool of the provider has only a type, or one member.
+ * @param {any} tool
+ * @returns {unknown[]}
+ */
 function namesOf(tool) {
   const declared = tool?.functionDeclarations ?? tool?.function_declarations;
   return declared

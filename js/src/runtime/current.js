@@ -1,5 +1,5 @@
-// The run and the step from which the running code stems. A connection or a timer keeps the async context in which it was made, often
-// for the life of the process. So that context has only marks, and keeps no run in memory.
+// The run and the step from which the running code stems. A connection or a timer keeps the async context in which it
+// was made, often for the life of the process. So that context has only marks, and keeps no run in memory.
 /** @import { Steps } from "../types.js" */
 
 /**
@@ -43,7 +43,7 @@ function synchronousStorage() {
 let agents = 0;
 
 /**
- * followAgent counts an agent, and returns the function that says that it uses no steps. Knowing the current scope makes each
+ * Counts an agent, and returns the function that says that it uses no steps. Knowing the current scope makes each
  * promise of the process slower, so a process whose agents only return events does without it.
  */
 export function followAgent() {
@@ -51,7 +51,11 @@ export function followAgent() {
   return () => void (--agents === 0 && storage.disable?.());
 }
 
-/** Older versions of Cloudflare Workers have no WeakRef. @param {Steps} steps @returns {Remains} */
+/**
+ * Older versions of Cloudflare Workers have no WeakRef.
+ * @param {Steps} steps
+ * @returns {Remains}
+ */
 export const remainsOf = (steps) => ({
   runId: steps.runId,
   steps: runtime.WeakRef ? new WeakRef(steps) : { deref: () => steps },
@@ -59,13 +63,16 @@ export const remainsOf = (steps) => ({
 
 export const currentMarks = () => storage.getStore()?.marks ?? [];
 
-/** scopeAt returns the scope of a mark, unless its run is gone. @param {Mark | undefined} mark */
+/**
+ * Returns the scope of a mark, unless its run is gone.
+ * @param {Mark | undefined} mark
+ */
 export const scopeAt = (mark) => mark?.run.steps.deref()?.scopes.get(mark);
 
 /** @param {Steps} steps */
 export const currentScope = (steps) => scopeAt(currentMarks().find(({ run }) => run === steps.remains));
 
-/** currentRun returns the argument of the agent from which the running code stems. */
+/** Returns the argument of the agent from which the running code stems. */
 export const currentRun = () => currentMarks().at(-1)?.run.steps.deref()?.agentContext;
 
 /** Whether the running code may have a place in a queue. Other runs wait for that, so its calls must return. */
@@ -74,12 +81,15 @@ export const isJob = () => storage.getStore()?.job !== undefined;
 /** Whether the program has said to which run the running code belongs. */
 export const isBound = () => storage.getStore()?.job === "bound";
 
-/** enter calls a function in the scope of a mark. @type {<T>(mark: Mark, work: () => T) => T} */
+/**
+ * Calls a function in the scope of a mark.
+ * @type {<T>(mark: Mark, work: () => T) => T}
+ */
 export const enter = (mark, work) =>
   storage.run({ marks: [...currentMarks().filter(({ run }) => run !== mark.run && run.steps.deref()), mark] }, work);
 
 /**
- * fixedTo returns a function that has one context, wherever it is called.
+ * Returns a function that has one context, wherever it is called.
  * @template {(...args: any[]) => any} F
  * @param {Current} current
  * @param {F} fn

@@ -1,4 +1,5 @@
-// Mistakes of an agent that do harm only after a crash. A refusal would break programs that work, so the host warns of them.
+// Mistakes of an agent that do harm only after a crash. A refusal would break programs that work, so the host warns of
+// them.
 import { runPath } from "../cluster/nodes.js";
 import { warnOnce } from "../warnings.js";
 /** @import { Hold, Nodes, Note, Task } from "../types.js" */
@@ -8,25 +9,32 @@ const nextTick =
   /** @type {any} */ (globalThis).process?.versions?.node && /** @type {any} */ (globalThis).process.nextTick;
 
 /**
- * SharedNames notices steps that share a name, although a new host may call them in another order. That host repeats the order of the
- * results, and so of all calls that follow directly from a result. It cannot repeat when a timer or a request outside steps ends.
+ * Notices steps that share a name, although a new host may call them in another order. That host repeats the order of
+ * the results, and so of all calls that follow directly from a result. It cannot repeat when a timer or a request
+ * outside steps ends.
  */
 export class SharedNames {
-  /** The reactions to promises that are running now, and whether a result has started them. @type {{ isOrdered: boolean } | undefined} */
+  /**
+   * The reactions to promises that are running now, and whether a result has started them.
+   * @type {{ isOrdered: boolean } | undefined}
+   */
   #burst;
-  /** The newest open step with each name. @type {Map<string, { burst: object }>} */
+  /**
+   * The newest open step with each name.
+   * @type {Map<string, { burst: object }>}
+   */
   #open = new Map();
 
   /**
-   * watch takes the call of a step. It must react to the outcome before the agent does.
+   * Takes the call of a step. It must react to the outcome before the agent does.
    * @param {Task} task
    * @param {Promise<unknown>} outcome
    */
   watch({ name: numbered, streams }, outcome) {
     if (!nextTick) return;
-    const name = numbered.slice(0, numbered.lastIndexOf("#")),
-      call = { burst: this.#enter() },
-      other = this.#open.get(name);
+    const name = numbered.slice(0, numbered.lastIndexOf("#"));
+    const call = { burst: this.#enter() };
+    const other = this.#open.get(name);
     if (other && other.burst !== call.burst && !call.burst.isOrdered && !streams) {
       warnOnce(
         `branches without a fixed order share the step name ${name}, so they can get each other's results on a new host. Use different names, or put their timers and requests into steps.`,
@@ -41,12 +49,12 @@ export class SharedNames {
     outcome.then(ended, ended);
   }
 
-  /** gotResult takes a stored result. Its step needs no watching, because the host that ran it has done that. */
+  /** Takes a stored result. Its step needs no watching, because the host that ran it has done that. */
   gotResult() {
     if (this.#open.size > 0) this.#enter().isOrdered = true;
   }
 
-  /** enter returns the present burst. A tick that a reaction asks for comes after all other reactions. */
+  /** Returns the present burst. A tick that a reaction asks for comes after all other reactions. */
   #enter() {
     if (!this.#burst) queueMicrotask(() => nextTick?.(() => (this.#burst = undefined)));
     return (this.#burst ??= { isOrdered: false });
@@ -54,7 +62,8 @@ export class SharedNames {
 }
 
 /**
- * checkQuestions warns if a question names a call that the conversation lacks. It reads that only for a call that the run has not made.
+ * Warns if a question names a call that the conversation lacks. It reads that only for a call that the run has not
+ * made.
  * @param {Nodes} nodes
  * @param {Hold} hold
  * @param {Note[]} notes
@@ -67,7 +76,8 @@ export async function checkQuestions(nodes, hold, notes, made) {
   if (doubtful.length === 0) return;
   const path = runPath(hold.runId, "/transcript?scope=branch&consistency=linearizable");
   /** @type {{ messages: Array<{ toolCalls?: Array<{ id: string }> }> } | undefined} */
-  const branch = await nodes.json(path, { signal: hold.signal, patienceMs: 0 }).catch(() => undefined); // a warning is not worth a failure
+  // A warning is not worth a failure.
+  const branch = await nodes.json(path, { signal: hold.signal, patienceMs: 0 }).catch(() => undefined);
   const question =
     branch &&
     doubtful.find(

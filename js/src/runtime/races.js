@@ -1,31 +1,41 @@
-// Whether anybody still waits for an inbox without a signal. JavaScript does not tell the losers of a race, so the promises of steps
-// note who waits for them. This is partly a guess. It stays for the programs that rely on it: do not extend it.
+// Whether anybody still waits for an inbox without a signal. JavaScript does not tell the losers of a race, so the
+// promises of steps note who waits for them. This is partly a guess. It stays for the programs that rely on it: do not
+// extend it.
 /** @import { Task, Timer } from "../types.js" */
 
 /**
  * @typedef {Object} Consumer one `then` or `await` of the promise of an inbox, or of one that stems from it
  * @property {Link} [next] what waits for the promise that `then` has returned
- * @property {Function[]} [settlers] the functions with which the runtime settles another promise, such as that of a race
+ * @property {Function[]} [settlers] the functions with which the runtime settles another promise, such as that of a
+ *   race
  * @property {string} [combinator] the method of Promise that waits
  * @property {boolean} [listens] it is a function of the agent
  * @property {boolean} [onlyCatches] it has no function for the value
  * @typedef {{ audience: Audience, consumers: Consumer[], promise: Promise<unknown> }} Link
  */
 
-/** An agent that has called no step for this time is taken to wait for its inbox. The host releases no run before that. */
+/**
+ * An agent that has called no step for this time is taken to wait for its inbox. The host releases no run before that.
+ */
 const idleMs = 250;
 
 const { then: plainThen } = Promise.prototype;
-/** The settlers that a step has called. All entries of a race get the same ones. @type {WeakSet<Function>} */
+/**
+ * The settlers that a step has called. All entries of a race get the same ones.
+ * @type {WeakSet<Function>}
+ */
 const spent = new WeakSet();
 /** @type {WeakMap<object, Link>} */
 const links = new WeakMap();
-/** The steps that were entries of a race while an inbox was open. @type {WeakSet<Task>} */
+/**
+ * The steps that were entries of a race while an inbox was open.
+ * @type {WeakSet<Task>}
+ */
 const raced = new WeakSet();
 /** Whether this module reads the `constructor` of a promise. Otherwise that means that somebody awaits it. */
 let isOwnRead = false;
 
-/** Races watches the steps of one scope for its open inboxes. */
+/** Watches the steps of one scope for its open inboxes. */
 export class Races {
   /** The number of steps that have ended. The steps that are called between two ends are called together. */
   round = 0;
@@ -37,7 +47,7 @@ export class Races {
   }
 
   /**
-   * watch follows a step from its call on. It returns the function that says its end, before the agent learns of that.
+   * Follows a step from its call on. It returns the function that says its end, before the agent learns of that.
    * @param {Task} task
    * @param {Promise<unknown>} promise what the agent gets
    */
@@ -48,7 +58,8 @@ export class Races {
     if (own) this.#audiences.add(own);
     else followed(promise, task);
     return () => {
-      const isAborted = task.awaited?.signal?.aborted; // such an inbox has won no race, and the agent has gone on before its end
+      // Such an inbox has won no race, and the agent has gone on before its end.
+      const isAborted = task.awaited?.signal?.aborted;
       if (!isAborted) this.round++;
       if (own) this.#audiences.delete(own.close());
       for (const audience of this.#audiences) audience.ended(task, isAborted ? undefined : round);
@@ -57,7 +68,7 @@ export class Races {
 }
 
 /**
- * Audience is all that waits for one inbox. For promises of steps, and those from their `then`, it knows who has won.
+ * All that waits for one inbox. For promises of steps, and those from their `then`, it knows who has won.
  * It cannot see who waits for an async function. There it guesses, from what the agent does after a sibling has ended.
  */
 export class Audience {
@@ -66,7 +77,8 @@ export class Audience {
   /** The round in which somebody has last begun to wait. */
   #round;
   /**
-   * Set when a wait of that round has ended first. `waits`: that wait and the later ones. `later`: the steps since then that have not ended.
+   * Set when a wait of that round has ended first. `waits`: that wait and the later ones. `later`: the steps since then
+   * that have not ended.
    * @type {{ waits: Set<string>, later: Set<Task>, loops?: boolean, replaced?: boolean, idle?: boolean } | undefined}
    */
   #guess;
@@ -88,13 +100,13 @@ export class Audience {
     this.#root = linked(promise, this);
   }
 
-  /** wants reports whether the agent would hear the messages. If so, the inbox must be the next step that ends. */
+  /** Reports whether the agent would hear the messages. If so, the inbox must be the next step that ends. */
   wants() {
     this.hasChanged = false;
     return this.hasWon || this.#isHeard(this.#root);
   }
 
-  /** joined says that somebody begins to wait. */
+  /** Says that somebody begins to wait. */
   joined() {
     clearTimeout(this.#timer);
     this.#round = this.#races.round;
@@ -103,7 +115,7 @@ export class Audience {
   }
 
   /**
-   * called notes another step. If it is a wait that comes again, and no new inbox, the agent is in a loop beside a listener.
+   * Notes another step. If it is a wait that comes again, and no new inbox, the agent is in a loop beside a listener.
    * @param {Task} task
    */
   called(task) {
@@ -171,7 +183,7 @@ export class Audience {
 }
 
 /**
- * wins gives a race the outcome of a promise, and reports whether the race was still open. Only then it reads `then`.
+ * Gives a race the outcome of a promise, and reports whether the race was still open. Only then it reads `then`.
  * @param {Function} resolve of the race
  * @param {Promise<unknown>} promise
  */
@@ -187,7 +199,7 @@ function wins(resolve, promise) {
 }
 
 /**
- * followed gives a promise the `then` of this module.
+ * Gives a promise the `then` of this module.
  * @template T
  * @param {Promise<T>} promise
  * @param {Task} [origin] the step from which it stems
@@ -198,7 +210,7 @@ function followed(promise, origin) {
 }
 
 /**
- * linked notes all that waits for a promise. `await` calls no `then`, but it reads the constructor.
+ * Notes all that waits for a promise. `await` calls no `then`, but it reads the constructor.
  * @param {Promise<unknown>} promise
  * @param {Audience} audience
  */
@@ -241,7 +253,8 @@ function then(origin, onValue, onError) {
   const combinator = settlers && (link || origin?.scope.races.hasInbox) ? combinatorIn(new Error()) : undefined;
   if (origin && (combinator === "race" || combinator === "any")) raced.add(origin);
   if (!link) return followed(next, origin);
-  if (settlers && link.consumers.at(-1)?.next === undefined) link.consumers.pop(); // the runtime has just read the constructor
+  // The runtime has just read the constructor.
+  if (settlers && link.consumers.at(-1)?.next === undefined) link.consumers.pop();
   join(link, {
     next: linked(next, link.audience),
     settlers,
@@ -253,7 +266,7 @@ function then(origin, onValue, onError) {
 }
 
 /**
- * combinatorIn returns the method of Promise that has called `then`, if the stack of the runtime shows it.
+ * Returns the method of Promise that has called `then`, if the stack of the runtime shows it.
  * @param {Error} error made in `then`
  */
 function combinatorIn({ stack = "" }) {
@@ -263,16 +276,25 @@ function combinatorIn({ stack = "" }) {
   return /^\s*(?:at )?(?:Function\.|Promise\.)?(race|any|allSettled|all)(?: \(|@)/.exec(caller)?.[1];
 }
 
-/** isSettler reports whether the runtime has made a function, to settle a promise. @param {unknown} fn */
+/**
+ * Reports whether the runtime has made a function, to settle a promise.
+ * @param {unknown} fn
+ */
 const isSettler = (fn) =>
   typeof fn === "function" && fn.name === "" && Function.prototype.toString.call(fn).includes("[native code]");
 
 /** @param {Consumer} consumer */
 const isSpent = ({ settlers }) => settlers?.some((settler) => spent.has(settler)) ?? false;
 
-/** isRival reports whether a step was in a race, or is a wait that agents race against an inbox. @param {Task} task */
+/**
+ * Reports whether a step was in a race, or is a wait that agents race against an inbox.
+ * @param {Task} task
+ */
 const isRival = (task) =>
   raced.has(task) || (task.awaited?.call ? !task.awaited.call.defer : task.awaited?.until !== undefined);
 
-/** stemOf returns what the names of a step in a loop have in common. @param {Task} task */
+/**
+ * Returns what the names of a step in a loop have in common.
+ * @param {Task} task
+ */
 const stemOf = ({ name }) => name.replace(/\d+/g, "");

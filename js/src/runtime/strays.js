@@ -1,19 +1,23 @@
 // Errors of agents that nobody handles. Node.js would end the process for each of them, and with it all other runs.
-// The async context of an error can mislead, because a shared connection keeps that of its first user. So no run gets its text.
+// The async context of an error can mislead, because a shared connection keeps that of its first user. So no run gets
+// its text.
 import { RunlogError, hasCode } from "../error.js";
 import { StepFailed } from "../steps/errors.js";
 import { currentMarks, scopeAt } from "./current.js";
 
 const runtime = /** @type {any} */ (globalThis);
-/** The promises that the runtime has reported to this module alone. @type {WeakSet<object>} */
+/**
+ * The promises that the runtime has reported to this module alone.
+ * @type {WeakSet<object>}
+ */
 const hidden = new WeakSet();
 let installed = false;
 
 /**
- * containStrays keeps the errors of an agent from ending the process. All other errors take their usual way.
+ * Keeps the errors of an agent from ending the process. All other errors take their usual way.
  *
- * It wraps `process.emit`, because a listener would do too much and too little: it would turn off the default for all errors,
- * and the program's own listeners would still take a release for a crash.
+ * It wraps `process.emit`, because a listener would do too much and too little: it would turn off the default for all
+ * errors, and the program's own listeners would still take a release for a crash.
  * @param {import("./current.js").Remains} run
  */
 export function containStrays(run) {
@@ -41,12 +45,13 @@ export function containStrays(run) {
 const containedMark = () => currentMarks().findLast(({ run }) => run.isContained);
 
 /**
- * isOwn reports whether this package has made an error. It needs no handler, because the log or the outcome of the run has it.
+ * Reports whether this package has made an error. It needs no handler, because the log or the outcome of the run has
+ * it.
  * @param {unknown} error
  */
 function isOwn(error) {
-  const mark = containedMark(),
-    scope = scopeAt(mark);
+  const mark = containedMark();
+  const scope = scopeAt(mark);
   return (
     hasCode(error, "released", "cancelled") ||
     (mark !== undefined && error instanceof StepFailed) ||
@@ -55,7 +60,7 @@ function isOwn(error) {
 }
 
 /**
- * onRejection fails nothing, because the agent may still await the promise.
+ * Fails nothing, because the agent may still await the promise.
  * @param {unknown} error
  * @param {object} promise
  * @param {() => boolean} tell calls the listeners of the program, and reports whether it has any
@@ -75,7 +80,7 @@ function onRejection(error, promise, tell) {
 }
 
 /**
- * onRejectionInBun is a listener, because Bun calls no `process.emit`. It does not tell from which code a promise stems, either.
+ * A listener, because Bun calls no `process.emit`. It does not tell from which code a promise stems, either.
  * @param {unknown} error
  */
 function onRejectionInBun(error) {
@@ -83,13 +88,13 @@ function onRejectionInBun(error) {
 }
 
 /**
- * onException fails the step or the agent from which a callback stems that has thrown.
+ * Fails the step or the agent from which a callback stems that has thrown.
  * @param {unknown} error
  * @param {() => boolean} tell
  */
 function onException(error, tell) {
-  const mark = containedMark(),
-    scope = scopeAt(mark);
+  const mark = containedMark();
+  const scope = scopeAt(mark);
   if (scope?.isStopped && error === scope.stopReason) return true;
   if (tell()) return true;
   if (!mark) return false;

@@ -3,7 +3,7 @@ import { longestTimerMs } from "../platform/pause.js";
 import { childController } from "../platform/signals.js";
 import { StepFailed } from "../steps/errors.js";
 
-/** Timeout limits one attempt of a step. */
+/** Limits one attempt of a step. */
 export class Timeout {
   #task;
   #controller;
@@ -11,7 +11,10 @@ export class Timeout {
   #timer;
   /** @type {number | undefined} */
   #end;
-  /** Set when the attempt has timed out. @type {StepFailed | undefined} */
+  /**
+   * Set when the attempt has timed out.
+   * @type {StepFailed | undefined}
+   */
   failure;
 
   /** @param {import("../steps/performer.js").Task} task */
@@ -22,7 +25,7 @@ export class Timeout {
     this.signal = this.#controller.signal;
   }
 
-  /** start begins to watch the time. After a `stop`, it goes on with the same end. */
+  /** Begins to watch the time. After a `stop`, it goes on with the same end. */
   start() {
     const { timeoutMs, endsWith } = this.#task;
     if (endsWith?.aborted) return this.#loopEnded();

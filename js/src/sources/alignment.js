@@ -13,7 +13,7 @@ const searchSize = 256 << 10;
 const notices = new Set(["CUSTOM", "RAW"]);
 const idOf = (/** @type {unknown} */ id) => (typeof id === "string" ? id : "");
 
-/** Item is an event, prepared for the comparison. */
+/** An event, prepared for the comparison. */
 export class Item {
   /**
    * - `strict`: has a fixed place among all strict events.
@@ -24,9 +24,15 @@ export class Item {
   kind = "strict";
   /** The text that the delta belongs to. */
   key = "";
-  /** Texts whose deltas cannot pass this event. @type {string[]} */
+  /**
+   * Texts whose deltas cannot pass this event.
+   * @type {string[]}
+   */
   bounds = [];
-  /** Texts whose stream of chunks this event ends. @type {string[]} */
+  /**
+   * Texts whose stream of chunks this event ends.
+   * @type {string[]}
+   */
   closes = [];
   /** A chunk that opens its stream: it is a strict event with a delta. */
   opens = false;
@@ -77,7 +83,7 @@ export class Item {
     this.key = key;
   }
 
-  /** rest is the event with only the text that the log lacks, as JSON. */
+  /** The event with only the text that the log lacks, as JSON. */
   get rest() {
     return this.done === 0 ? this.json : JSON.stringify({ ...this.event, delta: this.text.slice(this.done) });
   }
@@ -89,7 +95,7 @@ export class Item {
  */
 
 /**
- * Alignment compares a run that is sent again from its first event with the log, and finds what the log lacks. Its rules
+ * Compares a run that is sent again from its first event with the log, and finds what the log lacks. Its rules
  * are those of `POST /v1/runs/{runId}/replay`: see docs/reference/api.md. Both sides are read as streams, so a long run
  * needs little memory.
  */
@@ -102,7 +108,10 @@ export class Alignment {
   #page = [];
   #stored = new ChunkStreams();
   #sent = new ChunkStreams();
-  /** Stored strict events that were not sent again yet. Only the last one can be a wall. @type {Item[]} */
+  /**
+   * Stored strict events that were not sent again yet. Only the last one can be a wall.
+   * @type {Item[]}
+   */
   #strict = [];
   /** @type {Map<string, Segment[]>} */
   #texts = new Map();
@@ -142,7 +151,7 @@ export class Alignment {
   }
 
   /**
-   * take compares the next event. It throws `diverged` if the log has something else.
+   * Compares the next event. It throws `diverged` if the log has something else.
    * @param {string} json
    */
   async take(json) {
@@ -154,13 +163,13 @@ export class Alignment {
     this.#checkClosed(item);
   }
 
-  /** end says that nothing more will be sent, so that everything that the log lacks can be appended. */
+  /** Says that nothing more will be sent, so that everything that the log lacks can be appended. */
   end() {
     this.#ended = true;
   }
 
   /**
-   * missing returns the events to append now, as JSON. It returns none until the log was sent again completely. So a
+   * Returns the events to append now, as JSON. It returns none until the log was sent again completely. So a
    * difference is found before anything is written after it.
    */
   missing() {
@@ -183,7 +192,7 @@ export class Alignment {
   }
 
   /**
-   * breaks reports whether an event that waits would end a stream of chunks that the log has, and that was not sent again
+   * Reports whether an event that waits would end a stream of chunks that the log has, and that was not sent again
    * yet. The stream could then not continue.
    * @param {Item} item
    */
@@ -217,7 +226,7 @@ export class Alignment {
   }
 
   /**
-   * checkBefore checks the text before a strict event: the log must not have text there that is sent only after it.
+   * Checks the text before a strict event: the log must not have text there that is sent only after it.
    * @param {Item} bound the stored event, or the one that was sent if the log lacks it
    * @param {Item} item
    */
@@ -232,7 +241,7 @@ export class Alignment {
   }
 
   /**
-   * checkClosed checks the streams of chunks that an event has ended: the log must not have more text in them.
+   * Checks the streams of chunks that an event has ended: the log must not have more text in them.
    * @param {Item} item
    */
   #checkClosed(item) {
@@ -258,7 +267,7 @@ export class Alignment {
   }
 
   /**
-   * meet compares a delta with the next stored text of its id.
+   * Compares a delta with the next stored text of its id.
    * @param {Item} item
    * @param {Segment} segment
    */
@@ -289,7 +298,7 @@ export class Alignment {
   }
 
   /**
-   * placeNotice looks for a CUSTOM or RAW event between the strict events around it. Nothing can be inserted between
+   * Looks for a CUSTOM or RAW event between the strict events around it. Nothing can be inserted between
    * stored events, so a notice that is missing there is left out.
    * @param {Item} item
    */
@@ -309,7 +318,7 @@ export class Alignment {
   }
 
   /**
-   * pull reads a stored event, and puts it where it will be looked for. It returns nothing at the end of the log.
+   * Reads a stored event, and puts it where it will be looked for. It returns nothing at the end of the log.
    * @param {Item} sent
    */
   async #pull(sent) {
@@ -355,7 +364,7 @@ export class Alignment {
   }
 
   /**
-   * shift removes the first segment of a text.
+   * Removes the first segment of a text.
    * @param {string} key
    */
   #shift(key) {
@@ -368,7 +377,7 @@ export class Alignment {
     if (segments.length === 0) this.#texts.delete(key);
   }
 
-  /** first returns the first stored event that was not sent again. */
+  /** Returns the first stored event that was not sent again. */
   #first() {
     const text = this.#firstText();
     const strict = this.#strict[0];
@@ -387,7 +396,7 @@ export class Alignment {
   }
 
   /**
-   * passNotices forgets the notices before a strict event.
+   * Forgets the notices before a strict event.
    * @param {number} sequence
    */
   #passNotices(sequence) {
@@ -396,7 +405,7 @@ export class Alignment {
   }
 
   /**
-   * takeNotice finds a notice before the next strict event.
+   * Finds a notice before the next strict event.
    * @param {string | undefined} notice
    */
   #takeNotice(notice) {

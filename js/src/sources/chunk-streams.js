@@ -17,7 +17,7 @@ const known =
 const mostOpen = 1024;
 
 /**
- * ChunkStreams knows which streams of *_CHUNK events are open. Each lane, that is each subagent, has at most one. So a
+ * Knows which streams of *_CHUNK events are open. Each lane, that is each subagent, has at most one. So a
  * chunk without an id finds its stream.
  */
 export class ChunkStreams {
@@ -25,7 +25,7 @@ export class ChunkStreams {
   open = [];
 
   /**
-   * take says which text an event belongs to, and which texts it ends.
+   * Says which text an event belongs to, and which texts it ends.
    * @param {Item} item
    */
   take(item) {

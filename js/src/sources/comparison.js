@@ -83,7 +83,7 @@ const compared = {
 const ignored = new Set(["timestamp", "rawEvent"]);
 
 /**
- * differenceOf returns the first member in which two events differ, and whether only ids differ.
+ * Returns the first member in which two events differ, and whether only ids differ.
  * @param {any} stored
  * @param {any} sent
  * @param {Record<string, string>} ids `runId` and `threadId` of the run. Events may omit them
@@ -121,20 +121,26 @@ function isSame({ absent, may, null: isValue, id }, stored, sent, own) {
   return canonical(stored === undefined ? absent : stored) === canonical(sent === undefined ? absent : sent);
 }
 
-/** @param {any} event @param {string} path */
+/**
+ * @param {any} event
+ * @param {string} path
+ */
 function valueOf(event, path) {
   const [name, inner] = path.split(".");
   return inner === undefined ? event[name] : event[name]?.[inner];
 }
 
 /**
- * noticeOf identifies a CUSTOM or RAW event.
+ * Identifies a CUSTOM or RAW event.
  * @param {any} event
  */
 export const noticeOf = (event) =>
   canonical([event.type, ...Object.keys(compared[event.type]).map((name) => event[name])]);
 
-/** @param {{ onlyIds: boolean, field: string }} difference @param {string} type */
+/**
+ * @param {{ onlyIds: boolean, field: string }} difference
+ * @param {string} type
+ */
 export function hintOf({ onlyIds, field }, type) {
   if (!onlyIds) return undefined;
   if (type === "RUN_STARTED" || type === "RUN_FINISHED")

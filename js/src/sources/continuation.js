@@ -1,15 +1,16 @@
-// What a source with `onTakeover: "continue"` cannot know: the ids that earlier hosts have used, and what they left open.
+// What a source with `onTakeover: "continue"` cannot know: the ids that earlier hosts have used, and what they left
+// open.
 import { tail } from "../cluster/tail.js";
 import { hasCode } from "../error.js";
 import { withdrawal } from "../events.js";
 /** @import { Hold, Nodes } from "../types.js" */
 
 /**
- * afterEarlierHosts fits the events of a source to those that the run has already.
+ * Fits the events of a source to those that the run has already.
  *
  * `agentEvents` numbers its messages from 1 on each host. A number that an earlier host has used gets the epoch as an
- * addition, so that new text does not become part of an old message. What the earlier hosts left open, and the source does
- * not continue, is ended: a half text stays, and a half tool call is withdrawn.
+ * addition, so that new text does not become part of an old message. What the earlier hosts left open, and the source
+ * does not continue, is ended: a half text stays, and a half tool call is withdrawn.
  * @param {AsyncIterable<any>} events
  * @param {Nodes} nodes
  * @param {Hold} hold
@@ -36,7 +37,7 @@ export async function* afterEarlierHosts(events, nodes, hold, runId) {
 }
 
 /**
- * earlierEvents returns the message ids of a run, and an END event for each message and call that is open.
+ * Returns the message ids of a run, and an END event for each message and call that is open.
  * @param {Nodes} nodes
  * @param {Hold} hold
  */

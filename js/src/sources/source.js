@@ -1,7 +1,7 @@
 import { withAllUsage } from "./usage.js";
 
 /**
- * iterate returns the iterator of a source.
+ * Returns the iterator of a source.
  * @param {any} source
  * @returns {AsyncIterator<any> | Iterator<any>}
  */
@@ -16,7 +16,7 @@ export function iterate(source) {
 const eventType = /^((RUN|STEP|TEXT_MESSAGE|TOOL_CALL|REASONING|STATE|MESSAGES|ACTIVITY|SUBAGENT)_[A-Z_]+|CUSTOM|RAW)$/;
 
 /**
- * isSource reports whether what an agent has returned is a source of events, and not a result.
+ * Reports whether what an agent has returned is a source of events, and not a result.
  * @param {any} value
  */
 export function isSource(value) {
@@ -25,7 +25,7 @@ export function isSource(value) {
 }
 
 /**
- * isResult reports whether an agent has returned something that cannot be read as events. A collection of events can, also an
+ * Reports whether an agent has returned something that cannot be read as events. A collection of events can, also an
  * empty one, and one with types that AG-UI does not have.
  * @param {any} value
  */
@@ -37,7 +37,7 @@ export function isResult(value) {
 }
 
 /**
- * readerOf iterates a web stream. The streams of some browsers are not iterable.
+ * Iterates a web stream. The streams of some browsers are not iterable.
  * @param {ReadableStream<any>} stream
  * @returns {AsyncIterator<any>}
  */
@@ -53,11 +53,12 @@ function readerOf(stream) {
 }
 
 /**
- * oneRun makes one run of what an agent sends. An agent may send a RUN_STARTED and a RUN_FINISHED for each turn of its
+ * Makes one run of what an agent sends. An agent may send a RUN_STARTED and a RUN_FINISHED for each turn of its
  * model. Only the first RUN_STARTED and the last RUN_FINISHED count, and they get the ids of the run.
  * @param {AsyncIterator<any> | Iterator<any>} events
  * @param {{ runId: string, threadId: string }} ids
- * @param {{ tenant: import("../cluster/tenant.js").Tenant, begun: boolean, input?: Record<string, unknown> }} options `begun`:
+ * @param {{ tenant: import("../cluster/tenant.js").Tenant, begun: boolean, input?: Record<string, unknown> }} options
+ *   `begun`:
  * RUN_STARTED is in the log
  * @returns {AsyncGenerator<any, void, void>}
  */

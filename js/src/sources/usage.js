@@ -2,7 +2,7 @@
 import { sums } from "../records/ending.js";
 
 /**
- * countsOf returns the `usage` of an event as a list. TanStack AI yields one object with its own names instead.
+ * Returns the `usage` of an event as a list. TanStack AI yields one object with its own names instead.
  * @param {any} usage
  * @returns {import("../records/ending.js").Usage[]}
  */
@@ -23,7 +23,7 @@ export function countsOf(usage) {
 const isTanstack = (usage) => typeof usage?.promptTokens === "number";
 
 /**
- * withAllUsage returns the RUN_FINISHED or RUN_ERROR of a turn of the model, with the usage of the turns before it.
+ * Returns the RUN_FINISHED or RUN_ERROR of a turn of the model, with the usage of the turns before it.
  * @param {any} before what this function has returned for the last turn
  * @param {any} end
  */

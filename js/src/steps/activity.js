@@ -11,18 +11,23 @@ import { Count } from "./count.js";
 const shortMs = 5000;
 /** For this time after a result, the agent may be in code outside steps, or about to return. */
 const afterResultMs = 1000;
-/** After a replay of more steps, a caller stays on its host. Otherwise each of its children would cost such a replay. */
+/**
+ * After a replay of more steps, a caller stays on its host. Otherwise each of its children would cost such a replay.
+ */
 const fewSteps = 50;
 /** The cluster takes a time up to 400 days ahead. A run that sleeps for longer wakes in between. */
 const longestMs = 400 * 86_400_000 - 60_000;
 
-/** Activity knows whether the steps of a run work or only wait. When they only wait, it frees the run or its place. */
+/** Knows whether the steps of a run work or only wait. When they only wait, it frees the run or its place. */
 export class Activity {
   #hold;
   #outbox;
   #place;
   #draining;
-  /** The steps that were called, have no result, and are not in `waits`. @type {Set<Work>} */
+  /**
+   * The steps that were called, have no result, and are not in `waits`.
+   * @type {Set<Work>}
+   */
   #busy = new Set();
   /** Those that have a stored result are only counted. */
   replaying = new Count();
@@ -61,7 +66,7 @@ export class Activity {
   }
 
   /**
-   * during counts a step as busy from its call to its result.
+   * Counts a step as busy from its call to its result.
    * @template T
    * @param {Work} step
    * @param {() => Promise<T>} work
@@ -77,7 +82,7 @@ export class Activity {
     }
   }
 
-  /** beginReplay counts a step with a stored result as busy, until `endReplay`. */
+  /** Counts a step with a stored result as busy, until `endReplay`. */
   beginReplay() {
     this.replaying.up();
     this.#resultAt = -Infinity;
@@ -93,7 +98,7 @@ export class Activity {
     this.review();
   }
 
-  /** loop keeps the run on this host until the returned function is called. */
+  /** Keeps the run on this host until the returned function is called. */
   loop() {
     this.#loops++;
     return () => {
@@ -104,7 +109,7 @@ export class Activity {
   }
 
   /**
-   * rest says that a step only waits from now on.
+   * Says that a step only waits from now on.
    * @param {Task} task
    * @param {Wait} wait
    */
@@ -115,20 +120,26 @@ export class Activity {
     this.review();
   }
 
-  /** resume says that the wait of a step is over. @param {Task} task */
+  /**
+   * Says that the wait of a step is over.
+   * @param {Task} task
+   */
   resume(task) {
     this.#waits.delete(task);
     this.#busy.add(task);
   }
 
-  /** refuse says that a step must wait for the next host. @param {Task} task */
+  /**
+   * Says that a step must wait for the next host.
+   * @param {Task} task
+   */
   refuse(task) {
     this.#busy.delete(task);
     this.#refused = true;
     this.review();
   }
 
-  /** review decides what becomes of the run, after the code of the agent has had its turn. */
+  /** Decides what becomes of the run, after the code of the agent has had its turn. */
   review() {
     clearTimeout(this.#timer);
     if (this.#planned || (this.#waits.size === 0 && !this.#refused)) return;
@@ -141,7 +152,7 @@ export class Activity {
       });
   }
 
-  /** onlyWaits reports whether each function that runs has a wait inside it. */
+  /** Reports whether each function that runs has a wait inside it. */
   #onlyWaits() {
     if (this.replaying.size > 0) return false;
     if (this.#busy.size === 0) return this.#waits.size > 0 || this.#refused;
@@ -156,9 +167,10 @@ export class Activity {
     const { claim } = this.#hold;
     const until = waits.reduce((first, wait) => Math.min(first, wait.until ?? Infinity), Infinity);
     const isLong = until - this.#hold.clock.now() > shortMs;
-    const { aborted: drains } = this.#draining,
-      hasChildren = waits.some(({ call }) => call);
-    const onlyListens = [...this.#waits.keys()].every(({ awaited }) => awaited?.signal); // code outside steps may be about to abort
+    const { aborted: drains } = this.#draining;
+    const hasChildren = waits.some(({ call }) => call);
+    // Code outside steps may be about to abort.
+    const onlyListens = [...this.#waits.keys()].every(({ awaited }) => awaited?.signal);
     const stayMs = onlyListens
       ? shortMs
       : hasChildren && !drains && this.replayedSteps > fewSteps

@@ -2,16 +2,22 @@ import { onAbort } from "../platform/signals.js";
 /** @import { Hold, Task } from "../types.js" */
 
 /**
- * Admission decides whether a step may begin. During a drain, only a step that a running step waits for may. When the agent
+ * Decides whether a step may begin. During a drain, only a step that a running step waits for may. When the agent
  * has called another one, the run is given up as soon as no step runs.
  */
 export class Admission {
   #hold;
   #activity;
   #draining;
-  /** The steps between their `begin` and their record. @type {Set<Task>} */
+  /**
+   * The steps between their `begin` and their record.
+   * @type {Set<Task>}
+   */
   #running = new Set();
-  /** Rejects when the run is given up. It exists when a step was refused. @type {Promise<never> | undefined} */
+  /**
+   * Rejects when the run is given up. It exists when a step was refused.
+   * @type {Promise<never> | undefined}
+   */
   #refusal;
 
   /**
@@ -26,7 +32,7 @@ export class Admission {
   }
 
   /**
-   * admit does the work of a step. If the step may not begin, it rejects when the run is given up.
+   * Does the work of a step. If the step may not begin, it rejects when the run is given up.
    * @template T
    * @param {Task} task
    * @param {() => Promise<T>} work

@@ -1,4 +1,5 @@
-// The run of an adapter executes each approved call as the asking run has stored it. Otherwise it fails, and the interrupt reopens.
+// The run of an adapter executes each approved call as the asking run has stored it. Otherwise it fails, and the
+// interrupt reopens.
 import { callIn, resolutionOf } from "../cluster/asked-calls.js";
 import { hasTrustedEdits } from "../cluster/trusted-edits.js";
 import { readThread } from "../cluster/history.js";
@@ -20,17 +21,26 @@ import { warnOnce } from "../warnings.js";
  * @property {boolean} isClosed whether the conversation has lost the call, or has gone on after a denial
  */
 
-/** inputIn returns the value of a call's arguments, or their text if that is not JSON. @param {string} args */
+/**
+ * Returns the value of a call's arguments, or their text if that is not JSON.
+ * @param {string} args
+ */
 export const inputIn = (args) => parsed(args || "{}") ?? args;
 
-/** ApprovedCalls knows the approved calls that a run must execute. An agent can have several loops, so only its end can tell. */
+/** Knows the approved calls that a run must execute. An agent can have several loops, so only its end can tell. */
 export class ApprovedCalls {
   #nodes;
   #hold;
   #path;
-  /** By their ids. @type {Map<string, ApprovedCall>} */
+  /**
+   * By their ids.
+   * @type {Map<string, ApprovedCall>}
+   */
   #expected = new Map();
-  /** The ids of the calls that have a step, or that are left to the browser or to the host's own code. @type {Set<string>} */
+  /**
+   * The ids of the calls that have a step, or that are left to the browser or to the host's own code.
+   * @type {Set<string>}
+   */
   settled = new Set();
 
   /**
@@ -45,10 +55,11 @@ export class ApprovedCalls {
   }
 
   /**
-   * find returns the approved calls of a history. It throws if the run that asked was deleted after the approval.
+   * Returns the approved calls of a history. It throws if the run that asked was deleted after the approval.
    * @param {History} history
    * @param {Parameters<typeof resolutionOf>[1]} run
-   * @param {{ isRequest?: (interrupt: Json) => boolean, isYes?: (payload: any) => boolean }} framework what it takes for an approval
+   * @param {{ isRequest?: (interrupt: Json) => boolean, isYes?: (payload: any) => boolean }} framework what it takes
+   *   for an approval
    * @returns {Promise<ApprovedCall[]>}
    */
   async find({ messages, interrupts }, run, { isRequest = () => true, isYes = approves }) {
@@ -61,11 +72,11 @@ export class ApprovedCalls {
       lackedBy(interrupts) && lackedBy((await readThread(this.#nodes, this.#hold.threadId, this.#init)).interrupts);
     if (deleted) throw this.#fail(outdatedApproval(deleted.interruptId));
     return interrupts.flatMap((asked) => {
-      const { interrupt, toolCall } = asked,
-        { payload } = resolutionOf(asked, run) ?? {};
+      const { interrupt, toolCall } = asked;
+      const { payload } = resolutionOf(asked, run) ?? {};
       if (!toolCall || !isRequest(interrupt) || refuses(payload)) return [];
-      const call = callIn(messages, interrupt.toolCallId),
-        id = call?.id ?? interrupt.toolCallId;
+      const call = callIn(messages, interrupt.toolCallId);
+      const id = call?.id ?? interrupt.toolCallId;
       const result = messages.findLast(({ toolCallId }) => toolCallId === id);
       if (result && !result.metadata?.denied) return [];
       const logged = messages
@@ -89,43 +100,55 @@ export class ApprovedCalls {
     });
   }
 
-  /** expect says that the run must not complete without a call. @param {ApprovedCall} call */
+  /**
+   * Says that the run must not complete without a call.
+   * @param {ApprovedCall} call
+   */
   expect(call) {
     this.#expected.set(call.id, call);
   }
 
-  /** historyOf is `run.history()` for an adapter. Only an own loop may go on after an outdated approval. @param {{ history(caller: ApprovedCalls): Promise<History> }} run */
+  /**
+   * historyOf is `run.history()` for an adapter. Only an own loop may go on after an outdated approval.
+   * @param {{ history(caller: ApprovedCalls): Promise<History> }} run
+   */
   historyOf(run) {
     return run
       .history(this)
       .catch((error) => Promise.reject(hasCode(error, "interrupt_outdated") ? this.#fail(error) : error));
   }
 
-  /** reject fails the run for a call that cannot run any more, and returns the error. @param {ApprovedCall} call */
+  /**
+   * Fails the run for a call that cannot run any more, and returns the error.
+   * @param {ApprovedCall} call
+   */
   reject({ interrupt }) {
     return this.#fail(outdatedApproval(interrupt.id));
   }
 
-  /** hasTrustedEdits reports whether a credential with `write` has sent the edits of the run by itself. */
+  /** Reports whether a credential with `write` has sent the edits of the run by itself. */
   hasTrustedEdits() {
     return hasTrustedEdits(this.#nodes, this.#hold);
   }
 
-  /** rejectEdit fails the run for a change of a call, and returns the error. @param {string} message */
+  /**
+   * Fails the run for a change of a call, and returns the error.
+   * @param {string} message
+   */
   rejectEdit(message) {
     return this.#fail(new RunlogError("edit_not_supported", message));
   }
 
   /**
-   * checkGiven throws if a program's messages have a call neither as it was shown nor as the conversation has it. The program may
+   * Throws if a program's messages have a call neither as it was shown nor as the conversation has it. The program may
    * have lowered an amount, or a page may have raised it, so neither version may run.
    * @param {ApprovedCall} call
    * @param {{ name: string, input: unknown }} given
    * @param {unknown[]} forms other inputs that stand for the call, such as the result of a schema
    */
   checkGiven(call, { name, input }, forms) {
-    const known = [call, ...call.logged],
-      inputs = [...known.map((one) => inputIn(one.arguments)), ...forms];
+    const known = [call, ...call.logged];
+    const inputs = [...known.map((one) => inputIn(one.arguments)), ...forms];
     if (
       known.some((one) => one.name === name) &&
       inputs.some((one) => one !== undefined && canonical(one) === canonical(input))
@@ -136,7 +159,7 @@ export class ApprovedCalls {
   }
 
   /**
-   * check throws if an expected call has neither a step nor a result. Usually each has a step, and it reads nothing.
+   * Throws if an expected call has neither a step nor a result. Usually each has a step, and it reads nothing.
    * @param {(id: string) => boolean} isTaken whether a tool or a new interrupt has taken a call
    */
   async check(isTaken) {
@@ -155,7 +178,10 @@ export class ApprovedCalls {
     }
   }
 
-  /** fail returns an error with which the run fails even if the agent catches it. No further step begins. @param {unknown} error */
+  /**
+   * Returns an error with which the run fails even if the agent catches it. No further step begins.
+   * @param {unknown} error
+   */
   #fail(error) {
     this.#path.abort(error);
     return error;

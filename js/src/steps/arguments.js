@@ -13,7 +13,7 @@ const longestMs = 1e12;
 const endStatuses = ["completed", "waiting", "cancelled", "failed", "lost"];
 
 /**
- * workOf returns the function of a step.
+ * Returns the function of a step.
  * @param {string} method
  * @param {string} what
  * @param {unknown} name
@@ -79,8 +79,8 @@ export function inboxOf(options, clock) {
   const given = optionsOf("inbox", "the second argument of inbox", options ?? {});
   if (given.signal && typeof given.signal.addEventListener !== "function")
     throw wrong("signal", "an AbortSignal", given.signal);
-  const signal = shared(given.signal || undefined),
-    waitMs = given.waitMs ?? (signal ? Infinity : 0);
+  const signal = shared(given.signal || undefined);
+  const waitMs = given.waitMs ?? (signal ? Infinity : 0);
   if (waitMs === Infinity) return { inbox: true, signal, until: waitMs };
   const ms = timeLeftOf("waitMs", waitMs);
   return { inbox: true, signal, until: ms === 0 ? undefined : clock.after(ms) };
@@ -113,7 +113,7 @@ export function deferOf(input, options) {
 }
 
 /**
- * childOf copies the input, because the agent may change it before it is sent.
+ * Copies the input, because the agent may change it before it is sent.
  * @param {string} method
  * @param {unknown} input
  * @param {Json} options
@@ -133,7 +133,7 @@ function childOf(method, input, { agent, limit, metadata }) {
 }
 
 /**
- * optionsOf refuses unknown options. Otherwise `{ wait: 5000 }` would not wait, and nobody would learn why.
+ * Refuses unknown options. Otherwise `{ wait: 5000 }` would not wait, and nobody would learn why.
  * @param {import("../options/names.js").Taker} taker
  * @param {string} what
  * @param {unknown} value
@@ -156,7 +156,7 @@ function objectOf(what, value) {
 }
 
 /**
- * timeLeftOf takes a negative duration as 0. A later host gets one from `deadline - Date.now()`, and must still find its step.
+ * Takes a negative duration as 0. A later host gets one from `deadline - Date.now()`, and must still find its step.
  * @param {string} what
  * @param {number} ms
  */
@@ -173,7 +173,7 @@ function durationOf(what, ms) {
 }
 
 /**
- * usageOf checks the tokens that a step reports.
+ * Checks the tokens that a step reports.
  * @param {any} usage
  * @returns {Usage}
  */
@@ -192,7 +192,10 @@ export function usageOf(usage) {
 /** `Date` reads "3600" as a year, and "01.02.2030" as the second of January. */
 const misreadDate = /^\s*(?:[\d.]+\s*$|\d{1,2}[.-]\s*\d{1,2}[.-])/;
 
-/** expiryOf returns the end of a question as AG-UI writes it. @param {unknown} expiresAt */
+/**
+ * Returns the end of a question as AG-UI writes it.
+ * @param {unknown} expiresAt
+ */
 export function expiryOf(expiresAt) {
   if (expiresAt === undefined || expiresAt === null) return undefined;
   const date = typeof expiresAt === "string" && !misreadDate.test(expiresAt) ? new Date(expiresAt) : expiresAt;

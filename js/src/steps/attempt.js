@@ -9,7 +9,7 @@ import { markMember } from "./scope.js";
 import { isOfSummary } from "./summary.js";
 /** @import { Json, Kind, Metadata, Outbox, Scope, Step, Usage } from "../types.js" */
 
-/** Attempt is one call of the function of a step. It streams the messages, and collects the other events for the record. */
+/** One call of the function of a step. It streams the messages, and collects the other events for the record. */
 export class Attempt {
   #outbox;
   /** @type {Map<string, { kind: Kind, stored: boolean, metadata?: Metadata, isEnded?: boolean }>} */
@@ -20,21 +20,35 @@ export class Attempt {
   #calls;
   #name;
   #told;
-  /** Why the log has refused a live event. @type {unknown} */
+  /**
+   * Why the log has refused a live event.
+   * @type {unknown}
+   */
   refused;
-  /** The tokens that the function has used itself. @type {Usage[]} */
+  /**
+   * The tokens that the function has used itself.
+   * @type {Usage[]}
+   */
   usage = [];
   #began = performance.now();
-  /** The members of the record that say what the attempt has cost. `close` sets them. @type {{ tookMs?: number, usage?: Usage[] }} */
+  /**
+   * The members of the record that say what the attempt has cost. `close` sets them.
+   * @type {{ tookMs?: number, usage?: Usage[] }}
+   */
   cost = {};
-  /** What the record of a failure says about the prompt of a model call. @type {object | undefined} */
+  /**
+   * What the record of a failure says about the prompt of a model call.
+   * @type {object | undefined}
+   */
   mark;
 
   /**
    * @param {Outbox} outbox
    * @param {Scope} scope of the steps inside this one
-   * @param {{ id: string, name: string, calls: Set<string>, told: Set<string>, key: string, attempt: number, signal: AbortSignal }} facts
-   * `calls` gets the ids of the calls that the step makes. `told` has the digests of the instructions that the run has stored
+   * @param {{ id: string, name: string, calls: Set<string>, told: Set<string>, key: string, attempt: number, signal:
+   *   AbortSignal }} facts
+   * `calls` gets the ids of the calls that the step makes. `told` has the digests of the instructions that the run has
+   * stored
    */
   constructor(outbox, scope, { id, name, calls, told, key, attempt, signal }) {
     this.#name = name;
@@ -43,7 +57,10 @@ export class Attempt {
     this.#outbox = outbox;
     /** The ids of the attempt's messages begin with it. No other attempt of any host has the same. */
     this.id = id;
-    /** What the function of a user gets. @type {Step & Record<symbol, unknown>} */
+    /**
+     * What the function of a user gets.
+     * @type {Step & Record<symbol, unknown>}
+     */
     this.step = {
       key,
       attempt,
@@ -61,7 +78,7 @@ export class Attempt {
   }
 
   /**
-   * say streams a part of a message. The first part starts the message.
+   * Streams a part of a message. The first part starts the message.
    * @param {Kind} kind
    * @param {string} messageId
    * @param {string} delta
@@ -95,16 +112,17 @@ export class Attempt {
    */
   #progress(name, value = null) {
     if (typeof name !== "string") throw new TypeError(`the name of progress must be a string, not ${typeof name}`);
-    if (!this.#over) this.#outbox.join(write({ type: "CUSTOM", name, value })).catch(() => {}); // a refusal must not fail the step
+    // A refusal must not fail the step.
+    if (!this.#over) this.#outbox.join(write({ type: "CUSTOM", name, value })).catch(() => {});
   }
 
   /**
-   * storeInstructions stores what a request tells the model. If the run has that already, it stores only the digest.
+   * Stores what a request tells the model. If the run has that already, it stores only the digest.
    * @param {Json} request
    */
   async storeInstructions(request) {
-    const told = toldIn(request),
-      sum = await digest(JSON.stringify(told));
+    const told = toldIn(request);
+    const sum = await digest(JSON.stringify(told));
     if (this.#over) return;
     const event = write(stepRecord({ told: this.#name, digest: sum, ...(!this.#told.has(sum) && told) }));
     this.#told.add(sum);
@@ -112,7 +130,7 @@ export class Attempt {
   }
 
   /**
-   * endWith sets the metadata for the END of a message.
+   * Sets the metadata for the END of a message.
    * @param {string} messageId
    * @param {Metadata} metadata
    */
@@ -122,7 +140,7 @@ export class Attempt {
   }
 
   /**
-   * emit adds events to the append of the record.
+   * Adds events to the append of the record.
    * @param {any[]} events
    */
   emit(...events) {
@@ -138,7 +156,7 @@ export class Attempt {
   }
 
   /**
-   * fitted returns the value of the step in a form that fits into one append with its events. `withTexts` must recall it.
+   * Returns the value of the step in a form that fits into one append with its events. `withTexts` must recall it.
    * @template T
    * @param {T} value
    */
@@ -152,7 +170,7 @@ export class Attempt {
     );
   }
 
-  /** close says that the function has ended. What it says later, for example from a timer, is dropped. */
+  /** Says that the function has ended. What it says later, for example from a timer, is dropped. */
   close() {
     this.#over = true;
     this.cost = {
@@ -161,7 +179,7 @@ export class Attempt {
     };
   }
 
-  /** kept returns the events that precede the record of a success. */
+  /** Returns the events that precede the record of a success. */
   kept() {
     if (this.refused) throw this.refused;
     return [...this.#ends(), ...this.#events];
@@ -173,7 +191,7 @@ export class Attempt {
     );
   }
 
-  /** withdrawn returns the events that precede the record of a failure. */
+  /** Returns the events that precede the record of a failure. */
   withdrawn() {
     return [...this.#messages]
       .filter(([, { stored }]) => stored)

@@ -2,7 +2,8 @@ import { lookUpCalls } from "../cluster/rejections.js";
 import { turn } from "../platform/pause.js";
 
 /**
- * @typedef {{ key: string, ended: boolean, endedAt?: number, value?: unknown, error?: string, runId?: string, code?: string, cause?: import("../records/failure.js").Cause }} Child what the cluster says about a call
+ * @typedef {{ key: string, ended: boolean, endedAt?: number, value?: unknown, error?: string, runId?: string, code?:
+ *   string, cause?: import("../records/failure.js").Cause }} Child what the cluster says about a call
  * @typedef {{ key: string, json: string, resolve: (child: Child) => void, reject: (why: unknown) => void }} Unsent
  */
 
@@ -10,7 +11,7 @@ import { turn } from "../platform/pause.js";
 const maxCalls = 1000;
 const maxChars = 250_000;
 
-/** Calls creates the children of a run. Calls that begin together share a request. */
+/** Creates the children of a run. Calls that begin together share a request. */
 export class Calls {
   #hold;
   /** @type {Unsent[]} */
@@ -23,7 +24,7 @@ export class Calls {
   }
 
   /**
-   * start creates the child with this key, unless it exists.
+   * Creates the child with this key, unless it exists.
    * @param {string} key
    * @param {object} call its input and options
    * @returns {Promise<Child>}

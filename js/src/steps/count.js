@@ -1,4 +1,4 @@
-/** Count counts work in progress. Unlike a set of promises, it costs nothing until somebody waits for it. */
+/** Counts work in progress. Unlike a set of promises, it costs nothing until somebody waits for it. */
 export class Count {
   size = 0;
   /** @type {Array<(value: void) => void>} */
@@ -12,7 +12,10 @@ export class Count {
     if (--this.size === 0 && this.#waiting.length > 0) for (const resolve of this.#waiting.splice(0)) resolve();
   }
 
-  /** zero resolves when nothing is left. @returns {Promise<void>} */
+  /**
+   * Resolves when nothing is left.
+   * @returns {Promise<void>}
+   */
   zero() {
     return new Promise((resolve) => (this.size === 0 ? resolve() : this.#waiting.push(resolve)));
   }

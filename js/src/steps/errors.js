@@ -1,7 +1,10 @@
-/** The `code` of a step whose function has returned something that cannot be stored. It has had its effect, so it never runs again. */
+/**
+ * The `code` of a step whose function has returned something that cannot be stored. It has had its effect, so it never
+ * runs again.
+ */
 export const unstoredCode = "result_not_stored";
 
-/** StepFailed says that a step has no result. Its message, its cause and its code are the same on each host. */
+/** Says that a step has no result. Its message, its cause and its code are the same on each host. */
 export class StepFailed extends Error {
   name = "StepFailed";
 
@@ -16,35 +19,38 @@ export class StepFailed extends Error {
   }
 }
 
-/** StepInterrupted says that a step that must not run again has lost its host, or has timed out. */
+/** Says that a step that must not run again has lost its host, or has timed out. */
 export class StepInterrupted extends StepFailed {
   name = "StepInterrupted";
 }
 
-/** What the functions of steps have thrown on this host. @type {WeakMap<object, unknown>} */
+/**
+ * What the functions of steps have thrown on this host.
+ * @type {WeakMap<object, unknown>}
+ */
 const thrown = new WeakMap();
 
 /**
- * keepThrown remembers what the function of a failed step has thrown. The agent does not get it, because other hosts lack it.
+ * Remembers what the function of a failed step has thrown. The agent does not get it, because other hosts lack it.
  * @param {StepFailed} failure
  * @param {unknown} error
  */
 export const keepThrown = (failure, error) => (thrown.set(failure, error), failure);
 
 /**
- * thrownIn returns what an error wraps. For a step that has failed on this host, that is what its function has thrown.
+ * Returns what an error wraps. For a step that has failed on this host, that is what its function has thrown.
  * @param {any} error
  */
 export const thrownIn = (error) => (thrown.has(error) ? thrown.get(error) : error?.cause);
 
-/** Abandoned ends a step that nobody waits for, because its scope has ended. The caller of the step never sees it. */
+/** Ends a step that nobody waits for, because its scope has ended. The caller of the step never sees it. */
 export class Abandoned extends Error {}
 
 /** The text of an error is cut here, so that its record always fits into an append. */
 const maxChars = 100_000;
 
 /**
- * textOf returns the text that a step record keeps of something that was thrown.
+ * Returns the text that a step record keeps of something that was thrown.
  * @param {unknown} error
  */
 export function textOf(error) {
@@ -63,14 +69,17 @@ export function textOf(error) {
 const maxBytes = 32 << 10;
 const causedBy = "\nCaused by: ";
 
-/** cut returns the beginning of a text, as valid UTF-8. @param {string} text */
+/**
+ * Returns the beginning of a text, as valid UTF-8.
+ * @param {string} text
+ */
 export function cut(text, limit = maxBytes) {
   const bytes = new Uint8Array(Math.min(3 * text.length, limit));
   return new TextDecoder().decode(bytes.subarray(0, new TextEncoder().encodeInto(text, bytes).written));
 }
 
 /**
- * stackOf returns the stack of an error and those of its causes. Other values have none.
+ * Returns the stack of an error and those of its causes. Other values have none.
  * @param {any} error
  */
 export function stackOf(error) {

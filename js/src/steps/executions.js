@@ -1,17 +1,27 @@
-// Each loop of a run finds an approved call open, because the history ends where the run begins. Only the first may execute it.
+// Each loop of a run finds an approved call open, because the history ends where the run begins. Only the first may
+// execute it.
 import { outcomeOf } from "../records/record.js";
 import { escaped } from "./scope.js";
 /** @import { Scope, Steps } from "../types.js" */
 
-/** @typedef {{ output?: unknown, metadata?: object, question?: unknown }} Execution the form of TanStack's step `execute` */
+/**
+ * @typedef {{ output?: unknown, metadata?: object, question?: unknown }} Execution the form of TanStack's step
+ *   `execute`
+ */
 
-/** stepsOf returns the names that the step of a call can have. @param {string} id */
+/**
+ * Returns the names that the step of a call can have.
+ * @param {string} id
+ */
 const stepsOf = (id) => [`tool:${id}`, `execute:${id}`];
 
-/** Executions has the outcomes of the tools that this run has called for the calls of earlier runs. */
+/** Has the outcomes of the tools that this run has called for the calls of earlier runs. */
 export class Executions {
   #steps;
-  /** By the ids of the calls. @type {Map<string, () => Promise<Execution>>} */
+  /**
+   * By the ids of the calls.
+   * @type {Map<string, () => Promise<Execution>>}
+   */
   #outcomes = new Map();
 
   /** @param {Steps} steps */
@@ -20,7 +30,7 @@ export class Executions {
   }
 
   /**
-   * keep notes the first outcome of a call.
+   * Notes the first outcome of a call.
    * @param {string} id
    * @param {() => Promise<Execution>} outcome
    */
@@ -28,13 +38,17 @@ export class Executions {
     if (!this.#outcomes.has(id)) this.#outcomes.set(id, outcome);
   }
 
-  /** has reports whether the run has executed a call. @param {string} id */
+  /**
+   * Reports whether the run has executed a call.
+   * @param {string} id
+   */
   has(id) {
     return this.#find(id) !== undefined;
   }
 
   /**
-   * reuse returns the outcome that a loop gets in place of a step, if any. A step that an earlier host has begun here is replayed.
+   * Returns the outcome that a loop gets in place of a step, if any. A step that an earlier host has begun here is
+   * replayed.
    * @param {Scope} scope
    * @param {string} id
    */
@@ -48,17 +62,17 @@ export class Executions {
   }
 
   /**
-   * recorded finds the outcome in the records. This host does not repeat a loop inside a finished step.
+   * Finds the outcome in the records. This host does not repeat a loop inside a finished step.
    * @param {string} id
    * @returns {(() => Promise<Execution>) | undefined}
    */
   #recorded(id) {
-    const { past } = this.#steps,
-      [tool, execute] = stepsOf(id).map((name) => `${escaped(name)}#1`),
-      seen = new Set();
+    const { past } = this.#steps;
+    const [tool, execute] = stepsOf(id).map((name) => `${escaped(name)}#1`);
+    const seen = new Set();
     for (const { step: name = "" } of past.records) {
-      const prefix = name.slice(0, name.lastIndexOf("/") + 1),
-        record = past.recordOf(name);
+      const prefix = name.slice(0, name.lastIndexOf("/") + 1);
+      const record = past.recordOf(name);
       const isNewCall = this.#steps.hasCall(id) && seen.has(`${prefix}model#1`);
       seen.add(name);
       if (!record || isNewCall) continue;

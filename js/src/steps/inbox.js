@@ -7,10 +7,10 @@ import { warnOnce } from "../warnings.js";
 import { Abandoned } from "./errors.js";
 /** @import { Hold, Outbox, Task } from "../types.js" */
 
-/** Unheard says that nobody listens to an inbox any more. */
+/** Says that nobody listens to an inbox any more. */
 class Unheard extends Error {}
 
-/** Inbox takes the messages of the runs that are queued behind a run, for one step after another. */
+/** Takes the messages of the runs that are queued behind a run, for one step after another. */
 export class Inbox {
   #hold;
   #outbox;
@@ -27,8 +27,9 @@ export class Inbox {
   }
 
   /**
-   * take stores the queued messages and the record of a step in one append, which also ends the queued runs. It returns their
-   * inputs. If there are none, it stores nothing. If nobody would hear them, it stores nothing and returns nothing.
+   * Stores the queued messages and the record of a step in one append, which also ends the queued runs. It returns
+   * their inputs. If there are none, it stores nothing. If nobody would hear them, it stores nothing and returns
+   * nothing.
    * @param {Task} task
    */
   take(task) {
@@ -63,7 +64,7 @@ export class Inbox {
 }
 
 /**
- * checkWanted lets the agent use the results that are stored. If it then returns, or goes on with another winner, nobody
+ * Lets the agent use the results that are stored. If it then returns, or goes on with another winner, nobody
  * would answer the messages.
  * @param {Task} task
  */
@@ -84,7 +85,7 @@ async function checkWanted(task) {
 }
 
 /**
- * endingWith rejects when the signal of an inbox aborts, unless the inbox has a result. It does not wait for the log, so the agent
+ * Rejects when the signal of an inbox aborts, unless the inbox has a result. It does not wait for the log, so the agent
  * goes on at the same place on each host.
  * @param {Task} task
  * @param {AbortSignal} signal
@@ -92,8 +93,8 @@ async function checkWanted(task) {
  * @param {import("./waits.js").Waits} waits
  */
 export function endingWith(task, signal, outcome, waits) {
-  const { scope, name } = task,
-    ready = scope.ready();
+  const { scope, name } = task;
+  const ready = scope.ready();
   return new Promise((resolve, reject) => {
     const abort = () =>
       void ready.then(() => {
@@ -104,7 +105,10 @@ export function endingWith(task, signal, outcome, waits) {
   });
 }
 
-/** abortedEarlier ends an inbox that an earlier host has aborted, if this host does not do that during its replay. @param {Task} task */
+/**
+ * Ends an inbox that an earlier host has aborted, if this host does not do that during its replay.
+ * @param {Task} task
+ */
 export async function abortedEarlier({ scope }) {
   await scope.order.replayed().then(turn);
   throw new DOMException("The inbox was aborted on an earlier host.", "AbortError");

@@ -6,23 +6,36 @@ import { StepFailed, textOf } from "./errors.js";
 /** @import { Attempt, Scope } from "../types.js" */
 
 /**
- * LoopSteps has the steps of one loop of a framework. When a timeout, a signal or an error ends the loop, its running tools time
- * out, and a failed step in the place of the next model call says that the loop has given up. The agent may catch the error and
- * go on. A new host must then fail at the same point, and not try the model again. A retry of the run does try.
+ * Has the steps of one loop of a framework. When a timeout, a signal or an error ends the loop, its running tools time
+ * out, and a failed step in the place of the next model call says that the loop has given up. The agent may catch the
+ * error and go on. A new host must then fail at the same point, and not try the model again. A retry of the run does
+ * try.
  */
 export class LoopSteps {
   /** What the error of that step begins with. */
   #mark;
   /** @type {Set<Promise<unknown>>} */
   #running = new Set();
-  /** The signals that end the loop, each with the function that lets go of it. @type {Map<AbortSignal, () => void>} */
+  /**
+   * The signals that end the loop, each with the function that lets go of it.
+   * @type {Map<AbortSignal, () => void>}
+   */
   #followed = new Map();
   #hasTimedOut = false;
-  /** The last model call. The step that gives up repeats its error. @type {Attempt | undefined} */
+  /**
+   * The last model call. The step that gives up repeats its error.
+   * @type {Attempt | undefined}
+   */
   #asked;
-  /** The error with which the loop ended on an earlier host. @type {{ error: Error, isReplayed: boolean } | undefined} */
+  /**
+   * The error with which the loop ended on an earlier host.
+   * @type {{ error: Error, isReplayed: boolean } | undefined}
+   */
   #earlier;
-  /** The ids by which the framework knows the approved calls. From the first model call on, an id means a new call. @type {Set<string>} */
+  /**
+   * The ids by which the framework knows the approved calls. From the first model call on, an id means a new call.
+   * @type {Set<string>}
+   */
   approvedIds = new Set();
 
   /**
@@ -41,7 +54,7 @@ export class LoopSteps {
   }
 
   /**
-   * endWith ends the loop when a signal aborts.
+   * Ends the loop when a signal aborts.
    * @param {AbortSignal | undefined} signal
    */
   endWith(signal) {
@@ -50,7 +63,7 @@ export class LoopSteps {
   }
 
   /**
-   * run returns the result of the loop, or stores that it has given up.
+   * Returns the result of the loop, or stores that it has given up.
    * @template T
    * @param {() => Promise<T>} loop
    */
@@ -65,13 +78,13 @@ export class LoopSteps {
     }
   }
 
-  /** close lets go of the signals. */
+  /** Lets go of the signals. */
   close() {
     for (const unfollow of this.#followed.values()) unfollow();
   }
 
   /**
-   * model is the step of a model call. It throws what the loop has thrown on an earlier host, if it gave up here.
+   * The step of a model call. It throws what the loop has thrown on an earlier host, if it gave up here.
    * @template T
    * @param {(attempt: Attempt) => T | PromiseLike<T>} work
    * @param {Parameters<Scope["step"]>[2]} options
@@ -80,8 +93,8 @@ export class LoopSteps {
   async model(work, options) {
     this.approvedIds.clear();
     if (this.#earlier) throw this.#earlier.error;
-    const name = this.scope.nextName("model"),
-      gaveUp = this.#storedError();
+    const name = this.scope.nextName("model");
+    const gaveUp = this.#storedError();
     const outcome = this.#track(this.scope.step("model", (attempt) => work((this.#asked = attempt)), options));
     if (!gaveUp) return outcome;
     await outcome.catch((error) => error instanceof StepFailed || Promise.reject(error));
@@ -105,12 +118,18 @@ export class LoopSteps {
     return outcome;
   }
 
-  /** reuse returns the outcome of an approved call if the agent or an earlier loop has executed it. @param {string} callId */
+  /**
+   * Returns the outcome of an approved call if the agent or an earlier loop has executed it.
+   * @param {string} callId
+   */
   reuse(callId) {
     return this.approvedIds.has(callId) ? this.scope.executions.reuse(this.scope, callId) : undefined;
   }
 
-  /** @param {string | undefined} callId @param {() => Promise<any>} outcome */
+  /**
+   * @param {string | undefined} callId
+   * @param {() => Promise<any>} outcome
+   */
   #keep(callId, outcome) {
     if (callId !== undefined && this.approvedIds.has(callId)) this.scope.executions.keep(callId, outcome);
   }
@@ -133,7 +152,7 @@ export class LoopSteps {
     return outcome;
   }
 
-  /** endAsBefore ends the loop if it gave up on an earlier host before its next model call. */
+  /** Ends the loop if it gave up on an earlier host before its next model call. */
   #endAsBefore() {
     const error = this.#earlier?.error ?? this.#storedError();
     if (!error) return;
@@ -142,7 +161,7 @@ export class LoopSteps {
     throw error;
   }
 
-  /** storedError returns the error of a loop that has given up in the place of the next model call. */
+  /** Returns the error of a loop that has given up in the place of the next model call. */
   #storedError() {
     const { error, cause, stack, value } = this.scope.past.recordOf(this.scope.nextName("model")) ?? {};
     // Older versions have stored the text as a value, and then as an error without a cause.
@@ -151,7 +170,7 @@ export class LoopSteps {
   }
 
   /**
-   * giveUp returns the error for the agent.
+   * Returns the error for the agent.
    * @param {unknown} error
    */
   async #giveUp(error) {

@@ -6,7 +6,8 @@ import { batches, checkOneAppend, write } from "../holding/written.js";
 /**
  * @typedef {Object} Speaker a step that streams live events
  * @property {unknown} [refused] why the log has refused one of them. The later ones are then dropped
- * @typedef {{ type: string, messageId: string, delta: string }} Content a part of a message. It can grow until its append begins
+ * @typedef {{ type: string, messageId: string, delta: string }} Content a part of a message. It can grow until its
+ *   append begins
  * @typedef {{ event: string | Content, speaker: Speaker, isBegin?: boolean, onStored?: () => void }} Live
  */
 
@@ -18,22 +19,34 @@ const sharedChars = 250_000;
 /** A longer text becomes several events, so that proxies accept each append. */
 const deltaChars = 100_000;
 
-/** Outbox writes the events of all steps of a run in order. Live events that wait together share an append. */
+/** Writes the events of all steps of a run in order. Live events that wait together share an append. */
 export class Outbox {
   #hold;
   /** @type {Promise<unknown>} */
   #last = Promise.resolve();
-  /** The live events of the last append in the line, until that append begins. @type {Live[] | undefined} */
+  /**
+   * The live events of the last append in the line, until that append begins.
+   * @type {Live[] | undefined}
+   */
   #waiting;
-  /** Is set while `waiting` has only text, and nobody waits for it. @type {import("../cluster/pace.js").Ticket | undefined} */
+  /**
+   * Is set while `waiting` has only text, and nobody waits for it.
+   * @type {import("../cluster/pace.js").Ticket | undefined}
+   */
   #ticket;
   /** Whether this host has made a start record. */
   hasBegun = false;
-  /** The start records that go with the next append. @type {string[]} */
+  /**
+   * The start records that go with the next append.
+   * @type {string[]}
+   */
   #deferred = [];
   /** When the first of them was made. */
   #deferredAt = 0;
-  /** Quick steps share it, because a timer costs much more than a look at the clock. @type {Timer | undefined} */
+  /**
+   * Quick steps share it, because a timer costs much more than a look at the clock.
+   * @type {Timer | undefined}
+   */
   #timer;
   /** The number of deferred records that have joined the line, and are not in the log. */
   #underway = 0;
@@ -44,7 +57,7 @@ export class Outbox {
   }
 
   /**
-   * beginEvent returns the start record of a step. The first one of a host has its name.
+   * Returns the start record of a step. The first one of a host has its name.
    * @param {string} name
    * @param {object} members
    */
@@ -55,7 +68,7 @@ export class Outbox {
   }
 
   /**
-   * storeBegin resolves when the start record of a step is in the log.
+   * Resolves when the start record of a step is in the log.
    * @param {string} name
    * @param {object} members
    */
@@ -65,7 +78,7 @@ export class Outbox {
   }
 
   /**
-   * defer writes a start record with the next append, or soon.
+   * Writes a start record with the next append, or soon.
    * @param {string} event
    */
   defer(event) {
@@ -81,7 +94,7 @@ export class Outbox {
     else this.#streamDeferred();
   };
 
-  /** takeUnsent returns the start records that a host has not sent when it stops, unless earlier ones may be missing. */
+  /** Returns the start records that a host has not sent when it stops, unless earlier ones may be missing. */
   takeUnsent() {
     const isWhole = this.#underway === 0;
     const begins = this.#takeDeferred();
@@ -89,7 +102,7 @@ export class Outbox {
   }
 
   /**
-   * stream writes an event soon.
+   * Writes an event soon.
    * @param {Live} live
    */
   stream(live) {
@@ -98,7 +111,7 @@ export class Outbox {
   }
 
   /**
-   * say streams a part of a message. It joins the speaker's last part, if that belongs to the same message and still waits.
+   * Streams a part of a message. It joins the speaker's last part, if that belongs to the same message and still waits.
    * So it can pass the text of parallel steps, but no other event.
    * @param {Speaker} speaker
    * @param {Content} content
@@ -150,14 +163,14 @@ export class Outbox {
     });
   }
 
-  /** hurry lets the waiting text pass the text of other runs, because something else waits for it. */
+  /** Lets the waiting text pass the text of other runs, because something else waits for it. */
   #hurry() {
     if (this.#ticket) this.#hold.pace.leave(this.#ticket);
     this.#ticket = undefined;
   }
 
   /**
-   * join writes an event that may share its append with others. It resolves when the event is in the log.
+   * Writes an event that may share its append with others. It resolves when the event is in the log.
    * @param {string} event
    */
   async join(event) {
@@ -170,7 +183,7 @@ export class Outbox {
   }
 
   /**
-   * store writes events in one append, after everything that came before.
+   * Writes events in one append, after everything that came before.
    * @param {() => string[]} events is called when the earlier events are in the log
    */
   store(events) {
@@ -201,7 +214,7 @@ export class Outbox {
     return this.#inOrder(async () => this.#hold.appendWhole(await events()));
   }
 
-  /** drained resolves when all that was given so far is written or refused. */
+  /** Resolves when all that was given so far is written or refused. */
   drained() {
     this.#streamDeferred();
     this.#hurry();
@@ -236,7 +249,10 @@ export class Outbox {
   }
 }
 
-/** partsOf divides a text into deltas. It keeps surrogate pairs together. @param {string} text */
+/**
+ * Divides a text into deltas. It keeps surrogate pairs together.
+ * @param {string} text
+ */
 function partsOf(text) {
   const parts = [];
   for (let at = 0, end; at < text.length; at = end) {

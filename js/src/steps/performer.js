@@ -37,7 +37,7 @@ import { Abandoned } from "./errors.js";
  * @property {() => Promise<string>} key
  */
 
-/** Performer decides what a step does: it returns a record, is interrupted, waits, or runs its function. */
+/** Decides what a step does: it returns a record, is interrupted, waits, or runs its function. */
 export class Performer {
   #parts;
 
@@ -47,13 +47,13 @@ export class Performer {
   }
 
   /**
-   * perform returns the outcome of a step without a record. It waits until the scope has used its stored results.
+   * Returns the outcome of a step without a record. It waits until the scope has used its stored results.
    * @param {Task} task
    * @param {object} called what the step's first `begin` says about the call
    */
   async perform(task, called) {
-    const { name, scope, awaited } = task,
-      { admission, hold, place, runner, waiter } = this.#parts;
+    const { name, scope, awaited } = task;
+    const { admission, hold, place, runner, waiter } = this.#parts;
     scope.throwIfStopped();
     const earlier = this.#earlierOf(task);
     await scope.order.replayed();
@@ -70,7 +70,7 @@ export class Performer {
   }
 
   /**
-   * replay hands over the outcome that an earlier host has stored, when it is its turn.
+   * Hands over the outcome that an earlier host has stored, when it is its turn.
    * @param {Task} task
    * @param {Finished} record
    * @param {(isFailure: boolean, outcome: unknown) => void} settle
@@ -94,7 +94,7 @@ export class Performer {
   }
 
   /**
-   * earlierOf returns the step of an earlier run that this one continues. Some models use the id of a call again.
+   * Returns the step of an earlier run that this one continues. Some models use the id of a call again.
    * @param {Task} task
    */
   #earlierOf({ name, callId, scope }) {
@@ -123,7 +123,7 @@ export class Performer {
   }
 
   /**
-   * adopt stores and returns the outcome that the step has had in an earlier run.
+   * Stores and returns the outcome that the step has had in an earlier run.
    * @param {Task} task
    * @param {Start} start
    * @param {Finished} inherited
@@ -135,14 +135,14 @@ export class Performer {
   }
 
   /**
-   * interrupt ends a step that was cut off and must not run again.
+   * Ends a step that was cut off and must not run again.
    * @param {Task} task
    * @param {Start} start
    * @param {EarlierStep | undefined} earlier
    */
   async #interrupt(task, { begin }, earlier) {
-    const { name, scope, call } = task,
-      { outbox } = this.#parts;
+    const { name, scope, call } = task;
+    const { outbox } = this.#parts;
     if (scope.past.attemptsOf(name) === 0) await outbox.storeBegin(name, begin); // an earlier run has begun it
     const record = await storeInterruption(outbox, { name, call: earlier?.answered ? undefined : call });
     await scope.order.live();
@@ -150,13 +150,13 @@ export class Performer {
   }
 
   /**
-   * skip returns the outcome of a step whose function this host does not call. The notes and the context are as if it had.
+   * Returns the outcome of a step whose function this host does not call. The notes and the context are as if it had.
    * @param {Task} task
    * @param {Finished} record
    */
   #skip(task, record) {
-    const { scope, watch } = task,
-      { journal, path } = this.#parts;
+    const { scope, watch } = task;
+    const { journal, path } = this.#parts;
     for (const note of record.notes ?? []) scope.note(note);
     const lost =
       record.context &&

@@ -2,7 +2,7 @@ import { fallback } from "../error.js";
 import { pause } from "../platform/pause.js";
 
 /**
- * Place is what a claimed run counts for: the `concurrency` of its host, and its `limit`. A run gives both up while it only
+ * What a claimed run counts for: the `concurrency` of its host, and its `limit`. A run gives both up while it only
  * waits for children, because these may need them.
  */
 export class Place {
@@ -27,7 +27,7 @@ export class Place {
   }
 
   /**
-   * take resolves when the run has its place. The limit comes first: the run that fills the limit may need a seat of this
+   * Resolves when the run has its place. The limit comes first: the run that fills the limit may need a seat of this
    * host before it can end.
    */
   take() {

@@ -1,9 +1,11 @@
 import { wrong } from "../options/checks.js";
 
-/** The property of an error that has its public `code` and `message`. A bundler can make several copies of this package. */
+/**
+ * The property of an error that has its public `code` and `message`. A bundler can make several copies of this package.
+ */
 export const publicText = Symbol.for("runlog.publicText");
 
-/** PublicError is an error whose message and code the readers of the run get. index.d.ts describes it. */
+/** An error whose message and code the readers of the run get. index.d.ts describes it. */
 export class PublicError extends Error {
   name = "PublicError";
 
@@ -19,6 +21,7 @@ export class PublicError extends Error {
       throw wrong("the message of a PublicError", "a text for the user", message);
     super(message, options);
     this.code = code;
-    Object.defineProperty(this, publicText, { value: { code, message } }); // a library can add private details to `message`
+    // A library can add private details to `message`.
+    Object.defineProperty(this, publicText, { value: { code, message } });
   }
 }

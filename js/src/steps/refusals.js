@@ -6,12 +6,15 @@ const maxRounds = 20;
 const maxJobs = 1000;
 
 /**
- * Refusals answers the calls that a scope makes after its work has stopped. It rejects them, so that `finally` blocks run.
+ * Answers the calls that a scope makes after its work has stopped. It rejects them, so that `finally` blocks run.
  * But a loop that catches all errors would never end, so the later calls never return.
  */
 export class Refusals {
   #rounds = 0;
-  /** The calls of parallel branches share a round. @type {Promise<unknown> | undefined} */
+  /**
+   * The calls of parallel branches share a round.
+   * @type {Promise<unknown> | undefined}
+   */
   #round;
 
   /**

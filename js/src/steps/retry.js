@@ -6,7 +6,7 @@ import { thrownIn } from "./errors.js";
 const longestMs = 3_600_000;
 
 /**
- * triesAgain reports whether a step gets another attempt. If `when` throws, it gets none.
+ * Reports whether a step gets another attempt. If `when` throws, it gets none.
  * @param {Retry} retry
  * @param {number} failures the one with this error included
  * @param {unknown} error
@@ -21,7 +21,7 @@ export async function triesAgain({ attempts, when }, failures, error) {
 }
 
 /**
- * delayOf returns how long a step waits for its next attempt, in milliseconds.
+ * Returns how long a step waits for its next attempt, in milliseconds.
  * @param {Retry} retry
  * @param {number} failures the one with this error included
  * @param {any} error

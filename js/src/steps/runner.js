@@ -24,7 +24,7 @@ import { Scope } from "./scope.js";
 /** The log may refuse the start record of a step with a longer name. */
 export const longName = 10_000;
 
-/** Runner calls the functions of steps, and stores how each attempt ends. */
+/** Calls the functions of steps, and stores how each attempt ends. */
 export class Runner {
   #parts;
   #attempts = 0;
@@ -32,9 +32,15 @@ export class Runner {
   working = 0;
   /** The functions that have not returned, also after their signal has aborted. */
   functions = new Count();
-  /** The ids of the calls whose tools run, or ran when the work was stopped. @type {Set<string>} */
+  /**
+   * The ids of the calls whose tools run, or ran when the work was stopped.
+   * @type {Set<string>}
+   */
   calls = new Set();
-  /** The attempts that run, or ran when the work was stopped. @type {Set<Attempt>} */
+  /**
+   * The attempts that run, or ran when the work was stopped.
+   * @type {Set<Attempt>}
+   */
   unrecorded = new Set();
 
   /** @param {Parts} parts */
@@ -43,18 +49,18 @@ export class Runner {
   }
 
   /**
-   * perform calls the function of a step until an attempt stores its outcome.
+   * Calls the function of a step until an attempt stores its outcome.
    * @param {Task} task
    * @param {import("./performer.js").Start} start
    */
   async perform(task, { past, origin, begin, key: keyOf }) {
-    const { name, scope, watch } = task,
-      {
-        admission,
-        hold: { clock },
-        journal,
-        outbox,
-      } = this.#parts;
+    const { name, scope, watch } = task;
+    const {
+      admission,
+      hold: { clock },
+      journal,
+      outbox,
+    } = this.#parts;
     const key = keyOf();
     let until = past.untilOf(name, clock);
     for (
@@ -80,19 +86,19 @@ export class Runner {
   }
 
   /**
-   * delay waits for the time of the next attempt.
+   * Waits for the time of the next attempt.
    * @param {Task} task
    * @param {number} until
    */
   async #delay(task, until) {
-    const { waits } = this.#parts,
-      { hurriesWith } = task;
+    const { waits } = this.#parts;
+    const { hurriesWith } = task;
     if (hurriesWith?.aborted) await waits.wait(task, { until }, { at: 0 });
     else await waits.wait(task, { until }).finally(onAbort(hurriesWith, () => waits.wake(task)));
   }
 
   /**
-   * mustWaitForBegin reports whether the start record of a step must be in the log before its function runs.
+   * Reports whether the start record of a step must be in the log before its function runs.
    * @param {Task} task
    * @param {number} attempt
    */
@@ -150,17 +156,17 @@ export class Runner {
   }
 
   /**
-   * work calls the function. It does not wait for one whose signal has aborted.
+   * Calls the function. It does not wait for one whose signal has aborted.
    * @param {Try} one
    */
   async #work(one) {
     const {
-        task: { name, repeat, call, work, watch },
-        attempt,
-        inner,
-        timeout,
-      } = one,
-      { steps, hold, journal, place } = this.#parts;
+      task: { name, repeat, call, work, watch },
+      attempt,
+      inner,
+      timeout,
+    } = one;
+    const { steps, hold, journal, place } = this.#parts;
     watch?.context.begin(name, repeat);
     this.working++;
     this.unrecorded.add(attempt);
@@ -196,14 +202,14 @@ export class Runner {
   }
 
   /**
-   * fail ends an attempt that has stored no value.
+   * Ends an attempt that has stored no value.
    * @param {Try} one
    * @param {unknown} error
    * @returns {Promise<End>}
    */
   async #fail(one, error) {
-    const { task, attempt, inner, timeout } = one,
-      { outbox } = this.#parts;
+    const { task, attempt, inner, timeout } = one;
+    const { outbox } = this.#parts;
     if (task.scope.signal.aborted || (task.scope.isStopped && inner.hasSteps)) return this.#cutOff(one);
     if (timeout?.failure) await inner.stepsEnded();
     if (timeout?.failure && !task.repeat)
@@ -217,7 +223,7 @@ export class Runner {
   }
 
   /**
-   * cutOff ends an attempt without an outcome, because the work around it has stopped.
+   * Ends an attempt without an outcome, because the work around it has stopped.
    * @param {Try} one
    * @returns {Promise<never>}
    */
@@ -244,7 +250,7 @@ export class Runner {
   }
 
   /**
-   * throw throws the failure that was just stored, when it is its turn.
+   * Throws the failure that was just stored, when it is its turn.
    * @param {Task} task
    * @param {Finished} record
    * @param {unknown} thrown
@@ -267,8 +273,8 @@ const subjectOf = ({ task: { name, call, recall, exact }, inner: { notes }, cont
 });
 
 /**
- * mayRetry is false for a function that has returned. It has had its effect, even if its value cannot be stored. The step around
- * it would only get the same failure again.
+ * mayRetry is false for a function that has returned. It has had its effect, even if its value cannot be stored. The
+ * step around it would only get the same failure again.
  * @param {Try} one
  * @param {unknown} error
  */

@@ -14,7 +14,7 @@ export const stepsMember = Symbol.for("@runlog/client/1/steps");
 export const markMember = Symbol.for("@runlog/client/1/mark");
 
 /**
- * scopeOf returns the scope of the caller: the step that it runs in, or the run. From then on the agent uses steps.
+ * Returns the scope of the caller: the step that it runs in, or the run. From then on the agent uses steps.
  * @param {any} run the context of `record` or `serve`
  * @returns {Scope}
  */
@@ -33,11 +33,12 @@ export function scopeOf(run) {
  * @property {Watch} [watch]
  * @property {boolean} [isModelCall] an adapter calls a model in it
  * @typedef {{ runId: string, name: string }} Origin where a step first began. Its key comes from there
- * @typedef {Partial<Pick<Task, "repeat" | "retry" | "timeoutMs" | "endsWith" | "hurriesWith" | "exact" | "doubtful" | "watch">>} Options of a step
+ * @typedef {Partial<Pick<Task, "repeat" | "retry" | "timeoutMs" | "endsWith" | "hurriesWith" | "exact" | "doubtful" |
+ *   "watch">>} Options of a step
  */
 
 /**
- * Scope is the agent, or the function of one step. It numbers the names of the steps directly inside it.
+ * The agent, or the function of one step. It numbers the names of the steps directly inside it.
  *
  * Most steps have no steps inside them, so a scope makes its collections at their first use. Its entry in a WeakMap
  * keeps it until the next full garbage collection.
@@ -54,20 +55,32 @@ export class Scope {
    * @type {Set<string> | undefined}
    */
   #doubtful;
-  /** The answers of `changed`. @type {Map<string, Promise<boolean>> | undefined} */
+  /**
+   * The answers of `changed`.
+   * @type {Map<string, Promise<boolean>> | undefined}
+   */
   #changes;
   /** @type {Set<Promise<unknown>> | undefined} */
   #running;
   /** @type {Races | undefined} */
   #races;
-  /** What was noted in this scope. A new host skips a finished step, so its record keeps them. @type {Note[]} */
+  /**
+   * What was noted in this scope. A new host skips a finished step, so its record keeps them.
+   * @type {Note[]}
+   */
   notes = [];
-  /** How the code of this scope has ended. `retried`: its step runs again in another scope. @type {"returned" | "failed" | "retried" | undefined} */
+  /**
+   * How the code of this scope has ended. `retried`: its step runs again in another scope.
+   * @type {"returned" | "failed" | "retried" | undefined}
+   */
   ended;
   /** The running steps that have a stored result are only counted. */
   replaying = new Count();
   refusals = new Refusals();
-  /** Ends the code of this scope with an error, from outside that code. @type {(error: unknown) => void} */
+  /**
+   * Ends the code of this scope with an error, from outside that code.
+   * @type {(error: unknown) => void}
+   */
   crash = () => {};
 
   /**
@@ -140,7 +153,7 @@ export class Scope {
     return `${this.outer ? `the step ${this.outer.name} in ` : ""}run ${this.#steps.runId}`;
   }
 
-  /** ready resolves when RUN_STARTED is in the log, and steps can begin. */
+  /** Resolves when RUN_STARTED is in the log, and steps can begin. */
   ready() {
     return this.#steps.refusal(this) ?? this.#steps.ready();
   }
@@ -159,7 +172,7 @@ export class Scope {
   }
 
   /**
-   * tool is a step whose outcome is also the result of a call.
+   * A step whose outcome is also the result of a call.
    * @template T
    * @param {string} callId
    * @param {(attempt: Attempt) => T | PromiseLike<T>} work
@@ -185,7 +198,7 @@ export class Scope {
   }
 
   /**
-   * wait is a step without a function.
+   * A step without a function.
    * @param {string} name
    * @param {import("./waiter.js").Awaited} awaited
    * @param {boolean} [doubtful]
@@ -195,19 +208,19 @@ export class Scope {
   }
 
   /**
-   * abandons reports whether a step of this scope stops waiting. Only an agent that has returned still waits for retries.
+   * Reports whether a step of this scope stops waiting. Only an agent that has returned still waits for retries.
    * @param {Task} task
    */
   abandons({ awaited }) {
     return this.ended !== undefined && (awaited !== undefined || this.outer !== undefined || this.ended !== "returned");
   }
 
-  /** stepsEnded resolves when no step of this scope runs. */
+  /** Resolves when no step of this scope runs. */
   async stepsEnded() {
     while (this.running.size + this.replaying.size > 0) await Promise.all([...this.running, this.replaying.zero()]);
   }
 
-  /** retract ends this scope before a retry. It resolves when its steps have ended, and takes their notes back. */
+  /** Ends this scope before a retry. It resolves when its steps have ended, and takes their notes back. */
   async retract() {
     this.ended = "retried";
     await this.stepsEnded();
@@ -215,13 +228,13 @@ export class Scope {
       scope.notes = scope.notes.filter((note) => !this.notes.includes(note));
   }
 
-  /** keepRun keeps the run on this host during the loop of a framework, until the returned function is called. */
+  /** Keeps the run on this host during the loop of a framework, until the returned function is called. */
   keepRun() {
     return this.#steps.loop();
   }
 
   /**
-   * answerWith says what the caller of the run gets if the agent returns this result of a framework.
+   * Says what the caller of the run gets if the agent returns this result of a framework.
    * @param {object} result
    * @param {() => unknown} answer
    */
@@ -230,7 +243,7 @@ export class Scope {
   }
 
   /**
-   * changed reports whether this scope takes the new path of a change in the code. It does not if an earlier host has called
+   * Reports whether this scope takes the new path of a change in the code. It does not if an earlier host has called
    * further steps without asking.
    * @param {string} change
    */
@@ -240,7 +253,8 @@ export class Scope {
     const name = `${this.prefix}%changed:${escaped(change)}#1`;
     const isNew = () => this.past.attemptsOf(name) > 0 || !this.order.isBehind || this.order.missing === undefined;
     const store = () => this.#steps.perform({ scope: this, name, work: () => true, repeat: true });
-    // A call that is due can come from a parallel branch in this turn. For a later call, a wait would let other results overtake.
+    // A call that is due can come from a parallel branch in this turn. For a later call, a wait would let other results
+    // overtake.
     const decide = () => (isNew() ? store() : this.order.isCallDue && turn().then(() => isNew() && store()));
     this.#changes ??= new Map();
     const answer = this.#changes.get(name) ?? this.ready().then(decide);
@@ -250,20 +264,23 @@ export class Scope {
   }
 
   /**
-   * nextName returns the numbered name that the next step with this name will have.
+   * Returns the numbered name that the next step with this name will have.
    * @param {string} name
    */
   nextName(name) {
     return `${this.prefix}${escaped(name)}#${this.countOf(name) + 1}`;
   }
 
-  /** countOf returns how often this host has used a name. @param {string} name */
+  /**
+   * Returns how often this host has used a name.
+   * @param {string} name
+   */
   countOf(name) {
     return this.#counts?.get(name) ?? 0;
   }
 
   /**
-   * restoreEarlier gives a context the changes of the tools that an earlier run has finished after an answer.
+   * Gives a context the changes of the tools that an earlier run has finished after an answer.
    * @param {Context} context
    */
   restoreEarlier(context) {
@@ -271,7 +288,7 @@ export class Scope {
   }
 
   /**
-   * stream writes an event soon, without a step. The caller must know that no earlier host has written it.
+   * Writes an event soon, without a step. The caller must know that no earlier host has written it.
    * @param {unknown} event
    */
   stream(event) {
@@ -279,7 +296,7 @@ export class Scope {
   }
 
   /**
-   * note adds something to the end of the run.
+   * Adds something to the end of the run.
    * @param {Note} note
    */
   note(note) {
@@ -288,13 +305,17 @@ export class Scope {
     this.outer?.parent.note(note);
   }
 
-  /** enter calls a function with this scope as the current one. @template T @param {() => T} work */
+  /**
+   * Calls a function with this scope as the current one.
+   * @template T
+   * @param {() => T} work
+   */
   enter(work) {
     return enter(this.mark, work);
   }
 
   /**
-   * run calls the function of a step in this scope. It rejects at once when the signal aborts, or a callback crashes.
+   * Calls the function of a step in this scope. It rejects at once when the signal aborts, or a callback crashes.
    * @param {() => unknown} work
    */
   run(work) {
@@ -315,7 +336,7 @@ export class Scope {
   }
 
   /**
-   * forUsers returns the public methods that start steps.
+   * Returns the public methods that start steps.
    * @param {boolean} [doubtful]
    * @returns {PlainRunner}
    */
@@ -361,5 +382,8 @@ export class Scope {
   }
 }
 
-/** escaped returns a name without the characters that structure the names in records. @param {string} name */
+/**
+ * Returns a name without the characters that structure the names in records.
+ * @param {string} name
+ */
 export const escaped = (name) => (/[%/#]/.test(name) ? name.replace(/[%/#]/g, encodeURIComponent) : name);

@@ -2,7 +2,7 @@ import { runPath } from "../cluster/nodes.js";
 /** @import { Nodes, Usage, UsageSoFar } from "../types.js" */
 
 /**
- * spentSoFar returns the tokens of a run, with those of its children that have ended.
+ * Returns the tokens of a run, with those of its children that have ended.
  * @param {Nodes} nodes
  * @param {string} runId
  * @param {Usage[]} own as the host has counted them
@@ -16,8 +16,8 @@ export async function spentSoFar(nodes, runId, own, signal) {
   });
   const sum = (/** @type {string} */ kind) =>
     [...own, endedChildren].reduce((total, tokens) => total + (tokens[kind] ?? 0), 0);
-  const inputTokens = sum("inputTokens"),
-    outputTokens = sum("outputTokens");
+  const inputTokens = sum("inputTokens");
+  const outputTokens = sum("outputTokens");
   return {
     inputTokens,
     outputTokens,

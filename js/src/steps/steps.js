@@ -49,17 +49,21 @@ import { spentSoFar } from "./spent.js";
 import { summarize } from "./summary.js";
 import { Waiter } from "./waiter.js";
 import { Waits } from "./waits.js";
-/** @import { Finished, History, Hold, Json, Level, Nodes, PlainRunner, Position, RecordContext, Summarize, Task, Tenant } from "../types.js" */
+/**
+ * @import { Finished, History, Hold, Json, Level, Nodes, PlainRunner, Position, RecordContext, Summarize, Task, Tenant
+ *   } from "../types.js"
+ */
 
 /**
- * @typedef {{ steps: Steps, hold: Hold, journal: Journal, outbox: Outbox, path: AbortController, admission: Admission, place: Place, waits: Waits,
+ * @typedef {{ steps: Steps, hold: Hold, journal: Journal, outbox: Outbox, path: AbortController, admission: Admission,
+ *   place: Place, waits: Waits,
  *   level: Level, tenant: Tenant }} Parts what the performers of a run's steps share
  */
 
 /** After this time, the host names the steps that keep the run of an ended agent open. */
 const warnAfterMs = 10_000;
 
-/** Steps is the work of one host in a run with steps, from the reading of the journal to the end of the last step. */
+/** The work of one host in a run with steps, from the reading of the journal to the end of the last step. */
 export class Steps {
   #nodes;
   #hold;
@@ -71,20 +75,32 @@ export class Steps {
   #activity;
   #waits;
   #sharedNames = new SharedNames();
-  /** Aborts when the host stops or cannot follow the earlier hosts, or the agent crashes. Then no step begins or returns a record. */
+  /**
+   * Aborts when the host stops or cannot follow the earlier hosts, or the agent crashes. Then no step begins or returns
+   * a record.
+   */
   #path = sharedController();
   #root;
   /** @type {Promise<void> | undefined} */
   #ready;
   /** Whether `ready` has resolved. */
   #isReady = false;
-  /** Why no step may begin. @type {string | undefined} */
+  /**
+   * Why no step may begin.
+   * @type {string | undefined}
+   */
   #closed;
-  /** The steps that were called and have not ended, with their names. @type {Map<Promise<unknown>, string | undefined>} */
+  /**
+   * The steps that were called and have not ended, with their names.
+   * @type {Map<Promise<unknown>, string | undefined>}
+   */
   #running = new Map();
   /** Whether the source of the run is a function. */
   hasAgent = false;
-  /** The argument of that function, from its call on. @type {unknown} */
+  /**
+   * The argument of that function, from its call on.
+   * @type {unknown}
+   */
   agentContext;
   /** @type {WeakMap<import("../runtime/current.js").Mark, Scope>} */
   scopes = new WeakMap();
@@ -92,21 +108,37 @@ export class Steps {
   #unfollow;
   /** @type {Promise<History & { resume: unknown }> | undefined} */
   #history;
-  /** What the caller of the run gets in place of the result of a framework. @type {WeakMap<object, () => unknown>} */
+  /**
+   * What the caller of the run gets in place of the result of a framework.
+   * @type {WeakMap<object, () => unknown>}
+   */
   answers = new WeakMap();
-  /** The prefix of the scope in which the tool of a call was called, by the id of the call. @type {Map<string, string>} */
+  /**
+   * The prefix of the scope in which the tool of a call was called, by the id of the call.
+   * @type {Map<string, string>}
+   */
   toolPlaces = new Map();
-  /** The models that the run has made histories for. @type {Set<string>} */
+  /**
+   * The models that the run has made histories for.
+   * @type {Set<string>}
+   */
   expectedModels = new Set();
-  /** They run when the agent has returned and its steps have ended. @type {Array<(pauses: boolean) => void>} */
+  /**
+   * They run when the agent has returned and its steps have ended.
+   * @type {Array<(pauses: boolean) => void>}
+   */
   lastChecks = [];
-  /** The durable fetch sets this. It returns the key of `storeOnce` for a call's result. @type {(callId: string) => string} */
+  /**
+   * The durable fetch sets this. It returns the key of `storeOnce` for a call's result.
+   * @type {(callId: string) => string}
+   */
   resultKeyOf = () => "";
 
   /**
    * @param {Nodes} nodes
    * @param {Hold} hold
-   * @param {{ input?: Json, maxTakeovers: number, maxCutOffs?: number, globalHooks: boolean, draining: AbortSignal, level: Level, tenant: Tenant }} options
+   * @param {{ input?: Json, maxTakeovers: number, maxCutOffs?: number, globalHooks: boolean, draining: AbortSignal,
+   *   level: Level, tenant: Tenant }} options
    */
   constructor(nodes, hold, options) {
     this.#nodes = nodes;
@@ -120,8 +152,8 @@ export class Steps {
     this.spans = new Spans(hold);
     this.earlierRecords = new EarlierRecords(nodes, hold);
     this.#root = new Scope(this, hold.signal);
-    const { input, draining, level, tenant } = options,
-      path = this.#path;
+    const { input, draining, level, tenant } = options;
+    const path = this.#path;
     this.#root.crash = (error) => path.abort(error);
     /** Aborts when no step of the run may begin. */
     this.halted = path.signal;
@@ -167,7 +199,10 @@ export class Steps {
     return this.#journal.unanswered;
   }
 
-  /** takeEarlierTools returns, only once, the records of the tools that earlier runs have finished for the question that this run answers. */
+  /**
+   * takeEarlierTools returns, only once, the records of the tools that earlier runs have finished for the question that
+   * this run answers.
+   */
   takeEarlierTools() {
     return this.#journal.answers ? this.#journal.earlier.finishedTools.splice(0) : [];
   }
@@ -182,18 +217,24 @@ export class Steps {
     return this.#closed !== undefined;
   }
 
-  /** hasCall reports whether a step of this run has made a tool call. @param {string} id */
+  /**
+   * Reports whether a step of this run has made a tool call.
+   * @param {string} id
+   */
   hasCall(id) {
     return this.#journal.calls.has(id);
   }
 
-  /** asksAbout reports whether the agent has asked a question about a call. @param {string} id */
+  /**
+   * Reports whether the agent has asked a question about a call.
+   * @param {string} id
+   */
   asksAbout(id) {
     return this.#root.notes.some(({ interrupt }) => interrupt?.toolCallId === id);
   }
 
   /**
-   * prompt returns the conversation up to the question, in the form of a provider.
+   * Returns the conversation up to the question, in the form of a provider.
    * @param {import("../cluster/prompt.js").PromptQuery} query
    * @param {Json[]} conversation the same as AG-UI messages
    */
@@ -201,7 +242,7 @@ export class Steps {
     return readPrompt(this.#nodes, this.#hold, query, conversation);
   }
 
-  /** history returns the messages, the questions and the answers with which the run has begun, as the log has them. */
+  /** Returns the messages, the questions and the answers with which the run has begun, as the log has them. */
   history() {
     return (this.#history ??= readQuestion(this.#nodes, this.#hold, { forAdapter: true }).then(async (history) => ({
       ...history,
@@ -212,24 +253,34 @@ export class Steps {
     })));
   }
 
-  /** position returns the present end of the run's log. @returns {Promise<Position>} */
+  /**
+   * Returns the present end of the run's log.
+   * @returns {Promise<Position>}
+   */
   async position() {
     const { tail } = await readRun(this.#nodes, this.runId, { signal: this.#hold.signal, patienceMs: Infinity });
     return { runId: this.runId, at: tail };
   }
 
-  /** rejected returns the attachments that a model has rejected in an earlier run. @param {Json[]} messages @param {string} [model] */
+  /**
+   * Returns the attachments that a model has rejected in an earlier run.
+   * @param {Json[]} messages
+   * @param {string} [model]
+   */
   rejected(messages, model) {
     if (model) this.expectedModels.add(model);
     return this.keep(() => readRejected(this, messages, model));
   }
 
-  /** input returns what the run was created with. Call it after `ready`. */
+  /** Returns what the run was created with. Call it after `ready`. */
   input() {
     return this.keep(() => readInput(this.#nodes, this.#hold));
   }
 
-  /** decisions returns the `resume` of the run. Call it after `ready`. @returns {Promise<Json[]>} */
+  /**
+   * Returns the `resume` of the run. Call it after `ready`.
+   * @returns {Promise<Json[]>}
+   */
   async decisions() {
     return decisionsIn(this.#options.input ?? (this.#journal.mayAnswer && (await this.input())));
   }
@@ -245,7 +296,7 @@ export class Steps {
     return counted([...this.#journal.usage, ...noted]);
   }
 
-  /** context returns what steps add to the context of an agent. */
+  /** Returns what steps add to the context of an agent. */
   context() {
     const runner = () => this.scope().forUsers(!followsAwait && !currentScope(this) && this.#runner.working > 0);
     return /** @satisfies {PlainRunner & Pick<RecordContext, "interrupt" | "usage" | "isReplaying"> & Record<symbol, object>} */ ({
@@ -279,15 +330,15 @@ export class Steps {
         } = checkOptions("interrupt", details);
         if (typeof id !== "string" || id === "") throw new TypeError("interrupt: give an id");
         if (this.#closed && !this.halted.aborted) throw new TypeError(this.#closed);
-        const scope = this.scope(),
-          question = { id, reason, message, toolCallId, expiresAt: this.clock.expiry(expiryOf(expiresAt)) };
+        const scope = this.scope();
+        const question = { id, reason, message, toolCallId, expiresAt: this.clock.expiry(expiryOf(expiresAt)) };
         scope.note({ interrupt: expecting(restricted(question, needsOf("needs", needs)), expects) });
       },
     });
   }
 
   /**
-   * call calls the agent. If an earlier host has used steps, it first prepares them. So an agent that kills each of its
+   * Calls the agent. If an earlier host has used steps, it first prepares them. So an agent that kills each of its
    * hosts is not called for ever.
    * @template Context
    * @param {(context: Context) => unknown} agent
@@ -312,7 +363,7 @@ export class Steps {
   }
 
   /**
-   * summarize returns the short conversation. From then on, histories and prompts have it, too.
+   * Returns the short conversation. From then on, histories and prompts have it, too.
    * @param {Summarize} options
    * @param {Json[]} [claimed]
    */
@@ -329,7 +380,7 @@ export class Steps {
   }
 
   /**
-   * completed returns a conversation with the results of the tools that an earlier run has begun after an answer.
+   * Returns a conversation with the results of the tools that an earlier run has begun after an answer.
    * @param {Json[]} messages up to the question of the run
    */
   async completed(messages) {
@@ -347,7 +398,7 @@ export class Steps {
   }
 
   /**
-   * orderOf returns the order of a scope.
+   * Returns the order of a scope.
    * @param {Scope} scope
    * @param {number} entered
    */
@@ -378,13 +429,13 @@ export class Steps {
     });
   }
 
-  /** scope returns the scope of the caller. */
+  /** Returns the scope of the caller. */
   scope() {
     if (!this.#closed) void this.ready();
     return currentScope(this) ?? this.#root;
   }
 
-  /** ready says that the agent uses steps. It resolves when the first one can begin. */
+  /** Says that the agent uses steps. It resolves when the first one can begin. */
   ready() {
     if (this.#closed) throw this.#hold.signal.reason ?? new TypeError(this.#closed);
     if (!this.#ready) (this.#ready = this.#begin()).catch((error) => this.#path.abort(error));
@@ -392,7 +443,7 @@ export class Steps {
   }
 
   /**
-   * refusal returns the answer to a call from a scope in which no step may begin. For other scopes it returns nothing.
+   * Returns the answer to a call from a scope in which no step may begin. For other scopes it returns nothing.
    * @param {Scope} scope
    */
   refusal(scope) {
@@ -402,7 +453,7 @@ export class Steps {
     return refusal;
   }
 
-  /** forbid says that the agent returns events. */
+  /** Says that the agent returns events. */
   forbid() {
     if (!this.#closed && !this.used) this.#unfollow?.();
     this.#closed ??=
@@ -410,7 +461,7 @@ export class Steps {
   }
 
   /**
-   * end says that the code of a scope has ended. Its open waits never return.
+   * Says that the code of a scope has ended. Its open waits never return.
    * @param {Scope} scope
    * @param {"returned" | "failed"} how
    */
@@ -420,7 +471,7 @@ export class Steps {
   }
 
   /**
-   * keep keeps the run on this host while the package works for the agent outside steps.
+   * Keeps the run on this host while the package works for the agent outside steps.
    * @template T
    * @param {() => Promise<T>} work
    */
@@ -431,13 +482,13 @@ export class Steps {
       : this.#activity.during({ name: "", repeat: true }, work);
   }
 
-  /** loop keeps the run on this host while the loop of a framework runs. It returns the function that says the end. */
+  /** Keeps the run on this host while the loop of a framework runs. It returns the function that says the end. */
   loop() {
     return this.#activity.loop();
   }
 
   /**
-   * answerOf returns the agent's result as JSON, for the run or the client that has asked.
+   * Returns the agent's result as JSON, for the run or the client that has asked.
    * @param {any} result
    */
   async answerOf(result) {
@@ -448,7 +499,7 @@ export class Steps {
   }
 
   /**
-   * finish waits for all steps, and returns the RUN_FINISHED.
+   * Waits for all steps, and returns the RUN_FINISHED.
    * @param {boolean} returned whether the agent has returned, and has not thrown
    */
   async finish(returned) {
@@ -478,14 +529,15 @@ export class Steps {
         Infinity,
       );
     if (asked.some(isRestricted))
-      await this.#options.level.need(retriesLevel, "a question that needs write", this.#hold.signal, Infinity); // an older node lets everybody answer
+      // An older node lets everybody answer.
+      await this.#options.level.need(retriesLevel, "a question that needs write", this.#hold.signal, Infinity);
     return finishedEvent(this.#hold, this.#root.notes, this.usage);
   }
 
-  /** giveBack leaves the run to the other hosts if this one cannot follow its records. It reports whether it has done so. */
+  /** Leaves the run to the other hosts if this one cannot follow its records. It reports whether it has done so. */
   async giveBack() {
-    const hold = this.#hold,
-      { reason } = this.halted;
+    const hold = this.#hold;
+    const { reason } = this.halted;
     if (!hasCode(reason, "steps_diverged") || !hold.served || hold.test) return false;
     if (!(await this.#options.level.has(jobsLevel, hold.signal, Infinity))) return false;
     await hold.appendWhole([write(stepRecord({ released: true }))]);
@@ -494,12 +546,12 @@ export class Steps {
     return true;
   }
 
-  /** drained resolves when all that the steps have given to the log so far is written or refused. */
+  /** Resolves when all that the steps have given to the log so far is written or refused. */
   drained() {
     return this.#outbox.drained();
   }
 
-  /** functionsReturned resolves when no function of a step runs. */
+  /** Resolves when no function of a step runs. */
   functionsReturned() {
     return this.#runner.functions.zero();
   }
@@ -513,7 +565,7 @@ export class Steps {
     return this.#running.size + this.#activity.replaying.size > 0;
   }
 
-  /** stepsEnded waits for the steps that the agent has left behind, and for those that follow from them. */
+  /** Waits for the steps that the agent has left behind, and for those that follow from them. */
   async #stepsEnded() {
     /** @type {Set<string | undefined>} */
     const named = new Set([undefined]);
@@ -532,21 +584,21 @@ export class Steps {
   }
 
   /**
-   * perform returns the outcome of a step.
+   * Returns the outcome of a step.
    * @param {Task} task
    * @returns {Promise<any>}
    */
   perform(task) {
-    const { scope, name, streams } = task,
-      signal = task.awaited?.signal;
+    const { scope, name, streams } = task;
+    const signal = task.awaited?.signal;
     const refusal = this.refusal(scope);
     if (refusal) return refusal;
     const stored = this.#isReady && !this.#hold.test ? scope.past.recordOf(name) : undefined;
     if (stored && !scope.past.isCancelled(name)) return this.#replay(task, stored);
     const late = scope.ended === "failed" || undefined;
     const performed = this.ready().then(() => {
-      const called = { late, ...scope.order.call(name, streams) },
-        record = scope.past.recordOf(name);
+      const called = { late, ...scope.order.call(name, streams) };
+      const record = scope.past.recordOf(name);
       if (scope.past.isCancelled(name)) return signal ? abortedEarlier(task) : Promise.reject(new Abandoned());
       return this.#activity.during(task, () =>
         record ? this.#recall(task, record) : this.#performer.perform(task, called),
@@ -555,7 +607,8 @@ export class Steps {
     const outcome = this.#hold.probe?.step(task, performed) ?? performed;
     this.#sharedNames.watch(task, outcome);
     const ended = this.track(outcome, task);
-    // An abandoned step never returns, and the end of the run does not wait for it. But a bound job must leave its queue.
+    // An abandoned step never returns, and the end of the run does not wait for it. But a bound job must leave its
+    // queue.
     const returned = (signal ? endingWith(task, signal, outcome, this.#waits) : outcome).catch((error) => {
       if (!(error instanceof Abandoned)) throw error;
       if (scope.ended && isBound()) throw new RunlogError("run_ended", "the agent or the step of this job has ended");
@@ -567,7 +620,7 @@ export class Steps {
   }
 
   /**
-   * recall returns a stored outcome when it is its turn.
+   * Returns a stored outcome when it is its turn.
    * @param {Task} task
    * @param {Finished} record
    */
@@ -602,7 +655,7 @@ export class Steps {
   }
 
   /**
-   * track makes the end of the run wait for a promise. It resolves when that has settled.
+   * Makes the end of the run wait for a promise. It resolves when that has settled.
    * @param {Promise<unknown>} outcome
    * @param {{ scope?: Scope, name?: string }} [step] whose outcome it is
    */
@@ -619,7 +672,7 @@ export class Steps {
   }
 
   /**
-   * stream writes an event that belongs to no step. If the log refuses it, it is dropped.
+   * Writes an event that belongs to no step. If the log refuses it, it is dropped.
    * @param {unknown} event
    */
   stream(event) {
@@ -627,8 +680,8 @@ export class Steps {
   }
 
   /**
-   * storeOnce appends events that belong to no step, unless a host has done that with the same key. If the log refuses them, they are dropped.
-   * It returns `stored` if the run has events with this key, or else the code of the refusal, if any.
+   * Appends events that belong to no step, unless a host has done that with the same key. If the log refuses them, they
+   * are dropped. It returns `stored` if the run has events with this key, or else the code of the refusal, if any.
    * @param {string} key
    * @param {Json[]} events
    * @returns {Promise<string | undefined>}
@@ -648,7 +701,10 @@ export class Steps {
     return outcome;
   }
 
-  /** hasResultOfRequest reports whether a model request has given a call its one result. @param {string} callId */
+  /**
+   * Reports whether a model request has given a call its one result.
+   * @param {string} callId
+   */
   hasResultOfRequest(callId) {
     return this.#journal.shown.has(this.resultKeyOf(callId));
   }
@@ -677,14 +733,14 @@ export class Steps {
     this.#isReady = true;
   }
 
-  /** stoppedUsage returns a record with the tokens of the attempts that get no record of their own. */
+  /** Returns a record with the tokens of the attempts that get no record of their own. */
   #stoppedUsage() {
     const usage = counted([...this.#runner.unrecorded].flatMap((attempt) => attempt.usage));
     return usage.length > 0 ? [stepRecord({ usage })] : [];
   }
 
   /**
-   * lastEvents returns what the host stores before it releases the run. After a cancel, the cluster answers only the calls
+   * Returns what the host stores before it releases the run. After a cancel, the cluster answers only the calls
    * that this run has made. An approved call is from an earlier run, so the host answers the calls of its tools.
    */
   #lastEvents() {

@@ -1,24 +1,28 @@
-// The steps that shorten a long conversation before its agent starts. The node says when one is due, and what it covers.
+// The steps that shorten a long conversation before its agent starts. The node says when one is due, and what it
+// covers.
 import { readSummarized } from "../cluster/history.js";
 import { summaryType } from "../events.js";
 /** @import { Attempt, Hold, Json, Nodes, Steps, Summarize } from "../types.js" */
 
 const prefix = "%summary#";
 
-/** isOfSummary reports whether a name is that of a summary's step, or of a step inside it. @param {string} name */
+/**
+ * Reports whether a name is that of a summary's step, or of a step inside it.
+ * @param {string} name
+ */
 export const isOfSummary = (name) => name.startsWith(prefix);
 
 /**
- * summarize repeats the summaries of earlier hosts, writes those that are due, and returns the short conversation.
+ * Repeats the summaries of earlier hosts, writes those that are due, and returns the short conversation.
  * @param {{ steps: Steps, nodes: Nodes, hold: Hold, answers: boolean }} run whose steps are ready
  * @param {Summarize} options
  * @param {Json[]} [claimed] the short conversation, if the claim had it. No summary is due then
  */
 export async function summarize({ steps, nodes, hold, answers }, { aboveChars, keepChars, write }, claimed) {
-  const scope = steps.scope(),
-    begun = steps.past.records.flatMap(({ begin, step }) => begin ?? step ?? []);
-  const limits = { aboveChars, keepChars },
-    mayBegin = !answers && begun.every(isOfSummary);
+  const scope = steps.scope();
+  const begun = steps.past.records.flatMap(({ begin, step }) => begin ?? step ?? []);
+  const limits = { aboveChars, keepChars };
+  const mayBegin = !answers && begun.every(isOfSummary);
   /** @type {import("../cluster/history.js").StoredSummary | undefined} */
   let newest;
   for (let n = 1; ; n++) {
@@ -35,8 +39,8 @@ export async function summarize({ steps, nodes, hold, answers }, { aboveChars, k
     const work = async (/** @type {Attempt} */ { step }) => {
       due ??= (await readSummarized(nodes, hold, newest, limits)).nextSummary;
       if (!due) return null; // a host with a lower limit has begun this step
-      const text = await write(/** @type {any[]} */ (due.messages), step),
-        messageId = crypto.randomUUID();
+      const text = await write(/** @type {any[]} */ (due.messages), step);
+      const messageId = crypto.randomUUID();
       if (typeof text !== "string" || text.trim() === "")
         throw new TypeError("runlog: summarize.write must return a text that is not empty");
       step.emit({

@@ -16,10 +16,11 @@ import { endOf } from "./waits.js";
  * @property {boolean} [inbox]
  * @property {AbortSignal} [signal] ends an inbox
  * @property {Child} [call]
- * @typedef {{ input?: object, agent?: string, limit?: object, metadata?: object, timeoutMs?: number, defer?: { on?: string[] } }} Child
+ * @typedef {{ input?: object, agent?: string, limit?: object, metadata?: object, timeoutMs?: number, defer?: { on?:
+ *   string[] } }} Child
  */
 
-/** Waiter performs `sleep`, `inbox`, `call` and `defer`. */
+/** Performs `sleep`, `inbox`, `call` and `defer`. */
 export class Waiter {
   #parts;
   #calls;
@@ -40,12 +41,12 @@ export class Waiter {
    * @returns {Promise<Finished>}
    */
   async perform(task, { inbox, call, ...awaited }, { begin, key }) {
-    const { name, scope } = task,
-      {
-        hold: { clock },
-        outbox,
-        waits,
-      } = this.#parts;
+    const { name, scope } = task;
+    const {
+      hold: { clock },
+      outbox,
+      waits,
+    } = this.#parts;
     const stored = scope.past.untilOf(name, clock);
     const until = stored ?? awaited.until;
     const time = until === Infinity ? undefined : until;
@@ -67,7 +68,7 @@ export class Waiter {
   }
 
   /**
-   * needLevel rejects if a node would not know an option of a child.
+   * Rejects if a node would not know an option of a child.
    * @param {Child} call
    */
   #needLevel({ defer, timeoutMs, metadata }) {
@@ -92,7 +93,8 @@ export class Waiter {
       tenant,
       waits,
     } = this.#parts;
-    // A deferred child does nothing yet, and a new host has the same key. Only the run after a reopened interrupt takes it from the record.
+    // A deferred child does nothing yet, and a new host has the same key. Only the run after a reopened interrupt takes
+    // it from the record.
     const needsBegin = !call.defer || journal.mayAnswer || task.name.length > longName;
     const starting = Promise.all([keyed, needsBegin && begun, this.#needLevel(call)]).then(
       ([key]) => (task.scope.throwIfStopped(), this.#calls.start(key, call)),
@@ -120,9 +122,9 @@ export class Waiter {
    * @param {number | undefined} until
    */
   async #read(task, until) {
-    const { outbox, waits } = this.#parts,
-      { audience } = task,
-      signal = task.awaited?.signal;
+    const { outbox, waits } = this.#parts;
+    const { audience } = task;
+    const signal = task.awaited?.signal;
     while (!signal?.aborted) {
       const inputs = await waits.look(this.#inbox.take(task));
       if (inputs?.length) {

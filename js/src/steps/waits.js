@@ -20,21 +20,27 @@ const gatherMs = 10;
 /** A timer can drift from the clock, and cannot be set far ahead. So the clock is read again after this time. */
 const rereadMs = 10_000;
 
-/** Waits ends the waits of a run that this host has. It needs one timer and one request for all of them. */
+/** Ends the waits of a run that this host has. It needs one timer and one request for all of them. */
 export class Waits {
   #hold;
   #activity;
   #place;
   /** @type {Set<Open>} */
   #open = new Set();
-  /** The waits that are over, until their steps go on. @type {Array<Open & { end: End }>} */
+  /**
+   * The waits that are over, until their steps go on.
+   * @type {Array<Open & { end: End }>}
+   */
   #over = [];
   /** @type {Set<Promise<unknown>>} */
   #looks = new Set();
   /** @type {Timer | undefined} */
   #timer;
   #timerAt = Infinity;
-  /** Aborts when the request no longer names the right things. @type {AbortController | undefined} */
+  /**
+   * Aborts when the request no longer names the right things.
+   * @type {AbortController | undefined}
+   */
   #watching;
 
   /**
@@ -61,7 +67,7 @@ export class Waits {
   }
 
   /**
-   * wait resolves when a wait is over. Waits that are over together resolve in the order of their times.
+   * Resolves when a wait is over. Waits that are over together resolve in the order of their times.
    * @param {Task} task
    * @param {Wait} wait
    * @param {End} [end] if the caller knows that it is over
@@ -82,7 +88,8 @@ export class Waits {
   }
 
   /**
-   * look asks the cluster whether a wait is over. Other waits do not end meanwhile, because this one may have ended before them.
+   * Asks the cluster whether a wait is over. Other waits do not end meanwhile, because this one may have ended before
+   * them.
    * @template T
    * @param {Promise<T>} answer
    */
@@ -91,13 +98,16 @@ export class Waits {
     return answer.finally(() => this.#looks.delete(answer));
   }
 
-  /** wake ends the wait of an inbox as a message does. @param {Task} task */
+  /**
+   * Ends the wait of an inbox as a message does.
+   * @param {Task} task
+   */
   wake(task) {
     for (const open of this.#open) if (open.task === task) this.#end(open, { at: 0, message: true });
     this.readClock();
   }
 
-  /** abandon ends the waits of the scopes that have ended or were stopped. */
+  /** Ends the waits of the scopes that have ended or were stopped. */
   abandon() {
     const dropped = [...this.#open].filter(({ task }) => isDropped(task));
     for (const open of dropped) {
@@ -134,13 +144,13 @@ export class Waits {
     }
   }
 
-  /** lookAtWatched asks for messages and children before a time wins against them. The open request may be at a silent node. */
+  /** Asks for messages and children before a time wins against them. The open request may be at a silent node. */
   async lookAtWatched() {
     const watched = [...this.#open].filter(isWatched);
     if (watched.length > 0) await this.#ask(watched, 0).catch((error) => this.#hold.stop(error));
   }
 
-  /** readClock ends the waits whose time has come, and sets the timer for the next one. */
+  /** Ends the waits whose time has come, and sets the timer for the next one. */
   readClock() {
     const now = this.#hold.clock.now();
     let next = Infinity;
@@ -166,7 +176,7 @@ export class Waits {
     this.#watch().catch((error) => this.#hold.stop(error));
   }
 
-  /** watch keeps a request open while a step waits for a message or a child. */
+  /** Keeps a request open while a step waits for a message or a child. */
   async #watch() {
     for (;;) {
       (this.#watching = new AbortController()).abort();
@@ -183,7 +193,7 @@ export class Waits {
   }
 
   /**
-   * ask ends the waits that the cluster reports as over.
+   * Ends the waits that the cluster reports as over.
    * @param {Open[]} watched
    * @param {number} waitMs
    * @param {AbortSignal} [signal]
@@ -207,7 +217,7 @@ export class Waits {
 }
 
 /**
- * endOf returns the end of the wait for a child that has ended.
+ * Returns the end of the wait for a child that has ended.
  * @param {Child} child
  * @param {Clock} clock
  */

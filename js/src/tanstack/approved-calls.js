@@ -4,11 +4,14 @@ import { inputIn } from "../steps/approved-calls.js";
 /** @import { ApprovedCall, ApprovedCalls } from "../steps/approved-calls.js" */
 /** @import { Json } from "../types.js" */
 
-/** askedId returns the id with which `chat` has asked about a call. A transcript changes an id that was used before. @param {Json} interrupt */
+/**
+ * Returns the id with which `chat` has asked about a call. A transcript changes an id that was used before.
+ * @param {Json} interrupt
+ */
 export const askedId = ({ toolCallId, metadata }) => metadata?.["tanstack:interruptBinding"]?.toolCallId ?? toolCallId;
 
 /**
- * locate finds the newest call with an id in model messages or UI messages. Older calls with that id end at the index `older`.
+ * Finds the newest call with an id in model messages or UI messages. Older calls with that id end at the index `older`.
  * @param {any[]} messages
  * @param {string} id
  */
@@ -17,33 +20,34 @@ function locate(messages, id) {
     parts?.find((/** @type {Json} */ part) => part.id === id);
   const resultOf = (/** @type {Json} */ message) =>
     (message.parts ?? [message]).find((/** @type {Json} */ { toolCallId }) => toolCallId === id);
-  const older = messages.slice(0, messages.findLastIndex(callOf)).findLastIndex(resultOf),
-    newer = messages.slice(older + 1);
+  const older = messages.slice(0, messages.findLastIndex(callOf)).findLastIndex(resultOf);
+  const newer = messages.slice(older + 1);
   return { callOf, older, first: newer.map(callOf).find(Boolean), result: newer.map(resultOf).findLast(Boolean) };
 }
 
 /**
- * checkGivenCall throws if a program's messages change a call that `chat` would execute.
+ * Throws if a program's messages change a call that `chat` would execute.
  * @param {ApprovedCalls} approved
  * @param {ApprovedCall} call
  * @param {any[]} messages
  */
 export function checkGivenCall(approved, call, messages) {
   const { first, result } = locate(messages, askedId(call.interrupt));
-  if (!first || (result && !parsed(result.content)?.pendingExecution)) return; // model messages have an approval as such a result
+  // Model messages have an approval as such a result.
+  if (!first || (result && !parsed(result.content)?.pendingExecution)) return;
   const { name, arguments: args } = first.function ?? first;
   approved.checkGiven(call, { name, input: inputIn(args) }, [call.interrupt.metadata?.input, call.editedArgs]);
 }
 
 /**
- * withCallAsShown returns model messages or UI messages in which `chat` finds a call once, and as its approver saw it. An input can
+ * Returns model messages or UI messages in which `chat` finds a call once, and as its approver saw it. An input can
  * bring a second call with its id, and `chat` would execute both.
  * @param {any[]} messages
  * @param {ApprovedCall} call
  */
 export function withCallAsShown(messages, { interrupt, name, arguments: args }) {
-  const id = askedId(interrupt),
-    shown = { name, arguments: args };
+  const id = askedId(interrupt);
+  const shown = { name, arguments: args };
   const { callOf, older, first } = locate(messages, id);
   return messages.flatMap((message, at) => {
     if (at <= older || !callOf(message)) return [message];
@@ -58,7 +62,7 @@ export function withCallAsShown(messages, { interrupt, name, arguments: args }) 
 }
 
 /**
- * settling returns middleware that expects the calls whose tools or decisions `chat` has.
+ * Returns middleware that expects the calls whose tools or decisions `chat` has.
  * It settles those which `chat` has executed, or has left to the browser or to other middleware.
  * @param {ApprovedCalls} approved
  * @param {ApprovedCall[]} calls
@@ -75,15 +79,25 @@ export function settling(approved, calls, resumed, given = []) {
   const settle = (/** @type {ApprovedCall[]} */ some) => some.forEach(({ id }) => approved.settled.add(id));
   return {
     name: "runlog-approvals",
-    /** From the first model call on, an id means a new call. @param {Json} context @param {Json} config */
+    /**
+     * From the first model call on, an id means a new call.
+     * @param {Json} context
+     * @param {Json} config
+     */
     onConfig({ phase }, { tools }) {
       expect(tools);
       if (phase === "beforeModel") open = [];
     },
-    /** @param {unknown} _ @param {{ results: Json[] }} phase */
+    /**
+     * @param {unknown} _
+     * @param {{ results: Json[] }} phase
+     */
     onToolPhaseComplete: (_, { results }) =>
       settle(open.filter(({ interrupt }) => results.some(({ toolCallId }) => toolCallId === askedId(interrupt)))),
-    /** ended says that `chat` has ended without an error. Before the first model call, only middleware or an interrupt can cause that. */
+    /**
+     * Says that `chat` has ended without an error. Before the first model call, only middleware or an interrupt can
+     * cause that.
+     */
     ended: () => settle(open),
   };
 }

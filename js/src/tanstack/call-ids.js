@@ -4,7 +4,7 @@ import { asSent, numberedCalls, shortIdOf } from "../conversation/call-ids.js";
 const original = "runlog.callId";
 
 /**
- * callNamer returns a function for the chunks of one answer. It replaces the ids that are missing, too long or taken. A call
+ * Returns a function for the chunks of one answer. It replaces the ids that are missing, too long or taken. A call
  * that the provider has run gets no result, so a new call with its id would replace it in the transcript.
  * @param {Set<string>} takenIds
  * @param {any[]} messages the prompt
@@ -14,19 +14,19 @@ export function callNamer(takenIds, messages, suffix) {
   const provided = messages
     .flatMap(({ toolCalls }) => toolCalls ?? [])
     .filter(({ metadata }) => metadata?.providerExecuted);
-  const taken = new Set([...takenIds, ...provided.flatMap(({ id }) => [id, asSent(id)])]),
-    started = new Set();
+  const taken = new Set([...takenIds, ...provided.flatMap(({ id }) => [id, asSent(id)])]);
+  const started = new Set();
   let unnamed = 0;
   return async (/** @type {any} */ chunk) => {
-    const member = chunk.subtype === "tool-call" ? "entityId" : "toolCallId",
-      sent = chunk[member],
-      isStart = chunk.type === "TOOL_CALL_START";
+    const member = chunk.subtype === "tool-call" ? "entityId" : "toolCallId";
+    const sent = chunk[member];
+    const isStart = chunk.type === "TOOL_CALL_START";
     if (!sent)
       return /^TOOL_CALL_(START|ARGS|END)$/.test(chunk.type)
         ? { ...chunk, toolCallId: `call-${suffix}-${isStart ? ++unnamed : unnamed}` }
         : chunk;
-    const short = await shortIdOf(sent),
-      id = short ?? sent;
+    const short = await shortIdOf(sent);
+    const id = short ?? sent;
     if (isStart) started.add(id);
     return {
       ...chunk,
@@ -36,7 +36,10 @@ export function callNamer(takenIds, messages, suffix) {
   };
 }
 
-/** withNumberedCalls returns a prompt with the ids that the provider gets. @param {any[]} messages */
+/**
+ * Returns a prompt with the ids that the provider gets.
+ * @param {any[]} messages
+ */
 export function withNumberedCalls(messages) {
   const { ofCall, ofResult } = numberedCalls();
   return messages.map((message) => {

@@ -9,11 +9,14 @@ import { checkOptions } from "../options/names.js";
 import { decode, typesKey } from "../values.js";
 /** @import { Client, Json } from "../types.js" */
 
-/** The member of a result's metadata that tells the node that the text is a list of parts. A summary then counts its files as files. */
+/**
+ * The member of a result's metadata that tells the node that the text is a list of parts. A summary then counts its
+ * files as files.
+ */
 const partsKey = "runlog.parts";
 
 /**
- * tailChunks yields the events of a run. tanstack.d.ts describes it.
+ * Yields the events of a run. tanstack.d.ts describes it.
  * @param {Client} log
  * @param {string} runId
  * @param {{ signal?: AbortSignal }} [options]
@@ -21,8 +24,8 @@ const partsKey = "runlog.parts";
  */
 export async function* tailChunks(log, runId, options) {
   const { signal } = checkOptions("tailChunks", options);
-  const copies = copiesOf(log._nodes),
-    id = log._tenant.inCluster(runId);
+  const copies = copiesOf(log._nodes);
+  const id = log._tenant.inCluster(runId);
   let threadId;
   for await (const { offset, event: stored } of copies.tail(id, { signal })) {
     const event = log._tenant.receivedEvent(stored);
@@ -54,7 +57,7 @@ export function toChatMessages(messages, options) {
 }
 
 /**
- * inOrderOfCalls sorts the results of each turn as `chat` does. The log has those of parallel tools in the order of their ends.
+ * Sorts the results of each turn as `chat` does. The log has those of parallel tools in the order of their ends.
  * @param {Json[]} messages
  */
 function inOrderOfCalls(messages) {
@@ -72,7 +75,7 @@ function inOrderOfCalls(messages) {
 }
 
 /**
- * withJsonArguments returns a message whose calls providers accept. Arguments that were cut off get the form of envelopes.
+ * Returns a message whose calls providers accept. Arguments that were cut off get the form of envelopes.
  * @param {Json} message
  */
 export function withJsonArguments(message) {
@@ -86,7 +89,7 @@ export function withJsonArguments(message) {
 }
 
 /**
- * resultOf returns a tool's result, as an event or a message. A step stores the text of an error, and TanStack an object.
+ * Returns a tool's result, as an event or a message. A step stores the text of an error, and TanStack an object.
  * @param {Json} result
  */
 function resultOf(result) {
@@ -106,7 +109,7 @@ function resultOf(result) {
 }
 
 /**
- * withParts gives a tool message its images and other parts back. An event has them as JSON, which a model would read as text.
+ * Gives a tool message its images and other parts back. An event has them as JSON, which a model would read as text.
  * @param {Json} message
  */
 function withParts(message) {
@@ -118,7 +121,7 @@ function withParts(message) {
 }
 
 /**
- * withPartsMark returns the metadata for a tool's result.
+ * Returns the metadata for a tool's result.
  * @param {unknown} content the output, or the text that `chat` has made of it
  * @param {Json | undefined} metadata
  */
@@ -140,7 +143,7 @@ function isPart(part) {
 }
 
 /**
- * asChatWrites returns a result with bytes as the text that the model has read in its run.
+ * Returns a result with bytes as the text that the model has read in its run.
  * @param {string} content
  * @param {unknown} types
  */

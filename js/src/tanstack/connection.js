@@ -26,11 +26,20 @@ export function runlogConnection(log) {
 
 class Connection {
   #log;
-  /** The runs by the ids of TanStack AI. The cluster gives them other ones, because a ticket may not choose ids. @type {Map<string, Promise<{ runId: string }>>} */
+  /**
+   * The runs by the ids of TanStack AI. The cluster gives them other ones, because a ticket may not choose ids.
+   * @type {Map<string, Promise<{ runId: string }>>}
+   */
   #asked = new Map();
-  /** The page keeps a message that the cluster has rejected as too large. It would fail each later request. @type {Set<string>} */
+  /**
+   * The page keeps a message that the cluster has rejected as too large. It would fail each later request.
+   * @type {Set<string>}
+   */
   #tooLarge = new Set();
-  /** The last run that the page has got of each thread. @type {Map<string, { runId?: string, stream?: AbortSignal }>} */
+  /**
+   * The last run that the page has got of each thread.
+   * @type {Map<string, { runId?: string, stream?: AbortSignal }>}
+   */
   #shown = new Map();
 
   /** @param {Client} log */
@@ -42,8 +51,8 @@ class Connection {
   async *connect(messages, data, signal, context) {
     const asked = this.#submit(messages, data, context);
     this.#asked.set(context.runId, asked);
-    const { runId } = await asked,
-      shown = { runId, stream: signal };
+    const { runId } = await asked;
+    const shown = { runId, stream: signal };
     this.#shown.set(context.threadId, shown);
     try {
       for await (const event of tailChunks(this.#log, runId, { signal }))
@@ -66,7 +75,8 @@ class Connection {
     const { messages, interrupts } = await this.#log.history(threadId); // without replaced turns
     this.#shown.set(threadId, { runId: (activeRun ?? runs.find(({ skipped }) => !skipped))?.runId });
     const open = interrupts.filter(({ status }) => status === "pending");
-    const pending = open.filter(({ runId }) => runId === open.at(-1)?.runId); // TanStack AI resumes the interrupts of one run
+    // TanStack AI resumes the interrupts of one run
+    const pending = open.filter(({ runId }) => runId === open.at(-1)?.runId);
     return {
       messages: modelMessagesToUIMessages(
         convertMessagesToModelMessages(/** @type {any[]} */ (toChatMessages(messages))),
@@ -83,7 +93,8 @@ class Connection {
   }
 
   /**
-   * submit sends the fields that TanStack AI's own connections post. It leaves out `headers`, because the log would keep their API keys.
+   * Sends the fields that TanStack AI's own connections post. It leaves out `headers`, because the log would keep their
+   * API keys.
    * @param {any[]} list
    * @param {object | undefined} data the `body` of this message
    * @param {Json} context
@@ -108,7 +119,8 @@ class Connection {
       })),
     };
     const shown = this.#shown.get(threadId);
-    const shownRunId = shown?.stream?.aborted === false ? undefined : shown?.runId; // only another view sends during a stream
+    // Only another view sends during a stream.
+    const shownRunId = shown?.stream?.aborted === false ? undefined : shown?.runId;
     try {
       return await this.#log.submit(input, { key: runId, threadId, parentRunId, shownRunId });
     } catch (error) {
@@ -118,14 +130,17 @@ class Connection {
     }
   }
 
-  /** idOf returns the id that the cluster has given a run. @param {string} runId */
+  /**
+   * Returns the id that the cluster has given a run.
+   * @param {string} runId
+   */
   async #idOf(runId) {
     return (await this.#asked.get(runId))?.runId ?? runId;
   }
 }
 
 /**
- * renamed gives a run another id in an event, also in its interrupts.
+ * Gives a run another id in an event, also in its interrupts.
  * @param {Json} event
  * @param {string} from
  * @param {string} to

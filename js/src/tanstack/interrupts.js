@@ -1,7 +1,7 @@
 import { Values, nameOf } from "./values.js";
 
 /**
- * interruptStore keeps the interrupts of a thread, and what became of them, in one list. Two more lists say in which
+ * Keeps the interrupts of a thread, and what became of them, in one list. Two more lists say in which
  * thread an interrupt and the interrupts of a run are.
  * @param {import("../cluster/nodes.js").Nodes} nodes
  * @param {string} prefix

@@ -1,4 +1,5 @@
-// The loop of TanStack's `chat` with steps. A new host runs the loop from its start, and finished steps return their results.
+// The loop of TanStack's `chat` with steps. A new host runs the loop from its start, and finished steps return their
+// results.
 import { callIn } from "../cluster/asked-calls.js";
 import { withNewestAnswers } from "../cluster/history.js";
 import { withNotes } from "../conversation/attachments.js";
@@ -26,7 +27,7 @@ import { withWaitingCallsClosed } from "./turns.js";
 /** @import { History, Json, RecordContext, Steps } from "../types.js" */
 
 /**
- * invoke runs a chat. tanstack.d.ts describes it.
+ * Runs a chat. tanstack.d.ts describes it.
  * @param {RecordContext & { input?: Json }} run
  * @param {(options: any) => any} chat
  * @param {Json} given
@@ -88,8 +89,8 @@ export async function invoke(run, chat, given) {
     : toChatMessages(withAskedIds(readable, decided), { allowUntrustedInstructions });
   const decisionOf = (/** @type {Json} */ { interrupt }) =>
     resume?.find((/** @type {Json} */ { interruptId }) => interruptId === interrupt.id);
-  const resumed = approved.filter(decisionOf),
-    { ended, ...settler } = settling(runSteps.approved, approved, resumed, options.tools);
+  const resumed = approved.filter(decisionOf);
+  const { ended, ...settler } = settling(runSteps.approved, approved, resumed, options.tools);
   for (const call of resumed) {
     const { editedArgs = null } = decisionOf(call).payload ?? {}; // the program can pass its own `resume`
     if (editedArgs !== null)
@@ -123,7 +124,8 @@ export async function invoke(run, chat, given) {
 }
 
 /**
- * withIdsOfBranch gives interrupts the ids that their calls have in the messages. They differ if only another branch has used an id before.
+ * Gives interrupts the ids that their calls have in the messages. They differ if only another branch has used an id
+ * before.
  * @param {History} history
  * @returns {History}
  */
@@ -139,7 +141,7 @@ function withIdsOfBranch({ messages, interrupts }) {
 }
 
 /**
- * approvedCallsOf returns the calls that the run has approved. It throws if one of them cannot run.
+ * Returns the calls that the run has approved. It throws if one of them cannot run.
  * @param {Steps} steps
  * @param {History} history
  * @param {string} runId
@@ -159,7 +161,7 @@ async function approvedCallsOf(steps, history, runId, { messages }) {
 }
 
 /**
- * passedOver returns the cancelled questions that a message of the user follows, if their calls have no result yet. The input
+ * Returns the cancelled questions that a message of the user follows, if their calls have no result yet. The input
  * of a queued run does not name them. If an input does, `chat` would put their results behind that message.
  * @param {History} history
  */
@@ -171,7 +173,7 @@ function passedOver({ messages, interrupts }) {
 }
 
 /**
- * isSettled reports whether the call of an approval has its result. An earlier run has then acted on an earlier answer.
+ * Reports whether the call of an approval has its result. An earlier run has then acted on an earlier answer.
  * @param {History} history
  * @param {string} id of the interrupt
  */
@@ -183,7 +185,7 @@ function isSettled({ messages, interrupts }, id) {
 }
 
 /**
- * askedCalls returns the calls of interrupts: the id with which `chat` has asked, and that of the transcript.
+ * Returns the calls of interrupts: the id with which `chat` has asked, and that of the transcript.
  * They differ if the model has used an id before.
  * @param {History["interrupts"]} interrupts
  * @returns {Array<[string, string]>}
@@ -195,7 +197,7 @@ function askedCalls(interrupts) {
 }
 
 /**
- * editOf returns the events that give a call the arguments of its approver.
+ * Returns the events that give a call the arguments of its approver.
  * @param {import("../steps/approved-calls.js").ApprovedCall} call
  * @param {History["messages"]} messages
  */
@@ -211,7 +213,7 @@ function editOf({ id, name, interrupt, editedArgs }, messages) {
 }
 
 /**
- * withAskedIds gives the decided calls the ids by which `chat` finds their answers. They swap ids with the older calls.
+ * Gives the decided calls the ids by which `chat` finds their answers. They swap ids with the older calls.
  * @param {History["messages"]} messages
  * @param {Array<[string, string]>} decided
  */
@@ -231,14 +233,17 @@ function withAskedIds(messages, decided) {
   }));
 }
 
-/** Loop stores what `chat` yields. So the log has what the middleware lets through, and nothing else. */
+/** Stores what `chat` yields. So the log has what the middleware lets through, and nothing else. */
 class Loop {
   #steps;
   #takenOver;
   #text = "";
   /** @type {"write" | undefined} */
   #needs;
-  /** The last RUN_FINISHED. Each call of the model has one. @type {any} */
+  /**
+   * The last RUN_FINISHED. Each call of the model has one.
+   * @type {any}
+   */
   #finished;
   /** @type {any} */
   #error;
@@ -259,7 +264,7 @@ class Loop {
   }
 
   /**
-   * restrict says who may approve calls. `chat` also takes approvals from messages, and a page can write those.
+   * Says who may approve calls. `chat` also takes approvals from messages, and a page can write those.
    * @param {"write" | undefined} needs
    * @param {History["interrupts"]} interrupts
    * @param {string} runId
@@ -274,7 +279,7 @@ class Loop {
   }
 
   /**
-   * deny stores and returns the results of calls that never run.
+   * Stores and returns the results of calls that never run.
    * @param {string[]} ids
    */
   async deny(ids) {
@@ -285,7 +290,7 @@ class Loop {
   }
 
   /**
-   * follow reads a chat to its end, and returns the text of the model.
+   * Reads a chat to its end, and returns the text of the model.
    * @param {() => AsyncIterable<any>} start
    */
   async follow(start) {
@@ -325,7 +330,7 @@ class Loop {
     return this.#takenOver && !this.model.worked && !this.tools.worked;
   }
 
-  /** end notes how the run ends, and returns the text of the model. */
+  /** Notes how the run ends, and returns the text of the model. */
   #end() {
     if (this.#error) throw errorOf(this.#error);
     const { outcome, metadata } = this.#finished ?? {};
@@ -342,7 +347,7 @@ class Loop {
 }
 
 /**
- * resultOf returns a result of TanStack in the form of steps.
+ * Returns a result of TanStack in the form of steps.
  * @param {any} chunk
  */
 function resultOf({ toolCallId, content, metadata }) {

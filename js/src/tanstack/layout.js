@@ -1,22 +1,25 @@
 // What the transcript lacks of an answer, so that later runs give the model the messages that `chat` has made of it.
 /** @import { Json } from "../types.js" */
 
-/** @typedef {{ type: "thinking" | "text" | "tool-call", of: string, length?: number }} Block `of` is a message of the transcript */
+/**
+ * @typedef {{ type: "thinking" | "text" | "tool-call", of: string, length?: number }} Block `of` is a message of the
+ *   transcript
+ */
 
 /** The member of the metadata of an answer's text, or of its first call. */
 const member = "runlog.answer";
 
 const usualOrder = ["thinking", "text", "tool-call"];
 
-/** Layout notes the order of an answer's blocks. */
+/** Notes the order of an answer's blocks. */
 export class Layout {
   /** @type {Block[]} */
   #blocks = [];
 
   /** @param {Block} block */
   add(block) {
-    const last = this.#blocks.at(-1),
-      { type, of, length } = block;
+    const last = this.#blocks.at(-1);
+    const { type, of, length } = block;
     if (length === 0 || (type === "thinking" && this.#blocks.some((known) => known.of === of && known.type === type)))
       return;
     if (length && last?.length && last.of === of) last.length += length;
@@ -24,12 +27,13 @@ export class Layout {
   }
 
   /**
-   * metadata returns nothing if the transcript says all.
-   * @param {Json | undefined} tanstack what the adapter says at the end of the answer, such as the ids and phases of its texts
+   * Returns nothing if the transcript says all.
+   * @param {Json | undefined} tanstack what the adapter says at the end of the answer, such as the ids and phases of
+   *   its texts
    */
   metadata(tanstack) {
-    const blocks = this.#blocks,
-      speakers = new Set(blocks.filter(({ type }) => type !== "thinking").map(({ of }) => of));
+    const blocks = this.#blocks;
+    const speakers = new Set(blocks.filter(({ type }) => type !== "thinking").map(({ of }) => of));
     const isUsual =
       speakers.size < 2 &&
       blocks.every(({ type }, i) => usualOrder.indexOf(type) >= usualOrder.indexOf(blocks[i - 1]?.type));
@@ -38,7 +42,7 @@ export class Layout {
 }
 
 /**
- * asAnswered applies the layouts of a conversation.
+ * Applies the layouts of a conversation.
  * @param {Json[]} messages
  */
 export function asAnswered(messages) {
@@ -66,7 +70,7 @@ export function asAnswered(messages) {
 }
 
 /**
- * fits reports whether some blocks use all of their messages. A page or a host can have changed these.
+ * Reports whether some blocks use all of their messages. A page or a host can have changed these.
  * @param {Block[]} blocks
  * @param {Json} owner
  * @param {Map<string, Json>} byId
@@ -77,8 +81,8 @@ function fits(blocks, owner, byId) {
     blocks.every((block) => usualOrder.includes(block?.type)) &&
     blocks.some(({ of }) => of === owner.id) &&
     blocks.every(({ type, of }) => {
-      const { role, content, toolCalls } = byId.get(of) ?? {},
-        own = blocks.filter((block) => block.of === of);
+      const { role, content, toolCalls } = byId.get(of) ?? {};
+      const own = blocks.filter((block) => block.of === of);
       if (type === "thinking") return role === "reasoning";
       return (
         role === "assistant" &&
@@ -90,7 +94,7 @@ function fits(blocks, owner, byId) {
 }
 
 /**
- * segmentsOf returns the messages of an answer, each after its reasoning. For `chat`, reasoning after a call that the provider
+ * Returns the messages of an answer, each after its reasoning. For `chat`, reasoning after a call that the provider
  * has run begins a new message.
  * @param {Json} head
  * @param {Block[]} blocks

@@ -6,7 +6,7 @@ import { drop } from "../holding/leases.js";
 const claimOf = "run-driver:";
 
 /**
- * lockStore gives locks that one holder in the cluster has at a time. The lock that claims a run is the run's lease. So
+ * Gives locks that one holder in the cluster has at a time. The lock that claims a run is the run's lease. So
  * nobody can claim a run while its host is alive.
  * @param {Client} log
  * @param {string} prefix
@@ -31,7 +31,7 @@ export function lockStore(log, prefix) {
 }
 
 /**
- * claim waits until this process has the run. It returns null if there is no open run.
+ * Waits until this process has the run. It returns null if there is no open run.
  * @param {Client} log
  * @param {string} runId
  */
@@ -47,7 +47,7 @@ async function claim(log, runId) {
 
 const leaseMs = 15_000;
 
-/** Lock is a named lock of the cluster. Unlike a run, it is free as soon as its lease expires. */
+/** A named lock of the cluster. Unlike a run, it is free as soon as its lease expires. */
 class Lock {
   #nodes;
   #path;
@@ -68,7 +68,11 @@ class Lock {
     this.#holder = `${log.holder}:${crypto.randomUUID()}`; // calls of one process exclude each other, too
   }
 
-  /** The signal aborts when another process may have the lock. @template T @param {(signal: AbortSignal) => Promise<T>} work */
+  /**
+   * The signal aborts when another process may have the lock.
+   * @template T
+   * @param {(signal: AbortSignal) => Promise<T>} work
+   */
   async during(work) {
     await this.#acquire();
     try {
@@ -125,7 +129,8 @@ class Lock {
     clearTimeout(this.#timer);
     const headers = this.#headers;
     this.#epoch = 0;
-    await this.#nodes.json(this.#path, { method: "DELETE", headers, patienceMs: 5000 }).catch(() => {}); // it expires by itself
+    // It expires by itself.
+    await this.#nodes.json(this.#path, { method: "DELETE", headers, patienceMs: 5000 }).catch(() => {});
   }
 
   get #headers() {

@@ -12,7 +12,7 @@ import { Values, nameOf } from "./values.js";
  */
 
 /**
- * messageStore keeps the saves of a thread. Each save has only what has changed. When most of what was saved is outdated,
+ * Keeps the saves of a thread. Each save has only what has changed. When most of what was saved is outdated,
  * a save has all messages again, and reading begins there.
  * @param {Client} log
  * @param {string} prefix
@@ -40,11 +40,14 @@ export function messageStore(log, prefix) {
     return { saves, messages, next, base, total, replaces };
   }
 
-  /** The last saves of this process, so that it need not read a long thread again before each save. @type {Cache<Saved>} */
+  /**
+   * The last saves of this process, so that it need not read a long thread again before each save.
+   * @type {Cache<Saved>}
+   */
   const cache = new Cache();
 
   /**
-   * lastSaved returns what a thread has now.
+   * Returns what a thread has now.
    * @param {string} threadId
    */
   async function lastSaved(threadId) {
@@ -73,7 +76,8 @@ export function messageStore(log, prefix) {
         let keep = 0;
         while (keep < before.length && keep < texts.length && before[keep] === texts[keep]) keep++;
         const replaces = run && isReplaced(run, texts.length, before.length) ? run.runId : replaced;
-        if (next > 0 && keep === before.length && keep === texts.length && replaces === replaced) return; // also after a lost answer
+        // Also after a lost answer.
+        if (next > 0 && keep === before.length && keep === texts.length && replaces === replaced) return;
         if (total > 2 * texts.length + 16) keep = 0;
         const save = { base: keep === 0 ? next : base, keep, replaces };
         const json = `${JSON.stringify(save).slice(0, -1)},"add":[${texts.slice(keep).join(",")}]}`;
@@ -91,8 +95,9 @@ export function messageStore(log, prefix) {
 }
 
 /**
- * isReplaced says whether a save takes the place of what a run has said. After a stop or a loss, each save does. A user can
- * also remove messages before the run has ended. But the last save of a host that is being stopped may lack its half answer.
+ * Says whether a save takes the place of what a run has said. After a stop or a loss, each save does. A user can
+ * also remove messages before the run has ended. But the last save of a host that is being stopped may lack its half
+ * answer.
  * @param {RunInfo} run
  * @param {number} count how many messages are saved
  * @param {number} before how many there were

@@ -2,7 +2,7 @@ import { hasCode } from "../error.js";
 import { Values, nameOf } from "./values.js";
 
 /**
- * metadataStore keeps each value in a list of its own. The last one counts.
+ * Keeps each value in a list of its own. The last one counts.
  * @param {import("../cluster/nodes.js").Nodes} nodes
  * @param {string} prefix
  * @returns {import("../../tanstack.js").RunlogPersistence["stores"]["metadata"]}

@@ -11,27 +11,32 @@ import { Layout } from "./layout.js";
 /** @import { Attempt } from "../types.js" */
 
 /**
- * @typedef {Object} OpenStep a step whose function waits. Its methods end the function, and resolve when the record is stored
+ * @typedef {Object} OpenStep a step whose function waits. Its methods end the function, and resolve when the record is
+ *   stored
  * @property {Attempt} attempt
  * @property {(chunks: any[]) => Promise<unknown>} end
  * @property {(error: unknown) => Promise<unknown>} fail
  */
 
 /**
- * ModelCalls makes each call of a model a step. The result of the step is what the adapter has sent.
+ * Makes each call of a model a step. The result of the step is what the adapter has sent.
  *
- * `chat` asks the adapter for the next chunk only after it has yielded what the last one has caused. So everything that it
- * yields while the adapter is `busy` belongs to this step. It starts tools only after the adapter has ended.
+ * `chat` asks the adapter for the next chunk only after it has yielded what the last one has caused. So everything that
+ * it yields while the adapter is `busy` belongs to this step. It starts tools only after the adapter has ended.
  */
 export class ModelCalls {
   #steps;
-  /** Set while this host calls the model. @type {Answer | undefined} */
+  /**
+   * Set while this host calls the model.
+   * @type {Answer | undefined}
+   */
   #answer;
   busy = false;
   /** Whether this host has called the model. */
   worked = false;
   /**
-   * The ids of open calls, and of those with an interrupt. `chat` names an interrupt after its call, so an old answer would fit a new call.
+   * The ids of open calls, and of those with an interrupt. `chat` names an interrupt after its call, so an old answer
+   * would fit a new call.
    * @type {Set<string>}
    */
   takenIds = new Set();
@@ -42,7 +47,7 @@ export class ModelCalls {
   }
 
   /**
-   * adapter returns an adapter whose calls are steps.
+   * Returns an adapter whose calls are steps.
    * @param {any} adapter
    */
   adapter(adapter) {
@@ -58,7 +63,7 @@ export class ModelCalls {
   }
 
   /**
-   * show stores a chunk that `chat` has yielded, unless an earlier host has done so.
+   * Stores a chunk that `chat` has yielded, unless an earlier host has done so.
    * @param {any} chunk
    */
   show(chunk) {
@@ -80,7 +85,7 @@ export class ModelCalls {
   }
 
   /**
-   * begin returns the chunks of a finished step, or a new attempt.
+   * Returns the chunks of a finished step, or a new attempt.
    * @param {any} adapter
    * @returns {Promise<any[] | OpenStep>}
    */
@@ -136,7 +141,8 @@ export class ModelCalls {
     const chunks = [];
     /** @type {{ error: unknown, chunk?: any } | undefined} */
     let failure;
-    const named = callNamer(this.takenIds, options.messages, (await digest(attempt.id)).slice(0, 8)); // providers limit the length and the characters of an id
+    // Providers limit the length and the characters of an id.
+    const named = callNamer(this.takenIds, options.messages, (await digest(attempt.id)).slice(0, 8));
     try {
       if (this.#steps.storesInstructions) await attempt.storeInstructions(options);
       for await (const sent of untilAborted(
@@ -154,8 +160,8 @@ export class ModelCalls {
       }
       if (!failure && !chunks.some(isEnd)) {
         // the form in which TanStack's adapters for OpenAI report this
-        const error = new Error("the answer of the model ended before it was complete"),
-          code = "incomplete-stream";
+        const error = new Error("the answer of the model ended before it was complete");
+        const code = "incomplete-stream";
         failure = {
           error,
           chunk: { type: "RUN_ERROR", runId: options.runId, threadId: options.threadId, message: error.message, code },
@@ -177,7 +183,7 @@ export class ModelCalls {
 }
 
 /**
- * errorOf returns the error of a RUN_ERROR. That chunk has no member for the HTTP status. TanStack's adapters have it in the
+ * Returns the error of a RUN_ERROR. That chunk has no member for the HTTP status. TanStack's adapters have it in the
  * code, at the start of the message, or in the provider's JSON inside the message.
  * @param {any} chunk
  */
@@ -189,7 +195,7 @@ export function errorOf(chunk) {
 }
 
 /**
- * untilAborted does not wait for an adapter that ignores its signal.
+ * Does not wait for an adapter that ignores its signal.
  * @param {AsyncIterable<any> | Iterable<any>} chunks
  * @param {AbortSignal} signal
  */
@@ -206,7 +212,7 @@ async function* untilAborted(chunks, signal) {
 const isEnd = ({ type }) => type === "RUN_FINISHED" || type === "RUN_ERROR";
 
 /**
- * usageOf returns the model of a call, with the tokens that its end reports.
+ * Returns the model of a call, with the tokens that its end reports.
  * @param {any} adapter
  * @param {any} [end]
  */
@@ -216,7 +222,7 @@ function usageOf({ provider, name, model }, end) {
 }
 
 /**
- * keep adds a chunk to the result of a step. Deltas that follow each other become one, with the `lengths` of the parts.
+ * Adds a chunk to the result of a step. Deltas that follow each other become one, with the `lengths` of the parts.
  * @param {any[]} chunks
  * @param {any} sent
  */
@@ -236,7 +242,7 @@ function keep(chunks, sent) {
 }
 
 /**
- * asSent divides joined deltas again. What middleware makes of a text can depend on its parts.
+ * Divides joined deltas again. What middleware makes of a text can depend on its parts.
  * @param {any} stored
  * @returns {any[]}
  */
@@ -250,7 +256,7 @@ function asSent(stored) {
   );
 }
 
-/** Answer stores the chunks of one call of a model: texts at once, and all others with the result of the step. */
+/** Stores the chunks of one call of a model: texts at once, and all others with the result of the step. */
 class Answer {
   #attempt;
   /** The message that gets the tool calls. */
@@ -260,7 +266,10 @@ class Answer {
   /** @type {any[]} */
   #others = [];
   #layout = new Layout();
-  /** The metadata of the END of each message with text. @type {Map<string, object | undefined>} */
+  /**
+   * The metadata of the END of each message with text.
+   * @type {Map<string, object | undefined>}
+   */
   #texts = new Map();
 
   /** @param {Attempt} attempt */
@@ -311,10 +320,13 @@ class Answer {
     }
   }
 
-  /** sign keeps one copy of a signature. Adapters repeat it, and an append has room for only one large event. @param {any} chunk */
+  /**
+   * Keeps one copy of a signature. Adapters repeat it, and an append has room for only one large event.
+   * @param {any} chunk
+   */
   #sign(chunk) {
-    const { type, subtype, encryptedValue } = chunk,
-      entityId = subtype === "message" ? this.#own(chunk.entityId) : chunk.entityId;
+    const { type, subtype, encryptedValue } = chunk;
+    const entityId = subtype === "message" ? this.#own(chunk.entityId) : chunk.entityId;
     this.#others = this.#others.filter((other) => other.type !== type || other.entityId !== entityId);
     const isInCall =
       encryptedValue?.length > longText && this.#calls.get(entityId)?.metadata?.thoughtSignature === encryptedValue;
@@ -323,16 +335,16 @@ class Answer {
 
   /** @param {any} [finished] the last chunk of the adapter */
   end(finished) {
-    const layout = this.#layout.metadata(finished?.metadata?.tanstack),
-      [text] = this.#texts,
-      [call] = this.#calls.values();
+    const layout = this.#layout.metadata(finished?.metadata?.tanstack);
+    const [text] = this.#texts;
+    const [call] = this.#calls.values();
     if (layout && text) this.#attempt.endWith(text[0], { ...text[1], ...layout });
     else if (layout && call) call.metadata = { ...call.metadata, ...layout };
     this.#attempt.emit(...[...this.#calls.values()].flatMap(callEvents), ...this.#others);
   }
 
   /**
-   * own returns an id that no other attempt has. TanStack reads the beginning of some ids, so that part stays.
+   * Returns an id that no other attempt has. TanStack reads the beginning of some ids, so that part stays.
    * @param {string} id
    */
   #own(id) {

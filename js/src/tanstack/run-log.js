@@ -5,14 +5,17 @@ import { pause } from "../platform/pause.js";
 import { withAllUsage } from "../sources/usage.js";
 /** @import { Client, Hold } from "../types.js" */
 
-/** Several logs of one run in one process write through one writer. @type {WeakMap<Hold, Writer>} */
+/**
+ * Several logs of one run in one process write through one writer.
+ * @type {WeakMap<Hold, Writer>}
+ */
 const writers = new WeakMap();
 
 /** How long a reader waits for a run that has not begun. */
 const beginsWithinMs = 5000;
 
 /**
- * runLog is the log of one run, as TanStack's transports use it.
+ * The log of one run, as TanStack's transports use it.
  * @param {Client} log
  * @param {string | Request} run
  * @param {{ attach?: boolean, offset?: string }} options
@@ -81,7 +84,7 @@ export function runLog(log, run, { attach = false, offset }) {
     },
 
     /**
-     * snapshot is what a new host leaves out. A host that attaches leaves out nothing: its engine must see the whole run,
+     * What a new host leaves out. A host that attaches leaves out nothing: its engine must see the whole run,
      * and `append` finds out what the log has already.
      */
     async snapshot() {
@@ -100,15 +103,21 @@ export function runLog(log, run, { attach = false, offset }) {
 
 const isNotice = (/** @type {any} */ { type }) => type === "CUSTOM" || type === "RAW";
 
-/** Writer writes the chunks of a chat as one run. */
+/** Writes the chunks of a chat as one run. */
 class Writer {
   #log;
   #hold;
   #begun = false;
   #ended = false;
-  /** The last RUN_FINISHED. If more chunks follow, it has ended only a turn of the model. @type {any} */
+  /**
+   * The last RUN_FINISHED. If more chunks follow, it has ended only a turn of the model.
+   * @type {any}
+   */
   #finished;
-  /** The same, also after more chunks. It has the usage of all turns. @type {any} */
+  /**
+   * The same, also after more chunks. It has the usage of all turns.
+   * @type {any}
+   */
   #turns;
   #last = -1; // the offset of the last event
   #unstored = 0;
@@ -123,7 +132,7 @@ class Writer {
   }
 
   /**
-   * append returns an offset for each chunk, also for those that are not in the log.
+   * Returns an offset for each chunk, also for those that are not in the log.
    * @param {any[]} chunks
    * @param {any[]} notices
    * @returns {Promise<string[]>}
@@ -161,7 +170,7 @@ class Writer {
   }
 
   /**
-   * write returns the offset of the first event, if it is known.
+   * Returns the offset of the first event, if it is known.
    * @param {any[]} events
    */
   async #write(events) {
@@ -172,7 +181,7 @@ class Writer {
     return undefined;
   }
 
-  /** close ends the run. If the last chunk is not a RUN_FINISHED, somebody has stopped the chat. */
+  /** Ends the run. If the last chunk is not a RUN_FINISHED, somebody has stopped the chat. */
   async close() {
     const hold = this.#hold;
     if (hold.over) return;

@@ -25,7 +25,7 @@ const endings = /** @type {Record<string, string>} */ ({
 });
 
 /**
- * recordOf returns TanStack's record of a run, or null if TanStack has not seen the run.
+ * Returns TanStack's record of a run, or null if TanStack has not seen the run.
  * @param {RunInfo | null} run
  * @returns {any}
  */
@@ -45,7 +45,7 @@ function recordOf(run) {
 }
 
 /**
- * runStore keeps TanStack's records of runs in the runs themselves.
+ * Keeps TanStack's records of runs in the runs themselves.
  * @param {Client} log
  * @returns {import("../../tanstack.js").RunlogPersistence["stores"]["runs"]}
  */
@@ -80,7 +80,7 @@ export function runStore(log) {
   const running = (/** @type {any[]} */ records) => records.filter(({ status }) => status === "running");
 
   /**
-   * end ends a run in the log that only has a record, so that the cluster does not take its host for lost.
+   * Ends a run in the log that only has a record, so that the cluster does not take its host for lost.
    * @param {Hold} hold
    * @param {any} record
    */
@@ -110,7 +110,8 @@ export function runStore(log) {
             "idle",
           );
         } catch (error) {
-          if (!hasCode(error, "run_exists", "lease_held", "run_ended")) throw error; // somebody else has just created it
+          // Somebody else has just created it.
+          if (!hasCode(error, "run_exists", "lease_held", "run_ended")) throw error;
         }
         run = await log.run(runId);
       }

@@ -10,7 +10,7 @@ import { withResultsInTheirTurns } from "./turns.js";
 const discovery = "__lazy__tool__discovery__";
 
 /**
- * ToolCalls makes each call of a tool a step. Usually this step also stores the TOOL_CALL_RESULT. If `chat` may still change the
+ * Makes each call of a tool a step. Usually this step also stores the TOOL_CALL_RESULT. If `chat` may still change the
  * result, the step only keeps the output for the next host, and the log gets the result that `chat` yields.
  */
 export class ToolCalls {
@@ -22,11 +22,20 @@ export class ToolCalls {
   #filtered;
   /** @type {WeakSet<object>} */
   #wrapped = new WeakSet();
-  /** The calls whose result is in the log. @type {Set<string>} */
+  /**
+   * The calls whose result is in the log.
+   * @type {Set<string>}
+   */
   answered = new Set();
-  /** The events that give a call the arguments which the user has approved. They are stored with its result. @type {Map<string, object[]>} */
+  /**
+   * The events that give a call the arguments which the user has approved. They are stored with its result.
+   * @type {Map<string, object[]>}
+   */
   edits = new Map();
-  /** Whether a call that needs an approval may run. @type {(toolCallId: string, toolName: string) => boolean} */
+  /**
+   * Whether a call that needs an approval may run.
+   * @type {(toolCallId: string, toolName: string) => boolean}
+   */
   isApproved = () => true;
   /** Whether this host has run a tool. */
   worked = false;
@@ -54,7 +63,9 @@ export class ToolCalls {
       if (phase !== "beforeModel") return { tools: wrapped };
       return { tools: wrapped, providerMessages: withResultsInTheirTurns(config.providerMessages ?? config.messages) };
     };
-    /** The options of `chat` that use steps. The middleware finds the tools that MCP servers and other middleware add. */
+    /**
+     * The options of `chat` that use steps. The middleware finds the tools that MCP servers and other middleware add.
+     */
     this.options = {
       tools: wrap(tools),
       middleware: [...middleware, { name: "runlog", onConfig }],
@@ -92,7 +103,8 @@ export class ToolCalls {
    * @param {any} context
    */
   async #execute(tool, input, context) {
-    if (context.step) return checked(tool, await tool.execute(input, context)); // middleware has wrapped the tool, and that is the step
+    // Middleware has wrapped the tool, and that is the step.
+    if (context.step) return checked(tool, await tool.execute(input, context));
     const { toolCallId } = context;
     if (tool.needsApproval && !this.isApproved(toolCallId, tool.name))
       throw new Error("Nobody who may approve this call has done so.");
@@ -121,18 +133,21 @@ export class ToolCalls {
       } catch (cause) {
         throw asksForInput(cause)
           ? cause
-          : new StepFailed(cause instanceof Error ? cause.message : "Unknown error", { cause }); // the text that TanStack gives the model
+          : // The text that TanStack gives the model.
+            new StepFailed(cause instanceof Error ? cause.message : "Unknown error", { cause });
       }
     };
     try {
-      const first = this.#steps.reuse(toolCallId),
-        { scope } = this.#steps;
+      const first = this.#steps.reuse(toolCallId);
+      const { scope } = this.#steps;
       if (first) {
-        const lacksResult = scope.countOf(`execute:${toolCallId}`) > scope.countOf(`result:${toolCallId}`); // the first loop has failed between them
+        // The first loop has failed between them.
+        const lacksResult = scope.countOf(`execute:${toolCallId}`) > scope.countOf(`result:${toolCallId}`);
         if (!lacksResult) this.answered.add(toolCallId);
         return outputOf(await first, context);
       }
-      const isEdited = this.edits.has(toolCallId) && scope.past.attemptsOf(`tool:${escaped(toolCallId)}#1`) === 0; // 06136c83 has used this name
+      // 06136c83 has used this name
+      const isEdited = this.edits.has(toolCallId) && scope.past.attemptsOf(`tool:${escaped(toolCallId)}#1`) === 0;
       if (this.#filtered || isEdited || tool.resultMetadataSchema || tool.metadata?.mcp) {
         const stored = await this.#steps.step(
           `execute:${toolCallId}`,
@@ -156,7 +171,7 @@ export class ToolCalls {
 }
 
 /**
- * outputOf gives `chat` what a tool has returned or asked.
+ * Gives `chat` what a tool has returned or asked.
  * @param {import("../steps/executions.js").Execution} execution
  * @param {any} context of the tool
  */
@@ -167,7 +182,7 @@ function outputOf({ output, metadata, question }, context) {
 }
 
 /**
- * checked returns the output of a tool after its schema.
+ * Returns the output of a tool after its schema.
  * @param {any} tool
  * @param {unknown} output
  */
@@ -182,7 +197,7 @@ async function checked({ outputSchema }, output) {
 const asksForInput = (error) => error?.name === "MCPInputRequiredError";
 
 /**
- * questionOf returns the question of an MCP server as the result of a step. It is no failure: the run ends as `waiting`.
+ * Returns the question of an MCP server as the result of a step. It is no failure: the run ends as `waiting`.
  * @param {any} error
  */
 function questionOf(error) {

@@ -1,8 +1,9 @@
-// `chat` expects the answers of a resume to be about the newest turn. In a thread, the interrupts of several turns can be open.
+// `chat` expects the answers of a resume to be about the newest turn. In a thread, the interrupts of several turns can
+// be open.
 /** @import { History, Json } from "../types.js" */
 
 /**
- * withWaitingCallsClosed adds results, only for the prompt, to the turns that still wait for a decision. `chat` would reject
+ * Adds results, only for the prompt, to the turns that still wait for a decision. `chat` would reject
  * a resume that leaves their calls out.
  * @param {History} history
  * @param {Array<{ interruptId: string }>} resume
@@ -25,7 +26,10 @@ export function withWaitingCallsClosed({ messages, interrupts }, resume) {
   });
 }
 
-/** missingResult returns what `chat` tells a model about the open calls of older turns. @param {Json} call */
+/**
+ * Returns what `chat` tells a model about the open calls of older turns.
+ * @param {Json} call
+ */
 const missingResult = ({ id }) => ({
   id: `${id}-result`,
   role: "tool",
@@ -35,7 +39,7 @@ const missingResult = ({ id }) => ({
 });
 
 /**
- * withResultsInTheirTurns returns a prompt in which each result follows its call, as providers require. `chat` adds the result of
+ * Returns a prompt in which each result follows its call, as providers require. `chat` adds the result of
  * an approved call at the end, also if the conversation has gone on.
  * @param {Json[]} messages
  */
@@ -54,7 +58,7 @@ export function withResultsInTheirTurns(messages) {
 }
 
 /**
- * continuedBy returns a turn if a message is a further segment of its reply.
+ * Returns a turn if a message is a further segment of its reply.
  * @param {Json} message
  * @param {Json[] | undefined} turn
  */

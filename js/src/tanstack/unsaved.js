@@ -5,7 +5,7 @@ import { withJsonArguments } from "./chunks.js";
 /** @import { Client, RunInfo } from "../types.js" */
 
 /**
- * lastRun returns the newest run of a thread that has had its turn, with the ids of the cluster.
+ * Returns the newest run of a thread that has had its turn, with the ids of the cluster.
  * @param {Client} log
  * @param {string} threadId
  * @returns {Promise<RunInfo | undefined>}
@@ -15,7 +15,7 @@ export async function lastRun(log, threadId) {
 }
 
 /**
- * unsavedMessages returns what the log has of a run that was stopped, or that ended without its host. The chat has not
+ * Returns what the log has of a run that was stopped, or that ended without its host. The chat has not
  * saved these messages. It saves the messages of the user before the run begins.
  * @param {Client} log
  * @param {RunInfo} run
@@ -31,15 +31,19 @@ export async function unsavedMessages(log, { runId, status }) {
 }
 
 /**
- * merge adds the messages of a run to the saved ones, unless they are there already. Not all versions of TanStack save the ids
- * of messages, and some models use the same ids in each turn. So each saved message counts for one message of the run.
+ * Adds the messages of a run to the saved ones, unless they are there already. Not all versions of TanStack save the
+ * ids of messages, and some models use the same ids in each turn. So each saved message counts for one message of the
+ * run.
  * @param {any[]} saved
  * @param {any[]} others
  */
 export function merge(saved, others) {
   const merged = [...saved];
   const question = saved.findLastIndex(({ role }) => role === "user");
-  /** The index in `merged` of each assistant's message of the run. @type {Map<any, number>} */
+  /**
+   * The index in `merged` of each assistant's message of the run.
+   * @type {Map<any, number>}
+   */
   const places = new Map();
   for (const message of others) {
     if (message.role === "tool") {
@@ -66,7 +70,7 @@ export function merge(saved, others) {
 }
 
 /**
- * endOfResults returns the index of the next message of the assistant.
+ * Returns the index of the next message of the assistant.
  * @param {any[]} messages
  * @param {number} at
  */
@@ -76,7 +80,7 @@ function endOfResults(messages, at) {
 }
 
 /**
- * isSame reports whether a saved message is this one of the log. A save can have a part of its text.
+ * Reports whether a saved message is this one of the log. A save can have a part of its text.
  * @param {any} saved
  * @param {any} logged
  * @param {boolean} isRecent whether it follows the last message of the user

@@ -5,7 +5,7 @@ import { fallback, hasCode } from "../error.js";
 const offsetOf = (/** @type {number} */ count) => String(count).padStart(20, "0");
 
 /**
- * nextOf returns the offset behind an answer of a stream. Each answer of runlog has it.
+ * Returns the offset behind an answer of a stream. Each answer of runlog has it.
  * @param {import("../cluster/node-http.js").Answer} response
  */
 async function nextOf(response) {
@@ -15,7 +15,7 @@ async function nextOf(response) {
 }
 
 /**
- * nameOf returns the name of a stream. Parts may contain any characters, and different parts give different names.
+ * Returns the name of a stream. Parts may contain any characters, and different parts give different names.
  * @param {string} prefix
  * @param {...string} parts
  */
@@ -23,7 +23,7 @@ export const nameOf = (prefix, ...parts) =>
   [`${prefix}tanstack`, ...parts.map((part) => encodeURIComponent(part).replaceAll("%", "="))].join(":");
 
 /**
- * Values is a list of JSON values that only grows. It is kept as a Durable Stream, because streams do not appear among
+ * A list of JSON values that only grows. It is kept as a Durable Stream, because streams do not appear among
  * the runs and threads of a cluster.
  */
 export class Values {
@@ -40,7 +40,7 @@ export class Values {
   }
 
   /**
-   * create makes the list with its first values. It returns false, and changes nothing, if the list is already there.
+   * Makes the list with its first values. It returns false, and changes nothing, if the list is already there.
    * @param {unknown[]} values
    * @returns {Promise<boolean>}
    */
@@ -58,7 +58,7 @@ export class Values {
   }
 
   /**
-   * from returns the values from an index on.
+   * Returns the values from an index on.
    * @param {number} index
    * @returns {Promise<any[]>}
    */
@@ -79,14 +79,14 @@ export class Values {
     }
   }
 
-  /** last returns the newest value, or undefined. */
+  /** Returns the newest value, or undefined. */
   async last() {
     const length = await this.length();
     return length === 0 ? undefined : (await this.from(length - 1)).at(-1);
   }
 
   /**
-   * add appends a value and creates the list if necessary.
+   * Appends a value and creates the list if necessary.
    * @param {unknown} value
    * @returns {Promise<boolean>}
    */
@@ -95,7 +95,7 @@ export class Values {
   }
 
   /**
-   * addJson appends a value that is JSON already. With `index`, it appends only if the value gets this index.
+   * Appends a value that is JSON already. With `index`, it appends only if the value gets this index.
    * @param {string} json
    * @param {number} [index]
    * @returns {Promise<boolean>}

@@ -4,18 +4,19 @@ import { reportOf } from "./report.js";
 /** @import { Trial } from "./trial.js" */
 
 /**
- * @typedef {{ report: import("./report.js").Report, obstacle?: undefined } | { obstacle: string }} Ending `obstacle` says why the run does not end
+ * @typedef {{ report: import("./report.js").Report, obstacle?: undefined } | { obstacle: string }} Ending `obstacle`
+ *   says why the run does not end
  * @typedef {{ leftMs: number, resolve: (ending: Ending | Promise<Ending>) => void }} Running
  */
 
 /** The time between two looks at the trials. It grows while nothing happens. */
-const shortestLookMs = 3,
-  longestLookMs = 50;
+const shortestLookMs = 3;
+const longestLookMs = 50;
 /** A run that waits for its caller or for a limit becomes ready a moment after its cause. */
 const settleMs = 250;
 
 /**
- * Bench runs trials side by side on one cluster. It skips time only while all of them rest, and never beyond the first of
+ * Runs trials side by side on one cluster. It skips time only while all of them rest, and never beyond the first of
  * several times of one trial. So each trial sees its waits end in their real order.
  */
 export class Bench {
@@ -44,7 +45,7 @@ export class Bench {
   }
 
   /**
-   * run runs a trial until nothing more can happen in it.
+   * Runs a trial until nothing more can happen in it.
    * @param {Trial} trial
    * @returns {Promise<Ending>}
    */
@@ -60,7 +61,10 @@ export class Bench {
     }
   }
 
-  /** move does work between two skips. @param {() => Promise<void>} work */
+  /**
+   * Does work between two skips.
+   * @param {() => Promise<void>} work
+   */
   async #move(work) {
     this.#moving++;
     await this.#skip.then(work, work).finally(() => this.#moving--);
@@ -77,10 +81,10 @@ export class Bench {
   }
 
   async #round() {
-    const began = performance.now(),
-      trials = [...this.#running];
-    const changes = () => trials.reduce((sum, [trial]) => sum + trial.changes, this.#running.size),
-      before = changes();
+    const began = performance.now();
+    const trials = [...this.#running];
+    const changes = () => trials.reduce((sum, [trial]) => sum + trial.changes, this.#running.size);
+    const before = changes();
     const dues = await Promise.all(trials.map(([trial]) => this.#look(trial)));
     const rests = dues.flatMap((rest) => rest ?? []);
     const dueAt = Math.min(
@@ -103,7 +107,7 @@ export class Bench {
   }
 
   /**
-   * look ends a trial that is over. For one that rests until a time, it returns that rest.
+   * Ends a trial that is over. For one that rests until a time, it returns that rest.
    * @param {Trial} trial
    */
   async #look(trial) {

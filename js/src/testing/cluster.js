@@ -16,7 +16,7 @@ const advice =
   "Put the runlog binary on the PATH, or set RUNLOG_BINARY to its file. `make build` in a clone of runlog writes it to bin/runlog.";
 
 /**
- * testCluster starts a temporary node. testing.d.ts describes it.
+ * Starts a temporary node. testing.d.ts describes it.
  * @returns {Promise<import("../../testing.js").TestCluster>}
  */
 export async function testCluster() {
@@ -29,14 +29,14 @@ export async function testCluster() {
       { cause },
     );
   });
-  const log = runlog(url, { fetch: directFetch }),
-    unwatch = watchTimers(({ message }) => console.warn(`runlog: ${message}`));
+  const log = runlog(url, { fetch: directFetch });
+  const unwatch = watchTimers(({ message }) => console.warn(`runlog: ${message}`));
   /** @type {Promise<void> | undefined} */
   let stopped;
   return { log, url, skip: (ms) => skip(url, ms), stop: () => (stopped ??= log.close().finally(unwatch).finally(end)) };
 }
 
-/** packagedBinary returns the program of a package that is installed beside this one, or in the project. */
+/** Returns the program of a package that is installed beside this one, or in the project. */
 function packagedBinary() {
   for (const from of [import.meta.url, join(process.cwd(), "test.js")]) {
     const require = createRequire(from);
@@ -52,7 +52,7 @@ function packagedBinary() {
 }
 
 /**
- * startNode resolves when the node is ready. The node does not keep this process alive, and ends by itself after it.
+ * Resolves when the node is ready. The node does not keep this process alive, and ends by itself after it.
  * @param {string} binary
  */
 async function startNode(binary) {
@@ -101,7 +101,8 @@ async function skip(url, ms) {
 }
 
 /**
- * jump moves the time of a node, and returns the new time. It sends its request only once, because a second one would skip again.
+ * Moves the time of a node, and returns the new time. It sends its request only once, because a second one would skip
+ * again.
  * @param {string} url
  * @param {number} ms
  */

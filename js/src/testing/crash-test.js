@@ -7,7 +7,10 @@ import { differenceOf, keysIn } from "./difference.js";
 import { Trial } from "./trial.js";
 /** @import { Point } from "./host.js" */
 
-/** @typedef {(diesAt?: (point: Point) => boolean) => Promise<{ trial: Trial, report: import("./report.js").Report }>} Run runs a trial to its end */
+/**
+ * @typedef {(diesAt?: (point: Point) => boolean) => Promise<{ trial: Trial, report: import("./report.js").Report }>}
+ *   Run runs a trial to its end
+ */
 
 const optionNames = [
   "status",
@@ -28,7 +31,7 @@ const rulesAdvice =
   "Does code outside steps use the clock, a random number, or an order that changes? Does a step use fetchFor(run) in place of fetchFor(step)?";
 
 /**
- * crashTest tries a crash at each point of an agent. testing.d.ts describes it.
+ * Tries a crash at each point of an agent. testing.d.ts describes it.
  * @param {import("./trial.js").Subject["create"]} create
  * @param {import("../../testing.js").CrashTestOptions} [options]
  */
@@ -49,12 +52,12 @@ export async function crashTest(create, options = {}) {
   checkCount("concurrency", concurrency);
   checkDuration("timeoutMs", timeoutMs);
 
-  const cluster = await testCluster(),
-    bench = new Bench(cluster.url, await jump(cluster.url, 0), timeoutMs);
+  const cluster = await testCluster();
+  const bench = new Bench(cluster.url, await jump(cluster.url, 0), timeoutMs);
   /** @type {Run} */
   const run = async (diesAt) => {
-    const trial = new Trial(cluster.url, { ...options, create }, diesAt),
-      ending = await bench.run(trial);
+    const trial = new Trial(cluster.url, { ...options, create }, diesAt);
+    const ending = await bench.run(trial);
     if (ending.obstacle !== undefined) throw new Error(`The run does not end${afterCrash(trial)}.\n${ending.obstacle}`);
     return { trial, report: ending.report };
   };
@@ -71,8 +74,8 @@ export async function crashTest(create, options = {}) {
  * @param {string | undefined} status
  */
 async function tryPoints(run, concurrency, status) {
-  const first = await run(),
-    { last } = first.report;
+  const first = await run();
+  const { last } = first.report;
   if (status !== undefined && last.status !== status) {
     const why = last.status === "waiting" ? "It asks a question. Pass answer." : (last.error ?? "");
     throw new Error(
@@ -113,15 +116,16 @@ async function tryPoints(run, concurrency, status) {
 }
 
 /**
- * counterOf returns a function that begins to count the points of a trial. A point gets the same text in each trial, also if
- * parallel steps end in another order. The name of a step only counts if both trials have it, because it can contain a new id.
+ * Returns a function that begins to count the points of a trial. A point gets the same text in each trial, also if
+ * parallel steps end in another order. The name of a step only counts if both trials have it, because it can contain a
+ * new id.
  * @param {Point[]} first
  * @param {Point[]} second
  */
 function counterOf(first, second) {
   const stepOf = (/** @type {Point} */ { agent, step }) => JSON.stringify([agent, step]);
-  const ofSecond = new Set(second.map(stepOf)),
-    fixed = new Set(first.map(stepOf).filter((step) => ofSecond.has(step)));
+  const ofSecond = new Set(second.map(stepOf));
+  const fixed = new Set(first.map(stepOf).filter((step) => ofSecond.has(step)));
   return () => {
     /** @type {Map<string, number>} */
     const counts = new Map();
@@ -134,7 +138,7 @@ function counterOf(first, second) {
 }
 
 /**
- * inOrder works on several items at a time. It rejects with the error of the first item that fails, when no work runs any more.
+ * Works on several items at a time. It rejects with the error of the first item that fails, when no work runs any more.
  * @template T
  * @param {T[]} items
  * @param {number} concurrency

@@ -33,7 +33,7 @@ export function differenceOf(got, wanted, there, hasFixedKeys) {
 }
 
 /**
- * partingOf names the first step at which two runs take different ways. The mistake is in that step, or in the code before it.
+ * Names the first step at which two runs take different ways. The mistake is in that step, or in the code before it.
  * @param {RunReport} got
  * @param {RunReport} wanted
  * @param {string} there
@@ -61,7 +61,7 @@ function partingOf(got, wanted, there) {
 }
 
 /**
- * keysIn returns the keys of an effect in a form that two trials can share.
+ * Returns the keys of an effect in a form that two trials can share.
  * @param {Report} report
  * @param {string} name
  */
@@ -121,8 +121,8 @@ function inEffects(got, wanted, there, hasFixedKeys) {
     const repetition = keys.length > others.length ? got.effects.repetitionOf(name) : undefined;
     if (keys.length !== others.length)
       return { text: counts(name, got, wanted, there, repetition?.line), advice: repetition?.advice };
-    const [key] = without(keys, others),
-      [other] = without(others, keys);
+    const [key] = without(keys, others);
+    const [other] = without(others, keys);
     if (key !== undefined && hasFixedKeys(name))
       return {
         text: `The effect "${name}"${got.effects.lineOf(name)} has the key ${shown(key)}, but ${shown(other)} ${there}.`,
@@ -144,7 +144,7 @@ function counts(name, got, wanted, there, line = got.effects.lineOf(name) ?? wan
 }
 
 /**
- * firstChange returns the path of the first member in which two JSON values differ, and both its values.
+ * Returns the path of the first member in which two JSON values differ, and both its values.
  * @param {any} got
  * @param {any} wanted
  * @returns {[string, unknown, unknown] | undefined}
@@ -163,7 +163,7 @@ function firstChange(got, wanted, path = "") {
 }
 
 /**
- * without removes one equal value for each of the others.
+ * Removes one equal value for each of the others.
  * @template T
  * @param {T[]} values
  * @param {T[]} others
@@ -177,7 +177,10 @@ function without(values, others) {
   });
 }
 
-/** cut keeps both ends of a text, because texts often differ at their end. @param {string} text */
+/**
+ * Keeps both ends of a text, because texts often differ at their end.
+ * @param {string} text
+ */
 const cut = (text) => (text.length > maxChars ? `${text.slice(0, maxChars / 2)}…${text.slice(-maxChars / 2)}` : text);
 
 /** @param {unknown} value */

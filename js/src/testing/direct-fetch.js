@@ -3,7 +3,7 @@ import { Agent, request } from "node:http";
 const agent = new Agent({ keepAlive: true });
 
 /**
- * directFetch sends a request of the test kit to its node. A test can replace the global `fetch` or its dispatcher to script a
+ * Sends a request of the test kit to its node. A test can replace the global `fetch` or its dispatcher to script a
  * model, also before it imports this module.
  * @type {typeof fetch}
  */
@@ -14,8 +14,8 @@ export const directFetch = (url, { method, headers, body, signal } = {}) =>
       String(url),
       { agent, method, headers: Object.fromEntries(new Headers(headers)) },
       (message) => {
-        const { statusCode: status = 0 } = message,
-          isEmpty = status === 204 || status === 304;
+        const { statusCode: status = 0 } = message;
+        const isEmpty = status === 204 || status === 304;
         if (isEmpty) message.resume();
         resolve(
           new Response(isEmpty ? null : bodyOf(message), {
@@ -34,7 +34,7 @@ export const directFetch = (url, { method, headers, body, signal } = {}) =>
   });
 
 /**
- * bodyOf reads only on demand, so no data can arrive at a stream that its reader has cancelled.
+ * Reads only on demand, so no data can arrive at a stream that its reader has cancelled.
  * @param {import("node:http").IncomingMessage} message
  */
 function bodyOf(message) {

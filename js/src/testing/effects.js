@@ -12,7 +12,7 @@ import { Line } from "./line.js";
  * @property {Line} line
  */
 
-/** Effects is what the hosts of one trial have done to the world. */
+/** What the hosts of one trial have done to the world. */
 export class Effects {
   /** @type {Reported[]} */
   #all = [];
@@ -35,7 +35,10 @@ export class Effects {
     return this.#all.map(({ name }) => name);
   }
 
-  /** keysOf returns one entry for each time that an effect has happened. It is empty text without a key. @param {string} name */
+  /**
+   * Returns one entry for each time that an effect has happened. It is empty text without a key.
+   * @param {string} name
+   */
   keysOf(name) {
     const keys = this.#named(name).map(({ key }) => key);
     return [
@@ -57,7 +60,7 @@ export class Effects {
   }
 
   /**
-   * repetitionOf explains why the new host has repeated an effect of the dead one, if it has.
+   * Explains why the new host has repeated an effect of the dead one, if it has.
    * @param {string} name
    */
   repetitionOf(name) {
@@ -69,8 +72,8 @@ export class Effects {
       (first.key === undefined || later.key !== first.key);
     const first = reported.findLast((one) => one.host.signal.aborted && reported.some((later) => repeats(later, one)));
     if (!first) return undefined;
-    const { line, key } = first,
-      step = stepOf(first);
+    const { line, key } = first;
+    const step = stepOf(first);
     if (step === undefined)
       return { line, advice: "It is outside steps, so each host repeats it. Put it into a step." };
     if (key === undefined)
@@ -91,7 +94,7 @@ export class Effects {
 const stepOf = ({ scope }) => scope?.outer?.name;
 
 /**
- * isInside reports whether a scope is the function of a step, or is inside that function.
+ * Reports whether a scope is the function of a step, or is inside that function.
  * @param {Reported["scope"]} scope
  * @param {Task} task
  * @returns {boolean}

@@ -5,19 +5,26 @@ import { Probe } from "./probe.js";
 
 /** @typedef {import("./probe.js").Point & { agent?: string }} Point `agent` is the name of a child */
 
-/** Host stands for one process that works on runs, until it dies with all of them. */
+/** Stands for one process that works on runs, until it dies with all of them. */
 export class Host {
   #diesAt;
   #since;
   #death = new AbortController();
-  /** By the ids of their runs. @type {Map<string, Probe>} */
+  /**
+   * By the ids of their runs.
+   * @type {Map<string, Probe>}
+   */
   probes = new Map();
-  /** The steps with `repeat: false` that were open at the death. @type {Task[]} */
+  /**
+   * The steps with `repeat: false` that were open at the death.
+   * @type {Task[]}
+   */
   interrupted = [];
 
   /**
    * @param {(point: Point) => boolean} diesAt is called for each point that the host reaches
-   * @param {number} since when the first host began, as `performance.now` gives it. The times of records include the skips
+   * @param {number} since when the first host began, as `performance.now` gives it. The times of records include the
+   *   skips
    */
   constructor(diesAt, since) {
     this.#since = since;
@@ -30,7 +37,7 @@ export class Host {
   }
 
   /**
-   * take makes a run one of this host. Call it before the agent.
+   * Makes a run one of this host. Call it before the agent.
    * @param {RecordContext} run
    * @param {string} holder of the client that has the run
    * @param {string} [agent]

@@ -4,11 +4,11 @@ import { fileURLToPath } from "node:url";
 
 const ownFolder = fileURLToPath(new URL("..", import.meta.url));
 
-/** Line is the place in a user's program from which the running code was called. */
+/** The place in a user's program from which the running code was called. */
 export class Line {
   #trace = new Error();
 
-  /** toString returns ` (agent.js:12)`. It is empty if only libraries are on the stack. */
+  /** Returns ` (agent.js:12)`. It is empty if only libraries are on the stack. */
   toString() {
     for (const [, place, number] of String(this.#trace.stack).matchAll(
       /^\s*at (?:async )?(?:.*? \()?(.+):(\d+):\d+\)?$/gm,

@@ -6,25 +6,38 @@ import { Line } from "./line.js";
 
 /**
  * @typedef {Object} Point where a host can die
- * @property {"before" | "text" | "after" | "stored" | "waits" | "end"} kind `before` and `after` are about the function of a step
+ * @property {"before" | "text" | "after" | "stored" | "waits" | "end"} kind `before` and `after` are about the function
+ *   of a step
  * @property {string} step the numbered name. It is empty at the end of a run
  * @property {Line} [line] of the call of the step
  * @typedef {{ step: string, line: Line, value?: string }} Called `value` is the result as JSON
  */
 
-/** Probe follows the steps of one run on one host. It tells the host each point, and holds the run there when the host is dead. */
+/**
+ * Follows the steps of one run on one host. It tells the host each point, and holds the run there when the host is
+ * dead.
+ */
 export class Probe {
   #hold;
   #steps;
   #reached;
   #crashed = false;
-  /** The steps that were called and have no outcome. @type {Map<Task, Line>} */
+  /**
+   * The steps that were called and have no outcome.
+   * @type {Map<Task, Line>}
+   */
   open = new Map();
   /** Whether two steps of one scope were open at the same time. */
   sawParallelSteps = false;
-  /** The steps that the agent itself has called, in that order. @type {Called[]} */
+  /**
+   * The steps that the agent itself has called, in that order.
+   * @type {Called[]}
+   */
   called = [];
-  /** The keys of the steps whose functions have begun. @type {string[]} */
+  /**
+   * The keys of the steps whose functions have begun.
+   * @type {string[]}
+   */
   keys = [];
 
   /**
@@ -37,10 +50,14 @@ export class Probe {
     this.#steps = steps;
     this.#reached = reached;
     hold.probe = this;
-    steps.loop(); // a release for a sleep would repeat the agent's code, and so a run without a crash would have the same mistakes
+    // A release for a sleep would repeat the agent's code, and so a run without a crash would have the same mistakes.
+    steps.loop();
   }
 
-  /** crash stops the run after the events that are on their way. The host releases it, but stores none of the records of a release. */
+  /**
+   * Stops the run after the events that are on their way. The host releases it, but stores none of the records of a
+   * release.
+   */
   crash() {
     const hold = this.#hold;
     this.#crashed = true;
@@ -52,7 +69,7 @@ export class Probe {
   }
 
   /**
-   * step follows a step from its call to its outcome.
+   * Follows a step from its call to its outcome.
    * @param {Task} task
    * @param {Promise<unknown>} outcome
    */
@@ -81,7 +98,7 @@ export class Probe {
   }
 
   /**
-   * attempt follows one call of the function of a step.
+   * Follows one call of the function of a step.
    * @param {Task} task
    * @param {Attempt} attempt
    * @param {() => Promise<unknown>} work
@@ -108,7 +125,7 @@ export class Probe {
   }
 
   /**
-   * pass resolves if the host survives a point. Otherwise it rejects when the run has stopped.
+   * Resolves if the host survives a point. Otherwise it rejects when the run has stopped.
    * @param {Point["kind"]} kind
    * @param {Task} [task]
    * @param {Line} [line]

@@ -14,7 +14,8 @@ import { textOf } from "../steps/errors.js";
  * @property {unknown[]} transcript
  * @property {unknown[]} questions
  * @property {boolean} hasParallelSteps their messages have no fixed order
- * @property {Array<{ step: string, line: string, value?: string }>} steps that its last host has called. They only explain a difference
+ * @property {Array<{ step: string, line: string, value?: string }>} steps that its last host has called. They only
+ *   explain a difference
  * @typedef {Object} Report
  * @property {RunReport[]} runs
  * @property {RunReport} last the first run, or the one that has got its last answer
@@ -103,14 +104,14 @@ export async function reportOf(trial, runs) {
 }
 
 /**
- * nameOf returns a name that a run has in each trial.
+ * Returns a name that a run has in each trial.
  * @param {Trial} trial
  * @param {RunInfo} run
  * @param {RunInfo[]} runs
  */
 function nameOf(trial, run, runs) {
-  const thread = runs.filter(({ threadId }) => threadId === run.threadId),
-    answers = thread.findIndex(({ runId }) => runId === run.runId);
+  const thread = runs.filter(({ threadId }) => threadId === run.threadId);
+  const answers = thread.findIndex(({ runId }) => runId === run.runId);
   const after = answers > 0 ? ` after answer ${answers}` : "";
   if (run.threadId === trial.threadId) return after && `the run${after}`;
   const input = trial.seen.get(thread[0].runId)?.input ?? {};
@@ -119,7 +120,7 @@ function nameOf(trial, run, runs) {
 }
 
 /**
- * shown returns what a reader sees of a message. Frameworks put ids and times into its metadata.
+ * Returns what a reader sees of a message. Frameworks put ids and times into its metadata.
  * @param {Json} message
  * @param {Map<string, unknown>} calls
  */
@@ -139,7 +140,7 @@ function shown({ role, name, content, error, toolCalls, toolCallId, metadata }, 
 }
 
 /**
- * masking returns a function that copies a value as JSON, with `<id>` in the place of these ids.
+ * Returns a function that copies a value as JSON, with `<id>` in the place of these ids.
  * @param {string[]} ids
  * @returns {Report["withoutIds"]}
  */

@@ -11,7 +11,7 @@ const advice =
   "Use real timers in this test, or fake only Date. The time of runs moves with skip, and crashTest skips sleeps by itself.";
 
 /**
- * realTimer uses the timeout of a socket without a connection, which no tool replaces. It does not keep the process alive.
+ * Uses the timeout of a socket without a connection, which no tool replaces. It does not keep the process alive.
  * @param {() => void} callback
  */
 function realTimer(callback) {
@@ -19,16 +19,17 @@ function realTimer(callback) {
   return () => void socket.setTimeout(0);
 }
 
-/** needRealTimers rejects if the timers stand still. Real ones fire in the order of their times, so a slow machine passes, too. */
+/** Rejects if the timers stand still. Real ones fire in the order of their times, so a slow machine passes, too. */
 export async function needRealTimers() {
-  const { port1: keepAlive } = new MessageChannel(),
-    began = performance.now(),
-    over = new AbortController();
+  const { port1: keepAlive } = new MessageChannel();
+  const began = performance.now();
+  const over = new AbortController();
   keepAlive.ref();
   let cancel = () => {};
   const fired = await new Promise((resolve) => {
     void Promise.all([pause(1, over.signal), turn()]).then(() => resolve(true));
-    cancel = realTimer(() => (cancel = realTimer(() => resolve(false)))); // after a blocked event loop, the turn comes between these two
+    // After a blocked event loop, the turn comes between these two.
+    cancel = realTimer(() => (cancel = realTimer(() => resolve(false))));
   });
   cancel();
   over.abort();
@@ -37,12 +38,12 @@ export async function needRealTimers() {
 }
 
 /**
- * watchTimers calls a function once if a test stops the timers later. It returns a function that ends the watch.
+ * Calls a function once if a test stops the timers later. It returns a function that ends the watch.
  * @param {(error: Error) => void} onStopped
  */
 export function watchTimers(onStopped) {
-  let known = setTimeout,
-    isOver = false;
+  let known = setTimeout;
+  let isOver = false;
   const look = async () => {
     try {
       if (!isOver && known !== setTimeout) await needRealTimers();

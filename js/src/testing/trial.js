@@ -17,28 +17,38 @@ import { Host } from "./host.js";
 /**
  * @typedef {CrashTestOptions & { create: (effect: Effect) => Agent | Promise<Agent> }} Subject
  * @typedef {Object} Rest nothing happens in a trial before some time has passed
- * @property {number} dueAt on the clock of `performance.now`, until the next skip. It is Infinity if nothing will happen
+ * @property {number} dueAt on the clock of `performance.now`, until the next skip. It is Infinity if nothing will
+ *   happen
  * @property {boolean} hasRace whether something else is due later. If not, a skip beyond `dueAt` changes nothing
  * @property {RunInfo[]} runs the oldest first
  * @property {number} since
  * @property {number} changes the number of the trial's changes at that time
  */
 
-/** The host whose code runs. An agent can have got its `effect` from an earlier host. @type {AsyncLocalStorage<{ trial: Trial, host: Host }>} */
+/**
+ * The host whose code runs. An agent can have got its `effect` from an earlier host.
+ * @type {AsyncLocalStorage<{ trial: Trial, host: Host }>}
+ */
 const current = new AsyncLocalStorage();
 
 const usage = "crashTest: the first argument must return the agent, as in (effect) => async (run) => { … }";
 const childUsage = "To report the effects of children, write agents: (effect) => ({ name: async (run) => { … } })";
 
-/** Trial is one run of the agent with its answers and children, and with at most one crash. */
+/** One run of the agent with its answers and children, and with at most one crash. */
 export class Trial {
   #subject;
   #diesAt;
-  /** The living host, with its agents by their names. @type {Promise<{ host: Host, agents: Map<string | undefined, Agent> }> | undefined} */
+  /**
+   * The living host, with its agents by their names.
+   * @type {Promise<{ host: Host, agents: Map<string | undefined, Agent> }> | undefined}
+   */
   #living;
   /** @type {Set<string | undefined>} */
   #served = new Set();
-  /** The runs whose questions have their answers. @type {Set<string>} */
+  /**
+   * The runs whose questions have their answers.
+   * @type {Set<string>}
+   */
   #answered = new Set();
   #began = performance.now();
   /** It grows with each thing that happens in the trial. */
@@ -50,9 +60,15 @@ export class Trial {
   /** @type {Host[]} */
   hosts = [];
   effects = new Effects();
-  /** The points that the first host has reached. @type {Point[]} */
+  /**
+   * The points that the first host has reached.
+   * @type {Point[]}
+   */
   points = [];
-  /** What the log does not show about each run. @type {Map<string, { input: unknown, result?: () => Promise<unknown>, error?: unknown }>} */
+  /**
+   * What the log does not show about each run.
+   * @type {Map<string, { input: unknown, result?: () => Promise<unknown>, error?: unknown }>}
+   */
   seen = new Map();
 
   /**
@@ -95,7 +111,7 @@ export class Trial {
   }
 
   /**
-   * rest answers the open questions. It returns nothing while a run works, or can begin to work.
+   * Answers the open questions. It returns nothing while a run works, or can begin to work.
    * @param {number} aheadMs how far the time of the log is ahead of `performance.now`
    * @returns {Promise<Rest | undefined>}
    */
@@ -103,9 +119,9 @@ export class Trial {
     if (this.#broken) throw this.#broken.error;
     if (this.stillRests) return this.#rest;
     if (!this.#hostRests) return undefined;
-    const changes = this.changes,
-      holds = this.log._leases.all,
-      runs = await this.#runs();
+    const changes = this.changes;
+    const holds = this.log._leases.all;
+    const runs = await this.#runs();
     const open = runs.filter(({ ended }) => !ended);
     if (
       open.some((run) =>
@@ -130,13 +146,13 @@ export class Trial {
     return this.#rest?.changes === this.changes && this.#hostRests && performance.now() < this.#rest.dueAt;
   }
 
-  /** skipped says that the time has moved. */
+  /** Says that the time has moved. */
   skipped() {
     this.changes++;
   }
 
   /**
-   * obstacle says why a trial in which nothing will happen is not over. A deferred child needs no agent.
+   * Says why a trial in which nothing will happen is not over. A deferred child needs no agent.
    * @param {RunInfo[]} runs
    */
   obstacle(runs) {
@@ -242,7 +258,7 @@ export class Trial {
   }
 
   /**
-   * answer creates the runs that answer new questions. It reports whether there were any.
+   * Creates the runs that answer new questions. It reports whether there were any.
    * @param {RunInfo[]} runs
    */
   async #answer(runs) {

@@ -12,7 +12,7 @@ function fail(error) {
 }
 
 /**
- * runAsChild acts as if the binary were this process. Node.js before 22.15 cannot replace itself.
+ * Acts as if the binary were this process. Node.js before 22.15 cannot replace itself.
  * @param {string} binary
  * @param {string[]} args
  */
@@ -23,12 +23,13 @@ function runAsChild(binary, args) {
   process.on("SIGINT", () => [0, 1, 2].some(isatty) || child.kill("SIGINT"));
   for (const signal of ["SIGTERM", "SIGHUP"]) process.on(signal, () => child.kill(signal));
   const parent = process.ppid;
-  if (args.includes("--temporary")) setInterval(() => process.ppid === parent || process.exit(), 100); // the node ends with its parent
+  // The node ends with its parent.
+  if (args.includes("--temporary")) setInterval(() => process.ppid === parent || process.exit(), 100);
 }
 
 try {
-  const binary = binaryPath(),
-    args = process.argv.slice(2);
+  const binary = binaryPath();
+  const args = process.argv.slice(2);
   if (process.execve) process.execve(binary, [binary, ...args], process.env);
   else runAsChild(binary, args);
 } catch (error) {

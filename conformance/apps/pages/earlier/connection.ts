@@ -8,19 +8,23 @@ import type { ConnectConnectionAdapter } from "@tanstack/ai-react";
 import type { PageClient } from "@runlog/client/page";
 import { tailChunks, toChatMessages } from "@runlog/client/tanstack";
 
-/** renamed gives a run another id in an event, also in the questions that the run asks. */
+/** Gives a run another id in an event, also in the questions that the run asks. */
 function renamed(event: StreamChunk, from: string, to: string): StreamChunk {
   return JSON.parse(JSON.stringify(event, (_name, value) => (value === from ? to : value)));
 }
 
 /** Conversations in runlog, as a connection of TanStack AI. */
 export function runlogConnection(log: PageClient): ConnectConnectionAdapter {
-  /** TanStack AI gives a run an id of its own. The cluster gives it another one, because a ticket may not choose ids. */
+  /**
+   * TanStack AI gives a run an id of its own. The cluster gives it another one, because a ticket may not choose ids.
+   */
   const asked = new Map<string, Promise<{ runId: string }>>();
   const idOf = async (runId: string) => (await asked.get(runId))?.runId ?? runId;
   /** The page keeps a message that the cluster has refused as too large. It would fail each later request. */
   const refused = new Set<string>();
-  /** The last run that the page has got of each thread. A turn that the page lacks after that was removed by the user. */
+  /**
+   * The last run that the page has got of each thread. A turn that the page lacks after that was removed by the user.
+   */
   const shown = new Map<string, { runId?: string; stream?: AbortSignal }>();
 
   const follow = (runId: string, signal?: AbortSignal) => tailChunks<StreamChunk>(log, runId, { signal });
@@ -35,7 +39,8 @@ export function runlogConnection(log: PageClient): ConnectConnectionAdapter {
         metadata: { ...answer.metadata, "runlog.askedBy": parentRunId },
       }));
       const before = shown.get(threadId);
-      const shownRunId = before?.stream?.aborted === false ? undefined : before?.runId; // only another view sends during a stream
+      // Only another view sends during a stream.
+      const shownRunId = before?.stream?.aborted === false ? undefined : before?.runId;
       asked.set(
         runId,
         log.submit(
@@ -59,7 +64,8 @@ export function runlogConnection(log: PageClient): ConnectConnectionAdapter {
 
     /** Follows an answer in progress from its beginning. */
     async *joinRun(runId, signal) {
-      yield { type: "CUSTOM", name: "joining", value: runId } as StreamChunk; // TanStack AI gives up if the first event is slow
+      // TanStack AI gives up if the first event is slow
+      yield { type: "CUSTOM", name: "joining", value: runId } as StreamChunk;
       yield* follow(runId, signal);
     },
 
@@ -70,7 +76,8 @@ export function runlogConnection(log: PageClient): ConnectConnectionAdapter {
       const { messages, interrupts } = await log.history(threadId); // without replaced turns
       shown.set(threadId, { runId: (activeRun ?? runs.find(({ skipped }) => !skipped))?.runId });
       const open = interrupts.filter(({ status }) => status === "pending");
-      const pending = open.filter(({ runId }) => runId === open.at(-1)?.runId); // TanStack AI answers the interrupts of one run
+      // TanStack AI answers the interrupts of one run
+      const pending = open.filter(({ runId }) => runId === open.at(-1)?.runId);
       return {
         messages: modelMessagesToUIMessages(convertMessagesToModelMessages(toChatMessages(messages))),
         activeRun,

@@ -2,9 +2,15 @@ import { HttpAgent } from "@ag-ui/client";
 
 /** A conversation in runlog, as an agent of the AG-UI client. */
 export class ThreadAgent extends HttpAgent {
-  /** The last run that the page has got. A turn that it lacks after that was removed by the user. @type {string | undefined} */
+  /**
+   * The last run that the page has got. A turn that it lacks after that was removed by the user.
+   * @type {string | undefined}
+   */
   shownRunId;
-  /** The run of the last runAgent(). @type {Promise<{ runId: string }> | undefined} */
+  /**
+   * The run of the last runAgent().
+   * @type {Promise<{ runId: string }> | undefined}
+   */
   asked;
 
   /**
@@ -32,7 +38,7 @@ export class ThreadAgent extends HttpAgent {
   }
 
   /**
-   * enqueue sends a message without following its answer. It works while the agent runs. The same id never makes two runs.
+   * Sends a message without following its answer. It works while the agent runs. The same id never makes two runs.
    * @param {import("@ag-ui/client").Message} message
    */
   enqueue(message) {
@@ -66,7 +72,7 @@ export class ThreadAgent extends HttpAgent {
   }
 
   /**
-   * turnOf resolves when a run is not in the queue.
+   * Resolves when a run is not in the queue.
    * @param {string} runId
    * @param {AbortSignal} signal
    */
