@@ -139,8 +139,8 @@ export class Loop {
       case "tool-output-denied":
         return this.deny(toolCallId);
       case "tool-error":
-      // No step has answered an invalid call, or a call of a tool that the SDK has itself, such as toolSearch.
       case "tool-result":
+        // No step has answered an invalid call, or a call of a tool that the SDK has itself, such as toolSearch.
         if (part.providerExecuted || part.preliminary || this.executed.delete(toolCallId))
           return this.#open.delete(toolCallId);
         return part.type === "tool-error"

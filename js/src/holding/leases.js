@@ -7,12 +7,14 @@ import { Hold } from "./hold.js";
 import { Upkeep, needsLease } from "./upkeep.js";
 /** @import { Nodes, RecordOptions } from "../types.js" */
 
+const processWide = /** @type {any} */ (globalThis);
+
 /**
  * All runs that this process has. A process may contain several clients, and even several copies of this package, as
  * bundlers make them. They must know of each other, or one of them waits forever for a run that another one has.
  * @type {Set<Hold>}
  */
-const held = /** @type {any} */ (globalThis[Symbol.for("@runlog/client/1/held")] ??= new Set());
+const held = (processWide[Symbol.for("@runlog/client/1/held")] ??= new Set());
 
 /**
  * @typedef {RecordOptions & { retries?: boolean }} Wanted `retries`: the caller can continue a failed run
