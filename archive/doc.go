@@ -1,18 +1,18 @@
 // Package archive connects a node with the cluster's bucket. Ended runs move there in packs and stay readable. The same
 // bucket has a continuous backup, and tables for SQL.
 //
-// Every node reads from the bucket (reader.go), and drops its own copies of archived runs (local_copies.go). Only the
+// Every node reads from the bucket (pack_reader.go), and drops its own copies of archived runs (local_copies.go). Only the
 // leader writes, and only in the folder that has the cluster's id:
 //
-//	owner                       the token of the leader that writes (owner.go)
+//	owner                       the token of the leader that writes (bucket_owner.go)
 //	packs/<term>-<number>       the records of ended runs (packing.go)
 //	tables/<table>/day=…/…      the rows of each pack (table_files.go, package tables)
 //	index/<version>/…           the search index of each pack (pack_index.go)
 //	log/…, base/…               the continuous backup (package backup)
 //
-// While the archive is on, the leader runs a session (session.go). The session ships the log, packs runs, and does a
-// round every six hours (round.go). The round removes deleted content from the bucket and compares a listing with the
-// state (listing.go). It also saves what it can of damaged packs (damaged_packs.go). Between the rounds, an audit looks for
+// While the archive is on, the leader runs a session (leader_session.go). The session ships the log, packs runs, and does a
+// round every six hours (maintenance_round.go). The round removes deleted content from the bucket and compares a listing with the
+// state (orphan_objects.go). It also saves what it can of damaged packs (damaged_packs.go). Between the rounds, an audit looks for
 // objects that the bucket has lost (audit.go). An operator can ask for an erasure ahead of the rounds (erasure.go).
 //
 // A leader can die between any two steps. So it keeps nothing in memory that the next leader needs. An object is

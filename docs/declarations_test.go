@@ -31,7 +31,7 @@ var (
 // javaScriptOptions reads the table by which the package checks its options. The package's tests hold it to the types.
 func javaScriptOptions(t *testing.T) declarations {
 	t.Helper()
-	source := page(t, filepath.Join(root, "js/src/options/names.js"))
+	source := page(t, filepath.Join(root, "js/src/options/option-names.js"))
 	shared, calls := declarations{}, declarations{}
 	expand := func(list string) (names []string) {
 		for _, item := range jsItem.FindAllString(list, -1) {

@@ -19,7 +19,7 @@ import (
 // do.
 func TestStatusesComeFromTheTable(t *testing.T) {
 	t.Parallel()
-	allowed := map[string]bool{"problem.go": true, "health.go": true, "closed_node.go": true, "control_problem.go": true, "audit.go": true}
+	allowed := map[string]bool{"problem.go": true, "health.go": true, "unavailable_node.go": true, "control_problem.go": true, "audit.go": true}
 	fset := token.NewFileSet()
 	names, err := filepath.Glob("*.go")
 	below, belowErr := filepath.Glob("*/*.go")

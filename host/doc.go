@@ -7,16 +7,16 @@
 //
 // A prompt passes through these files:
 //
-//	http.go, post.go      a client sends a message
+//	http.go, client_messages.go      a client sends a message
 //	prompt.go             the message becomes a run
-//	prepare.go            the host closes what earlier runs have left unfinished, and tells the agent about it
-//	revive.go             the agent loads the session, if necessary, from what record.go has stored
+//	turn_prepare.go            the host closes what earlier runs have left unfinished, and tells the agent about it
+//	session_restore.go             the agent loads the session, if necessary, from what session_record.go has stored
 //	turn.go               the agent works, and its updates become events
-//	question.go           the agent asks for a permission, and the answer begins another run
-//	stop.go               a client stops the turn
-//	recorder.go           the events are written to the log
-//	stream.go, follow.go  the clients receive the events from the log
+//	permission_request.go           the agent asks for a permission, and the answer begins another run
+//	cancel.go               a client stops the turn
+//	run_writer.go           the events are written to the log
+//	event_stream.go, session_follow.go  the clients receive the events from the log
 //
-// unprompted.go records what the agent sends between prompts. recover.go finds runs that no host works on: those of a
-// dead host, and those that other clients have created. thread.go lists the kinds of runs in a session.
+// background_turn.go records what the agent sends between prompts. takeover.go finds runs that no host works on: those of a
+// dead host, and those that other clients have created. thread_runs.go lists the kinds of runs in a session.
 package host

@@ -1,25 +1,25 @@
 // runlog for JavaScript: record the steps or the events of an agent, follow a run, take over a run whose host died.
-import { agentOf, defineAgent, isDeclared } from "./src/client/agents.js";
-import { PageClient } from "./src/client/page-client.js";
+import { agentOf, defineAgent, isDeclared } from "./src/client/typed-agent.js";
+import { PageClient } from "./src/client/frontend-client.js";
 import { readQuestion } from "./src/cluster/history.js";
-import { RunlogError } from "./src/error.js";
-import { Claims } from "./src/holding/claims.js";
-import { avoidSilentNodes, endsInTime } from "./src/holding/drain.js";
-import { givenUp } from "./src/holding/hold.js";
-import { Leases, drop } from "./src/holding/leases.js";
-import { check } from "./src/hosting/check.js";
-import { recordRun } from "./src/hosting/recording.js";
+import { RunlogError } from "./src/errors.js";
+import { Claims } from "./src/lease/claims.js";
+import { avoidSilentNodes, endsInTime } from "./src/lease/drain.js";
+import { givenUp } from "./src/lease/held-run.js";
+import { Leases, drop } from "./src/lease/leases.js";
+import { check } from "./src/hosting/replay-check.js";
+import { recordRun } from "./src/hosting/record-run.js";
 import { Serving } from "./src/hosting/serve.js";
-import { checkSummarize } from "./src/hosting/summarizing.js";
+import { checkSummarize } from "./src/hosting/summarize-option.js";
 import { Refusal, Wakes, respond, tooLate } from "./src/hosting/wakes.js";
-import { checkCount, checkDuration, checkTakeover, flagOf, wrong } from "./src/options/checks.js";
-import { checkOptions, warnOfOptions } from "./src/options/names.js";
-import { pause, settlesWithin } from "./src/platform/pause.js";
-import { onAbort, shared } from "./src/platform/signals.js";
-import { currentRun } from "./src/runtime/current.js";
+import { checkCount, checkDuration, checkTakeover, flagOf, wrong } from "./src/options/value-checks.js";
+import { checkOptions, warnOfOptions } from "./src/options/option-names.js";
+import { pause, settlesWithin } from "./src/platform/timers.js";
+import { onAbort, shared } from "./src/platform/abort-signals.js";
+import { currentRun } from "./src/runtime/async-context.js";
 import { StepFailed, StepInterrupted } from "./src/steps/errors.js";
 import { PublicError } from "./src/steps/public-error.js";
-import { Steps } from "./src/steps/steps.js";
+import { Steps } from "./src/steps/execution.js";
 /**
  * @import { CheckOptions, Client, HandlerOptions, Hold, Named, Options, RecordOptions, ServeContext, ServeOptions }
  *   from "./src/types.js"
@@ -293,7 +293,7 @@ export class Runlog extends PageClient {
 
   /**
    * Includes the other invocations, because an expired lease makes the cluster wake this process again.
-   * @param {import("./src/holding/claims.js").Lease} lease
+   * @param {import("./src/lease/claims.js").Lease} lease
    */
   #worksUnder(lease) {
     return [this.#root, ...this.#root.#invocations].some((client) => client._leases.worksUnder(lease));

@@ -1,12 +1,12 @@
 // runlog for TanStack AI: a chat with steps, and stores, locks and run logs. tanstack.d.ts describes these names.
 import { Runlog, runlog } from "./index.js";
-import { checkOptions } from "./src/options/names.js";
-import { interruptStore } from "./src/tanstack/interrupts.js";
-import { lockStore } from "./src/tanstack/locks.js";
-import { messageStore } from "./src/tanstack/messages.js";
-import { metadataStore } from "./src/tanstack/metadata.js";
-import { runLog } from "./src/tanstack/run-log.js";
-import { runStore } from "./src/tanstack/runs.js";
+import { checkOptions } from "./src/options/option-names.js";
+import { interruptStore } from "./src/tanstack/interrupt-store.js";
+import { lockStore } from "./src/tanstack/lock-store.js";
+import { messageStore } from "./src/tanstack/message-store.js";
+import { metadataStore } from "./src/tanstack/metadata-store.js";
+import { runLog } from "./src/tanstack/stream-durability.js";
+import { runStore } from "./src/tanstack/run-store.js";
 import { warnOnce } from "./src/warnings.js";
 
 export { tailChunks, toChatMessages } from "./src/tanstack/chunks.js";

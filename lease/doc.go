@@ -15,13 +15,13 @@
 // Renewals are kept only in memory. The log has the holder, the epoch and the duration of each lease. A new
 // leader reads them and gives every lease its full time again ([Lessor.Restart]).
 //
-// The Lessor also has a board of the runs that claims can get (board.go), by agent and by tenant (tenants.go). [Claims] deals
+// The Lessor also has a board of the runs that claims can get (ready_runs.go), by agent and by tenant (tenant_queues.go). [Claims] deals
 // them to the waiting claims in turn. The tenant with the fewest runs on hosts comes first, and among equals the one that was
-// served longest ago (turns.go). Within a tenant, the highest priority comes first, and then the oldest run (search.go).
-// It keeps runs apart that may crash their hosts (holders.go, hosts.go). A host
-// does not get a run that it has given back, and such a run fails if no other host is left (given_back.go).
+// served longest ago (tenant_fairness.go). Within a tenant, the highest priority comes first, and then the oldest run (claim_search.go).
+// It keeps runs apart that may crash their hosts (crash_loop.go, hosts.go). A host
+// does not get a run that it has given back, and such a run fails if no other host is left (give_back.go).
 //
-// A takeover window does not count while a run has an excuse (excuse.go): a host for it is alive, its limit is full
-// (limits.go), or its agent is paused, keeps its runs waiting, or has no free place (agents.go). The board is not in the log: a
+// A takeover window does not count while a run has an excuse (window_pause.go): a host for it is alive, its limit is full
+// (concurrency_limits.go), or its agent is paused, keeps its runs waiting, or has no free place (agent_settings.go). The board is not in the log: a
 // new leader builds it from the runs and the settings, and the claims come again.
 package lease

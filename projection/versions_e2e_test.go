@@ -27,7 +27,7 @@ func TestChangedFoldHasNewVersion(t *testing.T) {
 		t.Fatal(err)
 	}
 	today := checkpointsIn(t, "..", input)
-	raised := strings.TrimSpace(string(outputOf(t, ".", nil, "git", "log", "-1", "--format=%h", "--", "versions.go")))
+	raised := strings.TrimSpace(string(outputOf(t, ".", nil, "git", "log", "-1", "--format=%h", "--", "fold_checkpoint_versions.go")))
 	for _, commit := range []string{raised, raised + "^", release.Commit(t, event.LevelJobs)} { // the parent, because a commit can raise too few versions
 		dir := release.Source(t, commit, "go.mod", "go.sum", "event", "internal", "projection")
 		for kind, checkpoints := range checkpointsIn(t, dir, input) {

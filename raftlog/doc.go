@@ -8,25 +8,25 @@
 //   - Certainly nothing was written: [ErrUnavailable], [ErrOverloaded], [ErrNoSpace], [ErrUpgrading], [ErrClosed].
 //   - Unknown: [ErrOutcomeUnknown].
 //
-// A [Node] consists of parts. Each has only the fields that it needs (parts.go).
+// A [Node] consists of parts. Each has only the fields that it needs (node_wiring.go).
 //
 // A command goes this way:
 //
-//  1. [Node.Propose] encodes it and puts it into the queue (propose.go, queue.go).
-//  2. The committer takes everything in the queue as one group (committer.go). On the leader, it gives the group to
-//     raft.Apply. On other nodes, it sends the group to the leader over the internal RPC (forward.go).
+//  1. [Node.Propose] encodes it and puts it into the queue (propose.go, propose_queue.go).
+//  2. The committer takes everything in the queue as one group (propose_group_commit.go). On the leader, it gives the group to
+//     raft.Apply. On other nodes, it sends the group to the leader over the internal RPC (propose_forward.go).
 //  3. The results of the group wake its callers.
 //
 // If a group was certainly not appended, its callers wait for the next leader and try again (propose.go). After an unknown
-// outcome, only commands that cannot take effect twice are repeated (repeat.go).
+// outcome, only commands that cannot take effect twice are repeated (propose_retry.go).
 //
 // The log is the write-ahead log of the state machine. If a store returns an error, hangs or returns damaged data, the
 // node stops (package guard). Otherwise a leader with a hanging disk would keep its leadership for ever. A snapshot is
 // a marker which says that everything up to an index is in the state on disk. The state is exported only when a
 // follower needs it (package snapshot).
 //
-// Raft knows no cluster id. Nodes check each other's identity on each connection (greeter.go, handshake.go). Empty nodes
-// create no second cluster (bootstrap.go), and a single node takes no writes beside one (rivalry.go).
+// Raft knows no cluster id. Nodes check each other's identity on each connection (peer_identity.go, peer_handshake.go). Empty nodes
+// create no second cluster (member_bootstrap.go), and a single node takes no writes beside one (member_split_brain.go).
 //
 // Damage is noted on disk (package damage). The next start replaces the damaged part with another node's, before Raft
 // starts (package repair).

@@ -27,7 +27,7 @@ import (
 
 // Node is one node of the cluster. All methods can be called from any goroutine.
 //
-// The node opens its parts (parts.go) and closes them. They do the work, and each has only the fields that it needs.
+// The node opens its parts (node_wiring.go) and closes them. They do the work, and each has only the fields that it needs.
 type Node struct {
 	cfg      Config
 	id       raft.ServerID

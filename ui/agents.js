@@ -1,12 +1,12 @@
 // The agents with their hosts and queues, and the schedules. An operator pauses and resumes agents here.
 import { html, nothing } from "./libraries/lit-html/lit-html.js";
 import { repeat } from "./libraries/lit-html/directives/repeat.js";
-import { copyCurl, curl } from "./copy.js";
-import { hasJobs, jobsLevel, mayAnywhere, needsUpgrade } from "./node/caller.js";
-import { get, isTemporary, post, Problem } from "./node/request.js";
+import { copyCurl, curl } from "./copy-button.js";
+import { hasJobs, jobsLevel, mayAnywhere, needsUpgrade } from "./api/permissions.js";
+import { get, isTemporary, post, Problem } from "./api/request.js";
 import { Schedules } from "./schedules.js";
-import { counting, number } from "./text/words.js";
-import { awaited } from "./waiting.js";
+import { counting, number } from "./text/format.js";
+import { awaited } from "./waiting-runs.js";
 
 /** @import { Agent, Frame, SchedulePage } from "./types.d.ts" */
 

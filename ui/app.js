@@ -1,10 +1,10 @@
 // The frame of every page: navigation, the state of the connection, errors. The path says which view it shows, as it
 // says which resource the API returns.
 import { render, html, nothing } from "./libraries/lit-html/lit-html.js";
-import { listenForSlash, searchBox } from "./find/box.js";
-import { authorization, signIn, signOut } from "./node/access.js";
-import { learnCaller } from "./node/caller.js";
-import { isOfArchive, isTemporary, Problem } from "./node/request.js";
+import { listenForSlash, searchBox } from "./search/search-box.js";
+import { authorization, signIn, signOut } from "./api/credential.js";
+import { learnCaller } from "./api/permissions.js";
+import { isOfArchive, isTemporary, Problem } from "./api/request.js";
 
 /** @import { Drawn, Frame } from "./types.d.ts" */
 
@@ -127,13 +127,13 @@ function decode(part) {
 
 /** @type {{[section: string]: () => Promise<{open: (frame: Frame) => unknown}>}} */
 const views = {
-  "": () => import("./runs.js"),
-  runs: () => (id ? import("./run/view.js") : import("./runs.js")),
-  threads: () => (id ? import("./thread.js") : import("./threads.js")),
-  interrupts: () => import("./question/list.js"),
+  "": () => import("./run-list.js"),
+  runs: () => (id ? import("./run/view.js") : import("./run-list.js")),
+  threads: () => (id ? import("./thread.js") : import("./thread-list.js")),
+  interrupts: () => import("./interrupts/list.js"),
   agents: () => import("./agents.js"),
-  search: () => import("./find/search.js"),
-  stats: () => import("./find/stats.js"),
+  search: () => import("./search/results.js"),
+  stats: () => import("./search/stats.js"),
   cluster: () => import("./cluster.js"),
 };
 

@@ -1,9 +1,9 @@
 // The nodes of the cluster, as the node sees them that serves this page.
 import { html, nothing } from "./libraries/lit-html/lit-html.js";
-import { archive } from "./archive.js";
-import { copyCurl, curl } from "./copy.js";
-import { get, isTemporary, Problem } from "./node/request.js";
-import { count, number, roundDuration } from "./text/words.js";
+import { archive } from "./archive-status.js";
+import { copyCurl, curl } from "./copy-button.js";
+import { get, isTemporary, Problem } from "./api/request.js";
+import { count, number, roundDuration } from "./text/format.js";
 
 /** @import { Archive, Frame } from "./types.d.ts" */
 

@@ -1,9 +1,9 @@
 // The lines in a conversation that say where a turn has failed, and why.
 import { html } from "./libraries/lit-html/lit-html.js";
-import { turnsOf } from "./branch.js";
+import { turnsOf } from "./thread-branch.js";
 
-/** @import { Branch } from "./branch.js" */
-/** @import { Causes } from "./causes.js" */
+/** @import { Branch } from "./thread-branch.js" */
+/** @import { Causes } from "./failure-causes.js" */
 /** @import { Run } from "./types.d.ts" */
 
 export class FailedTurns {

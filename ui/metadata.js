@@ -1,6 +1,6 @@
 // The metadata of a run or a thread.
 import { html, nothing } from "./libraries/lit-html/lit-html.js";
-import { isUpgraded } from "./node/caller.js";
+import { isUpgraded } from "./api/permissions.js";
 import { bare } from "./text/markup.js";
 
 /** @import { Metadata } from "./types.d.ts" */

@@ -1,8 +1,8 @@
 // The schedules on the page of the agents.
 import { html, nothing } from "./libraries/lit-html/lit-html.js";
 import { repeat } from "./libraries/lit-html/directives/repeat.js";
-import { counting, dateAndTime } from "./text/words.js";
-import { agentLink } from "./waiting.js";
+import { counting, dateAndTime } from "./text/format.js";
+import { agentLink } from "./waiting-runs.js";
 
 /** @import { Schedule, SchedulePage } from "./types.d.ts" */
 

@@ -1,28 +1,28 @@
 // One thread: one branch of its conversation, its runs, and its questions.
 import { html, nothing } from "./libraries/lit-html/lit-html.js";
-import { inTurnOrder, isSummary, readBranch, startOfView, Versions } from "./branch.js";
-import { Causes } from "./causes.js";
-import { copyCurl, curl } from "./copy.js";
-import { downloadMarkdown } from "./download.js";
+import { inTurnOrder, isSummary, readBranch, startOfView, Versions } from "./thread-branch.js";
+import { Causes } from "./failure-causes.js";
+import { copyCurl, curl } from "./copy-button.js";
+import { downloadMarkdown } from "./markdown-download.js";
 import { FailedTurns } from "./failed-turns.js";
 import { metadataChips } from "./metadata.js";
-import { whoIs } from "./node/caller.js";
-import { soon } from "./node/changes.js";
-import { Latest } from "./node/latest.js";
-import { get, getExact, threadPath } from "./node/request.js";
-import { follow } from "./node/stream.js";
-import { answered, isAnswered } from "./question/answered.js";
-import { AskedCalls } from "./question/asked-calls.js";
-import { statusesInThread } from "./question/call-status.js";
-import { Cards, questionsOf } from "./question/cards.js";
-import { relatives } from "./run/family.js";
+import { whoIs } from "./api/permissions.js";
+import { soon } from "./api/change-feed.js";
+import { Latest } from "./api/latest-request.js";
+import { get, getExact, threadPath } from "./api/request.js";
+import { follow } from "./api/stream.js";
+import { answered, isAnswered } from "./interrupts/resolved.js";
+import { AskedCalls } from "./interrupts/tool-calls.js";
+import { statusesInThread } from "./interrupts/call-status.js";
+import { Cards, questionsOf } from "./interrupts/cards.js";
+import { relatives } from "./run/related-runs.js";
 import { transcript } from "./run/transcript.js";
-import { EndKeeper } from "./scroll.js";
-import { named } from "./summary.js";
-import { ago, count } from "./text/words.js";
-import { Title } from "./title.js";
-import { tokensInWords } from "./tokens.js";
-import { queue, status } from "./waiting.js";
+import { EndKeeper } from "./auto-scroll.js";
+import { named } from "./list-summary.js";
+import { ago, count } from "./text/format.js";
+import { Title } from "./thread-title.js";
+import { tokensInWords } from "./token-counts.js";
+import { queue, status } from "./waiting-runs.js";
 
 /** @import { Frame, Message, Question, Run, Summary, Thread } from "./types.d.ts" */
 

@@ -10,7 +10,7 @@
 // leader does no harm.
 //
 // The shipper does not trust the bucket to keep what it has acknowledged. If objects are lost, the status says so, and a
-// new base closes the gap (survey.go).
+// new base closes the gap (lost_objects.go).
 //
 // [Replay] applies the log objects to a base and writes a backup file. [Verify] does the same, restores the file, and
 // checks all other objects.

@@ -6,7 +6,7 @@ import process from "node:process";
 import { after, before, describe, it } from "node:test";
 import { runlog } from "@runlog/client";
 import { testCluster } from "@runlog/client/testing";
-import { Host } from "../../js/src/testing/host.js";
+import { Host } from "../../js/src/testing/crashing-host.js";
 import { provideBinary } from "../../js/tests/stage.js";
 
 /**
@@ -119,7 +119,7 @@ export class World {
 
   /**
    * @param {string} step
-   * @param {import("../../js/src/testing/host.js").Point["kind"]} kind
+   * @param {import("../../js/src/testing/crashing-host.js").Point["kind"]} kind
    */
   #diesAt(step, kind) {
     if (kind === "before" && this.#stored.has(step)) this.repeated.push(step);

@@ -10,7 +10,7 @@ const here = import.meta.dirname;
 const source = join(here, "../../js");
 
 const prelude = `
-import type { optionNames } from "./src/options/names.js";
+import type { optionNames } from "./src/options/option-names.js";
 import type { RecordContext, Runlog } from "./index.js";
 import type { Runlog as Built } from "./index.built.js";
 import type { PageClient } from "./page.js";

@@ -5,7 +5,7 @@ import * as Sentry from "@sentry/node";
 
 if (process.env.SENTRY_STARTS === "after") {
   await import("../../js/index.js");
-  const { containStrays } = await import("../../js/src/runtime/strays.js");
+  const { containStrays } = await import("../../js/src/runtime/unhandled-errors.js");
   containStrays({ runId: "first", steps: { deref: () => undefined } }); // as the first run of a client does
 }
 

@@ -13,7 +13,7 @@ const contents = `
   export { runlog } from "@runlog/client/page";
   export { chatTransport } from "@runlog/client/ai-sdk";
   export { digest } from "../../js/src/platform/digest.js";
-  export { randomUUID } from "../../js/src/platform/random.js";`;
+  export { randomUUID } from "../../js/src/platform/random-ids.js";`;
 const {
   outputFiles: [{ text: bundle }],
 } = await build({

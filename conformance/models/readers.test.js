@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import process from "node:process";
 import { after, describe, it } from "node:test";
-import { callsIn, readAnswer, rebuilt } from "../../js/src/models/answer.js";
+import { callsIn, readAnswer, rebuilt } from "../../js/src/models/reply-record.js";
 import { readRequest } from "../../js/src/models/request.js";
-import { unpacked } from "../../js/src/models/sent.js";
+import { unpacked } from "../../js/src/models/stream-frames.js";
 import { seedOffset } from "../../js/tests/stage.js";
 import { startMock } from "./mock.js";
 

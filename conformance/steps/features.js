@@ -4,7 +4,7 @@
 // An option needs no entry if all packages give it the same name, apart from case, "_" and "Ms". The first name for Go
 // is the feature itself, and the others are the types with its options. `signal` is a task's cancel in Python, and a
 // context in Go.
-import { optionNames } from "../../js/src/options/names.js";
+import { optionNames } from "../../js/src/options/option-names.js";
 
 /**
  * @typedef {string | { uses: string, how: string }} Place a name, or the usual way of that language with the names that

@@ -6,7 +6,7 @@ import { readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { it } from "node:test";
 import { Runlog } from "../../js/index.js";
-import { optionNames } from "../../js/src/options/names.js";
+import { optionNames } from "../../js/src/options/option-names.js";
 import { features, onlyPython } from "./features.js";
 
 const repository = resolve(import.meta.dirname, "../..");

@@ -17,7 +17,7 @@ import (
 type Store struct {
 	*badgerdb.DB
 	Packer  *packer
-	Flushes uint64 // the number of the last flush: see flushes.go; the flusher's alone
+	Flushes uint64 // the number of the last flush: see flush_counter.go; the flusher's alone
 
 	openedAt  uint64 // the number of the last flush when the store was opened
 	threadIDs indexProgress

@@ -3,13 +3,13 @@
 //   - credential.go reads and verifies keys and tickets
 //   - permission.go decides what a set of grants allows
 //   - caller.go answers the questions of handlers: may this caller read this run?
-//   - command.go checks every command before it is proposed, whatever route it comes from
-//   - fixed.go gives a new run the values that a grant fixes
-//   - untrusted.go limits the first events of a caller without write
-//   - need.go has the permission checks. Each route names one of them
+//   - command_rules.go checks every command before it is proposed, whatever route it comes from
+//   - fixed_values.go gives a new run the values that a grant fixes
+//   - untrusted_events.go limits the first events of a caller without write
+//   - route_permissions.go has the permission checks. Each route names one of them
 //   - session.go belongs to one request: it ends when the credential ends
-//   - wake.go ends the token of a wake together with the credential for which it was made
-//   - current.go makes sure that this node knows which keys were revoked
+//   - wake_token.go ends the token of a wake together with the credential for which it was made
+//   - revocation_freshness.go makes sure that this node knows which keys were revoked
 //
 // On a node without access control a request has no session. Then [Of] returns nil, and a nil [Caller] may do everything.
 // On a secure node every request has a session, and without a valid credential its caller may do nothing.

@@ -1,5 +1,5 @@
 // The events that steps store. The packages for Go and Python store the same.
-import { encode, typesKey } from "./values.js";
+import { encode, typesKey } from "./value-codec.js";
 
 /**
  * @typedef {"TEXT" | "REASONING"} Kind the kind of a message

@@ -10,28 +10,28 @@ import type {
   StepOptions,
   StepRunner,
 } from "../index.js";
-import type { Level } from "./cluster/level.js";
+import type { Level } from "./cluster/levels.js";
 import type { Nodes } from "./cluster/nodes.js";
 import type { Tenant } from "./cluster/tenant.js";
-import type { Hold } from "./holding/hold.js";
-import type { Leases } from "./holding/leases.js";
-import type { Steps } from "./steps/steps.js";
+import type { Hold } from "./lease/held-run.js";
+import type { Leases } from "./lease/leases.js";
+import type { Steps } from "./steps/execution.js";
 
 export type * from "../index.js";
 export type { Hold, Level, Nodes, Steps, Tenant };
 export type { Branch, Position, Thread } from "./cluster/history.js";
 export type { Init } from "./cluster/nodes.js";
 export type { Kind, Metadata } from "./events.js";
-export type { Clock } from "./holding/clock.js";
-export type { Format, Piece } from "./models/format.js";
+export type { Clock } from "./lease/clock.js";
+export type { Format, Piece } from "./models/wire.js";
 export type { ModelRequest } from "./models/request.js";
-export type { Note, Usage } from "./records/ending.js";
-export type { Finished } from "./records/past.js";
+export type { Note, Usage } from "./records/terminal-event.js";
+export type { Finished } from "./records/step-history.js";
 export type { Attempt } from "./steps/attempt.js";
 export type { Outbox } from "./steps/outbox.js";
-export type { Task } from "./steps/performer.js";
+export type { Task } from "./steps/function-step.js";
 export type { Scope } from "./steps/scope.js";
-export type { Parts } from "./steps/steps.js";
+export type { Parts } from "./steps/execution.js";
 
 export type Json = Record<string, any>;
 export type Timer = ReturnType<typeof setTimeout>;

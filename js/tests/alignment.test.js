@@ -1,7 +1,7 @@
 // The alignment of this package and the one of the server must agree, for random runs that are sent again.
 import assert from "node:assert/strict";
 import { after, before, it } from "node:test";
-import { Alignment } from "../src/sources/alignment.js";
+import { Alignment } from "../src/event-sources/alignment.js";
 import { random, startCluster } from "./stage.js";
 
 /** @type {Awaited<ReturnType<typeof startCluster>>} */

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { Clock } from "../src/holding/clock.js";
+import { Clock } from "../src/lease/clock.js";
 
 const hourMs = 3_600_000;
 const start = 1_800_000_000_000;

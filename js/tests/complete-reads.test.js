@@ -3,9 +3,9 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { runlog } from "../index.js";
-import { wasDeleted } from "../src/cluster/deleted.js";
+import { wasDeleted } from "../src/cluster/deleted-runs.js";
 import { Nodes } from "../src/cluster/nodes.js";
-import { afterEarlierHosts } from "../src/sources/continuation.js";
+import { afterEarlierHosts } from "../src/event-sources/takeover-continuation.js";
 import { releasedBinary } from "./releases.js";
 import { provideBinary, startCluster, until } from "./stage.js";
 

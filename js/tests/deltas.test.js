@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { after, before, it } from "node:test";
 import { setImmediate as later } from "node:timers/promises";
 import { runlog } from "../index.js";
-import { Pace } from "../src/cluster/pace.js";
+import { Pace } from "../src/cluster/append-pacing.js";
 import { Outbox } from "../src/steps/outbox.js";
 import { eventsOf } from "./hosts.js";
 import { random, startCluster, until } from "./stage.js";

@@ -1,7 +1,7 @@
 // A record keeps as much of an error as in the other languages.
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { stepFailureOf } from "../src/records/failure.js";
+import { stepFailureOf } from "../src/records/failures.js";
 
 it("keeps a member of 2,000 characters", () => {
   const fits = "€".repeat(2000);

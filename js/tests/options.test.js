@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { after, before, it } from "node:test";
 import { StepFailed, defineAgent, runlog } from "../index.js";
-import { checkOptions, optionNames } from "../src/options/names.js";
+import { checkOptions, optionNames } from "../src/options/option-names.js";
 import { startCluster } from "./stage.js";
 
 /** @type {import("./stage.js").Cluster} */

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { runlog } from "../index.js";
-import { unlessAborted } from "../src/platform/pause.js";
+import { unlessAborted } from "../src/platform/timers.js";
 import { wholeRecordsOf } from "./hosts.js";
 import { startCluster, until } from "./stage.js";
 

@@ -7,10 +7,10 @@
 // The result depends only on what the log contained when the run started. So every host of the run gets the same one.
 //
 // A retry continues all steps of the failed runs before it. [Retried] gives their records to its host, and [PlanRetry] says
-// whether there can be one. trail.go reads the records, scope.go arranges them, cause.go finds the failures that have ended the
-// agent, handling.go and cancels.go the steps without which it has gone on, and undo.go decides what runs again. For a retry from
-// a step, cut.go goes back in what timeline.go has noted.
+// whether there can be one. failed_runs.go reads the records, scope.go arranges them, failure_cause.go finds the failures that have ended the
+// agent, handled_failures.go and cancels.go the steps without which it has gone on, and retry_undo.go decides what runs again. For a retry from
+// a step, retry_from_step.go goes back in what timeline.go has noted.
 //
-// For Find, questions.go decides which runs count, journal.go reads the records of one run, tools.go finds the calls to which
+// For Find, interrupts.go decides which runs count, journal.go reads the records of one run, tool_calls.go finds the calls to which
 // they belong, and step.go merges the records of several runs.
 package earlier

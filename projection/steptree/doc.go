@@ -3,6 +3,6 @@
 //
 // Any writer can store any JSON in a record, so the package ignores what it cannot read. The size of a tree has a limit.
 //
-// tree.go reads the records, status.go decides about steps without an outcome, size.go keeps the limit, and usage.go adds
-// tokens. told.go and answer.go read the two sides of a model call.
+// tree.go reads the records, status.go decides about steps without an outcome, size_limits.go keeps the limit, and token_usage.go adds
+// tokens. model_instructions.go and model_reply.go read the two sides of a model call.
 package steptree

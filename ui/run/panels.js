@@ -1,11 +1,12 @@
-// The views beside the transcript: tool calls, the shared state, and the run's own record. events.js has the fourth.
+// The views beside the transcript: tool calls, the shared state, and the run's own record. event-list.js has the
+// fourth.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { repeat } from "../libraries/lit-html/directives/repeat.js";
 import { json } from "../text/markup.js";
-import { clock, count, counting, duration } from "../text/words.js";
-import { isRunning, outcome, took } from "./call.js";
+import { clock, count, counting, duration } from "../text/format.js";
+import { isRunning, outcome, took } from "./tool-call.js";
 
-/** @import { Moment } from "./moment.js" */
+/** @import { Moment } from "./at-offset.js" */
 
 /** How many tool calls are shown. */
 const most = 100;

@@ -1,6 +1,6 @@
 // The steps of a run. Only a credential with `write` may read them. For all others, a run has none.
-import { may } from "../node/caller.js";
-import { get, getExact, isTemporary, Problem, runPath } from "../node/request.js";
+import { may } from "../api/permissions.js";
+import { get, getExact, isTemporary, Problem, runPath } from "../api/request.js";
 
 /** @import { Attempt, Failure, Message, NamedCall, Run, Step, StepsAnswer } from "../types.d.ts" */
 
@@ -29,7 +29,7 @@ export async function stepsOf(run) {
   }
 }
 
-/** The mark that js/src/steps/loop-steps.js stores when the loop of a framework ends with an error. */
+/** The mark that js/src/steps/agent-loop-steps.js stores when the loop of a framework ends with an error. */
 const gaveUp = /^(The AI SDK|TanStack AI) has given up: /;
 
 /**

@@ -1,10 +1,10 @@
 // The timeline of a run: which host held it, when it wrote, which steps and tools ran, and when nothing happened.
 import { html, nothing, svg } from "../libraries/lit-html/lit-html.js";
-import { clock, count, duration, epochColour, roughly, shortened } from "../text/words.js";
-import { awaited } from "../waiting.js";
-import { outcome } from "./call.js";
-import { arrangeSteps, drawSteps } from "./flame.js";
-import { Scale } from "./scale.js";
+import { clock, count, duration, epochColour, roughly, shortened } from "../text/format.js";
+import { awaited } from "../waiting-runs.js";
+import { outcome } from "./tool-call.js";
+import { arrangeSteps, drawSteps } from "./step-bars.js";
+import { Scale } from "./timeline-scale.js";
 
 /** @import { Call, NamedCall, Step } from "../types.d.ts" */
 /** @import { Outline } from "./outline.js" */
@@ -109,7 +109,7 @@ function draw(outline, tools, steps, earlierCalls, until, width) {
 
 /**
  * A time without events.
- * @param {import("./scale.js").Period} s
+ * @param {import("./timeline-scale.js").Period} s
  * @param {string | undefined} waitsFor
  * @param {number} floor
  */

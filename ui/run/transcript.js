@@ -2,11 +2,11 @@
 // was withdrawn.
 import { html, nothing } from "../libraries/lit-html/lit-html.js";
 import { repeat } from "../libraries/lit-html/directives/repeat.js";
-import { isSummary } from "../branch.js";
+import { isSummary } from "../thread-branch.js";
 import { markdown, output, plain } from "../text/markup.js";
-import { clock, count, duration, epochColour, exactClock } from "../text/words.js";
-import { awaited } from "../waiting.js";
-import { contentText, toolCall } from "./call.js";
+import { clock, count, duration, epochColour, exactClock } from "../text/format.js";
+import { awaited } from "../waiting-runs.js";
+import { contentText, toolCall } from "./tool-call.js";
 
 /** @import { Call, CallStatus, Drawn, Epoch, Message, Run, Writing } from "../types.d.ts" */
 /** @import { Outline } from "./outline.js" */

@@ -1,26 +1,26 @@
-// One run: live, or as it was at any offset. This file connects the parts; page.js draws them.
-import { get, getExact, getText, Problem, runPath, threadPath } from "../node/request.js";
-import { Latest, paced } from "../node/latest.js";
-import { Cards } from "../question/cards.js";
-import { EndKeeper } from "../scroll.js";
+// One run: live, or as it was at any offset. This file connects the parts; layout.js draws them.
+import { get, getExact, getText, Problem, runPath, threadPath } from "../api/request.js";
+import { Latest, paced } from "../api/latest-request.js";
+import { Cards } from "../interrupts/cards.js";
+import { EndKeeper } from "../auto-scroll.js";
 import { lastMember } from "../text/json.js";
-import { count } from "../text/words.js";
-import { Events } from "./events.js";
-import { childrenOf, tokensWithChildren } from "./family.js";
-import { reach, reveal } from "./hit.js";
-import { recordedMoment, recordedOutline, recordedTimes } from "./imported.js";
-import { inputOf } from "./job.js";
-import { listen } from "./keys.js";
-import { Live } from "./live.js";
-import { momentAt } from "./moment.js";
+import { count } from "../text/format.js";
+import { Events } from "./event-list.js";
+import { childrenOf, tokensWithChildren } from "./related-runs.js";
+import { reach, reveal } from "./search-hit.js";
+import { recordedMoment, recordedOutline, recordedTimes } from "./imported-times.js";
+import { inputOf } from "./input-and-result.js";
+import { listen } from "./keyboard-shortcuts.js";
+import { Live } from "./live-state.js";
+import { momentAt } from "./at-offset.js";
 import { Outline } from "./outline.js";
-import { runPage } from "./page.js";
-import { Retry } from "./retry.js";
+import { runPage } from "./layout.js";
+import { Retry } from "./retry-button.js";
 import { earlierCalls, noSteps, stepsOf } from "./steps.js";
-import { Tree } from "./tree.js";
+import { Tree } from "./step-tree.js";
 
 /** @import { Frame, Interrupt, Run, StepsAnswer } from "../types.d.ts" */
-/** @import { Moment } from "./moment.js" */
+/** @import { Moment } from "./at-offset.js" */
 
 /** How many messages the page has at first, and how many each click adds. */
 const first = 40;

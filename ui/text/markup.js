@@ -6,7 +6,7 @@ import DOMPurify from "../libraries/dompurify/dompurify.js";
 import { Marked } from "../libraries/marked/marked.js";
 import { AnsiUp } from "../libraries/ansi_up/ansi_up.js";
 import { indent, pretty } from "./json.js";
-import { number } from "./words.js";
+import { number } from "./format.js";
 
 /** Plain formatting. Nothing here loads anything, or does anything without a click. */
 const allowed = {

@@ -1,7 +1,7 @@
 import { HttpAgent } from "@ag-ui/client";
-import { wrong } from "../options/checks.js";
-import { pause } from "../platform/pause.js";
-import { abortWith } from "../platform/signals.js";
+import { wrong } from "../options/value-checks.js";
+import { pause } from "../platform/timers.js";
+import { abortWith } from "../platform/abort-signals.js";
 /** @import { AgentConfig, Message, RunAgentInput } from "@ag-ui/client" */
 /** @import { PageClient } from "../../page.js" */
 

@@ -1,9 +1,9 @@
 // The UI message stream of the Vercel AI SDK as AG-UI events.
 import { resultEvent } from "../events.js";
-import { sums } from "../records/ending.js";
-import { iterate } from "../sources/source.js";
-import { outputMetadata } from "./marks.js";
-import { Parts, metadataOf } from "./parts.js";
+import { sums } from "../records/terminal-event.js";
+import { iterate } from "../event-sources/iteration.js";
+import { outputMetadata } from "./event-metadata.js";
+import { Parts, metadataOf } from "./ui-message-parts.js";
 
 /**
  * Translates a UI message stream, or the result of `streamText`. ai-sdk.d.ts describes it.

@@ -1,5 +1,5 @@
 import { asSent } from "../conversation/call-ids.js";
-import { isApprovedBy, isRestricted, refuses } from "../conversation/questions.js";
+import { isApprovedBy, isRestricted, refuses } from "../conversation/interrupt-options.js";
 /** @import { History } from "../types.js" */
 
 /**

@@ -2,9 +2,9 @@
 // decisions.
 import { resultEvent } from "../events.js";
 import { canonical, parsed } from "../json.js";
-import { withResults } from "../records/earlier.js";
-import { encode } from "../values.js";
-import { markOf } from "./marks.js";
+import { withResults } from "../records/unfinished-steps.js";
+import { encode } from "../value-codec.js";
+import { markOf } from "./event-metadata.js";
 import { toModelMessages } from "./model-messages.js";
 import { passedOver } from "./ui-messages.js";
 /** @import { ApprovedCall, ApprovedCalls } from "../steps/approved-calls.js" */

@@ -1,10 +1,10 @@
 // An approver's `editedArgs`. The SDK gets the edited call in its messages, so its policy and the model see it.
-import { callIn } from "../cluster/asked-calls.js";
+import { callIn } from "../cluster/interrupt-calls.js";
 import { callEvents } from "../events.js";
 import { canonical, isObject } from "../json.js";
 import { idIn, inputsOf, isApprovedIn, isForOthers, withInput } from "./approved-calls.js";
-import { markOf, marked } from "./marks.js";
-import { jsonOf } from "./tools.js";
+import { markOf, marked } from "./event-metadata.js";
+import { jsonOf } from "./durable-tools.js";
 /** @import { ApprovedCall, ApprovedCalls } from "../steps/approved-calls.js" */
 /** @import { History } from "../types.js" */
 

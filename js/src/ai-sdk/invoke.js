@@ -1,12 +1,12 @@
 // The loop of the AI SDK with steps. A new host runs the loop from its start, and finished calls return their records.
 import { withNewestAnswers } from "../cluster/history.js";
-import { attachmentsOf, withNotes } from "../conversation/attachments.js";
+import { attachmentsOf, withNotes } from "../conversation/rejected-attachments.js";
 import { openCallIds } from "../conversation/call-ids.js";
-import { forModel } from "../conversation/instructions.js";
-import { onlyClosesOlder } from "../conversation/questions.js";
-import { fallback } from "../error.js";
-import { flagOf } from "../options/checks.js";
-import { refuseMistakes } from "../options/names.js";
+import { forModel } from "../conversation/untrusted-instructions.js";
+import { onlyClosesOlder } from "../conversation/interrupt-options.js";
+import { fallback } from "../errors.js";
+import { flagOf } from "../options/value-checks.js";
+import { refuseMistakes } from "../options/option-names.js";
 import { scopeOf, stepsMember } from "../steps/scope.js";
 import { checkApprovals, withRealApprovals } from "./approvals.js";
 import {
@@ -19,10 +19,10 @@ import {
   withCallAsShown,
 } from "./approved-calls.js";
 import { EditedCalls } from "./edited-calls.js";
-import { Loop } from "./loop.js";
-import { durableModel, silentModel } from "./model.js";
-import { Steering } from "./steer.js";
-import { durableRepair, durableTool } from "./tools.js";
+import { Loop } from "./agent-loop.js";
+import { durableModel, silentModel } from "./durable-model.js";
+import { Steering } from "./steering.js";
+import { durableRepair, durableTool } from "./durable-tools.js";
 import { passedOver } from "./ui-messages.js";
 /** @import { History, Steps } from "../types.js" */
 

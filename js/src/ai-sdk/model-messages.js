@@ -1,12 +1,12 @@
 // AG-UI messages as messages for a model of the AI SDK. They have the order in which the SDK has given them to the
 // model. A provider can refuse a prompt that does not begin with the one before, because it has signed its reasoning
 // together with that.
-import { leftOut } from "../conversation/attachments.js";
-import { forModel } from "../conversation/instructions.js";
+import { leftOut } from "../conversation/rejected-attachments.js";
+import { forModel } from "../conversation/untrusted-instructions.js";
 import { hasSummary } from "../events.js";
-import { checkOptions } from "../options/names.js";
-import { decode, typesKey } from "../values.js";
-import { markOf, withoutItemIds } from "./marks.js";
+import { checkOptions } from "../options/option-names.js";
+import { decode, typesKey } from "../value-codec.js";
+import { markOf, withoutItemIds } from "./event-metadata.js";
 import { defined, places, toUIMessages } from "./ui-messages.js";
 
 /**

@@ -1,8 +1,8 @@
 // A tab can still show a request for approval after the conversation has gone on. Its message does not name the run
 // that asked.
 import { readThread } from "../cluster/history.js";
-import { refuses } from "../conversation/questions.js";
-import { RunlogError } from "../error.js";
+import { refuses } from "../conversation/interrupt-options.js";
+import { RunlogError } from "../errors.js";
 import { canonical } from "../json.js";
 import { sameCall } from "./ui-messages.js";
 /** @import { Branch, Client } from "../types.js" */

@@ -1,9 +1,9 @@
 // AG-UI messages as UI messages of the AI SDK.
 import { findCall } from "../conversation/call-ids.js";
 import { parsed } from "../json.js";
-import { isPart, markOf, resultState } from "./marks.js";
+import { isPart, markOf, resultState } from "./event-metadata.js";
 /** @import { History } from "../types.js" */
-/** @import { Mark } from "./marks.js" */
+/** @import { Mark } from "./event-metadata.js" */
 
 /**
  * @typedef {{ id?: string, hasCalls: boolean, parts: Array<{ index: number, part: any }> }} ModelStep the parts of one

@@ -1,14 +1,14 @@
-import { copiesOf } from "../cluster/copies.js";
-import { claimsLevel, endingsLevel, jobsLevel } from "../cluster/level.js";
+import { copiesOf } from "../cluster/conversation-cache.js";
+import { claimsLevel, endingsLevel, jobsLevel } from "../cluster/levels.js";
 import { isTransient } from "../cluster/nodes.js";
-import { hasCode } from "../error.js";
-import { flagOf, limitOf, priorityOf, retentionOf, timeOfDate, timeoutOf, wrong } from "../options/checks.js";
+import { hasCode } from "../errors.js";
+import { flagOf, limitOf, priorityOf, retentionOf, timeOfDate, timeoutOf, wrong } from "../options/value-checks.js";
 import { digest } from "../platform/digest.js";
-import { hasSecureRandom, randomUUID } from "../platform/random.js";
-import { warnOfEmptied } from "../values.js";
+import { hasSecureRandom, randomUUID } from "../platform/random-ids.js";
+import { warnOfEmptied } from "../value-codec.js";
 import { warnOnce } from "../warnings.js";
-import { agentOf, isDeclared } from "./agents.js";
-import { attachmentsOf, checkAttachments, naming } from "./input-files.js";
+import { agentOf, isDeclared } from "./typed-agent.js";
+import { attachmentsOf, checkAttachments, naming } from "./input-attachments.js";
 /** @import { Client, Named } from "../types.js" */
 
 /** @typedef {import("../../index.js").AskOptions<Named>} AskOptions */

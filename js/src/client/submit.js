@@ -1,13 +1,13 @@
 // The run for a frontend that posts its whole conversation as AG-UI messages.
 import { placeAfter, placeFor } from "../cluster/branches.js";
 import { readBranch, readThread } from "../cluster/history.js";
-import { listOf } from "../conversation/ag-ui-list.js";
-import { followsKey, has, isUser, lastTurnOf } from "../conversation/plan.js";
-import { approves, outdatedApproval } from "../conversation/questions.js";
-import { RunlogError, fallback, hasCode } from "../error.js";
+import { listOf } from "../conversation/posted-ag-ui-messages.js";
+import { followsKey, has, isUser, lastTurnOf } from "../conversation/posted-messages-plan.js";
+import { approves, outdatedApproval } from "../conversation/interrupt-options.js";
+import { RunlogError, fallback, hasCode } from "../errors.js";
 import { askAsAllowed } from "./ask.js";
-import { cancelAhead, cancelsOf, readPlan, unqueue } from "./post.js";
-/** @import { List, Plan, Rules } from "../conversation/plan.js" */
+import { cancelAhead, cancelsOf, readPlan, unqueue } from "./posted-messages.js";
+/** @import { List, Plan, Rules } from "../conversation/posted-messages-plan.js" */
 /** @import { AskOptions, Branch, Client, Json, Nodes, SubmitOptions, Thread } from "../types.js" */
 
 /**

@@ -1,4 +1,4 @@
-import { RunlogError, fallback, hasCode } from "../error.js";
+import { RunlogError, fallback, hasCode } from "../errors.js";
 import { warnOnce } from "../warnings.js";
 /** @import { Grant, Init, Nodes } from "../types.js" */
 

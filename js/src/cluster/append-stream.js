@@ -1,7 +1,7 @@
-import { turn } from "../platform/pause.js";
-import { lineGroups } from "./lines.js";
-/** @import { Appended } from "./appends.js" */
-/** @import { Answer, Upload } from "./node-http.js" */
+import { turn } from "../platform/timers.js";
+import { lineGroups } from "./line-reader.js";
+/** @import { Appended } from "./append-batching.js" */
+/** @import { Answer, Upload } from "./nodejs-http.js" */
 
 /** How long a new stream may need to show that it works. A proxy that holds requests back never shows it. */
 const probeMs = 2000;

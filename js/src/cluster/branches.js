@@ -1,5 +1,5 @@
 // The branches of a thread, and where a new one begins. All ids are those of the cluster.
-import { fallback } from "../error.js";
+import { fallback } from "../errors.js";
 import { readBranch } from "./history.js";
 import { threadPath } from "./nodes.js";
 /** @import { Branch, Nodes, Thread } from "../types.js" */

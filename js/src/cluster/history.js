@@ -1,11 +1,11 @@
 // The history of a branch: a run and the runs that it follows. All ids are those of the cluster.
 import { asSent } from "../conversation/call-ids.js";
-import { decisionsIn, isApprovedBy } from "../conversation/questions.js";
-import { hasCode } from "../error.js";
+import { decisionsIn, isApprovedBy } from "../conversation/interrupt-options.js";
+import { hasCode } from "../errors.js";
 import { hasSummary } from "../events.js";
-import { checkBranch, resolutionOf, withAskedCalls } from "./asked-calls.js";
-import { copiesOf, deepCopy } from "./copies.js";
-import { withCutOff } from "./cut-off.js";
+import { checkBranch, resolutionOf, withAskedCalls } from "./interrupt-calls.js";
+import { copiesOf, deepCopy } from "./conversation-cache.js";
+import { withCutOff } from "./deprecated-cut-off.js";
 import { isTransient, runPath, threadPath } from "./nodes.js";
 /** @import { History, Hold, Init, Json, Nodes, RunInfo, ThreadInfo } from "../types.js" */
 

@@ -1,5 +1,5 @@
 // Lists that follow their cursors.
-import { filterQuery } from "./filter.js";
+import { filterQuery } from "./run-filter.js";
 /** @import { Client, Nodes } from "../types.js" */
 
 /**

@@ -1,23 +1,23 @@
-import { RunlogError } from "../error.js";
-import { pause } from "../platform/pause.js";
-import { onAbort } from "../platform/signals.js";
+import { RunlogError } from "../errors.js";
+import { pause } from "../platform/timers.js";
+import { onAbort } from "../platform/abort-signals.js";
 import { traceHeader } from "../platform/tracing.js";
 import { warnOnce } from "../warnings.js";
 import { warnOfKeyInPage } from "./access.js";
-import { ForeignAnswer, jsonOf, problemOf } from "./foreign.js";
-import { packageLevel } from "./level.js";
-import { NodeHttp, hasOwnDispatcher, isNodesFetch } from "./node-http.js";
+import { ForeignAnswer, jsonOf, problemOf } from "./proxy-responses.js";
+import { packageLevel } from "./levels.js";
+import { NodeHttp, hasOwnDispatcher, isNodesFetch } from "./nodejs-http.js";
 import { followed, keepsRequests } from "./redirects.js";
 import { settle } from "./rejections.js";
-import { ShortRequests } from "./slots.js";
-/** @import { Answer } from "./node-http.js" */
+import { ShortRequests } from "./request-slots.js";
+/** @import { Answer } from "./nodejs-http.js" */
 
 /**
  * @typedef {Object} Init
  * @property {string} [method]
  * @property {Record<string, string>} [headers]
  * @property {string} [body]
- * @property {import("./node-http.js").Request["upload"]} [upload] writes a body that stays open. It needs `canUpload`
+ * @property {import("./nodejs-http.js").Request["upload"]} [upload] writes a body that stays open. It needs `canUpload`
  * @property {boolean} [web] the answer must be a Response
  * @property {AbortSignal} [signal]
  * @property {number} [patienceMs] how long to try, over all nodes
@@ -304,7 +304,7 @@ export class Nodes {
    * Sends a request to one node.
    * @param {number} at
    * @param {string} path
-   * @param {import("./node-http.js").Request} request
+   * @param {import("./nodejs-http.js").Request} request
    * @param {Attempt} attempt
    * @param {boolean | undefined} web
    * @returns {Promise<Answer>}

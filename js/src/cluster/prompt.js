@@ -1,7 +1,7 @@
 // The conversation up to the question of a run, which a node converts for the API of a provider.
-import { RunlogError, hasCode } from "../error.js";
+import { RunlogError, hasCode } from "../errors.js";
 import { warnOnce } from "../warnings.js";
-import { copiesOf } from "./copies.js";
+import { copiesOf } from "./conversation-cache.js";
 import { firstRunOf } from "./history.js";
 import { isTransient, threadPath } from "./nodes.js";
 /** @import { Hold, Json, Nodes } from "../types.js" */

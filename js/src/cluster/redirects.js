@@ -1,6 +1,6 @@
 // Follows only the redirects that leave a request as it is. `fetch` would repeat a POST as a GET, or without its
 // credential.
-/** @import { Answer } from "./node-http.js" */
+/** @import { Answer } from "./nodejs-http.js" */
 
 const maxRedirects = 5;
 
@@ -8,7 +8,7 @@ const maxRedirects = 5;
  * Returns the answer at the end of some redirects, or the first redirect that would change the request.
  * @param {Answer} answer the first one
  * @param {string} url
- * @param {import("./node-http.js").Request} request
+ * @param {import("./nodejs-http.js").Request} request
  * @param {(url: string, redirect: "manual" | "follow") => Promise<Response>} send sends the request again
  * @returns {Promise<Answer>}
  */
@@ -31,7 +31,7 @@ export async function followed(answer, url, { method = "GET", headers, upload },
  * Reports whether a browser may follow the redirect of an address. It hides the status. So this sends the method to a
  * route that only knows GET, and sees what arrives.
  * @param {string} base
- * @param {import("./node-http.js").Request} request
+ * @param {import("./nodejs-http.js").Request} request
  * @param {AbortSignal} signal
  * @param {typeof globalThis.fetch} fetch
  */

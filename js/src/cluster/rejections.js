@@ -1,7 +1,7 @@
 // A proxy that rejects a write knows nothing about the earlier attempts of that write. Only a node can say whether one
 // was carried out.
-import { RunlogError, hasCode } from "../error.js";
-/** @import { Child } from "../steps/calls.js" */
+import { RunlogError, hasCode } from "../errors.js";
+/** @import { Child } from "../steps/child-calls.js" */
 
 /**
  * @template T

@@ -1,8 +1,8 @@
-import { RunlogError } from "../error.js";
-import { pause } from "../platform/pause.js";
-import { isHidden, onVisibilityChange } from "../platform/visibility.js";
-import { checkEvents } from "./foreign.js";
-import { lineGroups } from "./lines.js";
+import { RunlogError } from "../errors.js";
+import { pause } from "../platform/timers.js";
+import { isHidden, onVisibilityChange } from "../platform/tab-visibility.js";
+import { checkEvents } from "./proxy-responses.js";
+import { lineGroups } from "./line-reader.js";
 import { runPath, silentMs, threadPath } from "./nodes.js";
 /** @import { Nodes } from "../types.js" */
 
@@ -150,7 +150,7 @@ function untilNextPoll(signal) {
 
 /**
  * Reads server-sent events.
- * @param {{ body: import("./lines.js").Bytes, attempt: { abort(why: unknown): void } }} stream
+ * @param {{ body: import("./line-reader.js").Bytes, attempt: { abort(why: unknown): void } }} stream
  * @param {() => void} onComment
  */
 async function* events({ body, attempt }, onComment) {

@@ -2,9 +2,9 @@
 import { branchRuns } from "../cluster/history.js";
 import { runPath } from "../cluster/nodes.js";
 import { mayNotReadSteps } from "../cluster/prompt.js";
-import { hasCode } from "../error.js";
+import { hasCode } from "../errors.js";
 import { Cache } from "../platform/cache.js";
-import { perObject } from "../platform/per-object.js";
+import { perObject } from "../platform/per-object-cache.js";
 import { warnOnce } from "../warnings.js";
 /** @import { Hold, Json, Nodes } from "../types.js" */
 

@@ -1,14 +1,14 @@
 import { readInput, readMessages } from "../cluster/history.js";
 import { readRun } from "../cluster/nodes.js";
-import { hasCode } from "../error.js";
-import { givenUp } from "../holding/hold.js";
-import { drop } from "../holding/leases.js";
-import { Seats } from "../holding/seats.js";
-import { pause, turn } from "../platform/pause.js";
-import { onAbort, shared } from "../platform/signals.js";
-import { inputsOf } from "./inputs.js";
-import { summarizing } from "./summarizing.js";
-/** @import { Claimed, Claims } from "../holding/claims.js" */
+import { hasCode } from "../errors.js";
+import { givenUp } from "../lease/held-run.js";
+import { drop } from "../lease/leases.js";
+import { Seats } from "../lease/concurrency-slots.js";
+import { pause, turn } from "../platform/timers.js";
+import { onAbort, shared } from "../platform/abort-signals.js";
+import { inputsOf } from "./run-inputs.js";
+import { summarizing } from "./summarize-option.js";
+/** @import { Claimed, Claims } from "../lease/claims.js" */
 /** @import { Client, Hold, ServeContext, ServeOptions } from "../types.js" */
 
 /**

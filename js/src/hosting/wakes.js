@@ -1,6 +1,6 @@
-import { jobsLevel } from "../cluster/level.js";
-import { RunlogError } from "../error.js";
-import { fromBase64 } from "../values.js";
+import { jobsLevel } from "../cluster/levels.js";
+import { RunlogError } from "../errors.js";
+import { fromBase64 } from "../value-codec.js";
 /** @import { Level, Nodes } from "../types.js" */
 
 /** A signature is valid for this time. The clocks of a node and a host may differ by as much. */

@@ -1,8 +1,8 @@
 // Anthropic's Messages API. A stream is stored as its events, but each content block is one entry with its joined
 // deltas.
 import { parsed } from "../json.js";
-import { isBuiltInBlock } from "./extras.js";
-import { emptyObject, objectsIn, overlay, sum, textIn } from "./format.js";
+import { isBuiltInBlock } from "./built-in-tools.js";
+import { emptyObject, objectsIn, overlay, sum, textIn } from "./wire.js";
 import { namedEvent } from "./sse.js";
 /** @import { Format, Json, Piece } from "../types.js" */
 
@@ -66,7 +66,7 @@ export const anthropic = {
 
 /**
  * @param {Json} message
- * @returns {import("./format.js").Input[]}
+ * @returns {import("./wire.js").Input[]}
  */
 function inputsIn({ role, content }) {
   const blocksOf = (/** @type {string} */ type) => objectsIn(content).filter((block) => block.type === type);

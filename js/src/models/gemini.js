@@ -1,6 +1,6 @@
 // Google's Gemini API, also on Vertex AI. A stream is joined into one response.
-import { isBuiltInPart } from "./extras.js";
-import { emptyObject, objectsIn, overlay, sum, textIn } from "./format.js";
+import { isBuiltInPart } from "./built-in-tools.js";
+import { emptyObject, objectsIn, overlay, sum, textIn } from "./wire.js";
 import { dataEvent } from "./sse.js";
 /** @import { Format, Json, Piece } from "../types.js" */
 
@@ -51,7 +51,7 @@ export const gemini = {
 
 /**
  * @param {Json} content
- * @returns {import("./format.js").Input[]}
+ * @returns {import("./wire.js").Input[]}
  */
 function inputsIn({ role, parts }) {
   if (role === "model")

@@ -1,14 +1,14 @@
 // The conversation for the next request. A node converts it. The host decides what a provider would reject of it.
-import { filesOf, readAhead } from "../conversation/attachments.js";
-import { flagOf, wrong } from "../options/checks.js";
-import { checkOptions } from "../options/names.js";
+import { filesOf, readAhead } from "../conversation/rejected-attachments.js";
+import { flagOf, wrong } from "../options/value-checks.js";
+import { checkOptions } from "../options/option-names.js";
 import { digest } from "../platform/digest.js";
 import { scopeOf, stepsMember } from "../steps/scope.js";
-import { conversationOf, settleCalls } from "./earlier-calls.js";
-import { frameworks } from "./frameworks.js";
-import { wasAsked } from "./names.js";
-import { responses } from "./responses.js";
-import { expectThinking, hasThinking, isAsSigned, withoutThinking } from "./thinking.js";
+import { conversationOf, settleCalls } from "./pending-tool-calls.js";
+import { frameworks } from "./framework-histories.js";
+import { wasAsked } from "./step-names.js";
+import { responses } from "./openai-responses.js";
+import { expectThinking, hasThinking, isAsSigned, withoutThinking } from "./signed-thinking.js";
 /** @import { PromptQuery } from "../cluster/prompt.js" */
 /** @import { Json, Steps } from "../types.js" */
 

@@ -1,15 +1,15 @@
-import { markOf } from "../conversation/attachments.js";
+import { markOf } from "../conversation/rejected-attachments.js";
 import { parsed } from "../json.js";
-import { longestTimerMs, pause } from "../platform/pause.js";
-import { abortWith, shared, sharedController } from "../platform/signals.js";
+import { longestTimerMs, pause } from "../platform/timers.js";
+import { abortWith, shared, sharedController } from "../platform/abort-signals.js";
 import { withTexts } from "../records/shared-texts.js";
-import { isJob } from "../runtime/current.js";
+import { isJob } from "../runtime/async-context.js";
 import { StepFailed, textOf } from "../steps/errors.js";
-import { bodyOf, callsIn, isEventStream, keptHeaders, readAnswer, rebuilt } from "./answer.js";
+import { bodyOf, callsIn, isEventStream, keptHeaders, readAnswer, rebuilt } from "./reply-record.js";
 import { anthropic } from "./anthropic.js";
-import { backgroundsOf, isUnfinished } from "./background.js";
-import { earlierCallsOf } from "./earlier-calls.js";
-import { builtInResults, emitExtras, finishExtras } from "./extra-events.js";
+import { backgroundsOf, isUnfinished } from "./background-responses.js";
+import { earlierCallsOf } from "./pending-tool-calls.js";
+import { builtInResults, emitExtras, finishExtras } from "./built-in-tool-events.js";
 import {
   ModelError,
   abortedCode,
@@ -20,16 +20,16 @@ import {
   requestIdHeaders,
   tooLate,
   unanswered,
-} from "./failure.js";
-import { digestsOf, namesIn } from "./names.js";
-import { pairingOf, positionOf } from "./pairing.js";
+} from "./failures.js";
+import { digestsOf, namesIn } from "./step-names.js";
+import { pairingOf, positionOf } from "./result-pairing.js";
 import { withoutKeys } from "./request.js";
-import { resultsIn } from "./results.js";
-import { Speaker } from "./speaker.js";
-import { continueThread, expectStale, setupIn, signedIn } from "./thinking.js";
-import { closeCalls, expectCalls, isInTool } from "./tools.js";
+import { resultsIn } from "./tool-results.js";
+import { Speaker } from "./live-events.js";
+import { continueThread, expectStale, setupIn, signedIn } from "./signed-thinking.js";
+import { closeCalls, expectCalls, isInTool } from "./durable-tool.js";
 /** @import { Attempt, Cause, ModelRequest } from "../types.js" */
-/** @import { Answer } from "./answer.js" */
+/** @import { Answer } from "./reply-record.js" */
 
 /**
  * @typedef {{ attempts: number, delayMs: number, timeoutMs?: number, silent: boolean, storeInstructions?: boolean }}
@@ -87,7 +87,7 @@ export class ModelCall {
   #own;
 
   /**
-   * @param {import("./binding.js").Caller} caller
+   * @param {import("./run-binding.js").Caller} caller
    * @param {ModelRequest} request
    * @param {(signal: AbortSignal) => Promise<Response>} send
    * @param {Settings} settings
@@ -161,7 +161,7 @@ export class ModelCall {
     });
   }
 
-  /** @param {import("./results.js").SentResult[]} results of the request */
+  /** @param {import("./tool-results.js").SentResult[]} results of the request */
   async #storeResults(results) {
     const scope = this.#scope;
     const pairing = pairingOf(this.#steps);
@@ -264,7 +264,7 @@ export class ModelCall {
    * Shows and counts a response only the first time that it has its end.
    * @param {Attempt} attempt
    * @param {Response} response
-   * @param {import("./background.js").Background} background
+   * @param {import("./background-responses.js").Background} background
    */
   async #retrieve(attempt, response, background) {
     const goesOn =
@@ -321,7 +321,7 @@ export class ModelCall {
   /**
    * Returns the body when the library may get it.
    * @param {Answer} answer
-   * @param {import("./tools.js").Call[]} calls
+   * @param {import("./durable-tool.js").Call[]} calls
    */
   async #prepare(answer, calls) {
     await finishExtras(this.#steps, this.#request, answer);

@@ -1,14 +1,14 @@
 // A call of `fetch`, read as a request to a model.
 import { isObject, parsed } from "../json.js";
 import { anthropic } from "./anthropic.js";
-import { chat } from "./chat.js";
-import { objectsIn } from "./format.js";
+import { chat } from "./chat-completions.js";
+import { objectsIn } from "./wire.js";
 import { gemini } from "./gemini.js";
-import { responses } from "./responses.js";
+import { responses } from "./openai-responses.js";
 
 /**
  * @typedef {Object} ModelRequest
- * @property {import("./format.js").Format} format
+ * @property {import("./wire.js").Format} format
  * @property {URL} url
  * @property {Record<string, any>} body
  * @property {string} [model]
@@ -17,7 +17,7 @@ import { responses } from "./responses.js";
  * @property {boolean} isList whether it asks for the frames of a stream as a JSON array
  * @property {Headers} headers
  * @property {AbortSignal | undefined} signal
- * @property {import("./background.js").Background} [retrieves]
+ * @property {import("./background-responses.js").Background} [retrieves]
  */
 
 const formats = [chat, responses, anthropic, gemini];
@@ -27,7 +27,7 @@ const formats = [chat, responses, anthropic, gemini];
  * @param {string} name
  */
 export const formatNamed = (name) =>
-  /** @type {import("./format.js").Format} */ (formats.find((format) => format.name === name));
+  /** @type {import("./wire.js").Format} */ (formats.find((format) => format.name === name));
 
 /** Bedrock has a format of its own, and its streams are binary. */
 const unreadPath = /\/model\/.+\/(converse|converse-stream|invoke-with-response-stream)$/;

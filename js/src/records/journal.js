@@ -1,12 +1,12 @@
-import { epochsPerCycle } from "../holding/hold.js";
+import { epochsPerCycle } from "../lease/held-run.js";
 import { isTransient, runPath, threadPath } from "../cluster/nodes.js";
-import { hasCode } from "../error.js";
+import { hasCode } from "../errors.js";
 import { withdrawal } from "../events.js";
-import { pause } from "../platform/pause.js";
-import { Earlier } from "./earlier.js";
-import { sums } from "./ending.js";
-import { Past, takeEvents } from "./past.js";
-import { retriedRecords } from "./retried.js";
+import { pause } from "../platform/timers.js";
+import { Earlier } from "./unfinished-steps.js";
+import { sums } from "./terminal-event.js";
+import { Past, takeEvents } from "./step-history.js";
+import { retriedRecords } from "./retried-steps.js";
 /** @import { Finished, Hold, Json, Kind, Nodes, Thread, Usage } from "../types.js" */
 
 /**
@@ -160,7 +160,7 @@ export class Journal {
     );
   }
 
-  /** @param {(failure: import("../error.js").RunlogError) => boolean} repeat */
+  /** @param {(failure: import("../errors.js").RunlogError) => boolean} repeat */
   async #readRecords(repeat) {
     const { runId, signal, tail, test } = this.#hold;
     const joined = !test?.onlyReads; // `tail` can lie between a begin and its outcome
@@ -186,7 +186,8 @@ export class Journal {
 
   /**
    * Takes what the failed runs before a retry have done.
-   * @param {{ retried?: import("./retried.js").Retried[], retriedCalls?: string[], retriedResults?: string[] }} page
+   * @param {{ retried?: import("./retried-steps.js").Retried[], retriedCalls?: string[], retriedResults?: string[] }}
+   *   page
    */
   #takeRetried({ retried, retriedCalls, retriedResults }) {
     for (const stored of retriedRecords(retried ?? [])) if (this.past.add(stored)) this.hasRecords = true;

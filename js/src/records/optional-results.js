@@ -1,5 +1,5 @@
 // The results of a failed run that the agent of its retry need not ask for.
-import { afterTurn } from "../platform/pause.js";
+import { afterTurn } from "../platform/timers.js";
 
 /**
  * OptionalResults have no place among the calls of the retry. But they keep their own order, so a race keeps its

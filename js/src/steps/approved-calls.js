@@ -1,11 +1,11 @@
 // The run of an adapter executes each approved call as the asking run has stored it. Otherwise it fails, and the
 // interrupt reopens.
-import { callIn, resolutionOf } from "../cluster/asked-calls.js";
+import { callIn, resolutionOf } from "../cluster/interrupt-calls.js";
 import { hasTrustedEdits } from "../cluster/trusted-edits.js";
 import { readThread } from "../cluster/history.js";
 import { runPath } from "../cluster/nodes.js";
-import { approves, outdatedApproval, refuses } from "../conversation/questions.js";
-import { RunlogError, hasCode } from "../error.js";
+import { approves, outdatedApproval, refuses } from "../conversation/interrupt-options.js";
+import { RunlogError, hasCode } from "../errors.js";
 import { canonical, parsed } from "../json.js";
 import { warnOnce } from "../warnings.js";
 /** @import { History, Hold, Json, Nodes } from "../types.js" */

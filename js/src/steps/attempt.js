@@ -1,10 +1,10 @@
 import { callEvents, isStepRecord, stepRecord, withdrawal } from "../events.js";
-import { write } from "../holding/written.js";
+import { write } from "../lease/event-batches.js";
 import { digest } from "../platform/digest.js";
-import { sums } from "../records/ending.js";
+import { sums } from "../records/terminal-event.js";
 import { needsSharing, withReferences } from "../records/shared-texts.js";
-import { toldIn } from "../records/told.js";
-import { usageOf } from "./arguments.js";
+import { toldIn } from "../records/model-instructions.js";
+import { usageOf } from "./argument-checks.js";
 import { markMember } from "./scope.js";
 import { isOfSummary } from "./summary.js";
 /** @import { Json, Kind, Metadata, Outbox, Scope, Step, Usage } from "../types.js" */

@@ -1,8 +1,8 @@
-import { hasCode } from "../error.js";
+import { hasCode } from "../errors.js";
 import { stepRecord } from "../events.js";
-import { write } from "../holding/written.js";
-import { turn } from "../platform/pause.js";
-import { onAbort } from "../platform/signals.js";
+import { write } from "../lease/event-batches.js";
+import { turn } from "../platform/timers.js";
+import { onAbort } from "../platform/abort-signals.js";
 import { warnOnce } from "../warnings.js";
 import { Abandoned } from "./errors.js";
 /** @import { Hold, Outbox, Task } from "../types.js" */

@@ -1,6 +1,6 @@
 import { stepRecord } from "../events.js";
-import { isRefusedEvent } from "../holding/hold.js";
-import { batches, checkOneAppend, write } from "../holding/written.js";
+import { isRefusedEvent } from "../lease/held-run.js";
+import { batches, checkOneAppend, write } from "../lease/event-batches.js";
 /** @import { Timer } from "../types.js" */
 
 /**
@@ -31,7 +31,7 @@ export class Outbox {
   #waiting;
   /**
    * Is set while `waiting` has only text, and nobody waits for it.
-   * @type {import("../cluster/pace.js").Ticket | undefined}
+   * @type {import("../cluster/append-pacing.js").Ticket | undefined}
    */
   #ticket;
   /** Whether this host has made a start record. */
@@ -51,7 +51,7 @@ export class Outbox {
   /** The number of deferred records that have joined the line, and are not in the log. */
   #underway = 0;
 
-  /** @param {import("../holding/hold.js").Hold} hold */
+  /** @param {import("../lease/held-run.js").Hold} hold */
   constructor(hold) {
     this.#hold = hold;
   }

@@ -1,4 +1,4 @@
-import { wrong } from "../options/checks.js";
+import { wrong } from "../options/value-checks.js";
 
 /**
  * The property of an error that has its public `code` and `message`. A bundler can make several copies of this package.

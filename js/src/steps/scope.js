@@ -1,11 +1,11 @@
-import { turn } from "../platform/pause.js";
-import { enter } from "../runtime/current.js";
-import { Races } from "../runtime/races.js";
-import { callOf, deferOf, inboxOf, nameOf, sleepOf, stepOptionsOf, workOf } from "./arguments.js";
-import { Count } from "./count.js";
+import { turn } from "../platform/timers.js";
+import { enter } from "../runtime/async-context.js";
+import { Races } from "../runtime/promise-races.js";
+import { callOf, deferOf, inboxOf, nameOf, sleepOf, stepOptionsOf, workOf } from "./argument-checks.js";
+import { Count } from "./wait-group.js";
 import { StepInterrupted } from "./errors.js";
-import { Refusals } from "./refusals.js";
-/** @import { Context, Watch } from "../context/context.js" */
+import { Refusals } from "./late-calls.js";
+/** @import { Context, Watch } from "../context/change-tracker.js" */
 /** @import { Attempt, Metadata, Note, PlainRunner, Steps, Task } from "../types.js" */
 
 /** The member of an agent's context that has its steps. */
@@ -28,7 +28,7 @@ export function scopeOf(run) {
  * @typedef {Object} Outer the step whose function is a scope
  * @property {Scope} parent
  * @property {string} name the numbered name
- * @property {import("../records/past.js").Past} past
+ * @property {import("../records/step-history.js").Past} past
  * @property {Origin} [origin] if it is a tool that continues one of an earlier run, or is inside such a tool
  * @property {Watch} [watch]
  * @property {boolean} [isModelCall] an adapter calls a model in it
@@ -46,7 +46,7 @@ export function scopeOf(run) {
 export class Scope {
   #steps;
   #entered = performance.now();
-  /** @type {import("../records/order.js").Order | undefined} */
+  /** @type {import("../records/replay-order.js").Order | undefined} */
   #order;
   /** @type {Map<string, number> | undefined} */
   #counts;
@@ -103,7 +103,7 @@ export class Scope {
     return this.outer?.past ?? this.#steps.past;
   }
 
-  /** @returns {import("./executions.js").Executions} */
+  /** @returns {import("./approved-call-lock.js").Executions} */
   get executions() {
     return this.#steps.executions;
   }
@@ -200,7 +200,7 @@ export class Scope {
   /**
    * A step without a function.
    * @param {string} name
-   * @param {import("./waiter.js").Awaited} awaited
+   * @param {import("./wait-steps.js").Awaited} awaited
    * @param {boolean} [doubtful]
    */
   wait(name, awaited, doubtful) {

@@ -1,7 +1,7 @@
-import { pause, turn } from "../platform/pause.js";
+import { pause, turn } from "../platform/timers.js";
 import { Abandoned } from "./errors.js";
 /** @import { Clock, Hold, Task, Timer } from "../types.js" */
-/** @import { Child } from "./calls.js" */
+/** @import { Child } from "./child-calls.js" */
 
 /**
  * @typedef {Object} Wait ends with the first of these things
@@ -46,8 +46,8 @@ export class Waits {
   /**
    * @param {Hold} hold
    * @param {AbortController} path
-   * @param {import("./activity.js").Activity} activity
-   * @param {import("./place.js").Place} place
+   * @param {import("./open-steps.js").Activity} activity
+   * @param {import("./concurrency-slot.js").Place} place
    */
   constructor(hold, path, activity, place) {
     this.#hold = hold;

@@ -1,12 +1,12 @@
 // What steps store, in the form that TanStack AI reads.
-import { copiesOf } from "../cluster/copies.js";
+import { copiesOf } from "../cluster/conversation-cache.js";
 import { isRetry, isTaken } from "../cluster/history.js";
 import { readRun, runPath } from "../cluster/nodes.js";
-import { forModel } from "../conversation/instructions.js";
+import { forModel } from "../conversation/untrusted-instructions.js";
 import { isWithdrawal } from "../events.js";
 import { parsed } from "../json.js";
-import { checkOptions } from "../options/names.js";
-import { decode, typesKey } from "../values.js";
+import { checkOptions } from "../options/option-names.js";
+import { decode, typesKey } from "../value-codec.js";
 /** @import { Client, Json } from "../types.js" */
 
 /**

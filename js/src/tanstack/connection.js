@@ -1,8 +1,8 @@
 // Threads as a connection of TanStack AI's frontend. tanstack-page.d.ts describes it.
 import { convertMessagesToModelMessages, modelMessagesToUIMessages, uiMessagesToWire } from "@tanstack/ai/client";
-import { askedBy } from "../conversation/questions.js";
-import { hasCode } from "../error.js";
-import { wrong } from "../options/checks.js";
+import { askedBy } from "../conversation/interrupt-options.js";
+import { hasCode } from "../errors.js";
+import { wrong } from "../options/value-checks.js";
 import { tailChunks, toChatMessages } from "./chunks.js";
 /** @import { RunlogConnection } from "../../tanstack-page.js" */
 /** @import { Client, Json } from "../types.js" */

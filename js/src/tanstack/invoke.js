@@ -1,10 +1,10 @@
 // The loop of TanStack's `chat` with steps. A new host runs the loop from its start, and finished steps return their
 // results.
-import { callIn } from "../cluster/asked-calls.js";
+import { callIn } from "../cluster/interrupt-calls.js";
 import { withNewestAnswers } from "../cluster/history.js";
-import { withNotes } from "../conversation/attachments.js";
+import { withNotes } from "../conversation/rejected-attachments.js";
 import { findCall, openCallIds } from "../conversation/call-ids.js";
-import { forModel } from "../conversation/instructions.js";
+import { forModel } from "../conversation/untrusted-instructions.js";
 import {
   closesOtherBranch,
   isApprovedBy,
@@ -12,18 +12,18 @@ import {
   needsOf,
   onlyClosesOlder,
   restricted,
-} from "../conversation/questions.js";
+} from "../conversation/interrupt-options.js";
 import { callEvents, resultEvent } from "../events.js";
-import { refuseMistakes } from "../options/names.js";
-import { withResults } from "../records/earlier.js";
-import { LoopSteps } from "../steps/loop-steps.js";
+import { refuseMistakes } from "../options/option-names.js";
+import { withResults } from "../records/unfinished-steps.js";
+import { LoopSteps } from "../steps/agent-loop-steps.js";
 import { scopeOf, stepsMember } from "../steps/scope.js";
 import { askedId, checkGivenCall, settling, withCallAsShown } from "./approved-calls.js";
 import { toChatMessages, withPartsMark } from "./chunks.js";
-import { asAnswered } from "./layout.js";
+import { asAnswered } from "./reply-layout.js";
 import { ModelCalls, errorOf } from "./model-calls.js";
 import { ToolCalls } from "./tool-calls.js";
-import { withWaitingCallsClosed } from "./turns.js";
+import { withWaitingCallsClosed } from "./resumed-turns.js";
 /** @import { History, Json, RecordContext, Steps } from "../types.js" */
 
 /**

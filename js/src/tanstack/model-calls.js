@@ -1,13 +1,13 @@
-import { markOf } from "../conversation/attachments.js";
+import { markOf } from "../conversation/rejected-attachments.js";
 import { callEvents } from "../events.js";
 import { digest } from "../platform/digest.js";
-import { unlessAborted } from "../platform/pause.js";
+import { unlessAborted } from "../platform/timers.js";
 import { longText, withTexts } from "../records/shared-texts.js";
-import { iterate } from "../sources/source.js";
-import { countsOf } from "../sources/usage.js";
+import { iterate } from "../event-sources/iteration.js";
+import { countsOf } from "../event-sources/token-usage.js";
 import { StepFailed } from "../steps/errors.js";
 import { callNamer, withNumberedCalls } from "./call-ids.js";
-import { Layout } from "./layout.js";
+import { Layout } from "./reply-layout.js";
 /** @import { Attempt } from "../types.js" */
 
 /**
@@ -41,7 +41,7 @@ export class ModelCalls {
    */
   takenIds = new Set();
 
-  /** @param {import("../steps/loop-steps.js").LoopSteps} steps */
+  /** @param {import("../steps/agent-loop-steps.js").LoopSteps} steps */
   constructor(steps) {
     this.#steps = steps;
   }

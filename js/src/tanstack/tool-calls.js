@@ -1,9 +1,9 @@
-import { Context } from "../context/context.js";
+import { Context } from "../context/change-tracker.js";
 import { interruptedResult } from "../events.js";
 import { StepFailed, StepInterrupted } from "../steps/errors.js";
 import { escaped } from "../steps/scope.js";
 import { withPartsMark } from "./chunks.js";
-import { withResultsInTheirTurns } from "./turns.js";
+import { withResultsInTheirTurns } from "./resumed-turns.js";
 /** @import { Attempt, Json } from "../types.js" */
 
 /** TanStack's own tool for finding lazy tools. It changes the state of the loop, so each host must run it. */
@@ -43,7 +43,7 @@ export class ToolCalls {
   context = new Context();
 
   /**
-   * @param {import("../steps/loop-steps.js").LoopSteps} steps
+   * @param {import("../steps/agent-loop-steps.js").LoopSteps} steps
    * @param {Json} options of `chat`
    * @param {string[]} noRepeat
    */
@@ -172,7 +172,7 @@ export class ToolCalls {
 
 /**
  * Gives `chat` what a tool has returned or asked.
- * @param {import("../steps/executions.js").Execution} execution
+ * @param {import("../steps/approved-call-lock.js").Execution} execution
  * @param {any} context of the tool
  */
 function outputOf({ output, metadata, question }, context) {

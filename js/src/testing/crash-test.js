@@ -1,14 +1,15 @@
 import { isDeepStrictEqual } from "node:util";
-import { checkSummarize } from "../hosting/summarizing.js";
-import { checkCount, checkDuration, wrong } from "../options/checks.js";
-import { Bench } from "./bench.js";
-import { jump, testCluster } from "./cluster.js";
-import { differenceOf, keysIn } from "./difference.js";
+import { checkSummarize } from "../hosting/summarize-option.js";
+import { checkCount, checkDuration, wrong } from "../options/value-checks.js";
+import { Bench } from "./trial-scheduler.js";
+import { jump, testCluster } from "./test-cluster.js";
+import { differenceOf, keysIn } from "./trial-diff.js";
 import { Trial } from "./trial.js";
-/** @import { Point } from "./host.js" */
+/** @import { Point } from "./crashing-host.js" */
 
 /**
- * @typedef {(diesAt?: (point: Point) => boolean) => Promise<{ trial: Trial, report: import("./report.js").Report }>}
+ * @typedef {(diesAt?: (point: Point) => boolean) => Promise<{ trial: Trial, report: import("./trial-report.js").Report
+ *   }>}
  *   Run runs a trial to its end
  */
 

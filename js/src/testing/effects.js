@@ -1,7 +1,7 @@
-import { currentMarks, scopeAt } from "../runtime/current.js";
-import { Line } from "./line.js";
+import { currentMarks, scopeAt } from "../runtime/async-context.js";
+import { Line } from "./call-site.js";
 /** @import { Scope, Task } from "../types.js" */
-/** @import { Host } from "./host.js" */
+/** @import { Host } from "./crashing-host.js" */
 
 /**
  * @typedef {Object} Reported one call of `effect`

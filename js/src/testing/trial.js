@@ -1,18 +1,18 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { inspect } from "node:util";
 import { Runlog } from "../../index.js";
-import { completed } from "../hosting/inputs.js";
-import { summarizing } from "../hosting/summarizing.js";
-import { wrong } from "../options/checks.js";
-import { isSource } from "../sources/source.js";
+import { completed } from "../hosting/run-inputs.js";
+import { summarizing } from "../hosting/summarize-option.js";
+import { wrong } from "../options/value-checks.js";
+import { isSource } from "../event-sources/iteration.js";
 import { textOf } from "../steps/errors.js";
 import { stepsMember } from "../steps/scope.js";
 import { directFetch } from "./direct-fetch.js";
 import { Effects } from "./effects.js";
-import { Host } from "./host.js";
+import { Host } from "./crashing-host.js";
 /** @import { Agent, CrashTestOptions, Effect, Question } from "../../testing.js" */
 /** @import { Client, RunInfo, ServeContext, Steps } from "../types.js" */
-/** @import { Point } from "./host.js" */
+/** @import { Point } from "./crashing-host.js" */
 
 /**
  * @typedef {CrashTestOptions & { create: (effect: Effect) => Agent | Promise<Agent> }} Subject

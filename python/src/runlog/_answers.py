@@ -5,7 +5,7 @@ Python 3.10 has no NotRequired, so a private base has the members that are alway
 
 from typing import TYPE_CHECKING, Any, Literal, TypedDict, overload
 
-from ._asking import Limit, OnBusy, Priority
+from ._ask import Limit, OnBusy, Priority
 
 EndStatus = Literal["completed", "waiting", "failed", "cancelled", "lost"]
 RunStatus = Literal["running", EndStatus]

@@ -9,14 +9,14 @@ from collections import Counter
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from ._cluster._appends import Appends
+from ._cluster._append_batching import Appends
 from ._cluster._lists import read_rows
 from ._cluster._nodes import logger
 from ._errors import RunlogError, describe
 from ._events import Json
-from ._holding._leases import Hold, Leases
 from ._hosting import Host, Hosting
-from ._records._early_calls import REORDERED
+from ._lease._leases import Hold, Leases
+from ._records._same_name_order import REORDERED
 from ._run import Agent, Run
 from ._steps._execution import Execution
 

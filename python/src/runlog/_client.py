@@ -15,32 +15,32 @@ from types import EllipsisType
 from typing import TYPE_CHECKING, Any, Literal, TypedDict, cast, overload
 
 from ._answers import FixedValues, Grant, History, RunInfo, ThreadInfo
-from ._around import Around, checked_around
-from ._asking import Limit, OnBusy, Priority, checked_limit, checked_priority, start_time
+from ._around_hook import Around, checked_around
+from ._ask import Limit, OnBusy, Priority, checked_limit, checked_priority, start_time
 from ._check import Checked, check
 from ._cluster._access import read_access
-from ._cluster._changes import EDITS, follow_changes, sync_runs
-from ._cluster._following import follow_thread
+from ._cluster._change_feed import EDITS, follow_changes, sync_runs
 from ._cluster._history import read_history, read_state
 from ._cluster._levels import CHANGES, DAILY_WORK, ENDINGS, JOBS, LIFETIMES, Levels
 from ._cluster._lists import Filter, Metadata, period_of, query_of, read_rows
 from ._cluster._nodes import Nodes, logger, milliseconds, run_path, schedule_path, thread_path
-from ._cluster._reading import find_run, read_completed, read_events, read_unset_of_result
+from ._cluster._run_reads import find_run, read_completed, read_events, read_unset_of_result
 from ._cluster._tenant import Tenant
+from ._cluster._thread_tail import follow_thread
 from ._deprecated import deprecated
+from ._durations import seconds_of, timeout_ms
 from ._errors import RunlogError
 from ._events import to_bytes
 from ._handler import LONGEST_INVOCATION, WakeHandler
-from ._holding._claims import MAX_TAKEOVERS, Claims
-from ._holding._leases import Hold
 from ._hosting import Host, Hosting, Outcome
-from ._options import check_names, flag_of, with_checked_methods
+from ._lease._claims import MAX_TAKEOVERS, Claims
+from ._lease._leases import Hold
+from ._option_names import check_names, flag_of, with_checked_methods
 from ._run import Agent, Run, declared
 from ._runtime._signals import handle_in_this_process
-from ._serving import Serving
+from ._serve import Serving
 from ._session import Session, Settings
 from ._summary import Summarize, summarizing
-from ._times import seconds_of, timeout_ms
 from ._typed import (
     AnyAgent,
     Input,
@@ -53,7 +53,7 @@ from ._typed import (
     read_returned,
     typed_id,
 )
-from ._values._unset import can_have_unset, restore_unset
+from ._values._unset_fields import can_have_unset, restore_unset
 from ._warnings import warn_once
 
 if TYPE_CHECKING:

@@ -6,8 +6,8 @@ An approver sees a call as the asking run has stored it. Later runs can change o
 from dataclasses import dataclass
 from typing import Any
 
+from ._approval_payload import says
 from ._cluster._history import read_asked_call, read_branch, read_questions
-from ._consent import says
 from ._errors import RunlogError
 from ._events import Json, object_in
 from ._steps._execution import Execution

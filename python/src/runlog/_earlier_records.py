@@ -6,10 +6,10 @@ import weakref
 from collections.abc import AsyncIterator, Awaitable, Callable, Collection
 from typing import Any
 
-from ._cluster._copies import Recent
+from ._cluster._conversation_cache import Recent
 from ._cluster._nodes import Nodes, run_path
 from ._cluster._prompt import MAY_NOT_READ_STEPS
-from ._cluster._reading import members_of
+from ._cluster._run_reads import members_of
 from ._errors import RunlogError
 from ._events import Json
 from ._steps._execution import Execution

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from ._cluster._levels import JOBS
 from ._cluster._nodes import logger
 from ._errors import RunlogError
-from ._holding._drain import avoid_silent_nodes
+from ._lease._drain import avoid_silent_nodes
 from ._session import Session
 from ._wakes import Refusal, Wake, require_cryptography
 

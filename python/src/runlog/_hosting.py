@@ -9,28 +9,28 @@ from contextvars import copy_context
 from dataclasses import dataclass, field
 from typing import Any
 
-from ._around import Around, hook_for
-from ._cluster._appends import Appends
-from ._cluster._copies import Copies
+from ._around_hook import Around, hook_for
+from ._cluster._append_batching import Appends
+from ._cluster._conversation_cache import Copies
 from ._cluster._levels import DAILY_WORK, JOBS, LIFETIMES, Levels
 from ._cluster._nodes import Nodes, run_path
-from ._cluster._reading import find_run, read_first_input
+from ._cluster._run_reads import find_run, read_first_input
 from ._cluster._tenant import Tenant
 from ._errors import RUN_TIMEOUT, RunlogError, original_of
 from ._events import CANCELLED, EXPECTS, NEEDS, UNSET, Json, result_event, step_record, with_metadata
-from ._holding._leases import Hold, Leases
-from ._holding._writer import REJECTIONS, Writer
-from ._records._ending import error_event, finished_event, usage_member
+from ._lease._leases import Hold, Leases
+from ._lease._run_writer import REJECTIONS, Writer
 from ._records._failures import failure_of
 from ._records._journal import Journal, read_journal
+from ._records._terminal_event import error_event, finished_event, usage_member
 from ._run import Agent, Run, run_of_agent
 from ._runtime._agent_tasks import current_run, watch_tasks, working_runs
-from ._runtime._calling import uninterrupted
-from ._runtime._exits import contained
-from ._runtime._hook import hooked_in_task
+from ._runtime._around_hook import hooked_in_task
+from ._runtime._process_exit import contained
 from ._runtime._threads import watch_threads
+from ._runtime._user_functions import uninterrupted
 from ._steps._execution import Execution
-from ._steps._skips import Skips
+from ._steps._test_clock import Skips
 from ._steps._waits import Waits
 from ._typed import unset_of_result, written_result
 

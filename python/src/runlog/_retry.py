@@ -9,10 +9,10 @@ from datetime import timedelta
 from typing import Any, TypedDict
 
 from ._cluster._nodes import logger
+from ._durations import seconds_of
 from ._errors import original_of
-from ._options import check_names
-from ._runtime._exits import is_accident
-from ._times import seconds_of
+from ._option_names import check_names
+from ._runtime._process_exit import is_accident
 
 _MAX_DELAY = 3600.0
 

@@ -11,25 +11,25 @@ from datetime import datetime, timedelta, timezone
 from typing import TYPE_CHECKING, Any, Generic, Literal, TypedDict, TypeVar, cast, get_args, overload
 
 from ._answers import EndStatus, History, Message, UsageSoFar
-from ._asking import Limit, checked_limit
+from ._ask import Limit, checked_limit
 from ._cluster._nodes import logger
 from ._cluster._tenant import Tenant
 from ._decisions import read_interrupts
+from ._durations import end_of, iso_text, seconds_left, timeout_ms, timeout_of
 from ._errors import RunlogError
 from ._events import UNSET, Json, expects_metadata, needs_metadata, with_metadata, without_none
-from ._options import with_checked_methods
+from ._option_names import with_checked_methods
 from ._retry import Backoff, Retry
-from ._runtime._calling import in_loop
 from ._runtime._threads import context_of_caller
+from ._runtime._user_functions import in_loop
 from ._step import Step
 from ._steps._execution import Execution
-from ._steps._function_task import Options, changed, perform
+from ._steps._function_step import Options, changed, perform
 from ._steps._race import race
-from ._steps._scopes import escape
-from ._steps._spent import spent_so_far
-from ._steps._task import Task
-from ._steps._wait_tasks import CallTask, SleepTask, take_inbox
-from ._times import end_of, iso_text, seconds_left, timeout_ms, timeout_of
+from ._steps._scope import escape
+from ._steps._step_call import Task
+from ._steps._token_usage import spent_so_far
+from ._steps._wait_steps import CallTask, SleepTask, take_inbox
 from ._typed import (
     AnyAgent,
     Input,
@@ -41,7 +41,7 @@ from ._typed import (
     restore_input,
     without_unset,
 )
-from ._values._unset import restore_unset
+from ._values._unset_fields import restore_unset
 
 T = TypeVar("T")
 

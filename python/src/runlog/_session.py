@@ -10,16 +10,16 @@ from collections.abc import AsyncIterator, Callable, Coroutine, Mapping
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, replace
 
-from ._asking import Asking
+from ._ask import Asking
 from ._cluster._access import Access
-from ._cluster._appends import Appends
+from ._cluster._append_batching import Appends
+from ._cluster._keyed_lock import Turns
 from ._cluster._levels import Levels
 from ._cluster._nodes import Nodes
-from ._cluster._turns import Turns
 from ._errors import RunlogError
-from ._holding._leases import Leases
-from ._runtime._calling import in_loop
-from ._steps._skips import Skips
+from ._lease._leases import Leases
+from ._runtime._user_functions import in_loop
+from ._steps._test_clock import Skips
 from ._wakes import Wakes
 
 

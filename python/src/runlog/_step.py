@@ -10,10 +10,10 @@ from contextvars import Context, ContextVar, copy_context
 from typing import Any
 
 from ._events import BY_ALIAS, WITHDRAWN, Json, call_events, step_record, to_text, without_none
-from ._holding._live_message import LiveMessage
-from ._holding._writer import Writer
-from ._options import check_names, meant_by, with_checked_methods
-from ._records._order import ByName
+from ._lease._live_message import LiveMessage
+from ._lease._run_writer import Writer
+from ._option_names import check_names, meant_by, with_checked_methods
+from ._records._replay_order import ByName
 from ._warnings import warn_once
 
 _USAGE = (

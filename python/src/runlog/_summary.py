@@ -7,13 +7,13 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from typing import Any
 
-from ._cluster._copies import Copies
+from ._cluster._conversation_cache import Copies
 from ._events import SUMMARY, Json
 from ._run import Agent, Run
-from ._runtime._calling import call
+from ._runtime._user_functions import call
 from ._step import SUMMARY_STEP, Step
 from ._steps._execution import Execution
-from ._steps._function_task import perform
+from ._steps._function_step import perform
 
 
 @dataclass(frozen=True)

@@ -8,10 +8,10 @@ from typing import Any, Generic, TypeVar, overload
 
 from ._events import UNSET, Json, to_bytes
 from ._values._annotations import Mismatch, from_json
-from ._values._arrival import check_arrival
-from ._values._places import with_place
+from ._values._paths import with_place
+from ._values._round_trip_check import check_arrival
 from ._values._shapes import to_json
-from ._values._unset import describe_unset, restore_unset
+from ._values._unset_fields import describe_unset, restore_unset
 from ._warnings import warn_once
 
 Input = TypeVar("Input")

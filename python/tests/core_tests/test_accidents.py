@@ -207,7 +207,7 @@ async def test_a_loop_that_catches_all_does_not_spin(stage: Stage, catches: Any,
 
 
 async def test_a_loop_that_catches_a_divergence_ends(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("runlog._records._order.GRACE", 0.1)
+    monkeypatch.setattr("runlog._records._replay_order.GRACE", 0.1)
 
     async def old(run: runlog.Run) -> None:
         await run.step("old", lambda _: None)
@@ -390,7 +390,7 @@ async def test_a_release_runs_the_cleanup_of_a_step_with_a_timeout(stage: Stage)
 async def test_a_step_that_keeps_the_run_open_is_logged(
     stage: Stage, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
-    monkeypatch.setattr("runlog._runtime._progress.WARNING_TIME", 0.01)
+    monkeypatch.setattr("runlog._runtime._open_steps.WARNING_TIME", 0.01)
     tasks = []
 
     async def agent(run: runlog.Run) -> None:

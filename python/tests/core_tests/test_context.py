@@ -20,8 +20,8 @@ import httpx
 import pydantic
 import pytest
 
-from runlog._context._changes import apply_changes, changes_between
 from runlog._context._snapshot import snapshot
+from runlog._context._snapshot_diff import apply_changes, changes_between
 from runlog._context._values import Unstorable
 from seeds import seeds
 

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 import runlog
-from runlog._cluster._appends import Appends
+from runlog._cluster._append_batching import Appends
 from stage import Stage
 
 

@@ -3,7 +3,7 @@
 import pytest
 
 import runlog
-from runlog._records._causes import cause_of
+from runlog._records._exception_codec import cause_of
 from stage import Stage
 
 

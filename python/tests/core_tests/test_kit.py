@@ -192,7 +192,7 @@ async def test_check_finds_a_renamed_step_and_writes_nothing(node: TestCluster) 
 
 async def test_an_old_host_gives_the_run_back(node: TestCluster, monkeypatch: pytest.MonkeyPatch) -> None:
     """A rolling deploy with `changed`."""
-    monkeypatch.setattr("runlog._records._order.GRACE", 0.05)
+    monkeypatch.setattr("runlog._records._replay_order.GRACE", 0.05)
     old_began = asyncio.Event()
 
     async def new(run: runlog.Run) -> None:

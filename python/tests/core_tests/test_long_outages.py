@@ -20,7 +20,7 @@ class Outage:
         self.lasts, self.days, self._monkeypatch = False, 0, monkeypatch
         self.outcomes: list[runlog.Outcome] = []
         clock = SimpleNamespace(monotonic=lambda: time.monotonic() + self.days * 86_400)
-        for module in ("_cluster._nodes", "_holding._leases", "_holding._writer"):
+        for module in ("_cluster._nodes", "_lease._leases", "_lease._run_writer"):
             monkeypatch.setattr(f"runlog.{module}.time", clock)
 
     def begin(self, log: runlog.Client) -> None:

@@ -14,7 +14,7 @@ import pytest
 import runlog
 from runlog._cluster import _nodes
 from runlog._cluster._http import Answer, NoAnswer, Request
-from runlog._holding import _leases, _writer
+from runlog._lease import _leases, _run_writer
 from stage import Stage
 
 
@@ -32,7 +32,7 @@ async def proxied(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> AsyncIterato
     seen: set[bytes] = set()
     late: dict[str, Request] = {}
     skew, rejects = 0, False
-    for module in (_nodes, _leases, _writer):
+    for module in (_nodes, _leases, _run_writer):
         monkeypatch.setattr(module, "time", SimpleNamespace(monotonic=lambda: time.monotonic() + skew))
 
     async def nothing() -> Any:

@@ -13,7 +13,7 @@ import runlog
 from cluster import Cluster
 from runlog._cluster._connections import Connections
 from runlog._cluster._http import Request
-from runlog._cluster._turns import Turns
+from runlog._cluster._keyed_lock import Turns
 from stage import Stage
 
 

@@ -145,7 +145,7 @@ async def test_gather_gets_the_results_of_children_that_need_its_slot(stage: Sta
 async def test_a_parent_that_takes_its_slot_back_ends_the_open_claim(
     stage: Stage, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("runlog._serving.POLL_TIME", 60.0)
+    monkeypatch.setattr("runlog._serve.POLL_TIME", 60.0)
     claims: list[str] = []
 
     async def agent(run: runlog.Run) -> None:

@@ -51,7 +51,7 @@ async def test_a_caller_stays_after_a_large_replay(stage: Stage, steps: int, idl
 async def test_a_host_warns_once_of_the_slow_replay_of_many_steps(
     stage: Stage, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture, steps: int, warnings: int
 ) -> None:
-    monkeypatch.setattr("runlog._runtime._mistakes._SLOW_REPLAY", 0.0)
+    monkeypatch.setattr("runlog._runtime._determinism_warnings._SLOW_REPLAY", 0.0)
 
     async def agent(run: runlog.Run) -> None:
         await asyncio.gather(*(run.sleep("work", 0) for _ in range(steps)))

@@ -20,9 +20,9 @@ from langgraph.types import Command
 
 import ledger
 import runlog
-from runlog._holding._writer import Writer
+from runlog._lease._run_writer import Writer
 from runlog.langgraph import invoke
-from runlog.langgraph._store import Store, _Commit
+from runlog.langgraph._state_store import Store, _Commit
 from stage import Stage
 
 

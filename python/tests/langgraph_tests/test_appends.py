@@ -12,10 +12,10 @@ from langgraph.graph import START, MessagesState, StateGraph
 from langgraph.types import interrupt
 
 import runlog
-from runlog._holding._writer import Writer
+from runlog._lease._run_writer import Writer
 from runlog.langgraph import invoke
 from runlog.langgraph._handler_group import HandlerGroup
-from runlog.langgraph._store import Store
+from runlog.langgraph._state_store import Store
 from stage import Stage, until
 
 NODES = 10
@@ -37,7 +37,7 @@ def appends(monkeypatch: pytest.MonkeyPatch) -> list[list[bytes]]:
         await send(writer, events, was_shared=was_shared)
 
     monkeypatch.setattr(Writer, "_send", noting)
-    monkeypatch.setattr("runlog._holding._writer._DEFER_TIME", 300)
+    monkeypatch.setattr("runlog._lease._run_writer._DEFER_TIME", 300)
     return sent
 
 
@@ -93,7 +93,7 @@ def stored_channels(run: runlog.Run) -> list[str]:
 @pytest.fixture
 def endless_wait(monkeypatch: pytest.MonkeyPatch) -> None:
     """Writes that expect a checkpoint are not stored without it."""
-    monkeypatch.setattr("runlog.langgraph._store._TURNS_TO_CHECKPOINT", 10**12)
+    monkeypatch.setattr("runlog.langgraph._state_store._TURNS_TO_CHECKPOINT", 10**12)
 
 
 @pytest.mark.usefixtures("endless_wait")

@@ -44,7 +44,7 @@ async def test_an_approval_whose_checkpoint_lacks_the_messages(stage: Stage, mon
     """Older packages have stored such checkpoints."""
     user = reopened.Chat(stage, beside=False)
     with monkeypatch.context() as older:
-        older.setattr("runlog.langgraph._private.with_whole_values", dict)
+        older.setattr("runlog.langgraph._private_api.with_whole_values", dict)
         await user.begin(runs(with_middleware(no_repeat=["pay"])))
     await user.fail(user.answers(YES), "model 2")
     await user.send(user.answers(EDIT))

@@ -13,7 +13,7 @@ from langgraph.prebuilt import ToolNode
 from langgraph.types import Send
 
 import runlog
-from runlog.langgraph._format import Format, Value
+from runlog.langgraph._record_format import Format, Value
 from seeds import seeds
 from stage import Stage, question
 

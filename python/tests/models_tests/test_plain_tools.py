@@ -190,7 +190,7 @@ async def test_a_host_stores_what_an_older_one_has_left_out(
             await leave()
 
     with monkeypatch.context() as older:
-        older.setattr("runlog.models._model_step.results_in", lambda _: [])
+        older.setattr("runlog.models._model_call.results_in", lambda _: [])
         await stage.release_at(agent, run_id := await stage.ask(), "left")
     assert await results_of(stage) == [None]
     await stage.take(agent, run_id)
@@ -257,8 +257,8 @@ async def test_a_tool_that_still_works_keeps_its_call(
 async def test_a_declined_call_needs_no_warning(
     stage: Stage, providers: Providers, warned: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("runlog.models._pairing.durable_names", names := set())
-    monkeypatch.setattr("runlog.models._tool.durable_names", names)
+    monkeypatch.setattr("runlog.models._result_pairing.durable_names", names := set())
+    monkeypatch.setattr("runlog.models._durable_tool.durable_names", names)
 
     @durable_tool
     async def ship(order: str) -> str:

@@ -34,7 +34,7 @@ async def hosts(stage: Stage, model: Model, *versions: Work, status: str = "comp
         await asyncio.wait([recording])
     with pytest.MonkeyPatch.context() as patch:
         if status == "failed":
-            patch.setattr("runlog._records._order.GRACE", 0.1)
+            patch.setattr("runlog._records._replay_order.GRACE", 0.1)
         return await stage.take(in_step(model, versions[-1]), run_id, status)
 
 

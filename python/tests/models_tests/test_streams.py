@@ -17,10 +17,10 @@ from streams import Content, Frame, on_the_wire
 
 from runlog._events import to_bytes
 from runlog.models import DurableTransport, ModelError, history_for
-from runlog.models._answer import Reception, calls_in, reply_of
-from runlog.models._display import Display
+from runlog.models._live_events import Display
+from runlog.models._reply_record import Reception, calls_in, reply_of
 from runlog.models._request import ModelRequest, model_request
-from runlog.models._sent import unpacked
+from runlog.models._stream_frames import unpacked
 from seeds import seeds
 from stage import Stage
 

@@ -20,7 +20,7 @@ import ledger
 import runlog
 from feature_table import Row
 from runlog.openai_agents import invoke
-from runlog.testing._host import Host, Point, RunProbe
+from runlog.testing._crashing_host import Host, Point, RunProbe
 from stage import Stage
 
 SECRET = "SECRET"

@@ -11,7 +11,7 @@ from comparison import World
 from features import tool
 from provider import Say, call
 
-from runlog.openai_agents import _answer, invoke
+from runlog.openai_agents import _model_reply, invoke
 from stage import Stage, answer, question
 
 
@@ -62,7 +62,7 @@ async def test_results_keep_the_order_that_approvals_have_given_them(stage: Stag
 async def test_answers_of_earlier_versions_have_no_layout(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
     world = World()
     desk = world.agent("desk", {"Go": call("look")}, tools=[tool(world, "look")])
-    monkeypatch.setattr(_answer, "layout_of", lambda *_: {})
+    monkeypatch.setattr(_model_reply, "layout_of", lambda *_: {})
     for text in ("Go", "Thanks"):
         await stage.turn(lambda run: invoke(run, desk), text)
     check_law(world)

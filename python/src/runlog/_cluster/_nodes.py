@@ -19,10 +19,10 @@ from .._events import Json, to_bytes, without_none
 from .._tracing import traceparent_for
 from ._access import Access
 from ._connections import Connections
-from ._foreign import json_of, problem_of
 from ._http import Answer, InvalidRequest, NoAnswer, Request, Silence, ThroughProxy, Transport, needs_proxy
+from ._proxy_responses import json_of, problem_of
 from ._rejections import LookUp, settle
-from ._slots import ShortRequests
+from ._request_slots import ShortRequests
 
 PACKAGE_LEVEL = 16  # of the nodes that this package was released with
 T = TypeVar("T")

@@ -12,7 +12,7 @@ from typing import Any
 from .._errors import RunlogError
 from .._events import Json
 from .._warnings import warn_once
-from ._copies import Recent
+from ._conversation_cache import Recent
 from ._nodes import Nodes, thread_path
 
 MAY_NOT_READ_STEPS = (

@@ -14,7 +14,7 @@ from collections import deque
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from .._records._classes import class_name, loaded_class
+from .._records._class_names import class_name, loaded_class
 from ._snapshot import Key, Node, get_part, is_transparent, set_part, snapshot
 
 Path = tuple[Key, ...]

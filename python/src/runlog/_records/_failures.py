@@ -15,7 +15,7 @@ from .._errors import (
     original_of,
 )
 from .._events import INTERRUPTED, TIMED_OUT, Json
-from ._causes import MAX_TEXT_BYTES, cause_of, cut, exception_of
+from ._exception_codec import MAX_TEXT_BYTES, cause_of, cut, exception_of
 
 _MAX_BY = 100
 _STEP = "_runlog_step"  # an attribute of an exception: the run and the name of the step that has failed with it

@@ -6,13 +6,13 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 
 from .._cluster._nodes import Nodes
-from .._cluster._reading import StepRecords, read_input, read_other_events, read_step_records
+from .._cluster._run_reads import StepRecords, read_input, read_other_events, read_step_records
 from .._events import WITHDRAWN, Json
-from .._holding._leases import Hold
-from ._earlier import Earlier, EarlierStep, with_content
-from ._entries import Timed, name_of, scope_of
+from .._lease._leases import Hold
 from ._failures import is_unstored
+from ._scope_history import Timed, name_of, scope_of
 from ._shared_texts import with_texts
+from ._unfinished_steps import Earlier, EarlierStep, with_content
 
 _STREAMS = {"TEXT_MESSAGE": "messageId", "REASONING_MESSAGE": "messageId", "TOOL_CALL": "toolCallId"}
 

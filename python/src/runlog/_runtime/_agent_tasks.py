@@ -9,11 +9,11 @@ from contextvars import ContextVar, copy_context
 from typing import Any, NoReturn
 
 from .._errors import Exited
-from .._holding._leases import Hold
+from .._lease._leases import Hold
 from .._step import Attempt, current_attempt
-from ._exits import disown, is_accident, keep
-from ._mistakes import noting_branch
-from ._races import watch_races
+from ._determinism_warnings import noting_branch
+from ._process_exit import disown, is_accident, keep
+from ._race_detection import watch_races
 
 current_run: ContextVar[Hold | None] = ContextVar("runlog_run", default=None)
 """The run to whose agent the caller belongs."""

@@ -22,11 +22,11 @@ from queue import Empty, SimpleQueue
 from typing import Any, TypeVar
 
 from .._errors import Exited
-from .._holding._leases import Hold
+from .._lease._leases import Hold
 from .._step import Attempt, current_attempt
 from .._warnings import warn_once
 from ._agent_tasks import current_run
-from ._hook import hooked_in_thread
+from ._around_hook import hooked_in_thread
 
 T = TypeVar("T")
 

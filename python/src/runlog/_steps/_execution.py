@@ -13,21 +13,21 @@ from .._cluster._levels import Levels
 from .._cluster._nodes import Nodes
 from .._errors import RunlogError
 from .._events import Json, result_event, step_record
-from .._holding._gate import Gate
-from .._holding._leases import Hold
-from .._holding._provisional import ProvisionalTexts
-from .._holding._writer import FirstEvents, Writer
-from .._records._earlier import EarlierStep
+from .._lease._drain_gate import Gate
+from .._lease._leases import Hold
+from .._lease._provisional_texts import ProvisionalTexts
+from .._lease._run_writer import FirstEvents, Writer
 from .._records._failures import failed_result, timeout_error, timeout_members
 from .._records._journal import Journal
-from .._records._order import Verdict
-from .._records._told import told_record
-from .._runtime._mistakes import check_questions, check_replay
-from .._runtime._progress import Progress
+from .._records._model_instructions import told_record
+from .._records._replay_order import Verdict
+from .._records._unfinished_steps import EarlierStep
+from .._runtime._determinism_warnings import check_questions, check_replay
+from .._runtime._open_steps import Progress
 from .._step import Attempt
 from .._tracing import Spans
 from .._typed import AnyAgent
-from ._scopes import Scopes, current_framework
+from ._scope import Scopes, current_framework
 from ._wait import IN_AGENT, Surroundings
 from ._wait_requests import WaitRequests
 from ._waits import Waits

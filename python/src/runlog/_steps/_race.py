@@ -5,14 +5,14 @@ from collections.abc import Awaitable, Sequence
 from typing import Any
 
 from .._events import step_record
-from .._records._entries import scope_of
-from .._records._order import Order
+from .._records._replay_order import Order
+from .._records._scope_history import scope_of
 from .._runtime._agent_tasks import cancel_again, this_task
-from .._runtime._calling import cancel_during
-from .._runtime._races import unwatch
+from .._runtime._race_detection import unwatch
+from .._runtime._user_functions import cancel_during
 from ._execution import Execution
-from ._inboxes import Listener, Racer, racers_around
-from ._scopes import Scopes
+from ._race_inboxes import Listener, Racer, racers_around
+from ._scope import Scopes
 
 _TURNS = 10  # for messages to pass through gather or an inner race. `Order` hands over no other result so soon
 

@@ -10,8 +10,8 @@ from .._cluster._nodes import Nodes, milliseconds, run_path
 from .._cluster._rejections import CallInDoubt, LookUp, look_up_calls
 from .._errors import RunlogError
 from .._events import Json, to_bytes
-from .._holding._leases import Hold
-from .._records._causes import cause_of
+from .._lease._leases import Hold
+from .._records._exception_codec import cause_of
 
 _MAX_CALLS, _MAX_BYTES = 1000, 500_000  # of one request
 _MAX_AHEAD = 399 * 86_400_000  # the cluster takes 400 days. For a later time, the run is released again

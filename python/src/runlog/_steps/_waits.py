@@ -5,15 +5,15 @@ import math
 import time
 
 from .._errors import RunlogError, describe
-from .._holding._gate import Gate
-from .._holding._leases import Hold
-from .._records._order import let_code_run
-from .._runtime._timeouts import has_timeout, hides_timers
+from .._lease._drain_gate import Gate
+from .._lease._leases import Hold
+from .._records._replay_order import let_code_run
+from .._runtime._asyncio_timeouts import has_timeout, hides_timers
 from .._step import Attempt
 from .._warnings import warn_once
 from ._wait import Abandoned, OpenWaits, Surroundings, Wait, conditions_of
+from ._wait_polling import Watching
 from ._wait_requests import WaitRequests
-from ._watching import Watching
 
 SHORT_WAIT = 5.0
 """A host keeps a run whose first wait ends within this time."""

@@ -11,7 +11,7 @@ from contextlib import suppress
 from typing import Any, get_args, get_origin
 
 from .._events import to_text
-from ._places import Part, Place
+from ._paths import Part, Place
 from ._scalars import is_model, scalar_of
 from ._shapes import FACTORIES, member_of, to_json
 

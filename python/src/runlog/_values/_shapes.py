@@ -16,7 +16,7 @@ from typing import Any
 from zoneinfo import ZoneInfo
 
 from .._events import Json, as_text, to_text
-from .._records._classes import class_name, loaded_class
+from .._records._class_names import class_name, loaded_class
 from .._warnings import warn_once
 from ._scalars import SCALARS_BY_NAME, is_model, scalar_of
 

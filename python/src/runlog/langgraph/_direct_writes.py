@@ -9,7 +9,7 @@ from typing import Any
 from langchain_core.runnables import RunnableConfig
 from langgraph.types import Command
 
-from ._private import RESUME, set_writer, writer_in
+from ._private_api import RESUME, set_writer, writer_in
 
 Writes = list[tuple[str, Any]]
 

@@ -14,44 +14,44 @@ from langgraph.pregel import Pregel
 from langgraph.types import Command, Interrupt, StreamMode
 from pydantic import BaseModel
 
-from .._attachments import read_rejected
+from .._approval_payload import refuses
 from .._call_ids import logged_id
-from .._cluster._reading import find_run
-from .._consent import refuses
+from .._cluster._run_reads import find_run
 from .._conversation import NOT_ANSWERED, without_untrusted
+from .._durations import timeout_of
 from .._events import CANCELLED, INTERRUPTED, TIMED_OUT, Json, needs_metadata, result_event, with_metadata
-from .._options import flag_of, with_checked_options
+from .._option_names import flag_of, with_checked_options
+from .._rejected_attachments import read_rejected
 from .._run import Run
-from .._runtime._calling import uninterrupted
-from .._times import timeout_of
+from .._runtime._user_functions import uninterrupted
 from .._warnings import warn_once
-from ._abandoned import keep_writes
-from ._answers import Answers
-from ._asides import Asides
+from ._broken_streams import Streams
 from ._channels import goes_by_ids, stores_its_value
-from ._contexts import Contexts
-from ._display import Display
-from ._draining import Draining
-from ._earlier_calls import EarlierCalls
+from ._checkpoint_import import OldChat, covered_by_copy
+from ._checkpointer import Saver
+from ._drain import Draining
+from ._durable_tools import ToolCalls
+from ._graph_input import from_conversation, is_call, is_subagents, owed_results, unseen, without_known
 from ._handler_group import HandlerGroup
-from ._input import from_conversation, is_call, is_subagents, owed_results, unseen, without_known
-from ._late import LateMessages
-from ._old_chat import OldChat, covered_by_copy
-from ._outdated import check_decisions
-from ._private import INTERRUPT, allowed_classes, streaming_handler
-from ._rejected import Rejected
-from ._reopening import Reopening
-from ._reviews import refusal_for
-from ._saver import Saver
-from ._shown import progress_event, question_text, result_for_caller
-from ._stopped import stopped_replies
-from ._store import Store
-from ._streams import Streams
+from ._human_in_the_loop import refusal_for
+from ._live_events import Display
+from ._message_conversion import progress_event, question_text, result_for_caller
+from ._partial_replies import stopped_replies
+from ._pending_writes import keep_writes
+from ._private_api import INTERRUPT, allowed_classes, streaming_handler
+from ._rejected_attachments import Rejected
+from ._reopened_interrupts import Reopening
+from ._resume_values import Answers
+from ._runtime_context import Contexts
+from ._stale_decisions import check_decisions
+from ._state_store import Store
+from ._steering import LateMessages
+from ._subagents import Graph, Workers, graphs_down_to, is_workers, without_workers
+from ._token_usage import Usage
+from ._tool_call_recovery import EarlierCalls
 from ._tool_node import check_durable, check_names
-from ._tools import ToolCalls
-from ._untracked import Limits
-from ._usage import Usage
-from ._workers import Graph, Workers, graphs_down_to, is_workers, without_workers
+from ._unsaved_replies import Asides
+from ._untracked_values import Limits
 
 
 async def checkpointer(run: Run[Any]) -> BaseCheckpointSaver[int]:

@@ -11,7 +11,7 @@ from langgraph.constants import END
 from langgraph.types import Send
 
 from .._errors import RunlogError
-from ._private import TASKS
+from ._private_api import TASKS
 
 
 def divergence(saved: CheckpointTuple, nodes: Collection[str], channels: Collection[str]) -> RunlogError | None:

@@ -30,14 +30,14 @@ from langgraph.prebuilt import ToolNode
 from langgraph.prebuilt.tool_node import ToolCallRequest
 from langgraph.pregel import Pregel
 
-from .._options import with_checked_options
+from .._option_names import with_checked_options
 from .._runtime._agent_tasks import current_run
 from .._runtime._threads import in_thread
 from .._warnings import warn_once
-from ._private import checkpointer_of, set_blocking_wrapper, wrappers_of
-from ._saver import Saver
+from ._checkpointer import Saver
+from ._durable_tools import Execute, Result, calls_of
+from ._private_api import checkpointer_of, set_blocking_wrapper, wrappers_of
 from ._threads import require_thread, wait_for
-from ._tools import Execute, Result, calls_of
 
 _SEARCH_DEPTH = 100  # create_agent adds a few closures for each middleware
 _PROTECTIONS = "_runlog_protections"

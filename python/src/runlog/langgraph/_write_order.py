@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 
 from langchain_core.callbacks import BaseCallbackHandler
 
-from ._display import node_namespace
+from ._live_events import node_namespace
 
 
 class _Node(NamedTuple):

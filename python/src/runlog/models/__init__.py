@@ -3,10 +3,10 @@
 Give the library `transport_for(run)`, mark its tools with `durable_tool`, and begin each run with `history_for`.
 """
 
-from ._binding import bind_to_run, transport_for
+from ._durable_tool import durable_tool, tool_key
 from ._failures import ModelError
 from ._history import history_for
-from ._tool import durable_tool, tool_key
+from ._run_binding import bind_to_run, transport_for
 from ._transport import DurableTransport  # type: ignore[deprecated]
 
 __all__ = ["DurableTransport", "ModelError", "bind_to_run", "durable_tool", "history_for", "tool_key", "transport_for"]

@@ -5,10 +5,10 @@ import json
 from collections.abc import Iterator
 
 from .._events import Json, to_text
-from ._display import SIGNED_AFTER, SIGNED_WITH
-from ._extras import is_built_in_block
-from ._sent import DeltaForm
-from ._thinking import digest_of, setup_of
+from ._built_in_tools import is_built_in_block
+from ._live_events import SIGNED_AFTER, SIGNED_WITH
+from ._signed_thinking import digest_of, setup_of
+from ._stream_frames import DeltaForm
 from ._wire import (
     BrokenStream,
     Call,

@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from typing import Any
 
 from .._events import Json, to_text
-from ._extras import is_built_in_part
-from ._sent import DeltaForm
+from ._built_in_tools import is_built_in_part
+from ._stream_frames import DeltaForm
 from ._wire import Call, Input, Result, SentCall, SentReply, Wire, id_in, objects_in, sum_of, texts_of, update, without
 
 # Each chunk adds to the lists in these members of a candidate.

@@ -4,13 +4,13 @@ import asyncio
 import hashlib
 from typing import Any, Literal, get_args
 
-from .._attachments import files_in, read_ahead, read_rejected
 from .._cluster._prompt import read_prompt
 from .._events import Json
+from .._rejected_attachments import files_in, read_ahead, read_rejected
 from .._run import Run
 from .._steps._execution import Execution
-from ._earlier_calls import EarlierCalls
-from ._thinking import EarlierThinking, is_as_signed, without_thinking
+from ._pending_tool_calls import EarlierCalls
+from ._signed_thinking import EarlierThinking, is_as_signed, without_thinking
 
 Format = Literal["openai", "responses", "anthropic", "gemini"]
 

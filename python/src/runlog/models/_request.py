@@ -8,10 +8,10 @@ from typing import Any, NamedTuple
 
 from .._events import Json, dicts_in, parse_object
 from ._anthropic import Anthropic
-from ._chat import Chat
-from ._forms import hash_forms
+from ._chat_completions import Chat
 from ._gemini import Gemini
-from ._responses import Responses
+from ._openai_responses import Responses
+from ._request_digests import hash_forms
 from ._wire import Wire
 
 _WIRES: dict[str, tuple[type[Wire], tuple[str, ...]]] = {  # by the end of a path. A body must have one of the members

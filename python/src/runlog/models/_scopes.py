@@ -4,12 +4,12 @@ import weakref
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
-from .._records._entries import scope_of
-from .._records._replies import Replies
+from .._records._model_calls import Replies
+from .._records._scope_history import scope_of
 from .._step import SUMMARY_STEP, Attempt
 from .._steps._execution import Execution
-from .._steps._scopes import escape
-from ._names import Names
+from .._steps._scope import escape
+from ._step_names import Names
 
 
 @dataclass

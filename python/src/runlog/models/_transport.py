@@ -10,21 +10,21 @@ from datetime import timedelta
 from typing import Any
 
 from .._deprecated import deprecated
+from .._durations import timeout_of
 from .._errors import RunlogError, StepFailed, describe
 from .._events import Json, parse_object
-from .._options import flag_of, with_checked_methods
+from .._option_names import flag_of, with_checked_methods
 from .._retry import Backoff, Retry
 from .._run import Run
-from .._runtime._calling import in_loop
 from .._runtime._threads import context_of_caller, in_thread
-from .._times import timeout_of
-from ._background import Backgrounds, is_unfinished
-from ._caller import wait_for
-from ._clients import Clients
+from .._runtime._user_functions import in_loop
+from ._background_responses import Backgrounds, is_unfinished
+from ._calling_run import wait_for
 from ._failures import ModelError, Reply, reply_to, unanswered
-from ._model_step import Exchange, Settings, answer, run_for_request
+from ._http_clients import Clients
+from ._model_call import Exchange, Settings, answer, run_for_request
 from ._request import ModelRequest, is_unread, may_ask_model, model_request, retrieval, retrieved_id
-from ._thinking import EarlierThinking
+from ._signed_thinking import EarlierThinking
 
 _RETRY: Retry = {"attempts": 5, "delay": 0.5}
 

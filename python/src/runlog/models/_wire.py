@@ -8,8 +8,8 @@ from dataclasses import dataclass, field
 from typing import Any, ClassVar, NamedTuple
 
 from .._events import Json
-from ._display import Display
-from ._sent import DeltaForm
+from ._live_events import Display
+from ._stream_frames import DeltaForm
 
 
 class Call(NamedTuple):

@@ -8,22 +8,22 @@ from typing import Any, NamedTuple
 from agents import Agent, RunResult, RunState, ToolApprovalItem
 
 from .._call_ids import logged_id
-from .._context._changes import apply_changes, changes_between
 from .._context._snapshot import snapshot
+from .._context._snapshot_diff import apply_changes, changes_between
 from .._context._values import Unstorable
 from .._decisions import Decision, outdated
 from .._errors import RunlogError
 from .._events import Json, object_in
 from .._run import Run
 from .._step import Step
-from .._steps._function_task import perform
+from .._steps._function_step import perform
+from ._agent_discovery import team_of
 from ._approved_calls import check_edit, check_performed, check_shown, is_due, result_of
-from ._discovery import team_of
-from ._late import LateMessages
-from ._layout import METADATA
-from ._paused import STEP, PausedTurn, PausedTurns
-from ._private import set_first_agent
-from ._state import directory_of, dump_state, load_state, paused_tools
+from ._paused_turns import STEP, PausedTurn, PausedTurns
+from ._private_api import set_first_agent
+from ._reply_layout import METADATA
+from ._run_state import directory_of, dump_state, load_state, paused_tools
+from ._steering import LateMessages
 
 
 class _Question(NamedTuple):

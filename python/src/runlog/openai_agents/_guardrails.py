@@ -11,11 +11,11 @@ from agents import (
 )
 
 from .._events import Json
-from .._runtime._calling import awaited, in_loop
+from .._runtime._user_functions import awaited, in_loop
 from .._step import Attempt
-from .._steps._scopes import escape
-from ._invocation import Invocation
-from ._outputs import decoded, encoded
+from .._steps._scope import escape
+from ._runner_call import Invocation
+from ._tool_outputs import decoded, encoded
 
 
 def durable_guardrails(invocation: Invocation, guardrails: list[Any] | None) -> list[Any]:

@@ -7,14 +7,14 @@ from typing import Any
 from agents import Agent, Handoff, HandoffInputData, RunContextWrapper
 
 from .._events import Json
-from .._runtime._calling import awaited
+from .._runtime._user_functions import awaited
 from .._step import Attempt
-from .._steps._scopes import escape
-from ._discovery import targets_of
-from ._display import Display
-from ._invocation import Invocation
-from ._layout import METADATA
-from ._private import agent_of_handoff, set_agent_of_handoff
+from .._steps._scope import escape
+from ._agent_discovery import targets_of
+from ._live_events import Display
+from ._private_api import agent_of_handoff, set_agent_of_handoff
+from ._reply_layout import METADATA
+from ._runner_call import Invocation
 
 
 class _Declined(Exception):

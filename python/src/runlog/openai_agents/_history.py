@@ -10,10 +10,10 @@ from .._cluster._history import read_branch
 from .._conversation import NOT_ANSWERED, readable, source_of
 from .._events import Json, has_summary
 from .._steps._execution import Execution
-from ._answer import as_input
-from ._layout import in_order, items_of, layout_in, own_metadata
-from ._outputs import for_the_model
-from ._private import FAKE_RESPONSES_ID
+from ._model_reply import as_input
+from ._private_api import FAKE_RESPONSES_ID
+from ._reply_layout import in_order, items_of, layout_in, own_metadata
+from ._tool_outputs import for_the_model
 
 
 def last_handoff(messages: list[Json]) -> str | None:

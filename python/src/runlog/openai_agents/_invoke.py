@@ -10,30 +10,30 @@ from agents import Agent, FunctionTool, RunConfig, RunContextWrapper, Runner, Ru
 from agents.run import CallModelData
 from pydantic_core import to_jsonable_python
 
-from .._attachments import attachments_of
-from .._context._lasting import LastingContexts
+from .._context._across_runs import LastingContexts
 from .._conversation import LEFT_OUT, without_untrusted
+from .._durations import timeout_of
 from .._events import needs_metadata
-from .._options import check_names, flag_of
+from .._option_names import check_names, flag_of
+from .._rejected_attachments import attachments_of
 from .._run import Run
-from .._runtime._calling import awaited, uninterrupted
+from .._runtime._user_functions import awaited, uninterrupted
 from .._step import current_step
 from .._steps._execution import Execution
-from .._times import timeout_of
-from ._agents import Copies, config_of, original_of
+from ._agent_discovery import team_of
 from ._approvals import Approvals
-from ._discovery import team_of
-from ._display import Display
+from ._durable_agents import Copies, config_of, original_of
+from ._durable_model import DurableModel
 from ._history import after_call, input_items, last_handoff, read_last_handoff, with_numbered_calls
-from ._inner import watch_runner
-from ._invocation import Caller, Invocation, current_caller
-from ._late import LateMessages
-from ._layout import stored_items
-from ._model import DurableModel
-from ._private import current_agent
-from ._refusals import check_run, checked_names
-from ._rejected import rejected_in
-from ._stream import name_of_model
+from ._live_events import Display
+from ._model_stream import name_of_model
+from ._nested_agents import watch_runner
+from ._private_api import current_agent
+from ._rejected_attachments import rejected_in
+from ._reply_layout import stored_items
+from ._runner_call import Caller, Invocation, current_caller
+from ._steering import LateMessages
+from ._unsupported_features import check_run, checked_names
 
 
 async def invoke(

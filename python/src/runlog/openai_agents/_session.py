@@ -5,9 +5,9 @@ from typing import Any
 
 from pydantic_core import to_jsonable_python
 
-from .._runtime._calling import awaited
+from .._runtime._user_functions import awaited
 from .._step import Attempt
-from ._invocation import Invocation
+from ._runner_call import Invocation
 
 _STEPS = ("get_items", "add_items", "pop_item", "clear_session", "run_compaction")
 

@@ -13,4 +13,4 @@ from ._test_cluster import TestCluster, test_cluster
 __all__ = ["CrashTestFailed", "CrashTestResult", "Effect", "TestCluster", "crash_test", "test_cluster"]
 
 if "pytest" in sys.modules:
-    from ._fixture import runlog_cluster as runlog_cluster
+    from ._pytest_fixture import runlog_cluster as runlog_cluster

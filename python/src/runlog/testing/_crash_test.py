@@ -8,17 +8,17 @@ from dataclasses import dataclass
 from datetime import timedelta
 from typing import Any, Literal, get_args
 
+from .._durations import seconds_of
 from .._run import Agent
 from .._summary import Summarize
-from .._times import seconds_of
 from .._typed import AnyAgent, input_members
-from ._bench import Bench, Ending
-from ._difference import difference_of
+from ._crashing_host import Point
 from ._effects import Effect
-from ._host import Point
-from ._report import Report
 from ._test_cluster import TestCluster, jump
 from ._trial import Agents, Subject, Trial
+from ._trial_diff import difference_of
+from ._trial_report import Report
+from ._trial_scheduler import Bench, Ending
 
 _Status = Literal["completed", "waiting", "failed", "cancelled"]
 

@@ -5,8 +5,8 @@ from typing import NamedTuple, Protocol
 from .._runtime._agent_tasks import current_run
 from .._runtime._threads import context_of_caller
 from .._step import current_attempt
-from ._host import Host
-from ._stack import line_of_caller
+from ._call_site import line_of_caller
+from ._crashing_host import Host
 
 
 class Effect(Protocol):

@@ -19,7 +19,7 @@ from .._client import Client
 from .._cluster._connections import Connections
 from .._cluster._http import Request
 from .._cluster._nodes import milliseconds
-from .._times import seconds_of
+from .._durations import seconds_of
 
 LONGEST_SKIP = 400 * 86_400
 _HINT = "Put runlog on the PATH, or name the program in RUNLOG_BINARY. `make build` in a clone of runlog builds it"

@@ -13,12 +13,12 @@ from .._client import Client
 from .._errors import describe
 from .._events import Json
 from .._run import Agent, Run, declared
-from .._runtime._calling import awaited
 from .._runtime._threads import context_of_caller
+from .._runtime._user_functions import awaited
 from .._summary import Summarize, summarizing
 from .._typed import AnyAgent, name_of_agent
+from ._crashing_host import Host, Point, RunProbe
 from ._effects import Effect, Effects
-from ._host import Host, Point, RunProbe
 
 Agents = Mapping[Any, Agent]  # by AnyAgent. With that type, mypy would refuse a dict[str, Agent]
 

@@ -1,0 +1,295 @@
+package event
+
+import "fmt"
+
+// Kind is the number of a command type in the Raft log. The numbers must stay stable. A node stops if it finds a kind
+// that it does not know. docs/internals/storage.md explains the notation in the comments of the encoders.
+type Kind uint8
+
+// The command kinds. Each has a row in the table below.
+const (
+	KindLeaderStart Kind = 1
+
+	KindAppend    Kind = 2
+	KindCreateRun Kind = 3
+	KindPatchRun  Kind = 4
+	KindDeleteRun Kind = 5
+
+	KindAcquireLease  Kind = 6
+	KindReviveLease   Kind = 7
+	KindReleaseLease  Kind = 8
+	KindLapseLease    Kind = 9
+	KindExpireRun     Kind = 10
+	KindCancelRun     Kind = 11
+	KindEnforceCancel Kind = 12
+	KindAcquireLock   Kind = 13
+	KindReleaseLock   Kind = 14
+	KindLapseLock     Kind = 15
+
+	KindCreateStream    Kind = 20
+	KindAppendStream    Kind = 21
+	KindDeleteStream    Kind = 22
+	KindTouchStream     Kind = 23
+	KindExpireStream    Kind = 24
+	KindOpenRunStream   Kind = 25
+	KindAppendRunStream Kind = 26
+
+	KindSubscribe   Kind = 30
+	KindUnsubscribe Kind = 31
+	KindLinkStreams Kind = 32
+	KindClaimWake   Kind = 33
+	KindAckWake     Kind = 34
+	KindLapseWake   Kind = 35
+	KindNoteWebhook Kind = 36
+
+	KindDeleteThread Kind = 40
+
+	KindSetMember  Kind = 50
+	KindDropMember Kind = 51
+	KindRaiseLevel Kind = 52
+	KindRefound    Kind = 53
+	// RaiseLevel has a second kind for LevelSteps and above. Earlier builds do not know it, so they stop at this entry.
+	// Otherwise they could apply the rest of the log and show its step records.
+	KindRequireLevel Kind = 54
+
+	KindSetRetention Kind = 60
+	KindPurgeRun     Kind = 61
+	// CreateRun and PatchRun have a second kind, which is used if they set how long the run is kept.
+	KindCreateRetainedRun Kind = 62
+	KindPatchRetainedRun  Kind = 63
+
+	KindCreateKey      Kind = 70
+	KindRotateKey      Kind = 71
+	KindRevokeKey      Kind = 72
+	KindForgetKeys     Kind = 73
+	KindOwnedSubscribe Kind = 74
+
+	KindSetArchive   Kind = 80
+	KindClaimArchive Kind = 81
+	KindArchiveRuns  Kind = 82
+	KindForgetPacks  Kind = 83
+
+	KindClaimRuns Kind = 90
+	KindStartRun  Kind = 91
+	// CreateRun and AcquireLease have a further kind, which is used if they say which hosts get the run, or when.
+	KindCreateWaitingRun  Kind = 92
+	KindAcquireNamedLease Kind = 93
+	KindReleaseToWait     Kind = 94
+	KindSetPlace          Kind = 95
+	// Subscribe and OwnedSubscribe have a further kind, which is used for a subscription to ready runs.
+	KindSubscribeReady      Kind = 96
+	KindOwnedSubscribeReady Kind = 97
+
+	// The commands that can create a run have a further kind, which is used with a [Sender]. That of CreateRun is also used
+	// for all that concerns retries.
+	KindCreateSignedRun     Kind = 100
+	KindSignedAppend        Kind = 101
+	KindOpenSignedRunStream Kind = 102
+	// AcquireLease has a further kind, which is used if the host knows retries.
+	KindAcquireAnyLease Kind = 103
+	KindPatchThread     Kind = 104
+
+	KindClaimNewRuns Kind = 110
+
+	// CreateRun has a further kind, which is used for timeouts, deferred children, forced retries and the caller's clock.
+	KindCreateEndingRun Kind = 120
+	KindTimeOut         Kind = 121
+
+	// CreateKey has a second kind, which is used if a grant fixes runs.
+	KindCreateFixingKey Kind = 130
+
+	KindSetClock Kind = 135
+
+	KindSetAgent    Kind = 140
+	KindPauseAgents Kind = 142
+	// CreateRun has a further kind, which is used with a [Job]. That of CreateKey is used if a grant fixes a priority.
+	KindCreateJobRun Kind = 141
+	KindCreateJobKey Kind = 143
+
+	KindPutSchedule    Kind = 150
+	KindDeleteSchedule Kind = 151
+	KindFireSchedule   Kind = 152
+
+	KindGiveBack      Kind = 160
+	KindFailGivenBack Kind = 161
+
+	KindConditional Kind = 170
+	// Conditional has a second kind, which is used with an [Exclusion].
+	KindExcluding Kind = 200
+
+	// SetRetention has a second kind, which is used if the cluster must forget ids.
+	KindSetForgetting Kind = 175
+	KindForgetRun     Kind = 176
+	KindForgetPlaces  Kind = 177
+	// PutSchedule has a second kind, which is used if it sets how long the runs are kept.
+	KindPutRetainedSchedule Kind = 178
+
+	KindCancelWithQuestions Kind = 190
+
+	KindCompressedAppend Kind = 210
+)
+
+// kind describes a kind of command, except how to apply it. To add a command, add its number above, its row here, its
+// type with the methods Kind and encode, and its rule in fsm/internal/rules.
+type kind struct {
+	name   string
+	level  Level // the first level that applies it
+	decode func(*wire) Command
+
+	// grows says that the command adds client data to the state: see [Grows]. finishes is called for small commands of
+	// this sort. It reports whether the command is the last one of its run or stream. nil means never.
+	grows    bool
+	finishes func(Command) bool
+
+	// cost is what applying the command can write in addition to what every command can: see [Cost]. size is the size
+	// of the encoded command, and decode returns the command.
+	cost func(size int, decode func() Command) int
+
+	// repeatable reports whether the command can be proposed twice: see [Repeatable].
+	repeatable func(Command) bool
+}
+
+var kinds = [...]kind{
+	KindLeaderStart: {name: "LeaderStart", level: LevelRuns, decode: decodeLeaderStart},
+
+	KindAppend:            {name: "Append", level: LevelRuns, decode: decodeAppend, grows: true, finishes: lastAppend, repeatable: numberedAppend},
+	KindCreateRun:         {name: "CreateRun", level: LevelRuns, decode: decodeCreateRun, grows: true, repeatable: keyedCreation},
+	KindPatchRun:          {name: "PatchRun", level: LevelRuns, decode: decodePatchRun, grows: true, cost: metadataCost},
+	KindDeleteRun:         {name: "DeleteRun", level: LevelRuns, decode: decodeDeleteRun, repeatable: always},
+	KindCreateRetainedRun: {name: "CreateRetainedRun", level: LevelRetention, decode: decodeCreateRetainedRun, grows: true, repeatable: keyedCreation},
+	KindPatchRetainedRun:  {name: "PatchRetainedRun", level: LevelRetention, decode: decodePatchRetainedRun, grows: true, cost: metadataCost},
+	KindDeleteThread:      {name: "DeleteThread", level: LevelMembers, decode: decodeDeleteThread},
+
+	KindAcquireLease:  {name: "AcquireLease", level: LevelRuns, decode: decodeAcquireLease, repeatable: keyedLease},
+	KindReviveLease:   {name: "ReviveLease", level: LevelRuns, decode: decodeReviveLease, repeatable: always},
+	KindReleaseLease:  {name: "ReleaseLease", level: LevelRuns, decode: decodeReleaseLease, repeatable: always},
+	KindLapseLease:    {name: "LapseLease", level: LevelRuns, decode: decodeLapseLease},
+	KindExpireRun:     {name: "ExpireRun", level: LevelRuns, decode: decodeExpireRun, cost: closingCost},
+	KindCancelRun:     {name: "CancelRun", level: LevelRuns, decode: decodeCancelRun, cost: cancelCost, repeatable: always},
+	KindEnforceCancel: {name: "EnforceCancel", level: LevelRuns, decode: decodeEnforceCancel, cost: closingCost},
+
+	KindCancelWithQuestions: {name: "CancelWithQuestions", level: LevelChanges, decode: decodeCancelWithQuestions, cost: cancelCost, repeatable: always},
+
+	KindAcquireLock: {name: "AcquireLock", level: LevelRuns, decode: decodeAcquireLock, repeatable: keyedLock},
+	KindReleaseLock: {name: "ReleaseLock", level: LevelRuns, decode: decodeReleaseLock, repeatable: always},
+	KindLapseLock:   {name: "LapseLock", level: LevelRuns, decode: decodeLapseLock},
+
+	KindCreateStream:    {name: "CreateStream", level: LevelMembers, decode: decodeCreateStream, grows: true, cost: noticeCost, repeatable: keyedStream},
+	KindAppendStream:    {name: "AppendStream", level: LevelMembers, decode: decodeAppendStream, grows: true, finishes: lastMessages, cost: noticeCost, repeatable: numberedMessages},
+	KindDeleteStream:    {name: "DeleteStream", level: LevelMembers, decode: decodeDeleteStream, cost: noticeCost, repeatable: always},
+	KindTouchStream:     {name: "TouchStream", level: LevelMembers, decode: decodeTouchStream, repeatable: always},
+	KindExpireStream:    {name: "ExpireStream", level: LevelMembers, decode: decodeExpireStream, cost: noticeCost},
+	KindOpenRunStream:   {name: "OpenRunStream", level: LevelMembers, decode: decodeOpenRunStream, grows: true, repeatable: keyedOpening},
+	KindAppendRunStream: {name: "AppendRunStream", level: LevelMembers, decode: decodeAppendRunStream, grows: true, finishes: lastRunMessages, repeatable: numberedRunMessages},
+
+	KindSubscribe:   {name: "Subscribe", level: LevelMembers, decode: decodeSubscribe, grows: true, cost: wakingCost, repeatable: keyedSubscription},
+	KindUnsubscribe: {name: "Unsubscribe", level: LevelMembers, decode: decodeUnsubscribe, repeatable: always},
+	KindLinkStreams: {name: "LinkStreams", level: LevelMembers, decode: decodeLinkStreams, grows: true, cost: wakingCost, repeatable: always},
+	KindClaimWake:   {name: "ClaimWake", level: LevelMembers, decode: decodeClaimWake, cost: wakingCost},
+	KindAckWake:     {name: "AckWake", level: LevelMembers, decode: decodeAckWake, cost: wakingCost},
+	KindLapseWake:   {name: "LapseWake", level: LevelMembers, decode: decodeLapseWake, cost: wakingCost},
+	KindNoteWebhook: {name: "NoteWebhook", level: LevelMembers, decode: decodeNoteWebhook},
+
+	KindSetMember:  {name: "SetMember", level: LevelMembers, decode: decodeSetMember},
+	KindDropMember: {name: "DropMember", level: LevelMembers, decode: decodeDropMember},
+	KindRaiseLevel: {name: "RaiseLevel", level: LevelMembers, decode: decodeRaiseLevel},
+	KindRefound:    {name: "Refound", level: LevelMembers, decode: decodeRefound},
+
+	KindSetClock: {name: "SetClock", level: LevelEndings, decode: decodeSetClock},
+
+	KindRequireLevel: {name: "RequireLevel", level: LevelSteps, decode: decodeRaiseLevel},
+
+	KindSetRetention: {name: "SetRetention", level: LevelRetention, decode: decodeSetRetention, repeatable: always},
+	KindPurgeRun:     {name: "PurgeRun", level: LevelRetention, decode: decodePurgeRun},
+
+	KindCreateKey:      {name: "CreateKey", level: LevelAccess, decode: decodeCreateKey},
+	KindRotateKey:      {name: "RotateKey", level: LevelAccess, decode: decodeRotateKey, cost: keyCost},
+	KindRevokeKey:      {name: "RevokeKey", level: LevelAccess, decode: decodeRevokeKey, cost: revokingCost, repeatable: always},
+	KindForgetKeys:     {name: "ForgetKeys", level: LevelAccess, decode: decodeForgetKeys, cost: revokingCost, repeatable: always},
+	KindOwnedSubscribe: {name: "OwnedSubscribe", level: LevelAccess, decode: decodeOwnedSubscribe, grows: true, cost: wakingCost, repeatable: keyedSubscription},
+
+	KindSetArchive:   {name: "SetArchive", level: LevelArchive, decode: decodeSetArchive, cost: archiveCost, repeatable: always},
+	KindClaimArchive: {name: "ClaimArchive", level: LevelArchive, decode: decodeClaimArchive, cost: archiveCost},
+	KindArchiveRuns:  {name: "ArchiveRuns", level: LevelArchive, decode: decodeArchiveRuns, cost: archiveCost},
+	KindForgetPacks:  {name: "ForgetPacks", level: LevelArchive, decode: decodeForgetPacks, cost: archiveCost, repeatable: always},
+
+	KindClaimRuns:         {name: "ClaimRuns", level: LevelClaims, decode: decodeClaimRuns, cost: claimCost, repeatable: always},
+	KindClaimNewRuns:      {name: "ClaimNewRuns", level: LevelRetries, decode: decodeClaimNewRuns, cost: claimCost},
+	KindStartRun:          {name: "StartRun", level: LevelClaims, decode: decodeStartRun},
+	KindCreateWaitingRun:  {name: "CreateWaitingRun", level: LevelClaims, decode: decodeCreateWaitingRun, grows: true, cost: interruptCost, repeatable: keyedCreation},
+	KindAcquireNamedLease: {name: "AcquireNamedLease", level: LevelClaims, decode: decodeAcquireNamedLease, repeatable: keyedLease},
+	KindReleaseToWait:     {name: "ReleaseToWait", level: LevelClaims, decode: decodeReleaseToWait, cost: cancelCost, repeatable: always},
+	KindSetPlace:          {name: "SetPlace", level: LevelClaims, decode: decodeSetPlace},
+
+	KindSubscribeReady:      {name: "SubscribeReady", level: LevelClaims, decode: decodeSubscribe, grows: true, cost: wakingCost, repeatable: keyedSubscription},
+	KindOwnedSubscribeReady: {name: "OwnedSubscribeReady", level: LevelClaims, decode: decodeOwnedSubscribe, grows: true, cost: wakingCost, repeatable: keyedSubscription},
+
+	KindCreateSignedRun:     {name: "CreateSignedRun", level: LevelRetries, decode: decodeCreateSignedRun, grows: true, cost: interruptCost, repeatable: keyedCreation},
+	KindSignedAppend:        {name: "SignedAppend", level: LevelRetries, decode: decodeSignedAppend, grows: true, finishes: lastAppend, repeatable: numberedAppend},
+	KindOpenSignedRunStream: {name: "OpenSignedRunStream", level: LevelRetries, decode: decodeOpenSignedRunStream, grows: true, repeatable: keyedOpening},
+	KindAcquireAnyLease:     {name: "AcquireAnyLease", level: LevelRetries, decode: decodeAcquireAnyLease, repeatable: keyedLease},
+	KindPatchThread:         {name: "PatchThread", level: LevelRetries, decode: decodePatchThread, grows: true, cost: metadataCost},
+
+	KindCreateEndingRun: {name: "CreateEndingRun", level: LevelEndings, decode: decodeCreateEndingRun, grows: true, cost: interruptCost, repeatable: keyedCreation},
+	KindTimeOut:         {name: "TimeOut", level: LevelEndings, decode: decodeTimeOut, cost: cancelCost},
+
+	KindCreateFixingKey: {name: "CreateFixingKey", level: LevelEndings, decode: decodeCreateKey},
+
+	KindSetAgent:     {name: "SetAgent", level: LevelJobs, decode: decodeSetAgent, cost: agentsCost, repeatable: always},
+	KindPauseAgents:  {name: "PauseAgents", level: LevelJobs, decode: decodePauseAgents, cost: agentsCost, repeatable: always},
+	KindCreateJobRun: {name: "CreateJobRun", level: LevelJobs, decode: decodeCreateJobRun, grows: true, cost: interruptCost, repeatable: keyedCreation},
+	KindCreateJobKey: {name: "CreateJobKey", level: LevelJobs, decode: decodeCreateKey},
+
+	KindPutSchedule:    {name: "PutSchedule", level: LevelJobs, decode: decodePutSchedule, grows: true, repeatable: always},
+	KindDeleteSchedule: {name: "DeleteSchedule", level: LevelJobs, decode: decodeDeleteSchedule, repeatable: always},
+	KindFireSchedule:   {name: "FireSchedule", level: LevelJobs, decode: decodeFireSchedule, grows: true, cost: firingCost},
+
+	KindGiveBack:      {name: "GiveBack", level: LevelJobs, decode: decodeGiveBack, cost: divergenceCost, repeatable: always},
+	KindFailGivenBack: {name: "FailGivenBack", level: LevelJobs, decode: decodeFailGivenBack, cost: divergenceCost},
+
+	KindConditional: {name: "Conditional", level: LevelChanges, grows: true}, // command_conditional.go adds its functions
+	KindExcluding:   {name: "Excluding", level: LevelLifetimes, grows: true},
+
+	KindSetForgetting:       {name: "SetForgetting", level: LevelChanges, decode: decodeSetForgetting, repeatable: always},
+	KindForgetRun:           {name: "ForgetRun", level: LevelChanges, decode: decodeForgetRun},
+	KindForgetPlaces:        {name: "ForgetPlaces", level: LevelChanges, decode: decodeForgetPlaces},
+	KindPutRetainedSchedule: {name: "PutRetainedSchedule", level: LevelChanges, decode: decodePutRetainedSchedule, grows: true, repeatable: always},
+
+	KindCompressedAppend: {name: "CompressedAppend", level: LevelConversations, decode: decodeCompressedAppend, grows: true, finishes: lastCompressedAppend, repeatable: numberedCompressedAppend},
+}
+
+// known returns the row of a kind, or nil if this build does not know it.
+func (k Kind) known() *kind {
+	if int(k) >= len(kinds) || kinds[k].decode == nil {
+		return nil
+	}
+	return &kinds[k]
+}
+
+// String returns the command's name.
+func (k Kind) String() string {
+	if of := k.known(); of != nil {
+		return of.name
+	}
+	return fmt.Sprintf("kind %d", uint8(k))
+}
+
+// Level returns the first level that applies the command. For a kind that this build does not know, this is the build's
+// own level plus one.
+func (k Kind) Level() Level {
+	if of := k.known(); of != nil {
+		return of.level
+	}
+	return LevelCurrent + 1
+}
+
+// Kinds returns every kind of command that this build knows, in order of their numbers.
+func Kinds() []Kind {
+	var all []Kind
+	for k := range kinds {
+		if Kind(k).known() != nil {
+			all = append(all, Kind(k))
+		}
+	}
+	return all
+}

@@ -1,0 +1,187 @@
+import { Context } from "../context/change-tracker.js";
+import { needsOf, restricted } from "../conversation/interrupt-options.js";
+import { callEvents, resultEvent } from "../events.js";
+import { canonical, parsed } from "../json.js";
+import { textOf } from "../steps/errors.js";
+import { LoopSteps } from "../steps/agent-loop-steps.js";
+import { encode } from "../value-codec.js";
+import { markOf, marked, outputMetadata } from "./event-metadata.js";
+
+/** One execution of the SDK's loop. It stores what the SDK decides outside of model calls and tools. */
+export class Loop {
+  /**
+   * The last answer of the model that has its record.
+   * @type {import("./model-reply.js").Recorded}
+   */
+  answer = { parts: [], calls: {} };
+  /**
+   * The calls of the current model call that have no result, and wait for no approval.
+   * @type {Map<string, string>}
+   */
+  #open = new Map();
+  /**
+   * The interrupts for approvals, by id.
+   * @type {Map<string, any>}
+   */
+  #approvals = new Map();
+  /**
+   * Why the SDK has denied a call by itself.
+   * @type {Map<string, string>}
+   */
+  #denials = new Map();
+  /**
+   * Resolves when the results that no tool has returned are in the log.
+   * @type {Promise<unknown>}
+   */
+  resultsStored = Promise.resolve();
+  #needs;
+  /**
+   * The calls that a step of a tool answers, until the SDK has reported their outcome.
+   * @type {Set<string>}
+   */
+  executed = new Set();
+  /**
+   * The ids of earlier calls that stay without a result.
+   * @type {Set<string>}
+   */
+  takenIds = new Set();
+  /**
+   * The events that give approved calls the input of their approvers.
+   * @type {Map<string, object[]>}
+   */
+  edits = new Map();
+  /**
+   * The tools that the SDK has.
+   * @type {Record<string, any> | undefined}
+   */
+  tools;
+  /** The objects in which tools can keep something for later ones. */
+  context = new Context();
+  /** Whether the signal of a tool can abort while the loop goes on. */
+  limitsTools = false;
+  /** Whether the model must not be asked, because its answer would close a call that waits for an approval. */
+  isIdle = false;
+
+  /**
+   * @param {import("../steps/scope.js").Scope} scope
+   * @param {{ approvalsNeed?: unknown, toolTimeoutMs?: unknown, storeInstructions?: unknown }} options
+   */
+  constructor(scope, { approvalsNeed, ...options }) {
+    this.#needs = needsOf("approvalsNeed", approvalsNeed);
+    this.scope = scope;
+    this.steps = new LoopSteps(scope, "The AI SDK", options);
+  }
+
+  /**
+   * Returns the events that give a call of the last answer another name or input, if it has not got them.
+   * @param {{ toolCallId: string, toolName: string, input: string }} call
+   * @param {import("./event-metadata.js").Mark} [more]
+   */
+  changeOf({ toolCallId, toolName, input }, more) {
+    const { parts, calls } = this.answer;
+    const made = parts.find((part) => part.type === "tool-call" && part.toolCallId === toolCallId);
+    const [before, after] = [made?.input.trim() || "{}", input].map((text) =>
+      parsed(text) === undefined ? text : canonical(parsed(text)),
+    );
+    if (!made || (made.toolName === toolName && before === after)) return [];
+    const mark = {
+      ...markOf(calls[toolCallId]),
+      dynamic: this.tools?.[toolName]?.type === "dynamic" || undefined,
+      ...more,
+    };
+    return callEvents({
+      ...calls[toolCallId],
+      metadata: marked(mark),
+      toolCallId,
+      toolCallName: toolName,
+      args: input,
+    });
+  }
+
+  /**
+   * Stores the result of a call that was not approved.
+   * @param {string} toolCallId
+   */
+  deny(toolCallId) {
+    this.#store(toolCallId, { status: "denied", reason: this.#denials.get(toolCallId) }, { denied: true });
+    this.#denials.delete(toolCallId);
+  }
+
+  /**
+   * Reads the SDK's stream to its end, and throws its first error.
+   * @param {AsyncIterable<any>} parts
+   */
+  async follow(parts) {
+    const errors = [];
+    for await (const part of parts) {
+      if (part.type === "error") errors.push(part.error);
+      else if (part.type === "abort") errors.push(new Error(`the AI SDK has stopped: ${part.reason}`));
+      else this.#take(part);
+    }
+    await this.resultsStored;
+    if (errors.length > 0) throw errors[0];
+    for (const interrupt of this.#approvals.values())
+      this.scope.note({ interrupt: restricted(interrupt, this.#needs) });
+  }
+
+  /** @param {any} part */
+  #take(part) {
+    const toolCallId = part.toolCallId ?? part.toolCall?.toolCallId;
+    switch (part.type) {
+      case "tool-call":
+        if (!part.providerExecuted) this.#open.set(toolCallId, part.toolName);
+        return;
+      case "tool-approval-request":
+        if (!part.isAutomatic) this.#approvals.set(part.approvalId, interruptFor(part));
+        return part.isAutomatic || this.#open.delete(toolCallId);
+      case "tool-approval-response":
+        return part.approved || this.#denials.set(toolCallId, part.reason);
+      case "tool-output-denied":
+        return this.deny(toolCallId);
+      case "tool-error":
+      case "tool-result":
+        // No step has answered an invalid call, or a call of a tool that the SDK has itself, such as toolSearch.
+        if (part.providerExecuted || part.preliminary || this.executed.delete(toolCallId))
+          return this.#open.delete(toolCallId);
+        return part.type === "tool-error"
+          ? this.#store(toolCallId, textOf(part.error), { failed: true })
+          : this.#store(toolCallId, part.output, outputMetadata(part.output));
+      case "finish-step": // the SDK runs no tool of an answer that a limit or a filter has cut off
+        for (const [id, name] of this.#open) {
+          if (this.tools?.[name]?.execute)
+            this.#store(id, `The tool did not run, because the answer ended with "${part.finishReason}".`, {
+              failed: true,
+            });
+        }
+        return this.#open.clear();
+      case "finish":
+        return this.scope.note({ metadata: { finishReason: part.finishReason } });
+    }
+  }
+
+  /**
+   * @param {string} toolCallId
+   * @param {unknown} value
+   * @param {Record<string, unknown> | undefined} metadata
+   */
+  #store(toolCallId, value, metadata) {
+    this.#open.delete(toolCallId);
+    const stored = this.steps.step(`result:${toolCallId}`, (attempt) =>
+      attempt.emit(resultEvent(toolCallId, value, metadata)),
+    );
+    // The log refuses it only if the call has a result.
+    this.resultsStored = Promise.allSettled([this.resultsStored, stored]);
+  }
+}
+
+/**
+ * Returns the interrupt for an approval request. Its id differs on each host, so only RUN_FINISHED has it.
+ * @param {any} request
+ */
+const interruptFor = ({ approvalId, toolCall: { toolCallId, input }, reason, signature }) => ({
+  id: approvalId,
+  reason: "tool_approval",
+  toolCallId,
+  message: reason,
+  metadata: marked({ signature, input: JSON.parse(encode(input).json) }),
+});

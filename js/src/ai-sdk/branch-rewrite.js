@@ -1,0 +1,67 @@
+// The log never changes. So a conversation that a page has changed becomes a new branch.
+import { placeFor } from "../cluster/branches.js";
+import { fromUIMessage, resultOf } from "./from-ui-messages.js";
+import { markOf, marked } from "./event-metadata.js";
+import { sourcedMessages } from "./ui-messages.js";
+/** @import { Branch, Nodes, Thread } from "../types.js" */
+/** @import { Place } from "../cluster/branches.js" */
+
+/** Turns a branch of a thread into the conversation that a page wants. */
+export class Rewrite {
+  #nodes;
+  #thread;
+  /**
+   * The messages of the log for each UI message.
+   * @type {Map<any, any[]>}
+   */
+  #sources;
+
+  /**
+   * @param {Nodes} nodes
+   * @param {Thread} thread
+   * @param {Branch} branch it can lack older turns. Those stay as they are
+   */
+  constructor(nodes, thread, branch) {
+    this.#nodes = nodes;
+    this.#thread = thread;
+    this.branch = branch;
+    this.#sources = sourcedMessages(branch);
+    /** The branch as UI messages. */
+    this.logged = [...this.#sources.keys()];
+  }
+
+  /**
+   * Returns the input of the run that has this conversation. The run has no `place` if it only adds to the branch.
+   * @param {any[]} wanted UI messages. Those that stay are the objects of `logged`
+   * @returns {Promise<{ messages: any[], place?: Place }>}
+   */
+  async to(wanted) {
+    const at = this.logged.findIndex((message, i) => message !== wanted[i]);
+    if (at < 0) return { messages: wanted.slice(this.logged.length).flatMap(fromUIMessage) };
+    const kept = wanted.slice(0, at).flatMap((message) => this.#sources.get(message) ?? []);
+    const { place, lacking } = await placeFor(this.#nodes, this.#thread, this.branch, kept);
+    return { place, messages: [...lacking, ...wanted.slice(at).flatMap((message) => this.#copy(message))] };
+  }
+
+  /**
+   * Returns a message for the new branch. An answer keeps its id without its question, and its denials without their
+   * interrupts.
+   * @param {any} message
+   */
+  #copy(message) {
+    const sources = this.#sources.get(message);
+    if (!sources || message.role !== "assistant") return sources ?? fromUIMessage(message);
+    const denied = message.parts.filter(
+      (/** @type {any} */ { toolCallId, approval }) =>
+        approval && approval.approved !== true && !sources.some((source) => source.toolCallId === toolCallId),
+    );
+    return [
+      ...sources.map((source) =>
+        source.role === "tool"
+          ? source
+          : { ...source, metadata: { ...source.metadata, ...marked({ ...markOf(source), answer: message.id }) } },
+      ),
+      ...denied.flatMap(resultOf),
+    ];
+  }
+}

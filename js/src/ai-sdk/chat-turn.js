@@ -1,0 +1,351 @@
+// What a request of a chat asks the log for.
+import { askAsAllowed } from "../client/ask.js";
+import { cancelAhead, cancelsOf, readPlan, unqueue } from "../client/posted-messages.js";
+import { placeAfter } from "../cluster/branches.js";
+import { copiesOf } from "../cluster/conversation-cache.js";
+import { ordinalOf } from "../cluster/deleted-runs.js";
+import { readBranch, readThread } from "../cluster/history.js";
+import { claimsLevel } from "../cluster/levels.js";
+import { runPath } from "../cluster/nodes.js";
+import { tail } from "../cluster/tail.js";
+import { askedBy } from "../conversation/interrupt-options.js";
+import { fallback, hasCode } from "../errors.js";
+import { digest } from "../platform/digest.js";
+import { fromQuestion, resultOf } from "./from-ui-messages.js";
+import { markOf, marked } from "./event-metadata.js";
+import { withoutOldApprovals } from "./imported-approvals.js";
+import { Rewrite } from "./branch-rewrite.js";
+import { checkAlreadyApproved, checkShownCalls } from "./stale-approvals.js";
+import { answerId, chosenIds, sameCall } from "./ui-messages.js";
+/** @import { AskOptions, Branch, Client, Init, Nodes, RunInfo, Thread } from "../types.js" */
+
+/**
+ * @typedef {Object} ChatRequest
+ * @property {string} chatId
+ * @property {any[]} messages
+ * @property {any[]} [shown] the messages of the page, if `messages` has only the last one
+ * @property {AbortSignal} [signal] no run is created after it has aborted
+ * @property {object} [body]
+ * @property {import("./loaded-history.js").Loaded} [loaded] the part of the thread that the page has
+ * @property {AskOptions} [asking] the options of a route
+ * @property {(logged: any[]) => number | undefined} [endIn] with it, a question follows the end of the page's list, on
+ *   any branch
+ * @property {() => any[]} [oldChat] returns the messages for an empty thread
+ * @property {(logged: any[], thread: Thread, rewrite: Rewrite) => Promise<any[]>} edit makes the page's edits in a
+ *   conversation
+ * @typedef {import("../conversation/posted-messages-plan.js").Plan<Rewrite>} Plan
+ * @typedef {Object} Reply the answer that a request of a chat streams
+ * @property {string} messageId
+ * @property {any[]} parts what earlier runs have added to it
+ * @property {any[]} [first] the chunks that give the page these parts, if it has others
+ * @property {string} [runId] in the cluster. It is absent if another tab has sent the same before, or has gone on
+ * @property {number} [from] the offset at which the run has taken the question, if it has not begun with it
+ * @property {boolean} [isSilent] whether the question has no answer of its own, because the run has taken it together
+ *   with the next one
+ */
+
+/**
+ * Creates the run for the last messages of a chat.
+ * @param {Client} log
+ * @param {ChatRequest} request
+ * @param {Thread} [thread] if the caller has just read it
+ * @returns {Promise<Reply>}
+ */
+export async function send(log, request, thread) {
+  const last = request.messages.at(-1);
+  if (!last) throw new TypeError("the chat has no message to send");
+  if (last.role === "assistant") {
+    const reply = await sendDecisions(log, request, thread ?? (await threadOf(log, request)));
+    if (!reply.runId) await checkAlreadyApproved(log, request.chatId, last);
+    return reply;
+  }
+  for (let retries = 3; ; retries--) {
+    try {
+      return { runId: await sendQuestion(log, request, thread), messageId: answerId(last), parts: [] };
+    } catch (error) {
+      if (retries === 0 || !hasCode(error, "interrupt_not_pending")) throw error; // another tab was faster
+      thread = undefined;
+    }
+  }
+}
+
+/** @type {(log: Client, request: ChatRequest) => Promise<Thread>} */
+const threadOf = (log, { chatId }) => readThread(log._nodes, log._tenant.inCluster(chatId));
+
+/**
+ * Resolves when a run has ended.
+ * @param {Client} log
+ * @param {string} runId
+ * @param {AbortSignal} [signal]
+ */
+export async function cancel(log, runId, signal) {
+  await log.cancel(runId, { signal });
+  for await (const _ of tail(log._nodes, runId, { signal, query: copiesOf(log._nodes).query }));
+}
+
+/**
+ * @param {Client} log
+ * @param {ChatRequest} request
+ * @param {object} input
+ * @param {AskOptions} options
+ */
+async function ask(log, { chatId, body, asking, signal }, input, options) {
+  const { runId } = await askAsAllowed(
+    log,
+    { ...input, forwardedProps: body },
+    { ...asking, signal, threadId: chatId, onBusy: "reject", ...options },
+  );
+  return log._tenant.inCluster(runId);
+}
+
+/**
+ * Applies the rule for posted lists to UI messages.
+ * @param {Client} log
+ * @param {ChatRequest} request
+ * @param {Thread} thread
+ */
+async function planFor({ _nodes: nodes }, { messages, shown = messages, loaded, edit, endIn, oldChat }, thread) {
+  const last = messages.at(-1);
+  /** @type {import("../conversation/posted-messages-plan.js").List} */
+  const list = {
+    said: last.role === "assistant" ? [] : [last],
+    earlier: messages.slice(0, -1),
+    oldChat,
+    endIn: (logged) => endIn?.(logged),
+    compare(queued) {
+      if (JSON.stringify(queued.content) !== JSON.stringify(fromQuestion(last).content)) return "edited";
+      return markOf(queued).answerId === chosenIds.get(last) ? "same" : "resent";
+    },
+    resultsFor: ({ logged }) =>
+      logged.slice(-1).flatMap((caller) => outputsIn(shown, caller).map((result) => ({ caller, result }))),
+  };
+  return readPlan(
+    nodes,
+    list,
+    { removesTurns: endIn ? "always" : "never", answersCalls: "open", dismissesInterrupts: true },
+    {
+      thread,
+      newest: await (loaded?.read(thread) ?? readBranch(nodes, thread)),
+      convert: (branch) => new Rewrite(nodes, thread, branch),
+      edit: (rewrite) => edit(rewrite.logged, thread, rewrite),
+    },
+  );
+}
+
+/**
+ * Follows the plan for the last message, and returns the id of its run.
+ * @param {Client} log
+ * @param {ChatRequest} request
+ * @param {Thread} [known]
+ * @returns {Promise<string>}
+ */
+async function sendQuestion(log, request, known) {
+  const { chatId, asking, signal } = request;
+  const [thread, canQueue] = await Promise.all([known ?? threadOf(log, request), log._level.has(claimsLevel)]);
+  const plan = await planFor(log, request, thread);
+  const editsQueue = plan.unqueued.length > 0;
+  const runId =
+    plan.repeats ??
+    (await (editsQueue ? editQueued(log, request, thread, plan) : start(log, request, thread, plan, canQueue)));
+  if (!runId) return sendQuestion(log, request);
+  // An app can let replaced runs finish. A request is repeated if the first one has failed here.
+  if (asking?.onBusy === "interrupt" && (plan.replaces || plan.repeats || editsQueue))
+    await cancelAhead(log, { runId, threadId: chatId }, signal);
+  return runId;
+}
+
+/** @type {(log: Client, request: ChatRequest, thread: Thread, plan: Plan) => Promise<string | undefined>} */
+function editQueued(log, request, thread, { unqueued }) {
+  const last = request.messages.at(-1);
+  const [{ messages }] = unqueued;
+  const kept = messages.slice(
+    0,
+    messages.findIndex(({ id }) => id === last.id),
+  );
+  return unqueue(thread, unqueued, {
+    ask: (place) => ask(log, request, { messages: [...kept, fromQuestion(last)] }, place),
+    cancel: (runId) => cancel(log, runId, request.signal),
+  });
+}
+
+/** @type {(log: Client, request: ChatRequest, thread: Thread, plan: Plan, canQueue: boolean) => Promise<string>} */
+async function start(log, request, thread, { parent, before, results, added, replaces, dismissed }, canQueue) {
+  const { asking, shown = [] } = request;
+  const row = before.at(-1);
+  const { messages, place } = await parent.to([...before, ...added]);
+  messages.splice(place ? -1 : 0, 0, ...results);
+  if (row?.role === "assistant" && !parent.logged.includes(row))
+    messages.splice(-1, 0, ...withRowVersion(outputsIn(shown, row), thread));
+  const appended = canQueue && !replaces ? { onBusy: /** @type {const} */ ("enqueue") } : placeAfter(parent.branch);
+  return ask(
+    log,
+    request,
+    { messages, resume: cancelsOf(dismissed) },
+    { ...(place ?? appended), ...(asking && { onBusy: asking.onBusy }) },
+  );
+}
+
+/**
+ * Marks the messages that continue a row of an app's table. The runs that have given the row its version can be
+ * purged, but they were at most all runs of the thread.
+ * @param {any[]} messages
+ * @param {Thread} thread
+ */
+function withRowVersion(messages, { cursor }) {
+  const last = messages.at(-1);
+  if (!last) return messages;
+  return [
+    ...messages.slice(0, -1),
+    { ...last, metadata: { ...last.metadata, ...marked({ ...markOf(last), rowVersion: ordinalOf(cursor) }) } },
+  ];
+}
+
+/**
+ * Continues the last answer.
+ * @param {Client} log
+ * @param {ChatRequest} request
+ * @param {Thread} thread
+ * @returns {Promise<Reply>}
+ */
+async function sendDecisions(log, request, thread) {
+  const answer = request.messages.at(-1);
+  const reply = { messageId: answer.id, parts: answer.parts };
+  const [run] = thread.runs;
+  if (run && !run.ended) return reply;
+  const { parent: rewrite, before: edited, replaces } = await planFor(log, request, thread);
+  const { branch } = rewrite;
+  const versioned = (/** @type {any[]} */ messages) => (request.asking ? withRowVersion(messages, thread) : messages);
+  const again = withoutOldApprovals(edited, answer, thread);
+  if (again) {
+    const { messages, place } = await rewrite.to(again.messages);
+    const { parts, first } = again;
+    return ask(log, request, { messages: versioned(messages), resume: cancelsOf(branch.interrupts) }, place ?? {}).then(
+      (runId) => ({ ...reply, runId, parts, first }),
+      fallback(reply, "thread_busy"),
+    );
+  }
+  const continues = rewrite.logged.at(-1)?.id === answer.id;
+  const input = continues ? await continuation(log, run, branch, rewrite.logged.at(-1), answer) : undefined;
+  const isEdited = replaces || edited.length > rewrite.logged.length;
+  const sendsEdits = isEdited && edited.at(-1)?.id === answer.id && (input || !continues);
+  if (sendsEdits && input?.resume?.some(({ payload }) => payload?.approved === true)) {
+    throw new TypeError(
+      "chatTransport: an approval cannot be sent together with changes of setMessages. Undo the changes, or reload the chat",
+    );
+  }
+  checkShownCalls(answer, rewrite.logged, branch);
+  if (sendsEdits) {
+    // A route has checked its last message.
+    const { messages, place } = await rewrite.to(request.asking ? edited : [...edited.slice(0, -1), answer]);
+    return {
+      ...reply,
+      runId: await ask(
+        log,
+        request,
+        { messages: versioned(messages), resume: resumeOf(branch, answer.parts) },
+        place ?? {},
+      ),
+    };
+  }
+  if (!input) return reply;
+  const place = { parentRunId: run.runId, key: await digest(`after\0${run.runId}`) }; // all tabs have this key
+  try {
+    return { ...reply, runId: await ask(log, request, input, place) };
+  } catch (error) {
+    if (!hasCode(error, "interrupt_not_pending", "thread_busy") || error.problem?.interruptStatus === "replaced")
+      throw error;
+    return reply; // another tab was faster
+  }
+}
+
+/**
+ * @param {Nodes} nodes
+ * @param {string} runId
+ * @param {number} offset
+ * @param {Init} [init]
+ */
+export async function eventAt(nodes, runId, offset, init) {
+  const { events } = await nodes.json(runPath(runId, `/events?from=${offset}&limit=1&consistency=linearizable`), init);
+  return events[0]?.event;
+}
+
+/**
+ * Answers all open interrupts. The conversation goes on, so those without a decision are cancelled.
+ * @param {Branch} branch
+ * @param {any[]} parts of the page's answer
+ */
+function resumeOf({ interrupts }, parts) {
+  const resume = interrupts
+    .filter(({ status }) => status === "pending" || status === "expired")
+    .map(({ interruptId, runId, status }) => {
+      const { approved, reason } = parts.findLast(({ approval }) => approval?.id === interruptId)?.approval ?? {};
+      if (approved === undefined || status === "expired") return { interruptId, status: "cancelled" };
+      return { interruptId, status: "resolved", payload: { approved, reason }, metadata: askedBy(runId) };
+    });
+  return resume.length > 0 ? resume : undefined;
+}
+
+/**
+ * Returns the input with the page's approvals and tool outputs. It returns nothing if the log has them
+ * already, unless the answer has stopped after its tools: then the page wants the next model call.
+ * @param {Client} log
+ * @param {RunInfo} run the last one of the branch
+ * @param {Branch} branch
+ * @param {any} logged the answer in the log
+ * @param {any} answer of the page
+ */
+async function continuation(log, run, branch, logged, answer) {
+  const resume = resumeOf(branch, answer.parts);
+  const messages = outputsIn([answer], logged);
+  if (messages.length > 0 || resume?.some(({ status }) => status === "resolved")) return { messages, resume };
+  if (!endsWithResults(logged) || !endsWithResults(answer) || callsOf(answer).length !== callsOf(logged).length)
+    return undefined;
+  // If the model had nothing more to say, `sendAutomaticallyWhen` would ask it again for ever.
+  const isComplete =
+    run.status === "completed" &&
+    (await eventAt(log._nodes, run.runId, run.tail - 1)).metadata?.finishReason !== "tool-calls";
+  return isComplete ? undefined : { messages, resume };
+}
+
+/**
+ * Returns the tool messages for the open calls that the page has answered.
+ * @param {any[]} shown the messages of the page
+ * @param {any} logged an answer
+ * @returns {any[]}
+ */
+const outputsIn = (shown, logged) =>
+  logged.parts.flatMap((/** @type {any} */ part) => {
+    const output =
+      part.state === "input-available" && sameCall(shown.findLast(({ id }) => id === logged.id)?.parts ?? [], part);
+    return output?.state === "output-available" || output?.state === "output-error"
+      ? resultOf({ ...output, toolCallId: part.toolCallId })
+      : [];
+  });
+
+/** @param {{ parts: any[] }} answer */
+const callsOf = ({ parts }) =>
+  parts.filter(({ toolCallId, providerExecuted }) => toolCallId !== undefined && !providerExecuted);
+
+/**
+ * Reports whether the last model call of an answer has called tools, and all of them have their results.
+ * @param {{ parts: any[] }} answer
+ */
+function endsWithResults({ parts }) {
+  // A withdrawal leaves an empty step.
+  const used = parts.slice(0, parts.findLastIndex(({ type }) => type !== "step-start") + 1);
+  const calls = callsOf({ parts: used.slice(used.findLastIndex(({ type }) => type === "step-start") + 1) });
+  return calls.length > 0 && calls.every(({ state }) => state.startsWith("output"));
+}
+
+/**
+ * Returns the answer that a run writes.
+ * @param {string} runId
+ * @param {any[]} messages the conversation up to the question of the run
+ * @returns {Reply}
+ */
+export function replyOf(runId, messages) {
+  const last = messages.at(-1);
+  return last?.role === "assistant"
+    ? { runId, messageId: last.id, parts: last.parts }
+    : { runId, messageId: answerId(last), parts: [] };
+}

@@ -1,0 +1,255 @@
+import { markOf } from "../conversation/rejected-attachments.js";
+import { numberedCalls, shortIdOf } from "../conversation/call-ids.js";
+import { unlessAborted } from "../platform/timers.js";
+import { StepFailed, thrownIn } from "../steps/errors.js";
+import { Answer, recall } from "./model-reply.js";
+/** @import { Recorded } from "./model-reply.js" */
+/** @import { Loop } from "./agent-loop.js" */
+
+/**
+ * Returns a model whose calls are steps.
+ * @param {Loop} loop
+ * @param {any} model
+ */
+export function durableModel(loop, model) {
+  const { specificationVersion, provider, modelId } = model;
+  return {
+    specificationVersion,
+    provider,
+    modelId,
+    get supportedUrls() {
+      return model.supportedUrls;
+    },
+    doStream: (/** @type {any} */ options) => new ModelCall(loop, model, options).start(),
+  };
+}
+
+/**
+ * Returns a model that says nothing. With it, the SDK makes a result without a request to the provider.
+ * @param {any} model
+ */
+export function silentModel({ specificationVersion, provider, modelId }) {
+  const stream = new ReadableStream({
+    start(out) {
+      out.enqueue({ type: "finish", finishReason: { unified: "stop" }, usage: { inputTokens: {}, outputTokens: {} } });
+      out.close();
+    },
+  });
+  const supportedUrls = { "*/*": [/^/] }; // so the SDK downloads no file
+  return { specificationVersion, provider, modelId, supportedUrls, doStream: async () => ({ stream }) };
+}
+
+/** One call of the SDK to a model. The answer comes from a record, or from the provider. */
+class ModelCall {
+  #loop;
+  #model;
+  #options;
+  /** @type {(response: object) => void} */
+  #respond = () => {};
+  /**
+   * The stream that the SDK reads, once it has one.
+   * @type {ReadableStreamDefaultController | undefined}
+   */
+  #out;
+  /**
+   * The stream of the provider.
+   * @type {ReadableStreamDefaultReader | undefined}
+   */
+  #reader;
+  #cancelled = false;
+  /** Whether this host has asked the provider. */
+  #asked = false;
+  /**
+   * The SDK starts tools when it gets these parts. So they wait until the record is stored.
+   * @type {any[]}
+   */
+  #withheld = [];
+  /**
+   * The answer that this host has got.
+   * @type {Recorded | undefined}
+   */
+  #own;
+
+  /**
+   * @param {Loop} loop
+   * @param {any} model
+   * @param {any} options
+   */
+  constructor(loop, model, options) {
+    this.#loop = loop;
+    this.#model = model;
+    this.#options = options;
+  }
+
+  /** Resolves when the provider has accepted the request. So the SDK repeats a rejected request as it always does. */
+  start() {
+    return new Promise((respond, reject) => {
+      this.#respond = respond;
+      this.#answer().then(
+        () => this.#close(),
+        (error) => {
+          if (!this.#out) return reject(error);
+          this.#pass({ type: "error", error });
+          this.#close();
+        },
+      );
+    });
+  }
+
+  async #answer() {
+    const { parts, calls } = await this.#recorded();
+    this.#loop.answer = this.#own ?? { parts, calls };
+    if (!this.#asked) this.#open({});
+    for (const part of this.#asked ? this.#withheld : parts) this.#pass(part);
+  }
+
+  async #recorded() {
+    await this.#loop.resultsStored;
+    const tokens = (/** @type {Recorded} */ { parts = [] }) =>
+      parts.flatMap(({ type, usage }) => (type === "finish" ? usageOf(this.#model, usage) : []));
+    for (;;) {
+      try {
+        return await this.#loop.steps.model((attempt) => this.#ask(attempt), {
+          recall,
+          streams: true,
+          usageOf: tokens,
+        });
+      } catch (error) {
+        if (!(error instanceof StepFailed)) throw error;
+        if (this.#asked) throw thrownIn(error); // the SDK decides about a retry from the provider's own error
+        // An earlier host has seen this failure. If its SDK has tried again, the next step has the answer.
+      }
+    }
+  }
+
+  /** @param {import("../steps/attempt.js").Attempt} attempt */
+  async #ask(attempt) {
+    this.#asked = true;
+    const { abortSignal } = this.#options;
+    abortSignal.throwIfAborted();
+    attempt.usage = [usageOf(this.#model)];
+    attempt.mark = await markOf(this.#options.prompt, this.#model.modelId);
+    if (this.#loop.steps.storesInstructions)
+      await attempt.storeInstructions({ model: this.#model.modelId, ...this.#options });
+    const { stream, ...response } = await unlessAborted(
+      Promise.resolve(this.#model.doStream({ ...this.#options, prompt: withNumberedCalls(this.#options.prompt) })),
+      abortSignal,
+    );
+    const reader = (this.#reader = stream.getReader());
+    const answer = new Answer(attempt, this.#loop.tools, this.#loop.takenIds);
+    this.#open(response);
+    try {
+      for (let next; !(next = await reader.read()).done;) {
+        const { type, error, usage } = next.value;
+        if (type === "finish") attempt.usage = [usageOf(this.#model, usage)];
+        if (type === "error") {
+          const finish = await finishAfterError(reader);
+          if (finish) attempt.usage = [usageOf(this.#model, finish.usage)];
+          throw error;
+        }
+        const part = answer.add(type.startsWith("tool-") ? await withShortId(next.value) : next.value);
+        if (this.#withheld.length > 0 || part.type === "tool-call" || part.type === "finish") this.#withheld.push(part);
+        else this.#pass(part);
+      }
+      this.#own = answer.end(String(this.#model.provider));
+      return attempt.fitted({ ...this.#own, ...attempt.mark });
+    } finally {
+      reader.cancel().catch(() => {});
+    }
+  }
+
+  /** @param {object} response */
+  #open(response) {
+    const stream = new ReadableStream({
+      start: (controller) => void (this.#out = controller),
+      cancel: (reason) => {
+        this.#cancelled = true;
+        this.#reader?.cancel(reason).catch(() => {});
+      },
+    });
+    this.#respond({ ...response, stream });
+  }
+
+  /**
+   * A stream can call its readers at once. Their steps must not count as steps inside the model's.
+   * @param {any} part
+   */
+  #pass(part) {
+    if (!this.#cancelled) this.#loop.scope.enter(() => this.#out?.enqueue(part));
+  }
+
+  #close() {
+    if (!this.#cancelled) this.#out?.close();
+  }
+}
+
+/**
+ * Replaces a long id in a part of an answer. The SDK and the page carry the metadata of a call into later prompts.
+ * @param {any} part
+ */
+async function withShortId(part) {
+  const member = "toolCallId" in part ? "toolCallId" : "id";
+  const callId = part[member];
+  const short = await shortIdOf(callId);
+  if (!short) return part;
+  return {
+    ...part,
+    [member]: short,
+    ...(part.type === "tool-call" && { providerMetadata: { ...part.providerMetadata, runlog: { callId } } }),
+  };
+}
+
+/** @param {any[]} prompt */
+function withNumberedCalls(prompt) {
+  const { ofCall, ofResult } = numberedCalls();
+  const numbered = (/** @type {any} */ part) => {
+    if (!part.toolCallId) return part;
+    const { runlog, ...others } = part.providerOptions ?? {};
+    const toolCallId = part.type === "tool-call" ? ofCall(part.toolCallId, runlog?.callId) : ofResult(part.toolCallId);
+    return {
+      ...part,
+      toolCallId,
+      ...(runlog && { providerOptions: Object.keys(others).length > 0 ? others : undefined }),
+    };
+  };
+  return prompt.map((message) =>
+    Array.isArray(message.content) ? { ...message, content: message.content.map(numbered) } : message,
+  );
+}
+
+/**
+ * Returns the part with which a provider reports the tokens of a failed answer, if it comes soon.
+ * @param {ReadableStreamDefaultReader} reader
+ */
+async function finishAfterError(reader) {
+  const timer = setTimeout(() => reader.cancel().catch(() => {}), 250);
+  try {
+    for (let next; !(next = await reader.read()).done;) if (next.value.type === "finish") return next.value;
+  } catch {
+    // the first error counts
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+/**
+ * Returns the tokens of a call as AG-UI counts them. Models of version 2 report plain numbers.
+ * @param {any} model
+ * @param {any} [usage]
+ */
+function usageOf({ provider, modelId }, usage) {
+  const { inputTokens: input, outputTokens: output, reasoningTokens, cachedInputTokens } = usage ?? {};
+  const [inputTokens, outputTokens] = [input, output].map((tokens) =>
+    typeof tokens === "number" ? tokens : tokens?.total,
+  );
+  return {
+    provider,
+    model: modelId,
+    inputTokens,
+    outputTokens,
+    totalTokens: (inputTokens ?? outputTokens) === undefined ? undefined : (inputTokens ?? 0) + (outputTokens ?? 0),
+    reasoningTokens: output?.reasoning ?? reasoningTokens,
+    cachedInputTokens: input?.cacheRead ?? cachedInputTokens,
+    cacheWriteInputTokens: input?.cacheWrite,
+  };
+}

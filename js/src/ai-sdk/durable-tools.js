@@ -1,0 +1,109 @@
+import { StepFailed } from "../steps/errors.js";
+import { encode } from "../value-codec.js";
+import { outputMetadata } from "./event-metadata.js";
+/** @import { Loop } from "./agent-loop.js" */
+
+/**
+ * Returns a tool whose calls are steps. A tool of the page or of the provider stays as it is.
+ * @param {Loop} loop
+ * @param {string} name
+ * @param {any} tool
+ * @param {boolean} repeat
+ */
+export function durableTool(loop, name, tool, repeat) {
+  if (!tool?.execute) return tool;
+  const { steps } = loop;
+  const { toolTimeoutMs: timeoutMs } = steps;
+  const settings = {
+    repeat,
+    timeoutMs,
+    endsWith: steps.signal,
+    exact: tool.toModelOutput !== undefined,
+    metadata: outputMetadata,
+    watch: { context: loop.context, tool: name },
+  };
+  const execute = (/** @type {unknown} */ input, /** @type {any} */ options) => {
+    const { toolCallId } = options;
+    loop.executed.add(toolCallId);
+    if (!loop.limitsTools) steps.endWith(options.abortSignal);
+    const first = steps.reuse(toolCallId);
+    if (first) return first.then(({ output }) => output, asRecorded);
+    const edit = steps.approvedIds.has(toolCallId) ? loop.edits.get(toolCallId) : undefined;
+    return steps
+      .tool(
+        toolCallId,
+        (attempt) => {
+          const json = jsonOf(input);
+          if (json) attempt.emit(...loop.changeOf({ toolCallId, toolName: name, input: json }, { parsed: true }));
+          const { step } = attempt;
+          const abortSignal =
+            timeoutMs === undefined
+              ? options.abortSignal
+              : loop.limitsTools
+                ? AbortSignal.any([options.abortSignal, step.signal])
+                : step.signal;
+          return lastOf(tool.execute(input, { ...options, abortSignal, step }));
+        },
+        { ...settings, edit },
+      )
+      .catch(asRecorded);
+  };
+  return { ...tool, execute };
+}
+
+/**
+ * Returns a `repairToolCall` whose calls are steps. The repaired call replaces the model's in the log.
+ * @param {Loop} loop
+ * @param {(failure: any) => any} repair
+ */
+export function durableRepair(loop, repair) {
+  return (/** @type {any} */ failure) => {
+    const { toolCallId, providerMetadata } = failure.toolCall;
+    const runlog = providerMetadata?.runlog; // it has a long id
+    return loop.steps
+      .step(
+        `repair:${toolCallId}`,
+        async (attempt) => {
+          const call = await repair(failure);
+          if (!call) return null;
+          attempt.emit(...loop.changeOf({ ...call, toolCallId }));
+          return { ...call, toolCallId, ...(runlog && { providerMetadata: { ...call.providerMetadata, runlog } }) };
+        },
+        { endsWith: loop.steps.signal },
+      )
+      .catch(asRecorded);
+  };
+}
+
+/**
+ * Returns the input that a schema has made. It can be any value.
+ * @param {unknown} input
+ */
+export function jsonOf(input) {
+  try {
+    return encode(input).json;
+  } catch {
+    return undefined;
+  }
+}
+
+/**
+ * Returns the result of a tool. A tool that is a generator yields preliminary results before it.
+ * @param {any} returned
+ */
+async function lastOf(returned) {
+  if (!returned?.[Symbol.asyncIterator]) return returned;
+  let last;
+  for await (const output of returned) last = output;
+  return last;
+}
+
+/**
+ * Throws an error again, so that the model reads the text that the log has.
+ * @param {unknown} error
+ * @returns {never}
+ */
+function asRecorded(error) {
+  if (error instanceof StepFailed) error.toString = () => error.message;
+  throw error;
+}

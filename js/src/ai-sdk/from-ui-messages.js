@@ -1,0 +1,131 @@
+// UI messages of the AI SDK as AG-UI messages, for the input of a run.
+import { resultEvent } from "../events.js";
+import { marked, outputMetadata } from "./event-metadata.js";
+import { chosenIds } from "./ui-messages.js";
+
+/**
+ * Returns the messages from which `toUIMessages` builds this one again.
+ * @param {any} message
+ * @returns {any[]}
+ */
+export const fromUIMessage = (message) =>
+  message.role === "assistant" ? fromAnswer(message) : [fromQuestion(message)];
+
+/** @param {readonly any[]} messages */
+export const fromUIMessages = (messages) =>
+  messages.flatMap((message, index) => {
+    if (
+      !Array.isArray(message?.parts) ||
+      typeof message.id !== "string" ||
+      message.parts.some((/** @type {any} */ part) => part.toolInvocation)
+    ) {
+      throw new TypeError(
+        `runlog: message ${index} of fromUIMessages needs an id, and parts in the form of the AI SDK 5 or later`,
+      );
+    }
+    return fromUIMessage(message);
+  });
+
+/** @param {any} message of a user, or a system message */
+export function fromQuestion(message) {
+  const { id, role, parts, metadata } = message;
+  const answerId = chosenIds.get(message);
+  const content = parts.flatMap((/** @type {any} */ part) => {
+    const { providerMetadata, providerReference, filename } = part;
+    const mark = (providerMetadata ?? providerReference) && marked({ providerMetadata, providerReference });
+    if (part.type === "text") return [{ type: "text", text: part.text, metadata: mark }];
+    if (part.type !== "file") return [];
+    const [prefix] = /^data:[^,]*;base64,/.exec(part.url) ?? [""];
+    const source = { type: prefix ? "data" : "url", value: part.url.slice(prefix.length), mimeType: part.mediaType };
+    return [
+      {
+        type: /^(image|audio|video)\//.exec(part.mediaType)?.[1] ?? "document",
+        source,
+        metadata: filename ? { filename, ...mark } : mark,
+      },
+    ];
+  });
+  const isText = role !== "user" || (content.length === 1 && content[0].type === "text");
+  const providerMetadata = isText
+    ? parts.find((/** @type {any} */ part) => part.type === "text" && part.providerMetadata)?.providerMetadata
+    : undefined;
+  return {
+    id,
+    role,
+    content: isText ? content.map((/** @type {any} */ { text }) => text).join("") : content,
+    metadata:
+      (answerId ?? metadata ?? providerMetadata) === undefined
+        ? undefined
+        : marked({ metadata, providerMetadata, answerId }),
+  };
+}
+
+/** @param {{ id: string, parts: any[], metadata?: unknown }} answer */
+function fromAnswer({ id: answer, parts, metadata }) {
+  let steps = 0;
+  return parts.flatMap((part, index) => {
+    const { type, text, providerMetadata, citations, toolCallId } = part;
+    if (type === "step-start") steps++;
+    if (type === "step-start" || part.state === "input-streaming") return [];
+    const id = `${answer}-${index}`;
+    const place = { step: `${answer}-${steps}`, index };
+    const message = {
+      id,
+      role: "assistant",
+      metadata: marked({ ...place, answer, metadata, providerMetadata, citations }),
+    };
+    if (type === "text") return [{ ...message, content: text }];
+    if (type === "reasoning") return [{ ...message, role: "reasoning", content: text }];
+    if (toolCallId === undefined) return [{ ...message, role: "activity", activityType: type, content: part }];
+    return [{ ...message, toolCalls: [callOf(part, place)] }, ...resultOf(part)];
+  });
+}
+
+/**
+ * @param {any} part
+ * @param {import("./event-metadata.js").Mark} place
+ */
+function callOf(
+  {
+    type,
+    toolCallId: id,
+    toolName: name = type.slice("tool-".length),
+    input,
+    callProviderMetadata,
+    providerExecuted,
+    title,
+    toolMetadata,
+  },
+  place,
+) {
+  const mark = {
+    ...place,
+    providerMetadata: callProviderMetadata,
+    providerExecuted,
+    dynamic: type === "dynamic-tool" || undefined,
+    title,
+    toolMetadata,
+  };
+  return { id, type: "function", function: { name, arguments: JSON.stringify(input ?? {}) }, metadata: marked(mark) };
+}
+
+/**
+ * Returns the tool message for the part of a call, if it has an outcome. A call that nobody has approved is denied.
+ * @param {any} part
+ * @returns {any[]}
+ */
+export function resultOf({ toolCallId, state, output, errorText, approval, resultProviderMetadata: providerMetadata }) {
+  const message = (/** @type {unknown} */ value, /** @type {Record<string, unknown> | undefined} */ outcome) => {
+    const {
+      messageId: id,
+      content,
+      metadata,
+    } = resultEvent(toolCallId, value, providerMetadata ? { ...outcome, ...marked({ providerMetadata }) } : outcome);
+    return [{ id, role: "tool", toolCallId, content, metadata }];
+  };
+  if (state === "output-available") return message(output, outputMetadata(output));
+  if (state === "output-error") return message(errorText, { failed: true });
+  return state === "output-denied" || (approval && approval.approved !== true)
+    ? message({ status: "denied", reason: approval?.reason }, { denied: true })
+    : [];
+}

@@ -1,0 +1,52 @@
+// What an app hides from its page. The log and the model keep everything.
+import { flagOf } from "../options/value-checks.js";
+import { withoutItemIds } from "./event-metadata.js";
+
+/** @typedef {(piece: any) => any[]} Hide returns what a page gets of a chunk, or of a part of a message */
+
+/**
+ * The codes of failed runs. The SDK's chunk has no field for them.
+ * @type {WeakMap<object, string | undefined>}
+ */
+const codes = new WeakMap();
+
+/**
+ * Returns the chunk for a RUN_ERROR.
+ * @param {{ message: string, code?: string }} event
+ */
+export function errorChunk({ message, code }) {
+  const chunk = { type: "error", errorText: message };
+  codes.set(chunk, code);
+  return chunk;
+}
+
+/**
+ * Takes the options of the SDK's `toUIMessageStream`.
+ * @param {import("../../ai-sdk.js").HidingOptions} options
+ * @returns {Hide}
+ */
+export function hiding({ sendReasoning, sendSources, onError, redactToolErrors }) {
+  const showsReasoning = flagOf("sendReasoning", sendReasoning ?? true);
+  const showsSources = flagOf("sendSources", sendSources ?? true);
+  const redacts = flagOf("redactToolErrors", redactToolErrors ?? Boolean(onError));
+  return (piece) => {
+    const { type, errorText } = piece;
+    if ((!showsReasoning && type.startsWith("reasoning")) || (!showsSources && type.startsWith("source-"))) return [];
+    const shown = showsReasoning ? piece : withoutLooseIds(piece);
+    if (errorText === undefined || !(type === "error" ? onError : redacts)) return [shown];
+    const code = codes.get(piece);
+    const error = Object.assign(new Error(errorText), code !== undefined && { code });
+    return [{ ...shown, errorText: onError?.(error) ?? "An error occurred." }];
+  };
+}
+
+/**
+ * After a purge, the model gets the answer as the app has saved it.
+ * @param {any} piece
+ */
+function withoutLooseIds(piece) {
+  const copy = { ...piece };
+  for (const name of ["providerMetadata", "callProviderMetadata", "resultProviderMetadata"])
+    copy[name] &&= withoutItemIds(copy[name]);
+  return copy;
+}

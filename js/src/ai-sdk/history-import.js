@@ -1,0 +1,167 @@
+// The rows of an app's table that a thread lacks, for example after a turn through another route, or after a purge.
+//
+//   - Nothing is copied into a deleted thread, or one whose first run is deleted. A deletion after all runs were purged
+//     leaves no trace.
+//   - A row is left out if it is queued, is on another branch, or is covered by the newest summary.
+//   - While user messages wait in the queue, rows are added only at the end. A later turn copies the others.
+//   - If an old tab continues a reply, and the table has later rows, no run starts.
+//   - A purged reply comes back as the app has saved it, so the model gets its redacted form.
+import { inputLimit } from "../client/input-attachments.js";
+import { otherBranches } from "../cluster/branches.js";
+import { wasDeleted } from "../cluster/deleted-runs.js";
+import { readBranch } from "../cluster/history.js";
+import { summaryType } from "../events.js";
+import { fromUIMessage } from "./from-ui-messages.js";
+import { answerId, sourcedMessages, toUIMessages } from "./ui-messages.js";
+/** @import { Nodes, Thread } from "../types.js" */
+
+/** Room for the ids and the `resume` of a run's first event. */
+const reservedBytes = 64 << 10;
+
+const bytesOf = (/** @type {unknown} */ value) => new TextEncoder().encode(JSON.stringify(value)).length;
+
+/**
+ * Returns the rows that a branch may gain, by their ids.
+ * @param {Nodes} nodes
+ * @param {Thread} thread
+ * @param {import("./branch-rewrite.js").Rewrite} rewrite
+ * @param {any[]} kept the logged messages that the request does not replace
+ * @param {any[]} rows
+ */
+export async function lackingRows(nodes, thread, rewrite, kept, rows) {
+  const { branch, logged } = rewrite;
+  const lacking = new Map(rows.map((row) => [row?.id, row]));
+  const drop = (/** @type {any[]} */ messages) => messages.forEach((message) => lacking.delete(message?.id));
+  // If the rows begin in the middle of the chat, a first answer without an id lacks the question that names it.
+  if (kept.length > 0 && !lacking.has(kept[0].id)) lacking.delete(answerId());
+  drop(logged);
+  for (const run of thread.queued ?? []) drop(toUIMessages(run.messages));
+  if (lacking.size > 0) drop(await summarizedRows(nodes, thread, rewrite, kept, rows));
+  if (lacking.size > 0 && (await wasDeleted(nodes, thread))) lacking.clear();
+  if (lacking.size === 0) return lacking;
+  for await (const other of otherBranches(nodes, thread, branch)) {
+    drop(toUIMessages(other));
+    if (lacking.size === 0) break;
+  }
+  return lacking;
+}
+
+/**
+ * Returns the rows before the cut of the newest summary. If the message at the cut is purged, they reach up to the
+ * branch, because a copy of the branch would lose the summary.
+ * @param {Nodes} nodes
+ * @param {Thread} thread
+ * @param {import("./branch-rewrite.js").Rewrite} rewrite
+ * @param {any[]} kept
+ * @param {any[]} rows
+ */
+async function summarizedRows(nodes, thread, rewrite, kept, rows) {
+  const { branch } = rewrite;
+  if (!branch.messages.some(({ activityType }) => activityType === summaryType)) return [];
+  const { place } = await rewrite.to(kept); // an edit loses the summaries of the runs that it replaces
+  if (place && "newBranch" in place) return [];
+  // A summary that an edit has copied does not count.
+  const short = await readBranch(nodes, thread, { runId: place?.parentRunId, summarized: true });
+  const summary = short.messages.find(({ metadata }) => metadata?.[summaryType]);
+  if (!summary) return [];
+  const { before } = /** @type {any} */ (branch.messages.find(({ id }) => id === summary.id))?.content ?? {};
+  const sourced = [...sourcedMessages(branch)];
+  const ids = sourced.map(([{ id }]) => id);
+  const cut = Math.max(
+    0,
+    sourced.findIndex(([, sources]) => sources.some(({ id }) => id === before)),
+  );
+  const older = new Set(ids.slice(0, cut));
+  const newer = new Set(ids.slice(cut));
+  const end = rows.findIndex((row) => newer.has(row?.id));
+  return rows.slice(0, end < 0 ? rows.findLastIndex((row) => older.has(row?.id)) + 1 : end);
+}
+
+/**
+ * Returns the logged messages that a request does not replace. If the log lacks an edited question, the rows after it
+ * show its place. Without an answer among them, they can be questions that other tabs have sent at the same time.
+ * @param {any[]} logged
+ * @param {any} last the question of the request
+ * @param {any[]} later the rows after it
+ */
+export function keptBefore(logged, last, later) {
+  const isEdit = later.some((row) => row?.role === "assistant");
+  const replaced = new Set(isEdit ? later.map((row) => row?.id) : []);
+  const own = logged.findIndex(({ id }) => id === last.id);
+  const at = own < 0 ? logged.findIndex(({ id }) => replaced.has(id)) : own;
+  const kept = at < 0 ? logged : logged.slice(0, at);
+  // Only the rest of a purged answer would stay.
+  return own < 0 && isEdit && kept.length === 1 && kept[0].id === answerId() ? [] : kept;
+}
+
+/**
+ * Returns the conversation up to a request's last message, with the newest lacking turns that fit into the request.
+ * @param {import("./branch-rewrite.js").Rewrite} rewrite
+ * @param {{ kept: any[], rows: any[], lacking: Map<string, any>, last: any, body: unknown, mayBranch: boolean }}
+ *   request
+ */
+export async function withRows(rewrite, { kept, rows, lacking, last, body, mayBranch }) {
+  // An empty answer leaves nothing in the log, so each turn would copy it again.
+  const added = new Set([...lacking.values()].filter((row) => toUIMessages(fromUIMessage(row)).length > 0));
+  const all = [...merged(kept, rows, added), last];
+  const room = inputLimit - reservedBytes - bytesOf(body);
+  const from = (/** @type {number} */ start) => all.filter((message, i) => i >= start || !added.has(message));
+  const start = firstThatFits(all, room);
+  const end = all.indexOf(kept.at(-1)) + 1;
+  // A row in the middle begins a new branch, which can need copies of earlier messages, too.
+  const branches =
+    mayBranch &&
+    all.slice(start, end).some((message) => added.has(message)) &&
+    bytesOf((await rewrite.to(from(start))).messages) <= room;
+  const wanted = from(branches ? start : Math.max(start, end));
+  return mayBranch && (branches || kept.length === 1) ? withoutRest(wanted, kept, rows) : wanted;
+}
+
+/**
+ * Removes the rest of an answer whose first run is purged, if the whole answer has been copied. The id of an answer
+ * is purged with its question.
+ * @param {any[]} wanted
+ * @param {any[]} logged
+ * @param {any[]} rows
+ */
+function withoutRest(wanted, [first, second], rows) {
+  if (first?.id !== answerId() || rows.some((row) => row?.id === first.id)) return wanted;
+  const others = wanted.filter((message) => message !== first);
+  const copied = second ? others.slice(0, others.indexOf(second)) : others;
+  return copied.some(({ role }) => role === "assistant") ? others : wanted;
+}
+
+/**
+ * Puts each added row before the next row that the log has. So an answer without a row stays behind its question.
+ * @param {any[]} logged
+ * @param {any[]} rows
+ * @param {Set<any>} added
+ */
+function merged(logged, rows, added) {
+  const ids = new Set(logged.map(({ id }) => id));
+  const waiting = [];
+  const beginsWithRest = logged[0]?.id === answerId(); // of an answer whose question is purged
+  /** @type {Map<string, any[]>} */
+  const before = new Map();
+  for (const row of new Set(rows)) {
+    if (added.has(row)) waiting.push(row);
+    else if (ids.has(row?.id) && !before.has(row.id))
+      before.set(before.size === 0 && beginsWithRest ? logged[0].id : row.id, waiting.splice(0));
+  }
+  return [...logged.flatMap((message) => [...(before.get(message.id) ?? []), message]), ...waiting];
+}
+
+/**
+ * Returns the start of the newest turns that have at most so many bytes.
+ * @param {any[]} messages
+ * @param {number} room
+ */
+function firstThatFits(messages, room) {
+  let start = messages.length;
+  for (let i = messages.length - 1; i >= 0; i--) {
+    room -= bytesOf(fromUIMessage(messages[i]));
+    if (room < 0) return start;
+    if (messages[i].role === "user") start = i;
+  }
+  return 0;
+}

@@ -1,0 +1,235 @@
+import { callEvents, resultEvent } from "../events.js";
+import { withTexts } from "../records/shared-texts.js";
+import { toBase64 } from "../value-codec.js";
+import { marked, outputMetadata } from "./event-metadata.js";
+/** @import { Attempt, Json, Kind } from "../types.js" */
+/** @import { Mark } from "./event-metadata.js" */
+
+/**
+ * @typedef {Object} Recorded the value of the step of a model call
+ * @property {any[]} parts what the model has streamed, with joined deltas. A file or a result can be large, so its part
+ *   has
+ * only the form of the content, and the index of the emitted `event` that has the content
+ * @property {Record<string, { parentMessageId: string, metadata: any }>} calls where each call is in the transcript
+ */
+
+/** Turns the parts of one model call into events, and into the value of its step. */
+export class Answer {
+  #attempt;
+  #tools;
+  #takenIds;
+  /** @type {any[]} */
+  #parts = [];
+  /** @type {Map<string, Recorded["calls"][string]>} */
+  #calls = new Map();
+  /**
+   * The id in the log of the last call with this id of the model.
+   * @type {Map<string, string>}
+   */
+  #callIds = new Map();
+  /**
+   * Texts and reasoning, by kind and id.
+   * @type {Map<string, { messageId: string, mark: Mark }>}
+   */
+  #blocks = new Map();
+  #index = 0;
+  /** The message that the next call belongs to. */
+  #parent;
+
+  /**
+   * @param {Attempt} attempt
+   * @param {Json | undefined} tools
+   * @param {Set<string>} takenIds
+   */
+  constructor(attempt, tools, takenIds) {
+    this.#takenIds = takenIds;
+    this.#tools = tools;
+    this.#attempt = attempt;
+    this.#parent = attempt.id;
+  }
+
+  /**
+   * Takes the next part. It returns the part that the SDK must get for it.
+   * @param {any} part
+   */
+  add(part) {
+    switch (part.type) {
+      case "text-start":
+      case "text-delta":
+      case "text-end":
+        return this.#block("TEXT", part);
+      case "reasoning-start":
+      case "reasoning-delta":
+      case "reasoning-end":
+        return this.#block("REASONING", part);
+      case "tool-call":
+        return this.#keep(this.#call(part));
+      case "tool-result":
+        return this.#result({ ...part, toolCallId: this.#callIds.get(part.toolCallId) ?? part.toolCallId });
+      case "source":
+      case "custom":
+      case "file":
+      case "reasoning-file":
+        return this.#activity(part);
+      case "tool-input-start":
+      case "tool-input-delta":
+      case "tool-input-end":
+      case "raw":
+      case "ping":
+        return part;
+      default:
+        return this.#keep(part);
+    }
+  }
+
+  /**
+   * @param {string} provider
+   * @returns {Recorded}
+   */
+  end(provider) {
+    const finish = this.#parts.findLast(({ type }) => type === "finish");
+    if (!finish || isCutOff(finish, provider)) throw new Error("the answer of the model ended before it was complete");
+    return { parts: this.#parts, calls: Object.fromEntries(this.#calls) };
+  }
+
+  /** @param {any} part */
+  #keep(part) {
+    this.#parts.push({ ...part });
+    return part;
+  }
+
+  /** @param {Mark} [more] */
+  #nextMark(more) {
+    return { step: this.#attempt.id, index: this.#index++, ...more };
+  }
+
+  /**
+   * @param {Kind} kind
+   * @param {any} part
+   */
+  #block(kind, part) {
+    const { type, id, delta = "", providerMetadata, citations } = part;
+    let block = this.#blocks.get(`${kind} ${id}`);
+    if (!block || type.endsWith("-start")) {
+      block = { messageId: `${this.#attempt.id}-${this.#index}`, mark: this.#nextMark() };
+      this.#blocks.set(`${kind} ${id}`, block);
+    }
+    const { messageId, mark } = block;
+    if (delta !== "" || providerMetadata) {
+      // reasoning can consist of its signature only
+      this.#attempt.say(kind, messageId, delta, marked({ step: mark.step, index: mark.index }));
+      if (kind === "TEXT") this.#parent = messageId;
+    }
+    if (providerMetadata || citations) {
+      Object.assign(mark, providerMetadata && { providerMetadata }, citations && { citations });
+      this.#attempt.endWith(messageId, marked(mark));
+    }
+    const last = this.#parts.at(-1);
+    if (!type.endsWith("-delta") || last?.type !== type || last.id !== id) return this.#keep(part);
+    Object.assign(last, { delta: last.delta + delta }, providerMetadata && { providerMetadata });
+    return part;
+  }
+
+  /**
+   * Some providers give several open calls the same id, or none. The log and the steps need different ones.
+   * @param {any} part
+   */
+  #call(part) {
+    const { toolName, input, providerMetadata, providerExecuted } = part;
+    const { type, title, metadata: toolMetadata } = this.#tools?.[toolName] ?? {};
+    // The SDK does the same.
+    const dynamic = part.dynamic || type === "dynamic" || (!providerExecuted && !this.#tools?.[toolName]) || undefined;
+    let toolCallId = part.toolCallId || "call";
+    for (let n = 2; this.#calls.has(toolCallId) || this.#takenIds.has(toolCallId); n++)
+      toolCallId = `${part.toolCallId || "call"}-${n}`;
+    this.#callIds.set(part.toolCallId, toolCallId);
+    const place = {
+      parentMessageId: this.#parent,
+      metadata: marked(this.#nextMark({ providerMetadata, providerExecuted, dynamic, title, toolMetadata })),
+    };
+    this.#calls.set(toolCallId, place);
+    this.#attempt.emit(...callEvents({ ...place, toolCallId, toolCallName: toolName, args: input.trim() && input }));
+    return { ...part, toolCallId };
+  }
+
+  /**
+   * A tool of the provider has run.
+   * @param {any} part
+   */
+  #result(part) {
+    const { toolCallId, result, isError, preliminary, providerMetadata } = part;
+    if (preliminary) return part;
+    const metadata = {
+      ...(isError && { failed: true }),
+      ...outputMetadata(result),
+      ...marked(this.#nextMark({ providerMetadata })),
+    };
+    this.#keep({ ...part, result: typeof result === "string" ? "text" : "json", event: this.#attempt.emitted });
+    this.#attempt.emit(resultEvent(toolCallId, result, metadata));
+    return part;
+  }
+
+  /**
+   * A part that AG-UI has no event for becomes an activity. Its content is the part of the UI message.
+   * @param {any} part
+   */
+  #activity(part) {
+    const { sourceType, id, data, ...content } = part;
+    if (part.type === "source") Object.assign(content, { type: `source-${sourceType}`, sourceId: id });
+    if (data) content.url = urlOf(part);
+    this.#keep(data ? { ...part, data: data.type, event: this.#attempt.emitted } : part);
+    const messageId = `${this.#attempt.id}-${this.#index}`;
+    this.#attempt.emit({
+      type: "ACTIVITY_SNAPSHOT",
+      messageId,
+      activityType: content.type,
+      content,
+      metadata: marked(this.#nextMark()),
+    });
+    return part;
+  }
+}
+
+/**
+ * Reports whether a provider's package has made up the end of a stream. Those for earlier versions of the SDK then give
+ * no reason. Some servers never do, but their last chunk has the tokens. Google has tokens in each chunk.
+ * @param {any} finish
+ * @param {string} provider
+ */
+function isCutOff({ finishReason, usage }, provider) {
+  const { unified = finishReason, raw } = finishReason ?? {};
+  if (unified === "interrupted") return true;
+  const hasNoReason = unified === "unknown" || (finishReason?.unified === "other" && !raw);
+  return hasNoReason && (provider.startsWith("google") || !(usage?.outputTokens?.total ?? usage?.outputTokens > 0));
+}
+
+/**
+ * Returns the data of a file as a URL. Models before version 4 have the bytes directly in `data`.
+ * @param {any} file
+ */
+function urlOf({ mediaType, data }) {
+  if (data.url) return String(data.url);
+  const bytes = data.data ?? data;
+  return `data:${mediaType};base64,${typeof bytes === "string" ? bytes : toBase64(bytes)}`;
+}
+
+/**
+ * Returns a record with its parts as the model has sent them.
+ * @param {Recorded} stored
+ * @param {any[]} events what the step has emitted
+ * @returns {Recorded}
+ */
+export function recall(stored, events) {
+  /** @type {Recorded} */
+  const recorded = withTexts(stored, events);
+  const parts = recorded.parts?.map(({ event: index, ...part }) => {
+    if (part.timestamp) return { ...part, timestamp: new Date(part.timestamp) };
+    if (index === undefined) return part;
+    const { content } = events[index];
+    if (part.type === "tool-result") return { ...part, result: part.result === "text" ? content : JSON.parse(content) };
+    if (part.data === "url") return { ...part, data: { type: "url", url: new URL(content.url) } };
+    const base64 = content.url.slice(content.url.lastIndexOf(",") + 1);
+    return { ...part, data: part.data === "data" ? { type: "data", data: base64 } : base64 };
+  });
+  return { ...recorded, parts };
+}

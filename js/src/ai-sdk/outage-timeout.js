@@ -1,0 +1,35 @@
+import { threadPath } from "../cluster/nodes.js";
+import { RunlogError } from "../errors.js";
+import { timeoutOf } from "../options/value-checks.js";
+import { settlesWithin, unlessAborted } from "../platform/timers.js";
+import { abortWith } from "../platform/abort-signals.js";
+
+/**
+ * Rejects with `unreachable` at most `waitMs` after runlog has stopped answering. Work can also be slow because of
+ * a tool or an upload, so a small read of the thread decides.
+ * @template T
+ * @param {import("../types.js").Nodes} nodes
+ * @param {string} threadId
+ * @param {import("../../ai-sdk.js").WaitOptions} options
+ * @param {(signal: AbortSignal) => Promise<T>} work its signal aborts when nobody waits for it any more
+ */
+export async function unlessDown(nodes, threadId, { waitMs, signal }, work) {
+  const ms = timeoutOf("waitMs", waitMs);
+  const over = new AbortController();
+  const unfollow = abortWith(signal, over);
+  try {
+    const result = unlessAborted(work(over.signal), over.signal);
+    while (ms !== undefined && !(await settlesWithin(result, ms / 2))) {
+      const read = nodes.json(threadPath(threadId, "?messages=false&consistency=linearizable&limit=1"), {
+        signal: over.signal,
+        patienceMs: Infinity,
+      });
+      if (!(await settlesWithin(Promise.race([read, result]), ms / 2)))
+        throw new RunlogError("unreachable", `runlog has not answered within ${ms} ms`);
+    }
+    return await result;
+  } finally {
+    unfollow();
+    over.abort();
+  }
+}

@@ -1,0 +1,154 @@
+// What a page has posted to a route. The cluster trusts the route's key, so the rules for tickets are applied here.
+import { isRestricted } from "../conversation/interrupt-options.js";
+import { keptBefore, lackingRows, withRows } from "./history-import.js";
+import { answerId as answerIdOf, answeredAs, sameCall } from "./ui-messages.js";
+
+/** A mistake of the page, which gets its text. */
+export class Refusal extends Error {
+  /**
+   * @param {number} status
+   * @param {string} message
+   */
+  constructor(status, message) {
+    super(message);
+    this.status = status;
+  }
+}
+
+const isName = (/** @type {unknown} */ value) => typeof value === "string" && value !== "";
+const isValidPart = (/** @type {any} */ part) =>
+  isName(part?.type) &&
+  (part.type !== "text" || typeof part.text === "string") &&
+  (part.type !== "file" || isName(part.url)) &&
+  (part.toolCallId === undefined || (isName(part.toolCallId) && isName(part.state)));
+const isMessage = (/** @type {any} */ message) =>
+  isName(message?.id) && Array.isArray(message.parts) && message.parts.every(isValidPart);
+const isInstruction = (/** @type {any} */ message) => ["system", "developer"].includes(message?.role);
+const isTurn = (/** @type {any} */ message) => ["user", "assistant"].includes(message?.role);
+
+/**
+ * Returns a request in which only the last message counts. The earlier ones fill an empty thread, or with `fromTable`
+ * its gaps. With `fromPage`, they show which logged message it follows.
+ * @param {import("../types.js").Nodes} nodes
+ * @param {any} posted
+ * @param {import("../../ai-sdk.js").ChatResponseOptions} options
+ * @returns {import("./chat-turn.js").ChatRequest}
+ */
+export function requestOf(nodes, posted, { answerId, trusted, fromTable, fromPage, body, onBusy }) {
+  if (fromPage && (fromTable || posted?.message)) {
+    throw new TypeError(
+      `runlog: fromPage needs the page's whole list as messages, so it cannot be used with ${fromTable ? "fromTable" : "message"}`,
+    );
+  }
+  const given = messagesOf(posted).filter((message) => trusted || !isInstruction(message));
+  if (!isName(posted?.id) || !isTurn(given.at(-1)) || !isMessage(given.at(-1))) {
+    throw new Refusal(400, "The request needs an id, and UI messages that end with one of the user or the assistant.");
+  }
+  const last = answeredAs(given.at(-1), answerId);
+  const earlier = given.slice(
+    0,
+    given.findIndex((message) => message?.id === last.id),
+  ); // the app's table can have the last one, too
+  const later = given.slice(earlier.length + 1).filter((message) => message?.id !== last.id);
+  const decides = (/** @type {string} */ id) =>
+    last.parts.some((/** @type {any} */ { approval }) => approval?.id === id && approval.approved !== undefined);
+  function checkedLast() {
+    if (trusted || last.role === "user") return last;
+    const stored = given[earlier.length];
+    if (!isMessage(stored) || (posted.message && earlier.length === given.length - 1))
+      throw new Refusal(400, "The earlier messages lack this answer.");
+    return withDecisions(stored, last);
+  }
+  return {
+    chatId: posted.id,
+    messages: [last],
+    shown: [posted.posted ?? earlier].flat().filter(isMessage),
+    endIn: fromPage ? (logged) => endIn(logged, earlier) : undefined,
+    oldChat: fromTable || earlier.length === 0 ? undefined : () => [...checked(earlier), checkedLast()],
+    async edit(logged, thread, rewrite) {
+      if ([...logged, ...given].some((message) => message?.id === last.id && message.role !== last.role))
+        throw new Refusal(400, "A message with another role has this id.");
+      if (
+        !trusted &&
+        thread.interrupts.some(
+          ({ interruptId, interrupt, status }) =>
+            status === "pending" && isRestricted(interrupt) && decides(interruptId),
+        )
+      ) {
+        throw new Refusal(403, "An answer to this question needs the permission write.");
+      }
+      if (!fromTable) return logged;
+      const kept = last.role === "user" ? keptBefore(logged, last, later) : logged;
+      if (earlier.length === 0) return kept;
+      const isAnswer = last.role === "assistant";
+      if (isAnswer && later.some(isTurn)) return kept; // the chat has gone on without this tab
+      const lacking = await lackingRows(nodes, thread, rewrite, kept, isAnswer ? [...earlier, last] : earlier);
+      // An approval must stay on the branch of its question.
+      if (isAnswer ? !lacking.delete(last.id) : lacking.size === 0) return kept;
+      checked([...lacking.values()]);
+      // A new branch would lack their answers.
+      const mayBranch = !thread.queued?.length && (onBusy !== "enqueue" || !thread.activeRun);
+      return withRows(rewrite, { kept, rows: earlier, lacking, last: checkedLast(), body, mayBranch });
+    },
+  };
+}
+
+/**
+ * Returns the index after the last message that a page shows, or nothing if the log lacks it. An answer that has failed
+ * or was stopped can be empty. Then only its question has its id.
+ * @param {any[]} logged
+ * @param {any[]} shown
+ */
+function endIn(logged, shown) {
+  if (shown.length === 0) return 0;
+  const id = shown.at(-1)?.id;
+  const at = logged.findLastIndex(
+    (message) => message.id === id || (message.role === "user" && answerIdOf(message) === id),
+  );
+  return at < 0 ? undefined : at + 1;
+}
+
+/** @param {any[]} messages that the log will get */
+function checked(messages) {
+  for (const message of messages) {
+    const isValid = isMessage(message) && (isTurn(message) || isInstruction(message));
+    if (!isValid)
+      throw new Refusal(400, `The earlier message with the id ${JSON.stringify(message?.id)} is no UI message.`);
+  }
+  return messages;
+}
+
+/**
+ * Returns the messages of a request. A table can number its rows, and by default the SDK saves each answer with the id
+ * "". Such a message gets an id that is the same in each request.
+ * @param {any} posted
+ */
+function messagesOf(posted) {
+  const given = [posted?.messages ?? [], posted?.message ?? []].flat();
+  /** @type {any[]} */
+  const named = [];
+  for (const [i, message] of given.entries()) {
+    const repeatsRow = posted.message && i === given.length - 1 && given[i - 1]?.id === "";
+    if (["number", "bigint"].includes(typeof message?.id)) named.push({ ...message, id: String(message.id) });
+    else if (message?.id === "" && message.role === "assistant")
+      named.push({ ...message, id: repeatsRow ? named[i - 1].id : answerIdOf(named[i - 1]) });
+    else named.push(message);
+  }
+  return named;
+}
+
+/**
+ * Returns an answer from the app's table. A page can only add the approvals and outputs that its calls wait for.
+ * @param {any} stored
+ * @param {any} posted
+ */
+const withDecisions = (stored, posted) => ({
+  ...stored,
+  parts: stored.parts.map((/** @type {any} */ part) => {
+    const { state, approval, output, errorText } = (part.toolCallId && sameCall(posted.parts, part)) ?? {};
+    if (part.state === "approval-requested" && state === "approval-responded") return { ...part, state, approval };
+    return part.state === "input-available" && ["output-available", "output-error"].includes(state)
+      ? { ...part, state, output, errorText }
+      : part;
+  }),
+});

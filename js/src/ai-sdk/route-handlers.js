@@ -1,0 +1,165 @@
+// For an app that keeps its own chat routes. Any process can serve any request. ai-sdk.d.ts describes the functions.
+import { readThread } from "../cluster/history.js";
+import { tail } from "../cluster/tail.js";
+import { hasCode } from "../errors.js";
+import { checkName, flagOf, wrong } from "../options/value-checks.js";
+import { checkOptions } from "../options/option-names.js";
+import { Conversation } from "./chat-requests.js";
+import { hiding } from "./hidden-parts.js";
+import { unlessDown } from "./outage-timeout.js";
+import { Refusal, requestOf } from "./posted-request.js";
+import { cancel, send } from "./chat-turn.js";
+/** @import { Client } from "../types.js" */
+
+const headers = {
+  "content-type": "text/event-stream",
+  "cache-control": "no-cache",
+  "x-vercel-ai-ui-message-stream": "v1",
+  "x-accel-buffering": "no",
+};
+/** Proxies close a silent connection. */
+const heartbeatMs = 10_000;
+
+/**
+ * @param {Client} log
+ * @param {unknown} posted
+ * @param {import("../../ai-sdk.js").ChatResponseOptions} [options]
+ */
+export async function chatResponse(log, posted, options = {}) {
+  const {
+    answerId = crypto.randomUUID(),
+    body,
+    stopWith,
+    trusted,
+    fromTable,
+    fromPage,
+    onBusy = "interrupt",
+    waitMs,
+    signal,
+    sendReasoning,
+    sendSources,
+    onError,
+    redactToolErrors,
+    ...asking
+  } = checkOptions("chatResponse", options);
+  checkName("answerId", answerId);
+  const hide = hiding({ sendReasoning, sendSources, onError, redactToolErrors });
+  const flags = {
+    trusted: flagOf("trusted", trusted),
+    fromTable: flagOf("fromTable", fromTable),
+    fromPage: flagOf("fromPage", fromPage),
+  };
+  try {
+    const request = requestOf(log._nodes, posted, { answerId, body, onBusy, ...flags });
+    const reply = await inChat(log, request.chatId, { waitMs, signal }, (thread, signal) =>
+      send(log, { ...request, body, signal, asking: { ...asking, onBusy } }, thread),
+    );
+    const stop = () => reply.runId && log.cancel(reply.runId).catch(console.error);
+    if (stopWith?.aborted) await stop();
+    stopWith?.addEventListener("abort", stop);
+    return responseOf(await new Conversation(log, request.chatId).relay(reply), hide);
+  } catch (error) {
+    if (error instanceof Refusal || hasCode(error, "too_large", "invalid_event"))
+      return new Response(error.message, { status: error.status ?? 413 });
+    if (hasCode(error, "interrupt_outdated", "interrupt_not_pending"))
+      return new Response(error.message, { status: 409 });
+    return unavailable(error, waitMs);
+  }
+}
+
+/**
+ * @param {Client} log
+ * @param {string} id
+ * @param {import("../../ai-sdk.js").ResumeResponseOptions} [options]
+ */
+export async function resumeResponse(log, id, options) {
+  const { lacks, endedWithinMs = 60_000, waitMs, signal, ...hidden } = checkOptions("resumeResponse", options);
+  const hide = hiding(hidden);
+  if (typeof (lacks ?? "") !== "string") throw wrong("lacks", "the id of a message", lacks);
+  const respond = (/** @type {ReadableStream | null} */ chunks) =>
+    lacks && !chunks
+      ? new Response("This reply is not available. Reload the chat.", { status: 404 })
+      : responseOf(chunks, hide); // 204 would clear the page's error
+  return inChat(log, id, { waitMs, signal }, (thread) => {
+    const conversation = new Conversation(log, id);
+    return lacks ? conversation.replay(thread, lacks) : conversation.resume(undefined, endedWithinMs);
+  }).then(respond, (error) => unavailable(error, waitMs));
+}
+
+/**
+ * @param {Client} log
+ * @param {string} id
+ * @param {import("../../ai-sdk.js").WaitOptions} [options]
+ */
+export async function stopChat(log, id, options) {
+  await inChat(log, id, checkOptions("stopChat", options), async ({ runs, queued = [] }, signal) => {
+    for (const { runId, ended } of [...queued, ...runs]) if (!ended) await cancel(log, runId, signal);
+  });
+}
+
+/**
+ * Does the work of a route, within the app's bound for the wait.
+ * @template T
+ * @param {Client} log
+ * @param {string} id
+ * @param {import("../../ai-sdk.js").WaitOptions} bound
+ * @param {(thread: import("../types.js").Thread, signal: AbortSignal) => Promise<T>} work
+ */
+function inChat(log, id, bound, work) {
+  checkName("the id of a chat", id ?? null);
+  const threadId = log._tenant.inCluster(id);
+  return unlessDown(log._nodes, threadId, bound, async (signal) =>
+    work(await afterHandover(log, threadId, signal), signal),
+  );
+}
+
+/**
+ * Answers for an app that has bounded its wait. The text of the error can have the address of a node.
+ * @param {unknown} error
+ * @param {number | undefined} waitMs
+ */
+function unavailable(error, waitMs) {
+  if (!waitMs || !hasCode(error, "unreachable")) throw error;
+  return new Response("The chat is not available. Please try again.", { status: 503 });
+}
+
+/**
+ * Returns a thread in which no question waits for the end of a cancelled answer. Until then, that question is
+ * not in the conversation: a resume would miss it, and a cancel would lose it.
+ * @param {Client} log
+ * @param {string} threadId
+ * @param {AbortSignal} signal
+ */
+async function afterHandover(log, threadId, signal) {
+  for (;;) {
+    const thread = await readThread(log._nodes, threadId, { signal });
+    const [run] = thread.runs;
+    if (!thread.queued?.length || !run?.cancelRequested || run.ended) return thread;
+    for await (const _ of tail(log._nodes, run.runId, { after: run.tail - 1, signal }));
+  }
+}
+
+/**
+ * Sends chunks as the SDK's own transport reads them.
+ * @param {ReadableStream | null} chunks
+ * @param {import("./hidden-parts.js").Hide} hide
+ */
+function responseOf(chunks, hide) {
+  if (!chunks) return new Response(null, { status: 204 });
+  const shown = new TransformStream({ transform: (chunk, out) => hide(chunk).forEach((kept) => out.enqueue(kept)) });
+  const reader = chunks.pipeThrough(shown).getReader();
+  const encoder = new TextEncoder();
+  return new Response(
+    new ReadableStream({
+      async pull(out) {
+        const write = (/** @type {string} */ line) => out.enqueue(encoder.encode(`${line}\n\n`));
+        const heartbeat = setInterval(write, heartbeatMs, ":");
+        const { done, value } = await reader.read().finally(() => clearInterval(heartbeat));
+        write(`data: ${done ? "[DONE]" : JSON.stringify(value)}`);
+        if (done) out.close();
+      },
+      cancel: () => reader.cancel(),
+    }),
+    { headers },
+  );
+}

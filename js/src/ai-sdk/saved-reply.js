@@ -1,0 +1,112 @@
+// An answer as an app saves it in its table.
+//
+// If a reply goes on after a purge, its `version` can skip numbers, and `startedAt` is new. If the cluster has also
+// forgotten the thread, `version` begins at 1 again, so the table can drop that save.
+import { readBranch, readThread } from "../cluster/history.js";
+import { fallback } from "../errors.js";
+import { checkName } from "../options/value-checks.js";
+import { checkOptions } from "../options/option-names.js";
+import { hiding } from "./hidden-parts.js";
+import { markOf } from "./event-metadata.js";
+import { sourcedMessages, toUIMessages } from "./ui-messages.js";
+/** @import { Client, Thread } from "../types.js" */
+
+/** @type {(log: Client, runId: string) => ReturnType<Client["run"]>} */
+const runOf = (log, runId) => log.run(runId).catch(fallback(null, "run_deleted"));
+
+/**
+ * ai-sdk.d.ts describes answerOf.
+ * @param {Client} log
+ * @param {string} runId
+ * @param {import("../../ai-sdk.js").HidingOptions} [options]
+ */
+export async function answerOf(log, runId, options) {
+  checkName("the run of answerOf", runId ?? null);
+  const hide = hiding(checkOptions("answerOf", options));
+  const shown = (/** @type {any} */ message) => ({ ...message, parts: message.parts.flatMap(hide) });
+  const run = await runOf(log, runId);
+  if (!run) return null;
+  const thread = await readThread(log._nodes, log._tenant.inCluster(run.threadId));
+  const id = log._tenant.inCluster(runId);
+  const left = run.skipped ? undefined : await leftBy(log, thread, id).catch(fallback(undefined, "run_deleted"));
+  const message = left && (await unlessReplaced(log, thread, id, left.row.message));
+  if (!left || !message) return null;
+  const previous = await completedBy(log, thread, left).catch(fallback(undefined, "run_deleted"));
+  return {
+    threadId: run.threadId,
+    ...left.row,
+    message: shown(message),
+    ...(previous && { previous: { ...previous, message: shown(previous.message) } }),
+  };
+}
+
+/**
+ * Returns the answer at the end of a run, the last two turns with their sources, and the run before that answer.
+ * @param {Client} log
+ * @param {Thread} thread
+ * @param {string} runId
+ */
+async function leftBy(log, thread, runId) {
+  const branch = await readBranch(log._nodes, thread, { runId, page: { turns: 2 } });
+  const { runIds } = branch;
+  const sources = sourcedMessages(branch);
+  const turns = [...sources.keys()];
+  const message = turns.at(-1);
+  if (message?.role !== "assistant") return undefined;
+  const lastIdOf = async (/** @type {string} */ id) =>
+    toUIMessages(
+      await readBranch(log._nodes, thread, { runId: id, page: { turns: 1 } }).catch(fallback([], "run_deleted")),
+    ).at(-1)?.id;
+  // Only the runs of this answer count, because retention can purge earlier ones between two versions.
+  let first = runIds.length - 1;
+  while (first > 0 && (await lastIdOf(runIds[first - 1])) === message.id) first--;
+  const { startedAt } = (await runOf(log, runIds[first])) ?? (await runOf(log, runId)) ?? {};
+  const questionId = turns.findLast(({ role }) => role === "user")?.id;
+  const copied = turns
+    .slice(-2)
+    .flatMap((turn) => sources.get(turn))
+    .findLast((source) => markOf(source).rowVersion !== undefined);
+  const version = (markOf(copied).rowVersion ?? 0) + runIds.length - first;
+  return { row: { message, questionId, version, startedAt }, turns, sources, runBefore: runIds[first - 1] };
+}
+
+/**
+ * Returns an answer if the newest branch has its run, or a copy that `fromTable` has made.
+ * @param {Client} log
+ * @param {Thread} thread
+ * @param {string} runId
+ * @param {any} message
+ */
+async function unlessReplaced(log, thread, runId, message) {
+  if (
+    thread.runs[0]?.runId === runId ||
+    (await readBranch(log._nodes, thread, { page: { turns: 1 } })).runIds.includes(runId)
+  )
+    return message;
+  const newest = await readBranch(log._nodes, thread);
+  return newest.messages.some((source) => markOf(source).answer === message.id)
+    ? toUIMessages(newest).find(({ id }) => id === message.id)
+    : undefined;
+}
+
+/**
+ * Returns the answer before a question, if that question has brought the outcome of one of its calls.
+ * @param {Client} log
+ * @param {Thread} thread
+ * @param {NonNullable<Awaited<ReturnType<typeof leftBy>>>} left
+ */
+async function completedBy(log, thread, { row: next, turns, sources, runBefore }) {
+  const message = turns.at(-3);
+  const callsOf = (/** @type {{ parts: any[] }} */ { parts }) =>
+    parts.filter(({ toolCallId }) => toolCallId !== undefined);
+  if (!message || callsOf(message).length === 0) return undefined;
+  const { rowVersion } = markOf(sources.get(message)?.at(-1));
+  if (rowVersion !== undefined)
+    return { message, questionId: turns.at(-4)?.id, version: rowVersion + 1, startedAt: next.startedAt };
+  if (!runBefore) return undefined;
+  const { row } = (await leftBy(log, thread, runBefore)) ?? {};
+  if (!row || row.message.id !== message.id || callsOf(row.message).every(({ state }) => state.startsWith("output")))
+    return undefined;
+  const { status } = (await runOf(log, runBefore)) ?? {};
+  return status === "failed" || status === "lost" ? undefined : { ...row, message, version: row.version + 1 };
+}

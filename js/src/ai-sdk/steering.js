@@ -1,0 +1,94 @@
+// What the user says during an answer reaches the next call of the model.
+import { turn } from "../platform/timers.js";
+import { perObject } from "../platform/per-object-cache.js";
+import { stepsMember } from "../steps/scope.js";
+import { toModelMessages } from "./model-messages.js";
+/** @import { Json, RecordContext, Steps } from "../types.js" */
+
+/**
+ * The messages that loops have taken, for a later loop of the same scope.
+ * @type {(scope: object) => Json[]}
+ */
+const takenIn = perObject(() => []);
+
+/** Reads the inbox before the model calls of one loop. */
+export class Steering {
+  #run;
+  #loop;
+  #options;
+  /**
+   * What this loop has added, with its place in the messages of the SDK.
+   * @type {Array<{ at: number, messages: any[] }>}
+   */
+  #added = [];
+  /** The AG-UI messages that this loop and the ones before it have taken. */
+  taken;
+  /**
+   * The model messages that came with an approval. They follow the results of the approved calls.
+   * @type {any[]}
+   */
+  held = [];
+
+  /**
+   * @param {RecordContext} run
+   * @param {import("./agent-loop.js").Loop} loop
+   * @param {{ steer?: unknown, allowUntrustedInstructions?: boolean }} options
+   */
+  constructor(run, loop, options) {
+    if (typeof (options.steer ?? false) !== "boolean") throw new TypeError("invoke: steer must be true or false");
+    this.#run = run;
+    this.#loop = loop;
+    this.#options = options;
+    this.taken = takenIn(loop.scope);
+  }
+
+  /**
+   * Returns the messages for the next model call.
+   * @param {{ messages: any[] }} step the argument of `prepareStep`
+   */
+  async messagesFor(step) {
+    if ("initialMessages" in step) this.#added = []; // since version 7, the SDK keeps the messages of the call before
+    if (this.held.length > 0) this.#added.push({ at: step.messages.length, messages: this.held.splice(0) });
+    const inputs = await this.#read();
+    if (inputs.length > 0) this.#added.push({ at: step.messages.length, messages: await this.#take(inputs) });
+    const all = [...step.messages];
+    for (const { at, messages } of this.#added.toReversed()) all.splice(at, 0, ...messages);
+    return all;
+  }
+
+  /**
+   * Does what an earlier host has done before this model call. So a deploy can turn `steer` on or off.
+   * @returns {Promise<Json[]>}
+   */
+  async #read() {
+    const { scope } = this.#loop;
+    const model = scope.nextName("model");
+    const name = `steer:${model.slice(model.lastIndexOf("#") + 1)}`;
+    if (!scope.past.wasCalled(scope.nextName(name)) && (!this.#options.steer || scope.past.wasCalled(model))) return [];
+    await turn(); // the loop learns of the last results
+    await this.#loop.resultsStored;
+    return scope.forUsers().inbox(name);
+  }
+
+  /**
+   * Returns the new messages of inputs, for the model. Clients of AG-UI send the whole conversation with each input.
+   * @param {Json[]} inputs
+   */
+  async #take(inputs) {
+    /** @type {Steps} */
+    const steps = Reflect.get(this.#run, stepsMember);
+    const known = new Set([...(await steps.approved.historyOf(this.#run)).messages, ...this.taken].map(({ id }) => id));
+    const { runId, retryOf } = this.#run; // the answer of a retry also has messages of the failed runs
+    const isOwn = (/** @type {any} */ { id, role }) =>
+      role !== "user" &&
+      (String(id).includes(`${runId}-`) || (retryOf !== undefined && role !== "system" && role !== "developer"));
+    const messages = inputs
+      .flatMap((input) => input.messages ?? [])
+      .filter((message) => !known.has(message.id) && !isOwn(message) && known.add(message.id));
+    this.taken.push(...messages);
+    return toModelMessages(messages, {
+      tools: this.#loop.tools,
+      allowUntrustedInstructions: this.#options.allowUntrustedInstructions,
+    });
+  }
+}

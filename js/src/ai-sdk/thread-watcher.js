@@ -1,0 +1,378 @@
+import { wasDeleted } from "../cluster/deleted-runs.js";
+import { fallback, hasCode } from "../errors.js";
+import { copiesOf } from "../cluster/conversation-cache.js";
+import { readThread } from "../cluster/history.js";
+import { readRun } from "../cluster/nodes.js";
+import { follow } from "../cluster/tail.js";
+import { isHidden, onVisibilityChange } from "../platform/tab-visibility.js";
+import { Given } from "./message-edits.js";
+import { Loaded } from "./loaded-history.js";
+import { eventAt, replyOf } from "./chat-turn.js";
+import { replyAfter, splitAt } from "./inbox-messages.js";
+import { sameCall, toUIMessages } from "./ui-messages.js";
+/** @import { Client, Json, RunInfo, Thread } from "../types.js" */
+/** @import { Reply } from "./chat-turn.js" */
+
+/**
+ * @typedef {() => void} Update changes the chat. It is called only if no request has changed since the thread was read
+ */
+
+/**
+ * Keeps a chat equal to its thread: it loads the history and the queue, and joins the answers that other tabs have
+ * begun.
+ */
+export class Watcher {
+  #nodes;
+  #tenant;
+  #conversation;
+  #chat;
+  #onQueue;
+  #onOlder;
+  /**
+   * What `onOlder` has got last.
+   * @type {boolean | undefined}
+   */
+  #hadOlder;
+  /**
+   * The ids of the runs that `onQueue` has got last.
+   * @type {string | undefined}
+   */
+  #reported;
+  #stop = new AbortController();
+  #init = { signal: this.#stop.signal, patienceMs: Infinity };
+  /** @type {Promise<unknown>} */
+  #loading;
+  #loadWaits = false;
+  /**
+   * The version of the conversation at which the chat has got the error of an outage.
+   * @type {number | undefined}
+   */
+  #outageAt;
+  /**
+   * The runs that the chat has streamed, or that had ended before it was watched.
+   * @type {Set<string>}
+   */
+  streamed = new Set();
+  given = new Given();
+  /** Whether the chat has got the history. */
+  hasLoaded = false;
+  /**
+   * The ids of the questions in the queue.
+   * @type {string[]}
+   */
+  #queued = [];
+  /** Whether the first load has found an empty thread that was deleted. */
+  #isDeleted = false;
+  /** A hidden tab does not learn of changes of the queue. */
+  #unlisten = onVisibilityChange(() => isHidden() || this.refresh());
+
+  /**
+   * @param {Client} log
+   * @param {import("./chat-requests.js").Conversation} conversation
+   * @param {import("./chat-bindings.js").WatchedChat} chat
+   * @param {import("../../ai-sdk.js").WatchOptions} options
+   */
+  constructor(log, conversation, chat, { onError = console.error, onQueue, onOlder, turns, waitMs }) {
+    this.waitMs = waitMs;
+    this.#nodes = log._nodes;
+    this.#tenant = log._tenant;
+    this.#onQueue = onQueue;
+    this.#onOlder = onOlder;
+    this.#conversation = conversation;
+    this.#chat = chat;
+    this.onError = (/** @type {unknown} */ error) => void (this.#stop.signal.aborted || onError(error));
+    if (conversation.loaded.turns !== turns) conversation.loaded = new Loaded(log._nodes, turns);
+    conversation.watchers.add(this);
+    const first = this.#load(true);
+    this.#loading = first.catch(() => {});
+    first.then((cursor) => this.#follow(cursor)).catch(this.onError);
+    conversation.unlessDown(() => this.#loading).catch((error) => this.#showOutage(error));
+  }
+
+  /**
+   * Keeps a chat that could not load from looking empty. The load goes on.
+   * @param {Error} error
+   */
+  #showOutage(error) {
+    this.onError(error);
+    if (this.#stop.signal.aborted || this.#conversation.requests.length > 0) return;
+    this.#outageAt = this.#conversation.version;
+    this.#join(error);
+  }
+
+  stop() {
+    this.#conversation.watchers.delete(this);
+    this.#unlisten();
+    this.#stop.abort();
+  }
+
+  /** Loads the thread again, after the load in progress. */
+  refresh() {
+    if (this.#loadWaits) return this.#loading;
+    this.#loadWaits = true;
+    return (this.#loading = this.#loading
+      .then(() => {
+        this.#loadWaits = false;
+        return this.#load(false);
+      })
+      .catch(this.onError));
+  }
+
+  /** Shows the next page in all chats of the conversation, after the load in progress. */
+  loadOlder() {
+    const conversation = this.#conversation;
+    const init = { signal: this.#stop.signal };
+    const loading = this.#loading.then(async () => {
+      if (!conversation.loaded.hasOlder) return;
+      const thread = await readThread(this.#nodes, conversation.threadId, init);
+      const older = await conversation.loaded.extend(thread, init).catch(fallback(undefined, "bad_request"));
+      if (!older) return void (await this.#load(false)); // an edit or retention has removed the turn before the page
+      conversation.version++;
+      // The last answer of a conversation can wait for its tools. This one has a question after it.
+      const messages = toUIMessages({
+        ...older,
+        messages: [...older.messages, { id: "", role: "user", content: "" }],
+      }).slice(0, -1);
+      for (const watcher of conversation.watchers) watcher.#show((shown) => joined(messages, shown));
+    });
+    this.#loading = loading.catch(() => {});
+    return loading;
+  }
+
+  /** @param {string} after */
+  async #follow(after) {
+    const { query } = copiesOf(this.#nodes); // only the types of the events matter here
+    for (;;) {
+      try {
+        for await (const { event } of follow(this.#nodes, this.#conversation.threadId, {
+          after,
+          signal: this.#stop.signal,
+          query,
+        })) {
+          if (event.type.startsWith("RUN_") || (event.type === "CUSTOM" && event.name === "runlog.queued"))
+            void this.refresh();
+        }
+        return;
+      } catch (error) {
+        if (!hasCode(error, "offset_out_of_range", "thread_purged")) throw error;
+        // A restore or retention has taken the place of the cursor.
+        after = (await readThread(this.#nodes, this.#conversation.threadId, this.#init)).cursor;
+        await this.refresh();
+      }
+    }
+  }
+
+  /**
+   * Shows the thread, and returns the cursor of the events after that.
+   * @param {boolean} isFirst
+   */
+  #load(isFirst) {
+    // A deletion or a purge can come between the read of the thread and that of its run.
+    return this.#tryLoad(isFirst).catch((error) =>
+      hasCode(error, "run_deleted") ? this.#tryLoad(isFirst) : Promise.reject(error),
+    );
+  }
+
+  /** @param {boolean} isFirst */
+  async #tryLoad(isFirst) {
+    const conversation = this.#conversation;
+    for (; ; isFirst = false) {
+      const { version } = conversation;
+      await conversation.stopped;
+      const thread = await readThread(this.#nodes, conversation.threadId, this.#init);
+      const [run] = thread.runs;
+      if (isFirst && run?.ended) this.streamed.add(run.runId);
+      if (isFirst && !run) this.#isDeleted = await wasDeleted(this.#nodes, thread, this.#stop.signal);
+      const [request] = conversation.requests;
+      const update = await (request ? this.#around(request, thread) : this.#whole(thread));
+      const failure = isFirst && !request ? await this.#failureOf(run) : undefined;
+      if (this.#stop.signal.aborted) return thread.cursor;
+      if (conversation.version !== version) continue;
+      if (this.#outageAt === version) this.#chat.clearError();
+      this.#outageAt = undefined;
+      this.#report(thread);
+      update?.();
+      if (failure) this.#join(failure);
+      return thread.cursor;
+    }
+  }
+
+  /**
+   * Returns the error that a page has got if it was there when a run failed.
+   * @param {RunInfo | undefined} run
+   */
+  async #failureOf(run) {
+    if (run?.status !== "failed" && run?.status !== "lost") return undefined;
+    const last = await eventAt(this.#nodes, run.runId, run.tail - 1, this.#init);
+    return last?.type === "RUN_ERROR" ? new Error(last.message) : undefined;
+  }
+
+  /**
+   * Shows a thread in a chat that has no open request.
+   * @param {Thread} thread
+   * @returns {Promise<Update | undefined>}
+   */
+  async #whole(thread) {
+    const [run] = thread.runs;
+    const joins = run?.tail > 0 && !this.streamed.has(run.runId);
+    if (run && !run.ended && !joins) return undefined; // the end of the run refreshes again
+    const takes = joins ? await this.#conversation.takes.inNewest(thread, this.#stop.signal) : [];
+    if (takes.length > 0) {
+      const reply = replyAfter(run.runId, takes[takes.length - 1]);
+      const show = await this.#withTakes(reply, thread, takes);
+      return () => (show(), this.#join(reply));
+    }
+    const messages = toUIMessages(
+      await this.#conversation.loaded.read(thread, { ...this.#init, at: joins ? 1 : undefined }),
+    );
+    const waits = run?.status === "waiting" || run?.status === "completed";
+    if (!joins)
+      return () => this.#show((shown) => this.#withQueue(waits ? withDecisions(messages, shown) : messages, thread));
+    return () => {
+      const reply = replyOf(run.runId, messages);
+      this.#show(() => this.#withQueue(withAnswer(messages, reply), thread));
+      this.#join(reply);
+    };
+  }
+
+  /**
+   * Shows the messages around the answer of the oldest request. The end of the request refreshes again.
+   * @param {import("./chat-requests.js").Request} request
+   * @param {Thread} thread
+   * @returns {Promise<Update | undefined>}
+   */
+  async #around({ reply, streams, over }, thread) {
+    if (!reply?.runId || reply.isSilent) return undefined;
+    const { runId, messageId, from = 0 } = reply;
+    const isNewest = runId === thread.runs[0]?.runId;
+    const takes = isNewest ? await this.#conversation.takes.inNewest(thread, this.#stop.signal) : [];
+    if (takes.length > 0) return this.#withTakes(reply, thread, takes, streams);
+    const answerIn = (/** @type {any[]} */ shown) => shown.findLastIndex(({ id }) => id === messageId);
+    if (streams)
+      return () =>
+        isNewest &&
+        this.#show((shown) =>
+          answerIn(shown) < 0 ? shown : this.#withQueue(shown.slice(0, answerIn(shown) + 1), thread),
+        );
+    // The SDK can stop only its newest request. So this one must end, before the chat joins the answer to another tab.
+    if (thread.queued?.some((run) => run.runId === runId)) return () => over.abort();
+    const { skipped, takenBy } = isNewest ? thread.runs[0] : await readRun(this.#nodes, runId, this.#init);
+    // The request finds the run that has taken its question.
+    if (skipped) return takenBy ? undefined : () => over.abort();
+    const messages = withAnswer(
+      toUIMessages(await this.#conversation.loaded.read(thread, { ...this.#init, runId, at: from + 1 })),
+      reply,
+    );
+    if (isNewest) return () => this.#show(() => this.#withQueue(messages, thread));
+    return () =>
+      this.#show((shown) => joined(messages, shown.slice(shown.findLastIndex(({ role }) => role === "assistant") + 1)));
+  }
+
+  /**
+   * Shows the messages around an answer of the newest run, which has taken questions.
+   * @param {Reply} reply
+   * @param {Thread} thread
+   * @param {import("./inbox-messages.js").Take[]} takes
+   * @param {boolean} [streams] whether the SDK writes the answer
+   * @returns {Promise<Update>}
+   */
+  async #withTakes(reply, thread, takes, streams) {
+    const { before, after } = splitAt(
+      reply,
+      await this.#conversation.loaded.read(thread, this.#init),
+      thread.runs[0].ended ? undefined : takes[0],
+    );
+    return () =>
+      this.#show((shown) => {
+        const streamed = streams ? shown.filter(({ id }) => id === reply.messageId) : [];
+        return this.#withQueue([...withAnswer([...before, ...streamed], reply), ...after], thread);
+      });
+  }
+
+  /**
+   * Adds the questions that wait for their turn, and those that have not reached the log.
+   * @param {any[]} messages
+   * @param {Thread} thread
+   */
+  #withQueue(messages, { queued = [] }) {
+    return joined(messages, [...queued.flatMap(questionsOf), ...this.#conversation.unsent]);
+  }
+
+  /** @param {Thread} thread */
+  #report({ queued = [] }) {
+    const runIds = JSON.stringify(queued.map(({ runId }) => runId));
+    if (runIds === this.#reported) return;
+    this.#reported = runIds;
+    const questions = queued.flatMap((run) =>
+      questionsOf(run).map(({ id }) => ({ messageId: id, runId: this.#tenant.inProgram(run.runId) })),
+    );
+    this.#queued = questions.map(({ messageId }) => messageId);
+    this.#onQueue?.(questions);
+  }
+
+  /**
+   * Sets the messages of the chat. What the page has done with `setMessages` stays.
+   * @param {(shown: any[]) => any[]} change
+   */
+  #show(change) {
+    const withEdits = (/** @type {any[]} */ shown) => {
+      const [edits, logged] = [this.given.editsIn(shown), change(shown)];
+      for (const id of this.#queued) edits.removed.delete(id); // only a cancel takes it out of the queue
+      if (!this.hasLoaded && logged.length > 0) edits.dropInitial();
+      if (!this.hasLoaded && this.#isDeleted) edits.added.clear();
+      this.hasLoaded = true;
+      return this.given.show(logged, edits);
+    };
+    this.#chat.setMessages(withEdits);
+    const { hasOlder } = this.#conversation.loaded;
+    if (hasOlder !== this.#hadOlder) this.#onOlder?.(hasOlder);
+    this.#hadOlder = hasOlder;
+  }
+
+  /** @param {Reply | Error} reply */
+  #join(reply) {
+    this.#conversation.joining = { reply, given: this.given };
+    Promise.resolve(this.#chat.resumeStream()).catch(this.onError);
+    this.#conversation.joining = undefined;
+  }
+}
+
+/** @param {{ messages: Json[] }} run */
+const questionsOf = ({ messages }) => toUIMessages(messages.filter(({ role }) => role === "user"));
+
+/**
+ * Returns two lists of messages as one, with each id once.
+ * @param {any[]} messages
+ * @param {any[]} later
+ */
+function joined(messages, later) {
+  const ids = new Set(messages.map(({ id }) => id));
+  return [...messages, ...later.filter(({ id }) => !ids.has(id) && ids.add(id))];
+}
+
+/**
+ * Gives an answer its place. Without it, the SDK would put the answer behind the queued questions.
+ * @param {any[]} messages
+ * @param {Reply} reply
+ */
+const withAnswer = (messages, { messageId, parts }) => joined(messages, [{ id: messageId, role: "assistant", parts }]);
+
+/**
+ * Returns the messages of the log, with the approvals and tool outputs that the page has not sent yet.
+ * @param {any[]} messages
+ * @param {any[]} shown
+ */
+function withDecisions(messages, shown) {
+  const last = messages.at(-1);
+  const mine = shown.find(({ id }) => id === last?.id)?.parts;
+  if (!mine) return messages;
+  const parts = last.parts.map((/** @type {any} */ part) => {
+    const own = part.toolCallId && sameCall(mine, part);
+    const isAhead =
+      part.state === "approval-requested"
+        ? own?.state === "approval-responded"
+        : part.state === "input-available" && own?.state?.startsWith("output");
+    return isAhead ? own : part;
+  });
+  return [...messages.slice(0, -1), { ...last, parts }];
+}

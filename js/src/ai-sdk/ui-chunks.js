@@ -1,0 +1,264 @@
+// The events of a run as the chunks of a UI message stream.
+import { findCall } from "../conversation/call-ids.js";
+import { isWithdrawal } from "../events.js";
+import { parsed } from "../json.js";
+import { errorChunk } from "./hidden-parts.js";
+import { isPart, markOf, resultState } from "./event-metadata.js";
+import { beginsStep } from "./ui-messages.js";
+
+/**
+ * Yields the chunks that build the parts which earlier runs have added to an answer.
+ * @param {any[]} parts
+ */
+export function* earlierChunks(parts) {
+  for (const part of parts) {
+    const { type, id = "earlier", text, providerMetadata, citations } = part;
+    if (type === "step-start") yield { type: "start-step" };
+    else if (type === "text" || type === "reasoning")
+      yield* [
+        { type: `${type}-start`, id },
+        { type: `${type}-delta`, id, delta: text },
+        { type: `${type}-end`, id, providerMetadata, citations },
+      ];
+    else if (part.toolCallId === undefined) yield part;
+    else yield* earlierCall(part);
+  }
+}
+
+/** @param {any} part */
+function* earlierCall({
+  type,
+  callProviderMetadata,
+  resultProviderMetadata,
+  approval,
+  state,
+  input,
+  output,
+  errorText,
+  ...call
+}) {
+  const { toolCallId, toolName = type.slice("tool-".length) } = call;
+  const start = {
+    ...call,
+    toolName,
+    dynamic: type === "dynamic-tool" || undefined,
+    providerMetadata: callProviderMetadata,
+  };
+  // For a call with a result, `tool-input-available` would make the page run its tool again.
+  if (state === "output-error") {
+    yield { ...start, type: "tool-input-start" };
+    yield { ...start, type: "tool-input-error", input, errorText, providerMetadata: undefined };
+  } else if (state.startsWith("output")) {
+    yield { ...start, type: "tool-input-start" };
+    yield { type: "tool-input-delta", toolCallId, inputTextDelta: JSON.stringify(input ?? {}) };
+  } else {
+    yield { ...start, type: "tool-input-available", input };
+  }
+  if (approval)
+    yield {
+      type: "tool-approval-request",
+      toolCallId,
+      approvalId: approval.id,
+      signature: approval.signature,
+      reason: approval.requestReason,
+    };
+  if (approval?.approved !== undefined)
+    yield {
+      type: "tool-approval-response",
+      approvalId: approval.id,
+      approved: approval.approved,
+      reason: approval.reason,
+    };
+  if (state.startsWith("output"))
+    yield { type: `tool-${state}`, toolCallId, output, errorText, providerMetadata: resultProviderMetadata };
+}
+
+/** Translates the events of one run. */
+export class Chunks {
+  /**
+   * The ids of the calls that the page has in this answer.
+   * @type {string[]}
+   */
+  #callIds;
+  /**
+   * The calls that have not ended.
+   * @type {Map<string, { start: any, args: string }>}
+   */
+  #calls = new Map();
+  /**
+   * The texts and the reasoning that have not ended.
+   * @type {Set<string>}
+   */
+  #open = new Set();
+  /**
+   * The last step of the page's message. `reset-step` removes all of its chunks.
+   * @type {{ id?: string, hasCalls: boolean, chunks: any[] } | undefined}
+   */
+  #step;
+
+  /** @param {any[]} parts what the answer has already */
+  constructor(parts) {
+    this.#callIds = parts.flatMap(({ toolCallId }) => toolCallId ?? []);
+  }
+
+  /**
+   * @param {any} event
+   * @returns {Generator<any, void, void>}
+   */
+  *of(event) {
+    const { type, toolCallId } = event;
+    const call = this.#calls.get(toolCallId);
+    const [, kind, edge] = /^(TEXT|REASONING)_MESSAGE_(START|CONTENT|END)$/.exec(type) ?? [];
+    if (kind) return yield* this.#message(kind.toLowerCase(), edge, event);
+    switch (type) {
+      case "TOOL_CALL_START":
+        return void this.#calls.set(toolCallId, { start: event, args: "" });
+      case "TOOL_CALL_ARGS":
+        if (call) call.args += event.delta;
+        return;
+      case "TOOL_CALL_END":
+        return yield* this.#call(event);
+      case "TOOL_CALL_RESULT":
+        return yield* this.#result(event);
+      case "ACTIVITY_SNAPSHOT":
+        return isPart(event) ? yield* this.#newPart(event, event.content) : undefined;
+      case "CUSTOM":
+        return event.name?.startsWith("data-")
+          ? yield { type: event.name, data: event.value, transient: true }
+          : undefined;
+      case "RUN_ERROR":
+        return yield errorChunk(event);
+      case "RUN_FINISHED":
+        return yield* this.#finish(event);
+    }
+  }
+
+  /**
+   * @param {string} kind
+   * @param {string} edge
+   * @param {any} event
+   */
+  *#message(kind, edge, event) {
+    const id = event.messageId;
+    if (edge === "START") {
+      if (kind === "text" && (event.role ?? "assistant") !== "assistant") return;
+      yield* this.#newPart(event, { type: `${kind}-start`, id });
+      this.#open.add(id);
+    } else if (edge === "CONTENT") {
+      if (this.#open.has(id)) yield this.#inStep({ type: `${kind}-delta`, id, delta: event.delta });
+    } else if (this.#open.delete(id)) {
+      const { providerMetadata, citations } = markOf(event);
+      if (isWithdrawal(event)) yield* this.#withdraw("id", id);
+      else yield this.#inStep({ type: `${kind}-end`, id, providerMetadata, citations });
+    }
+  }
+
+  /**
+   * Removes a part. The SDK can only remove a whole step, so the rest of the step follows again.
+   * @param {"id" | "toolCallId"} member
+   * @param {string} id
+   */
+  *#withdraw(member, id) {
+    if (!this.#step?.chunks.some((chunk) => chunk[member] === id)) return;
+    this.#step.chunks = this.#step.chunks.filter((chunk) => chunk[member] !== id);
+    this.#step.hasCalls = this.#step.chunks.some((chunk) => chunk.toolCallId !== undefined);
+    if (member === "toolCallId") this.#callIds.splice(this.#callIds.lastIndexOf(id), 1);
+    yield* [{ type: "reset-step" }, ...this.#step.chunks];
+  }
+
+  /** @param {any} end */
+  *#call(end) {
+    const { toolCallId } = end;
+    const call = this.#calls.get(toolCallId);
+    this.#calls.delete(toolCallId);
+    if (markOf(call?.start).edited) return yield* this.#edit(call?.start, call?.args);
+    if (!call || markOf(call.start).parsed) return; // `onToolCall` must not get the call twice
+    if (isWithdrawal(end)) return yield* this.#withdraw("toolCallId", toolCallId);
+    const {
+      providerMetadata,
+      providerExecuted = call.start.metadata?.providerTool,
+      dynamic,
+      title,
+      toolMetadata,
+    } = { ...markOf(call.start), ...markOf(end) };
+    const input = parsed(call.args || "{}");
+    // Arguments that are not JSON must not reach `onToolCall`. A repair or an error follows.
+    const type = input === undefined ? "tool-input-start" : "tool-input-available";
+    this.#callIds.push(toolCallId);
+    yield* this.#newPart(call.start, {
+      type,
+      toolCallId,
+      toolName: call.start.toolCallName,
+      input,
+      providerMetadata,
+      providerExecuted,
+      dynamic,
+      title,
+      toolMetadata,
+    });
+  }
+
+  /**
+   * Gives a call of the page the input of its approver. `tool-input-available` would call `onToolCall` again.
+   * @param {any} start
+   * @param {string | undefined} inputTextDelta
+   */
+  *#edit(start, inputTextDelta) {
+    const toolCallId = findCall(this.#callIds, start.toolCallId);
+    if (toolCallId === undefined) return; // the call is in an earlier answer
+    yield { type: "tool-input-start", toolCallId, toolName: start.toolCallName, dynamic: markOf(start).dynamic };
+    yield { type: "tool-input-delta", toolCallId, inputTextDelta };
+  }
+
+  /** @param {any} event */
+  *#result(event) {
+    const toolCallId = findCall(this.#callIds, event.toolCallId);
+    if (toolCallId === undefined) return; // the call is in an earlier answer
+    const { state, ...outcome } = resultState(event);
+    const chunk = { type: `tool-${state}`, toolCallId, ...outcome, providerMetadata: markOf(event).providerMetadata };
+    yield this.#step?.chunks.some((shown) => shown.toolCallId === toolCallId) ? this.#inStep(chunk) : chunk;
+  }
+
+  /** @param {any} event */
+  *#finish({ outcome, metadata }) {
+    for (const interrupt of outcome?.interrupts ?? []) {
+      const toolCallId = interrupt.toolCallId && findCall(this.#callIds, interrupt.toolCallId);
+      if (toolCallId)
+        yield {
+          type: "tool-approval-request",
+          approvalId: interrupt.id,
+          toolCallId,
+          reason: interrupt.message,
+          signature: markOf(interrupt).signature,
+        };
+    }
+    // After any other reason, `sendAutomaticallyWhen` could start the cancelled answer again.
+    yield { type: "finish", finishReason: outcome?.type === "cancelled" ? "interrupted" : metadata?.finishReason };
+  }
+
+  /**
+   * Yields a chunk that adds a part. Only the last step can lose parts. So no step begins while a message is open,
+   * or when a message starts again: a withdrawal may follow.
+   * @param {any} event
+   * @param {any} chunk
+   */
+  *#newPart(event, chunk) {
+    const { step: id } = markOf(event);
+    const isCall = chunk.toolCallId !== undefined;
+    const staysInStep =
+      this.#open.size > 0 || this.#step?.chunks.some((shown) => shown.id !== undefined && shown.id === chunk.id);
+    if (!this.#step || (this.#step.chunks.length > 0 && !staysInStep && beginsStep(this.#step, id, isCall))) {
+      this.#step = { hasCalls: false, chunks: [] };
+      yield { type: "start-step" };
+    }
+    this.#step.id = id;
+    this.#step.hasCalls ||= isCall;
+    yield this.#inStep(chunk);
+  }
+
+  /** @param {any} chunk */
+  #inStep(chunk) {
+    this.#step?.chunks.push(chunk);
+    return chunk;
+  }
+}

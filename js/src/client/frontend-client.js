@@ -1,0 +1,330 @@
+import { checkFixed } from "../cluster/access.js";
+import { changes, sync } from "../cluster/change-feed.js";
+import { connectBranch, connectThread } from "../cluster/thread-connect.js";
+import { copiesOf } from "../cluster/conversation-cache.js";
+import { filterQuery } from "../cluster/run-filter.js";
+import { readBranch, readThread } from "../cluster/history.js";
+import {
+  Level,
+  cancelCausesLevel,
+  changesLevel,
+  endingsLevel,
+  idleRunsLevel,
+  jobsLevel,
+  lifetimesLevel,
+  retriesLevel,
+} from "../cluster/levels.js";
+import { list } from "../cluster/lists.js";
+import { Nodes, readRun, runPath, threadPath } from "../cluster/nodes.js";
+import { tail } from "../cluster/tail.js";
+import { Tenant } from "../cluster/tenant.js";
+import { fallback } from "../errors.js";
+import { checkName, flagOf, limitOf, priorityOf, retentionOf, timeoutOf, wrong } from "../options/value-checks.js";
+import { checkOptions, refuseMistakes } from "../options/option-names.js";
+import { warnOfEmptied } from "../value-codec.js";
+import { agentOf } from "./typed-agent.js";
+import { ask } from "./ask.js";
+import { resultOf } from "./run-result.js";
+import { submit } from "./submit.js";
+/** @import { AskOptions, Client, Hit, Named, Options, ScheduleOptions } from "../types.js" */
+
+/** PageClient creates, reads and stops runs, but hosts none. index.d.ts describes its methods. */
+export class PageClient {
+  #keepWaiting;
+  /**
+   * This object, as the other modules see it.
+   * @type {Client}
+   */
+  #client = /** @type {any} */ (this);
+
+  /**
+   * @param {string | readonly string[] | PageClient} urls or the client whose connections it uses
+   * @param {Options} [options]
+   */
+  constructor(urls, options) {
+    const { takeoverMs = 60_000, keepWaiting, tenant, ...connection } = checkOptions("runlog", options);
+    const parent = urls instanceof PageClient ? urls.#client : undefined;
+    this.#keepWaiting = flagOf("keepWaiting", keepWaiting);
+    /** The parts that the other modules of this package use. */
+    this._nodes = parent?._nodes ?? new Nodes(/** @type {string} */ (urls), connection);
+    this._tenant = new Tenant(this._nodes, tenant);
+    this._level = parent?._level ?? new Level(this._nodes);
+    this._takeoverMs = takeoverMs;
+  }
+
+  /**
+   * @param {object} input
+   * @param {AskOptions<Named>} [given]
+   */
+  async ask(input, given = {}) {
+    if (typeof given === "string")
+      throw wrong("the second argument of ask", "an object with options such as agent", given);
+    const { takeoverMs = this._takeoverMs, ...options } = checkOptions("ask", given);
+    return ask(this.#client, input, { ...options, takeoverMs, keepWaiting: options.keepWaiting ?? this.#keepWaiting });
+  }
+
+  /** @type {Client["retry"]} */
+  async retry(failed, options) {
+    if (typeof options === "boolean")
+      throw wrong("the second argument of retry", "an object such as { force: true }", options);
+    const { force: given, from, retryKept: keptGiven, signal } = checkOptions("retry", options);
+    checkName("the run of retry", failed ?? null);
+    checkName("from", from);
+    const force = flagOf("force", given);
+    const retryKept = flagOf("retryKept", keptGiven) || undefined;
+    if (retryKept) await this._level.need(cancelCausesLevel, "the option retryKept", signal);
+    if (from) await this._level.need(lifetimesLevel, "a retry from a step", signal);
+    await this._level.need(force ? endingsLevel : retriesLevel, force ? "the option force" : "retry", signal);
+    const path = runPath(this._tenant.inCluster(failed), "/retry");
+    const request = { method: "POST", json: { force, from, retryKept }, signal };
+    const { runId, threadId, passedRunIds, keptFailures } = await this._nodes.json(path, request);
+    const passed = passedRunIds && {
+      passedRunIds: passedRunIds.map((/** @type {string} */ id) => this._tenant.inProgram(id)),
+    };
+    return this._tenant.received({ runId, threadId, ...passed, ...(keptFailures && { keptFailures }) });
+  }
+
+  /**
+   * @param {string} id
+   * @param {object} input
+   * @param {ScheduleOptions<Named>} options
+   */
+  async schedule(id, input, options) {
+    const path = this.#schedulePath(id);
+    if (typeof options !== "object" || options === null)
+      throw wrong("the third argument of schedule", 'an object such as { cron: "@daily" }', options);
+    refuseMistakes("schedule", options);
+    warnOfEmptied("the input of schedule", input);
+    const { signal, ...members } = options; // the cluster rejects the members that it does not know
+    checkName("cron", members.cron ?? null);
+    const json = {
+      ...members,
+      input,
+      agent: agentOf(members.agent),
+      limit: limitOf(members.limit ?? undefined),
+      priority: priorityOf(members.priority),
+      timeoutMs: timeoutOf("timeoutMs", members.timeoutMs),
+      retainMs: retentionOf(members.retainMs),
+    };
+    await this._level.need(jobsLevel, "schedule", signal);
+    if (members.retainMs !== undefined) await this._level.need(changesLevel, "retainMs of a schedule", signal);
+    return this._tenant.received(await this._nodes.json(path, { method: "PUT", json, signal }));
+  }
+
+  /** @type {Client["schedules"]} */
+  async *schedules(options = {}) {
+    if (typeof options !== "object") throw wrong("the argument of schedules", "an object with prefix", options);
+    checkOptions("schedules", options);
+    await this._level.need(jobsLevel, "schedules", options.signal);
+    yield* list(this.#client, "schedules", options);
+  }
+
+  /** @type {Client["unschedule"]} */
+  async unschedule(id, options) {
+    const { signal } = checkOptions("unschedule", options);
+    const path = this.#schedulePath(id);
+    await this._level.need(jobsLevel, "unschedule", signal);
+    await this._nodes.json(path, { method: "DELETE", signal });
+  }
+
+  /** @param {string} id */
+  #schedulePath(id) {
+    checkName("the id of a schedule", id ?? null);
+    return `/v1/schedules/${encodeURIComponent(this._tenant.inCluster(id))}`;
+  }
+
+  /** @type {Client["tail"]} */
+  async *tail(runId, options = {}) {
+    for await (const { offset, event } of tail(
+      this._nodes,
+      this._tenant.inCluster(runId),
+      checkOptions("tail", options),
+    )) {
+      yield { offset, event: this._tenant.receivedEvent(event) };
+    }
+  }
+
+  /**
+   * @param {string} runId
+   * @param {{ agent?: Named, signal?: AbortSignal }} [options]
+   */
+  async result(runId, options) {
+    const { agent, signal } = checkOptions("result", options);
+    return resultOf(this.#client, runId, agentOf(agent), signal);
+  }
+
+  /** @type {Client["follow"]} */
+  async *follow(threadId, options = {}) {
+    for await (const { cursor, event } of copiesOf(this._nodes).follow(
+      this._tenant.inCluster(threadId),
+      checkOptions("follow", options),
+    )) {
+      yield { cursor, event: this._tenant.receivedEvent(event) };
+    }
+  }
+
+  /** @type {Client["connect"]} */
+  async connect(input, options) {
+    const { scope, signal } = checkOptions("connect", options);
+    if (scope && scope !== "thread" && scope !== "branch") throw wrong("scope", '"thread" or "branch"', scope);
+    const connect = scope === "branch" ? connectBranch : connectThread;
+    return connect(this._nodes, { ...input, threadId: this._tenant.inCluster(input.threadId) }, signal ?? undefined);
+  }
+
+  /** @type {Client["submit"]} */
+  async submit(input, options) {
+    checkName("the threadId of submit", checkOptions("submit", options).threadId ?? null);
+    if (!Array.isArray(input?.messages)) throw wrong("messages", "the list of the page", input?.messages);
+    return submit(this.#client, input, options);
+  }
+
+  /** @type {Client["run"]} */
+  async run(runId, options) {
+    const { signal } = checkOptions("run", options);
+    return this._tenant.received(
+      await readRun(this._nodes, this._tenant.inCluster(runId), { signal }).catch(fallback(null, "run_not_found")),
+    );
+  }
+
+  /** @type {Client["transcript"]} */
+  async transcript(runId, options) {
+    const { scope, signal } = checkOptions("transcript", options);
+    checkName("the run of transcript", runId ?? null);
+    const query = new URLSearchParams({ scope: scope ?? "run", consistency: "linearizable" });
+    return this._tenant.received(
+      await this._nodes.json(runPath(this._tenant.inCluster(runId), `/transcript?${query}`), { signal }),
+    );
+  }
+
+  /** @type {Client["thread"]} */
+  async thread(threadId, options) {
+    const { signal } = checkOptions("thread", options);
+    const id = this._tenant.inCluster(threadId);
+    return this._tenant.received(
+      await copiesOf(this._nodes).of(id).read(threadPath(id, "?consistency=linearizable"), { signal }, "thread"),
+    );
+  }
+
+  /** @type {Client["history"]} */
+  async history(threadId, options) {
+    const { signal, turns, before } = checkOptions("history", options);
+    const page =
+      turns === undefined && before === undefined ? undefined : { turns: /** @type {number} */ (turns), before };
+    if (page) await this._level.need(lifetimesLevel, "a page of a history", signal);
+    const thread = await readThread(this._nodes, this._tenant.inCluster(threadId), { signal });
+    const { messages, interrupts, nextCursor } = await readBranch(this._nodes, thread, { signal, page });
+    return this._tenant.received({ messages, interrupts, ...(nextCursor && { nextCursor }) });
+  }
+
+  /** @type {Client["search"]} */
+  async search(words, options) {
+    const { limit, cursor, ...filter } = checkOptions("search", options);
+    const page = await this._nodes.json(
+      `/v1/search?${await filterQuery(this.#client, filter, { q: words, limit, cursor })}`,
+      { signal: filter.signal },
+    );
+    return { ...page, hits: page.hits.map((/** @type {Hit} */ hit) => this._tenant.received(hit)) };
+  }
+
+  /** @type {Client["stats"]} */
+  async stats(options = {}) {
+    return this._nodes.json(`/v1/stats?${await filterQuery(this.#client, checkOptions("stats", options))}`, {
+      signal: options.signal,
+    });
+  }
+
+  /** @type {Client["threads"]} */
+  async *threads(options) {
+    const { children, ...filter } = checkOptions("threads", options);
+    const hasChildren = flagOf("children", children ?? true);
+    if (!hasChildren) await this._level.need(idleRunsLevel, "a list without children", filter.signal);
+    yield* list(this.#client, "threads", filter, hasChildren ? {} : { children: "none" });
+  }
+
+  /** @type {Client["runs"]} */
+  async *runs(options) {
+    yield* list(this.#client, "runs", checkOptions("runs", options));
+  }
+
+  /** @type {Client["interrupts"]} */
+  async *interrupts(options = {}) {
+    checkOptions("interrupts", options);
+    const isFiltered = (options.threadId ?? options.agent ?? undefined) !== undefined;
+    await this._level.need(
+      isFiltered ? endingsLevel : retriesLevel,
+      isFiltered ? "interrupts with threadId or agent" : "interrupts",
+      options.signal,
+    );
+    yield* list(this.#client, "interrupts", options);
+  }
+
+  /** @param {import("../../index.js").ChangesOptions & { edits?: boolean }} [options] */
+  async *changes(options) {
+    yield* changes(this.#client, checkOptions("changes", options));
+  }
+
+  /** @type {Client["sync"]} */
+  async *sync(options) {
+    yield* sync(this.#client, checkOptions("sync", options));
+  }
+
+  /** @type {Client["patchRun"]} */
+  async patchRun(runId, patch) {
+    const { metadata, retainMs, signal } = checkOptions("patchRun", patch);
+    checkName("the run of patchRun", runId ?? null);
+    const json = { metadata: metadata ?? undefined, retainMs: retentionOf(retainMs) };
+    return this._tenant.received(
+      await this._nodes.json(runPath(this._tenant.inCluster(runId)), { method: "PATCH", json, signal }),
+    );
+  }
+
+  /** @type {Client["patchThread"]} */
+  async patchThread(threadId, patch) {
+    const { metadata, signal } = checkOptions("patchThread", patch);
+    checkName("the thread of patchThread", threadId ?? null);
+    if (typeof metadata !== "object") throw wrong("metadata", "an object", metadata);
+    await this._level.need(retriesLevel, "patchThread", signal);
+    return this._tenant.received(
+      await this._nodes.json(threadPath(this._tenant.inCluster(threadId)), {
+        method: "PATCH",
+        json: { metadata },
+        signal,
+      }),
+    );
+  }
+
+  /** @type {Client["deleteThread"]} */
+  async deleteThread(threadId, options) {
+    const { cancel, children, signal } = checkOptions("deleteThread", options);
+    checkName("the thread of deleteThread", threadId ?? null);
+    const chosen = Object.entries({ cancel, children })
+      .filter(([name, value]) => flagOf(name, value))
+      .map(([name]) => name);
+    if (chosen.length > 0) await this._level.need(lifetimesLevel, `the option ${chosen[0]} of deleteThread`, signal);
+    const query = chosen.map((name) => `${name}=true`).join("&");
+    await this._nodes.json(threadPath(this._tenant.inCluster(threadId)) + (query && `?${query}`), {
+      method: "DELETE",
+      signal,
+    });
+  }
+
+  /** @type {Client["cancel"]} */
+  async cancel(runId, options) {
+    const { reason, withinMs, signal } = checkOptions("cancel", options);
+    await this._nodes
+      .json(runPath(this._tenant.inCluster(runId), "/cancel"), { method: "POST", json: { reason, withinMs }, signal })
+      .catch(fallback(null, "run_ended")); // it has its end
+  }
+
+  /** @type {Client["ticket"]} */
+  async ticket(grants, options) {
+    const { expiresInMs, sub, signal } = checkOptions("ticket", options);
+    for (const grant of grants) checkFixed("runs", checkOptions("a grant", grant).runs ?? {});
+    const { ticket } = await this._nodes.json("/v1/tickets", {
+      method: "POST",
+      json: { grants: grants.map((grant) => this._tenant.grant(grant)), expiresInMs, sub },
+      signal,
+    });
+    return ticket;
+  }
+}

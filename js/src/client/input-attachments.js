@@ -1,0 +1,72 @@
+// The files in the input of a run.
+import { RunlogError } from "../errors.js";
+
+/** @typedef {{ name: string, base64: string }} Attachment */
+
+/** The largest event. An input is a part of the first event of its run. */
+export const inputLimit = 16 << 20;
+
+/**
+ * Returns the files whose bytes are in the messages of an input.
+ * @param {any} input
+ * @returns {Attachment[]}
+ */
+export function attachmentsOf(input) {
+  const parts = Array.isArray(input?.messages)
+    ? input.messages.flatMap((/** @type {any} */ message) => message?.content ?? [])
+    : [];
+  return parts.flatMap((/** @type {any} */ part) => {
+    const { source, metadata, data, url, filename, mimeType, type } = part ?? {};
+    const value = source?.value ?? data ?? url;
+    if (typeof value !== "string") return [];
+    const [prefix] = /^data:[^,]*;base64,/.exec(value) ?? [""];
+    const isData = prefix !== "" || source?.type === "data" || value === data;
+    return isData
+      ? {
+          name: String(metadata?.filename ?? filename ?? source?.mimeType ?? mimeType ?? type),
+          base64: value.slice(prefix.length),
+        }
+      : [];
+  });
+}
+
+/**
+ * Refuses files that no node accepts. Their upload can take minutes, and a browser may never show the node's answer.
+ * @param {Attachment[]} attachments
+ */
+export function checkAttachments(attachments) {
+  if (lengthOf(attachments) <= inputLimit) return;
+  const message = `${described(attachments)}, but the attachments of one request can have 12 MB together. Store larger files elsewhere, and send their URLs`;
+  throw new RunlogError("too_large", message, {
+    problem: { status: 413, code: "too_large", detail: message, limit: inputLimit },
+  });
+}
+
+/**
+ * Returns the error of a request that was too large for a proxy or a node, with its largest attachment.
+ * @param {RunlogError} error
+ * @param {Attachment[]} attachments
+ */
+export function naming(error, attachments) {
+  if (attachments.length === 0 || error.message.includes("the attachment ")) return error; // newer nodes name it
+  return new RunlogError(error.code, `${error.message} (${described(attachments)})`, {
+    problem: error.problem,
+    cause: error,
+  });
+}
+
+/** @param {Attachment[]} attachments */
+const lengthOf = (attachments) => attachments.reduce((sum, { base64 }) => sum + base64.length, 0);
+
+/** @param {Attachment[]} attachments */
+function described(attachments) {
+  const largest = attachments.reduce((a, b) => (b.base64.length > a.base64.length ? b : a));
+  const all = attachments.length > 1 ? `, and all ${attachments.length} have ${sizeOf(attachments)}` : "";
+  return `the attachment ${JSON.stringify(largest.name)} has ${sizeOf([largest])}${all}`;
+}
+
+/** @param {Attachment[]} attachments */
+function sizeOf(attachments) {
+  const bytes = (lengthOf(attachments) * 3) / 4;
+  return bytes < 1e6 ? `${Math.ceil(bytes / 1e3)} kB` : `${(bytes / 1e6).toFixed(1)} MB`;
+}

@@ -1,0 +1,151 @@
+// Reads what the rule for posted lists needs to know, and cancels what its plan replaces.
+import { findBranch } from "../cluster/branches.js";
+import { wasDeleted } from "../cluster/deleted-runs.js";
+import { readBranch, readThread } from "../cluster/history.js";
+import { changesLevel } from "../cluster/levels.js";
+import { readRun, runPath } from "../cluster/nodes.js";
+import { has, planOf, queuedIn } from "../conversation/posted-messages-plan.js";
+import { fallback } from "../errors.js";
+/** @import { Known, List, Queued, Rules, Version } from "../conversation/posted-messages-plan.js" */
+/** @import { AskOptions, Branch, Client, Json, Nodes, Thread } from "../types.js" */
+
+/**
+ * @template {Version} V
+ * @typedef {Object} Reading
+ * @property {Thread} thread
+ * @property {Branch} newest
+ * @property {(branch: Branch) => V} convert gives a branch the format of the list
+ * @property {(version: V) => Promise<Json[]>} [edit] returns `edited`
+ * @property {AbortSignal} [signal]
+ */
+
+/**
+ * Returns the plan of a list. For a new message at the end of the newest branch, it reads nothing more.
+ * @template {Version} V
+ * @param {Nodes} nodes
+ * @param {List} list
+ * @param {Rules} rules
+ * @param {Reading<V>} reading
+ */
+export async function readPlan(nodes, list, rules, reading) {
+  const { thread, convert, edit, signal } = reading;
+  const newest = convert(reading.newest);
+  if (has(queuedIn(thread), list.said.at(-1)?.id)) return planOf(list, { thread, newest }, rules);
+  /** @type {Known<V>} */
+  const known = {
+    thread,
+    newest,
+    ...(list.said.length > 0 && (await readVersions(nodes, list, rules, reading, newest))),
+  };
+  known.edited = await edit?.(known.followed ?? newest);
+  known.isDeleted = list.oldChat && newest.logged.length === 0 && (await wasDeleted(nodes, thread, signal));
+  const plan = planOf(list, known, rules);
+  const { runIds, interrupts } = plan.parent.branch;
+  if (rules.answersCalls === "open" || list.resultsFor(plan.parent).length === 0) return plan;
+  const brief = interrupts.length === 0; // only the full form names the run of a call
+  const { toolCalls } = await nodes.json(
+    runPath(runIds[runIds.length - 1], `/tools?scope=branch&brief=${brief}&consistency=linearizable`),
+    { signal },
+  );
+  return planOf(list, { ...known, calls: toolCalls }, rules);
+}
+
+/**
+ * Finds the branches to which a list can return.
+ * @template {Version} V
+ * @param {Nodes} nodes
+ * @param {List} list
+ * @param {Rules} rules
+ * @param {Reading<V>} reading
+ * @param {V} newest
+ * @returns {Promise<{ shown?: V, followed?: V }>}
+ */
+async function readVersions(nodes, { said, shownRunId, endIn }, { removesTurns }, { thread, convert }, newest) {
+  const versionOf = (/** @type {Branch | undefined} */ branch) =>
+    branch === newest.branch ? newest : branch && convert(branch);
+  const hasEnd = (/** @type {V | undefined} */ version) => version !== undefined && endIn(version.logged) !== undefined;
+  const search = async () =>
+    versionOf(await findBranch(nodes, thread, newest.branch, (branch) => hasEnd(versionOf(branch))));
+  if (removesTurns === "always") {
+    const followsQueue = !hasEnd(newest) && hasEnd(convert({ messages: queuedIn(thread), interrupts: [], runIds: [] }));
+    return followsQueue ? {} : { followed: await search() };
+  }
+  if (!shownRunId || has(newest.logged, said.at(-1)?.id)) return {};
+  // If the shown run is deleted, a list that ends with a logged turn was cut, too. But an earlier message without a
+  // reply can be that run's own.
+  const ifDeleted = said.length === 1 ? newest.branch : undefined;
+  const shown = versionOf(
+    await shownBranch(nodes, thread, newest.branch, shownRunId).catch(
+      fallback(ifDeleted, "run_not_found", "run_deleted"),
+    ),
+  );
+  return { shown, followed: shown && !hasEnd(shown) ? await search() : undefined };
+}
+
+/**
+ * Returns the branch that a page has got. A run without a turn has none. If that run was an edit, the next message
+ * must repeat it.
+ * @param {Nodes} nodes
+ * @param {Thread} thread
+ * @param {Branch} newest
+ * @param {string} runId
+ */
+async function shownBranch(nodes, thread, newest, runId) {
+  if (runId === thread.runs[0]?.runId) return newest;
+  const { threadId, skipped, wait, parentRunId } =
+    thread.queued?.find((run) => run.runId === runId) ?? (await readRun(nodes, runId));
+  if (threadId !== thread.threadId) return undefined;
+  if (skipped || wait?.for === "thread") return parentRunId ? newest : undefined;
+  return readBranch(nodes, thread, { runId });
+}
+
+/**
+ * Cancels the queued runs that an edit replaces. First it sends the edit in a form that a busy thread rejects. So a
+ * repeated key returns its run, and an invalid request fails, before anything is cancelled. Without such a run, the
+ * caller begins again.
+ * @param {Thread} thread
+ * @param {Queued[]} replaced
+ * @param {{ ask: (options: AskOptions) => Promise<string>, cancel: (runId: string) => Promise<unknown> }} requests
+ */
+export async function unqueue({ runs, queued = [] }, replaced, { ask, cancel }) {
+  // If the queue has run empty meanwhile, the edit begins a branch at the place of the first run.
+  const [first] = replaced;
+  const parentRunId = first.parentRunId ?? (queued[queued.indexOf(first) - 1] ?? runs[0])?.runId;
+  const place = parentRunId === first.runId ? { newBranch: true } : { parentRunId };
+  const asked = await ask({ ...place, onBusy: "reject" }).catch(fallback(undefined, "thread_busy"));
+  // So that none of them gets its turn meanwhile.
+  if (!asked) for (const { runId } of [...replaced].reverse()) await cancel(runId);
+  return asked;
+}
+
+/**
+ * Cancels the runs that a queued edit replaces, the newest first. For any other run, it does nothing.
+ * `onBusy: "interrupt"` is not enough: a ticket can turn it into `enqueue`, and it lets the approvals of those runs
+ * reopen.
+ * @param {Client} log
+ * @param {{ runId: string, threadId: string }} run
+ * @param {AbortSignal} [signal]
+ */
+export async function cancelAhead(log, { runId, threadId }, signal) {
+  const { activeRun, queued = [] } = await readThread(log._nodes, log._tenant.inCluster(threadId), { signal });
+  const edit = queued.find((run) => run.runId === log._tenant.inCluster(runId));
+  if (!edit?.parentRunId) return;
+  // The call of a child goes on in the edit only if its interrupt reopens. An older cluster can only cancel the run.
+  const closesInterrupts = !activeRun?.callerRunId && (await log._level.has(changesLevel, signal));
+  const json = closesInterrupts ? { questions: true } : {};
+  for (const run of [activeRun, ...queued.slice(0, queued.indexOf(edit))].reverse()) {
+    if (!run || run.runId === edit.parentRunId) return;
+    await log._nodes
+      .json(runPath(run.runId, "/cancel"), { method: "POST", json, signal })
+      .catch(fallback(null, "run_ended"));
+  }
+}
+
+/**
+ * Returns the `resume` that cancels the open interrupts.
+ * @param {Branch["interrupts"]} interrupts
+ */
+export function cancelsOf(interrupts) {
+  const open = interrupts.filter(({ status }) => status === "pending" || status === "expired");
+  return open.length > 0 ? open.map(({ interruptId }) => ({ interruptId, status: "cancelled" })) : undefined;
+}

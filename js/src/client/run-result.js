@@ -1,0 +1,48 @@
+import { runPath } from "../cluster/nodes.js";
+import { RunlogError, hasCode } from "../errors.js";
+import { pause } from "../platform/timers.js";
+/** @import { Client, RunInfo } from "../types.js" */
+
+/** How long one request waits. Proxies often end a request after 30 s. */
+const waitMs = 5000;
+/** The least time between two requests. An older node answers at once. */
+const againMs = 200;
+
+/**
+ * Waits for the end of a run, and returns the `result` of its RUN_FINISHED.
+ * @param {Client} log
+ * @param {string} runId
+ * @param {string | undefined} agent that the run must have
+ * @param {AbortSignal | undefined} signal
+ */
+export async function resultOf({ _nodes: nodes, _tenant: tenant }, runId, agent, signal) {
+  const read = (query = "") =>
+    nodes.json(runPath(tenant.inCluster(runId), `?waitMs=${waitMs}${query}`), {
+      signal,
+      patienceMs: Infinity,
+      heldMs: waitMs,
+      polls: true,
+    });
+  for (;;) {
+    const began = performance.now();
+    // A follower may not know a new run yet.
+    const run = await read().catch((error) =>
+      hasCode(error, "run_not_found") ? read("&consistency=linearizable") : Promise.reject(error),
+    );
+    if (agent !== undefined && run.agent !== agent)
+      throw new TypeError(
+        `runlog: run ${runId} belongs to ${run.agent ? `the agent ${run.agent}` : "no agent"}, not to ${agent}`,
+      );
+    if (run.status === "completed") return run.result;
+    if (run.ended) throw notCompleted(tenant.received(run));
+    await pause(Math.max(began + againMs - performance.now(), 0), signal);
+  }
+}
+
+/** @param {RunInfo} run */
+const notCompleted = (run) =>
+  new RunlogError(
+    "not_completed",
+    `run ${run.runId} has ended with the status ${run.status}${run.error?.message ? `: ${run.error.message}` : ""}`,
+    { problem: { run } },
+  );

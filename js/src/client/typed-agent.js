@@ -1,0 +1,34 @@
+// Declared agents. Their types exist only for the compiler: index.d.ts has them.
+import { checkName } from "../options/value-checks.js";
+import { warnOfOptions } from "../options/option-names.js";
+/** @import { Agent, Named } from "../types.js" */
+
+/** A process can have several copies of this package, so a class would not do. */
+const mark = Symbol.for("@runlog/client/1/agent");
+
+/**
+ * Returns what stands for the name of an agent, also in JSON and in a query.
+ * @param {string} name
+ * @param {unknown[]} extra
+ */
+export function defineAgent(name, ...extra) {
+  warnOfOptions("defineAgent", extra, "Give them to ask or serve");
+  checkName("the name of an agent", name ?? null);
+  return Object.freeze({ name, [mark]: true, toJSON: () => name, toString: () => name });
+}
+
+/**
+ * @param {any} value
+ * @returns {value is Agent}
+ */
+export const isDeclared = (value) => value?.[mark] === true;
+
+/**
+ * Returns the name that the option `agent` gives. `null` means absent.
+ * @param {Named | null | undefined} agent
+ */
+export function agentOf(agent) {
+  if (isDeclared(agent)) return agent.name;
+  checkName("agent", agent ?? undefined);
+  return agent ?? undefined;
+}

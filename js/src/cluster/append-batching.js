@@ -1,0 +1,183 @@
+import { RunlogError } from "../errors.js";
+import { AppendStream } from "./append-stream.js";
+import { lineGroups } from "./line-reader.js";
+import { isTransient, runPath } from "./nodes.js";
+import { Pace } from "./append-pacing.js";
+import { lookUpAppend } from "./rejections.js";
+
+/**
+ * @typedef {{ runId: string, runEpoch: number, producerId: string, producerEpoch: number, producerSeq: number }} Head
+ * @typedef {{ tail: number, cancelRequested?: boolean }} Appended
+ * @typedef {{ members: string, signal: AbortSignal, settle: (answer?: Appended) => void }} Waiting
+ */
+
+/** While this many requests are in progress, further appends wait for a shared request. */
+const maxRequests = 2;
+/** A request that is older than this no longer counts, so that it does not delay other runs. */
+export const slowMs = 25;
+/** An append with more characters is always a request of its own. */
+const largeChars = 16_000;
+/** Limits of a shared request. A node reads 256 KiB at once, and a character has up to three bytes. */
+const maxLines = 500;
+const maxChars = 80_000;
+/** For how long each append is a request of its own after a shared request has failed, or was rejected. */
+const afterFailureMs = 1000;
+const afterRejectionMs = 60_000;
+/** A client opens a stream when it makes this many appends within a second. */
+const busyAppends = 32;
+/** While this many appends with only text have no answer, further text waits. */
+const maxTexts = 128;
+
+/**
+ * Sends the appends of many runs together (POST /v1/append). A shared request is only a first attempt. An append
+ * that it does not confirm is repeated as a request of its own, with the usual retries and errors. This is safe because
+ * each append has a producer number. A busy client in Node.js uses one long request for all of them, if that reaches
+ * the node.
+ */
+export class Appends {
+  #nodes;
+  #requests = 0;
+  /** @type {Waiting[]} */
+  #waiting = [];
+  #aloneUntil = 0;
+  /** @type {AppendStream | undefined} */
+  #stream;
+  /** The appends since a time. After a stream has failed, that time is in the future. */
+  #recent = { count: 0, since: 0 };
+  /** The time of the last append that was a request of its own. Beside a stream, it is that of the quickest one. */
+  #singleMs = Infinity;
+  pace = new Pace(maxTexts, slowMs);
+
+  /** @param {import("./nodes.js").Nodes} nodes */
+  constructor(nodes) {
+    this.#nodes = nodes;
+  }
+
+  /**
+   * Resolves when the events are in the log. The caller waits for this before the next append to the same run,
+   * and each run has its own signal.
+   * @param {Head} head
+   * @param {string} events a JSON array without line breaks
+   * @param {{ signal: AbortSignal, patienceMs: number, extraMs?: () => number, onFence?: (tail: number) => void }} init
+   * `onFence` is called if the append fails, but its producer number is used up
+   * @returns {Promise<Appended>}
+   */
+  async send(head, events, init) {
+    const alone = async (isUnknown = false) => {
+      const began = performance.now();
+      const post = (/** @type {import("./nodes.js").Init} */ request) =>
+        this.#nodes.json(runPath(head.runId, "/events"), { ...init, method: "POST", ...request });
+      const headers = headersOf(head);
+      const answer = await post({
+        body: events,
+        headers,
+        isUnknown,
+        lookUp: lookUpAppend(post, headers, init.onFence),
+      });
+      this.#singleMs = Math.min(this.#stream ? this.#singleMs : Infinity, performance.now() - began);
+      return answer;
+    };
+    if (events.length > largeChars || performance.now() < this.#aloneUntil) return alone();
+    const stream = this.#usableStream();
+    if (!stream && this.#requests < maxRequests) return this.#count(alone());
+    const { signal } = init;
+    const members = `${JSON.stringify(head).slice(1, -1)},"events":${events}`;
+    signal.throwIfAborted();
+    /** @type {Appended | undefined} */
+    const shared = await new Promise((settle) => {
+      settleAtAbort(signal, settle);
+      if (stream) stream.send(members, settle);
+      else this.#waiting.push({ members, signal, settle });
+    });
+    if (shared) return shared;
+    signal.throwIfAborted();
+    return alone(true);
+  }
+
+  /** Counts an append, and opens a stream for the later ones if there are many. */
+  #usableStream() {
+    if (this.#stream) return this.#stream.usable ? this.#stream : undefined;
+    const now = performance.now();
+    if (now > this.#recent.since + 1000) this.#recent = { count: 0, since: now };
+    if (now < this.#recent.since || ++this.#recent.count < busyAppends || !this.#nodes.canUpload) return undefined;
+    this.#stream = new AppendStream(this.#nodes, () => this.#singleMs);
+    void this.#stream.ended.then((pauseMs) => {
+      this.#stream = undefined;
+      this.#recent = { count: 0, since: performance.now() + pauseMs };
+    });
+  }
+
+  /**
+   * Makes other appends wait until a request is over or slow.
+   * @template T
+   * @param {Promise<T>} request
+   */
+  #count(request) {
+    this.#requests++;
+    void new Promise((done) => {
+      const timer = setTimeout(done, slowMs);
+      const over = () => done(clearTimeout(timer));
+      request.then(over, over);
+    }).then(() => {
+      if (--this.#requests < maxRequests) this.#sendWaiting();
+    });
+    return request;
+  }
+
+  #sendWaiting() {
+    const waiting = this.#waiting.splice(0).filter(({ signal }) => !signal.aborted);
+    while (waiting.length > 0) {
+      let chars = 0;
+      const end = waiting.findIndex(({ members }, i) => (chars += members.length + 12) > maxChars || i === maxLines);
+      void this.#count(this.#sendTogether(waiting.splice(0, end < 0 ? waiting.length : Math.max(end, 1))));
+    }
+  }
+
+  /**
+   * Settles each append as soon as its answer arrives. It does not reject.
+   * @param {Waiting[]} appends
+   */
+  async #sendTogether(appends) {
+    const body = appends.map(({ members }, id) => `{"id":${id},${members}}\n`).join("");
+    try {
+      await this.#nodes.send("/v1/append", { method: "POST", body, once: true, polls: true }, async (response) => {
+        for await (const lines of response.body ? lineGroups(response.body) : []) {
+          for (const line of lines) {
+            const answer = JSON.parse(line || "{}"); // an empty line is a heartbeat
+            appends[answer.id]?.settle(answer.tail === undefined ? undefined : answer);
+          }
+        }
+      });
+    } catch (error) {
+      const rejected =
+        // For example by an old node.
+        error instanceof RunlogError && error.status !== undefined && error.status < 500 && !isTransient(error);
+      this.#aloneUntil = performance.now() + (rejected ? afterRejectionMs : afterFailureMs);
+    }
+    for (const { settle } of appends) settle();
+  }
+}
+
+/**
+ * The newest shared append of each run, by the run's signal.
+ * @type {WeakMap<AbortSignal, Waiting["settle"]>}
+ */
+const newest = new WeakMap();
+
+/**
+ * Ends the wait of an append when its run stops. A listener for each append would cost much more CPU.
+ * @param {AbortSignal} signal
+ * @param {Waiting["settle"]} settle
+ */
+function settleAtAbort(signal, settle) {
+  if (!newest.has(signal)) signal.addEventListener("abort", () => newest.get(signal)?.(), { once: true });
+  newest.set(signal, settle);
+}
+
+/** @param {Head} head */
+export const headersOf = ({ runEpoch, producerId, producerEpoch, producerSeq }) => ({
+  "Run-Epoch": String(runEpoch),
+  "Producer-Id": producerId,
+  "Producer-Epoch": String(producerEpoch),
+  "Producer-Seq": String(producerSeq),
+});

@@ -1,0 +1,102 @@
+// The changes of runs, alone or after a list.
+import { fallback } from "../errors.js";
+import { wrong } from "../options/value-checks.js";
+import { pause } from "../platform/timers.js";
+import { filterQuery } from "./run-filter.js";
+import { changesLevel } from "./levels.js";
+import { rowsOf } from "./lists.js";
+/** @import { Client, Nodes } from "../types.js" */
+/** @import { ChangesOptions, SyncItem, SyncOptions } from "../../index.js" */
+
+/** How long one request waits for a change. So it is also the time between two `progress`. */
+const waitMs = 5000;
+const editKinds = ["deleted", "purged", "updated", "threadUpdated"];
+
+/**
+ * Returns the offset of the next change.
+ * @type {(nodes: Nodes, signal?: AbortSignal) => Promise<number>}
+ */
+const tailOf = async (nodes, signal) =>
+  (await nodes.json("/v1/changes?from=tail&consistency=linearizable", { signal, patienceMs: Infinity })).tail;
+
+/**
+ * Returns the changes from an offset on, and where to continue.
+ * @param {Nodes} nodes
+ * @param {string} filter
+ * @param {number | undefined} from
+ * @param {AbortSignal} [signal]
+ * @returns {Promise<{ changes: any[], next: number }>}
+ */
+async function poll(nodes, filter, from, signal) {
+  const query = `waitMs=${waitMs}&partial=true${filter && `&${filter}`}${from === undefined ? "" : `&from=${encodeURIComponent(from)}`}`;
+  const page = await nodes.json(`/v1/changes?${query}`, { signal, patienceMs: Infinity, heldMs: waitMs, polls: true });
+  // An older node.
+  page.next ??= page.changes.length > 0 ? page.changes.at(-1).offset + 1 : Math.max(from ?? 0, page.tail);
+  if (page.next === from) await pause(50, signal); // a node that stops answers at once
+  return page;
+}
+
+/**
+ * Yields each change from an offset on once and in order, through any node. It does not end by itself.
+ * @param {Client} log
+ * @param {ChangesOptions & { edits?: boolean }} options
+ */
+export async function* changes(log, { from, prefix, threadPrefix, edits, signal }) {
+  const { _nodes: nodes, _tenant: tenant } = log;
+  if (prefix || threadPrefix || edits)
+    await log._level.need(changesLevel, "changes with a prefix or with edits", signal, Infinity);
+  const filter = prefix || threadPrefix ? String(await filterQuery(log, { prefix, threadPrefix })) : "";
+  for (let next = from === "tail" ? await tailOf(nodes, signal) : from; ;) {
+    const page = await poll(nodes, filter, next, signal);
+    for (const change of page.changes) {
+      if (change.threadId.startsWith(tenant.prefix) && (edits || !editKinds.includes(change.change)))
+        yield tenant.received(change);
+    }
+    next = page.next;
+  }
+}
+
+/**
+ * Lists the runs, and then follows their changes without a gap. It lists again if the cluster lacks the offset.
+ * @param {Client} log
+ * @param {SyncOptions} options
+ * @returns {AsyncGenerator<SyncItem, void, void>}
+ */
+export async function* sync(log, { from, prefix, threadPrefix, signal }) {
+  const { _nodes: nodes, _tenant: tenant } = log;
+  let next = offsetOf(from);
+  await log._level.need(changesLevel, "sync", signal, Infinity);
+  const filter = String(await filterQuery(log, { prefix, threadPrefix }));
+  for (;;) {
+    if (next === undefined) {
+      next = await tailOf(nodes, signal);
+      yield { change: "reset" };
+      for await (const run of rowsOf(
+        nodes,
+        "runs",
+        new URLSearchParams(`${filter}&order=asc&limit=1000`),
+        signal,
+        Infinity,
+      )) {
+        yield { ...tenant.received(run), change: "listed" };
+      }
+      yield { change: "synced", next };
+    }
+    const page = await poll(nodes, filter, next, signal).catch(
+      fallback(undefined, "changes_gone", "offset_out_of_range"),
+    );
+    if (!page) next = undefined;
+    else if (page.changes.length === 0 && page.next > next) yield { change: "progress", next: (next = page.next) };
+    else for (const change of page.changes) yield { ...tenant.received(change), next: (next = change.offset + 1) };
+  }
+}
+
+/**
+ * offsetOf also takes the forms in which databases return a large integer.
+ * @param {SyncOptions["from"]} from
+ */
+function offsetOf(from) {
+  if (from === undefined || from === null) return undefined;
+  if (!/^\d+$/.test(String(from))) throw wrong("the option from of sync", "a saved `next`", from);
+  return Number(from);
+}

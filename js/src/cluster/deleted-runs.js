@@ -1,0 +1,40 @@
+import { hasCode } from "../errors.js";
+import { copiesOf } from "./conversation-cache.js";
+import { follow } from "./tail.js";
+/** @import { Nodes, Thread } from "../types.js" */
+
+/**
+ * A cursor begins with the number of its run, and deleted runs keep their numbers.
+ * @param {string} cursor
+ */
+export const ordinalOf = (cursor) => parseInt(cursor.replace(/^c/, ""));
+
+/**
+ * Reports whether somebody has deleted a thread, which may have begun again. A purge does not count, because an
+ * app can keep its chats for longer than the cluster.
+ * @param {Nodes} nodes
+ * @param {Thread} thread
+ * @param {AbortSignal} [signal]
+ */
+export async function wasDeleted(nodes, { threadId, cursor, runs }, signal) {
+  if (ordinalOf(cursor) === 0) return false;
+  for (let ordinal = runs.length > 0 ? 0 : ordinalOf(cursor) - 1; ;) {
+    const events = follow(nodes, threadId, {
+      after: `c${ordinal}.1`,
+      live: false,
+      signal,
+      query: copiesOf(nodes).query,
+    });
+    try {
+      const { value } = await events.next();
+      return value ? ordinalOf(value.cursor) > ordinal : runs.length === 0; // a reader passes over deleted runs
+    } catch (error) {
+      if (!hasCode(error, "thread_purged")) throw error;
+      const lastGone = ordinalOf(error.problem?.next) - 1; // a deletion can have followed the purge
+      if (lastGone <= ordinal) return false;
+      ordinal = lastGone;
+    } finally {
+      await events.return();
+    }
+  }
+}

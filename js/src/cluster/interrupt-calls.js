@@ -1,0 +1,85 @@
+// The calls that approvers have seen. Later runs can change a call in the conversation, but not in the run that asked.
+import { findCall } from "../conversation/call-ids.js";
+import { approves, outdatedApproval } from "../conversation/interrupt-options.js";
+import { fallback } from "../errors.js";
+import { runPath } from "./nodes.js";
+/** @import { History, Init, Json, Nodes } from "../types.js" */
+/** @import { Asked } from "../conversation/interrupt-options.js" */
+
+/**
+ * Returns the decision with which a run has resolved an interrupt about a call. `byRunId` does not name a retry that
+ * repeats a decision, and is gone if another run has used the id again. `resume` is empty if a program has not passed
+ * its input.
+ * @param {Asked} asked
+ * @param {{ runId: string, resume: Json[] }} run
+ * @returns {{ payload?: any } | undefined}
+ */
+export function resolutionOf({ interruptId, interrupt, status, response, byRunId }, { runId, resume }) {
+  const decision =
+    byRunId === runId ? { status, payload: response } : resume.find((entry) => entry.interruptId === interruptId);
+  return interrupt?.toolCallId && decision?.status === "resolved" ? decision : undefined;
+}
+
+/**
+ * Throws if a run approves a call of another branch. Somebody could approve its replacement, too.
+ * @param {Asked[]} interrupts of the thread
+ * @param {string[]} runIds of the run's branch
+ * @param {Parameters<typeof resolutionOf>[1]} run
+ */
+export function checkBranch(interrupts, runIds, run) {
+  const replaced = interrupts.find(
+    (asked) => approves(resolutionOf(asked, run)?.payload) && !runIds.includes(asked.runId),
+  );
+  if (replaced) throw outdatedApproval(replaced.interruptId);
+}
+
+/**
+ * Returns interrupts of which exactly those have `toolCall` that a run has resolved.
+ * @param {Nodes} nodes
+ * @param {Asked[]} interrupts
+ * @param {Parameters<typeof resolutionOf>[1]} run
+ * @param {Init} init
+ * @returns {Promise<Asked[]>}
+ */
+export function withAskedCalls(nodes, interrupts, run, init) {
+  return Promise.all(
+    interrupts.map(async ({ toolCall, ...asked }) => {
+      const call = resolutionOf(asked, run) && (toolCall ?? (await readAskedCall(nodes, asked, init)));
+      return call
+        ? { ...asked, toolCall: { name: call.name, arguments: call.arguments?.trim() ? call.arguments : "{}" } }
+        : asked;
+    }),
+  );
+}
+
+/**
+ * readAskedCall is for an older node, and for a decision that is not in the log yet. It searches as the list of
+ * interrupts does.
+ * @param {Nodes} nodes
+ * @param {Asked} asked
+ * @param {Init} init
+ */
+async function readAskedCall(nodes, { runId, interrupt }, init) {
+  for (const scope of ["run", "branch"]) {
+    const { messages } = await nodes
+      .json(runPath(runId, `/transcript?scope=${scope}&consistency=linearizable`), init)
+      .catch(fallback({ messages: [] }, "run_deleted"));
+    const call = callIn(messages, interrupt.toolCallId);
+    if (call) return call.function;
+  }
+}
+
+/**
+ * Returns the call that an id of any transcript names.
+ * @param {History["messages"]} messages
+ * @param {string} id
+ * @returns {Json | undefined}
+ */
+export function callIn(messages, id) {
+  const calls = messages.flatMap(({ toolCalls }) => toolCalls ?? []);
+  const found = findCall(
+    calls.map((call) => call.id),
+    id,
+  );
+  return calls.findLast((call) => call.id === found);
+}

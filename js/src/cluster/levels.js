@@ -1,0 +1,69 @@
+import { RunlogError, fallback } from "../errors.js";
+import { pause } from "../platform/timers.js";
+
+/** The level of a cluster that has queues and claims. */
+export const claimsLevel = 8;
+/** The level of a cluster that has retries, restricted questions, and filters for metadata. */
+export const retriesLevel = 9;
+/** The level of a cluster that has timeouts, deferred children, forced retries, and filters for interrupts. */
+export const endingsLevel = 10;
+/** The level of a cluster that has `keepWaiting`, priorities, the settings of agents, and schedules. */
+export const jobsLevel = 11;
+/** The level of a cluster whose changes include deletions and patches, and that has the filter `threadPrefix`. */
+export const changesLevel = 12;
+/** The level of a cluster that has questions with `expects`, and the options of a deletion. */
+export const lifetimesLevel = 13;
+/** The level of a cluster that lists threads without children. */
+export const idleRunsLevel = 15;
+/** The level with the option `retryKept`. */
+export const cancelCausesLevel = 16;
+/** The level of the nodes that this package was released with. */
+export const packageLevel = 16;
+/** A new cluster, or one whose last node was just upgraded, needs a moment to raise its level. */
+const graceMs = 3000;
+
+/**
+ * Finds out what all nodes of the cluster understand. An older node ignores the members of a request that it does not
+ * know.
+ */
+export class Level {
+  #nodes;
+  #reached = 0;
+
+  /** @param {import("./nodes.js").Nodes} nodes */
+  constructor(nodes) {
+    this.#nodes = nodes;
+  }
+
+  /**
+   * Reports whether the cluster has a level. A level never goes down, so only a "no" is asked again.
+   * @param {number} wanted
+   * @param {AbortSignal} [signal]
+   * @param {number} [patienceMs] for a cluster that does not answer
+   */
+  async has(wanted, signal, patienceMs) {
+    if (this.#reached >= wanted) return true;
+    // A node from before access control.
+    const { level = 0 } = await this.#nodes.json("/v1/access", { signal, patienceMs }).catch(fallback({}, "not_found"));
+    this.#reached = Math.max(this.#reached, level);
+    return this.#reached >= wanted;
+  }
+
+  /**
+   * Rejects with `upgrade_pending` if the cluster does not have a level.
+   * @param {number} wanted
+   * @param {string} what needs it
+   * @param {AbortSignal} [signal]
+   * @param {number} [patienceMs]
+   */
+  async need(wanted, what, signal, patienceMs) {
+    for (const end = Date.now() + graceMs; !(await this.has(wanted, signal, patienceMs)); await pause(200, signal)) {
+      if (Date.now() >= end)
+        throw new RunlogError(
+          "upgrade_pending",
+          `${what} needs a cluster with level ${wanted}. Upgrade all nodes of runlog, and run them without --hold-level`,
+        );
+      this.#nodes.next();
+    }
+  }
+}

@@ -1,0 +1,213 @@
+// Requests with node:http. In Node.js, `fetch` and web streams need several times as much CPU.
+import { perObject } from "../platform/per-object-cache.js";
+
+/**
+ * @typedef {Object} Answer the part of a Response that this package uses
+ * @property {boolean} ok
+ * @property {number} status
+ * @property {{ get(name: string): string | null }} headers
+ * @property {() => Promise<string>} text
+ * @property {import("./line-reader.js").Bytes | null} body
+ * @typedef {import("node:http").ClientRequest} Upload
+ * @typedef {{ method?: string, headers: Record<string, string>, body?: string, upload?: (request: Upload) => void }}
+ *   Request
+ */
+
+const runtime = /** @type {any} */ (globalThis);
+/** Bundlers do not see these imports. */
+const builtin = (/** @type {string} */ name) => runtime.process.getBuiltinModule(`node:${name}`);
+
+/** An unused connection is closed after this time, as `fetch` does. Many proxies close it after 5 s. */
+const idleMs = 4000;
+/**
+ * A reader that stops at the last event lets the answer end by itself for this time. So the connection can be used
+ * again.
+ */
+const endMs = 200;
+
+/**
+ * All clients of a process share their connections.
+ * @type {Record<string, import("node:http").Agent>}
+ */
+const agents = {};
+
+/**
+ * Reports whether this is the `fetch` of Node.js, which no mock, tracer or framework has wrapped.
+ * @param {unknown} fetch
+ */
+export const isNodesFetch = (fetch) =>
+  typeof fetch === "function" &&
+  runtime.process?.getBuiltinModule !== undefined &&
+  Function.prototype.toString.call(fetch).includes("internal/deps/undici");
+
+const dispatcherKeys = [1, 2].map((version) => Symbol.for(`undici.globalDispatcher.${version}`));
+const isKnownAsPlain = perObject(isPlain);
+
+/**
+ * Reports whether the program has configured `fetch`: with `setGlobalDispatcher`, or with a proxy from the environment.
+ */
+export const hasOwnDispatcher = () => dispatcherKeys.some((key) => runtime[key] && !isKnownAsPlain(runtime[key]));
+
+/**
+ * Reports whether a dispatcher is the one that undici makes by itself. In doubt, it is not.
+ * @param {any} dispatcher
+ */
+function isPlain(dispatcher) {
+  if (
+    builtin("util").types.isProxy(dispatcher) ||
+    dispatcher.constructor?.name !== "Agent" ||
+    Object.hasOwn(dispatcher, "dispatch")
+  )
+    return false;
+  const { options, factory } = Object.fromEntries(
+    Object.getOwnPropertySymbols(dispatcher).map((key) => [key.description, dispatcher[key]]),
+  );
+  return (
+    factory?.name === "defaultFactory" &&
+    options !== undefined &&
+    Object.values(options).every((value) => value === undefined || value === Infinity)
+  );
+}
+
+/** Sends requests to one address. */
+export class NodeHttp {
+  #module;
+  #agent;
+  #hostname;
+  #port;
+  #prefix;
+
+  /** @param {string} base */
+  constructor(base) {
+    const url = new URL(base);
+    const scheme = url.protocol.slice(0, -1);
+    this.#module = /** @type {typeof import("node:http")} */ (builtin(scheme));
+    this.#agent = agents[scheme] ??= new this.#module.Agent({ keepAlive: true, timeout: idleMs, maxFreeSockets: 1024 });
+    this.#hostname = url.hostname.replace(/^\[|\]$/g, "");
+    this.#port = url.port;
+    this.#prefix = url.pathname.replace(/\/$/, "");
+  }
+
+  /**
+   * Resolves when the head of the answer has come.
+   * @param {string} path
+   * @param {Request} request `upload` writes a body that stays open
+   * @param {{ onAbort?: (why: any) => void }} attempt
+   * @returns {Promise<Answer>}
+   */
+  send(path, { method = "GET", headers, body, upload }, attempt) {
+    return new Promise((resolve, reject) => {
+      /** @type {Record<string, string | number>} */
+      const own = method === "GET" ? { "User-Agent": "node", "Accept-Encoding": "gzip" } : { "User-Agent": "node" };
+      if (body !== undefined)
+        Object.assign(own, {
+          "Content-Type": "text/plain;charset=UTF-8",
+          "Content-Length": runtime.Buffer.byteLength(body),
+        });
+      // `fetch` also takes other types, and a key from a file with its line break.
+      for (const [name, value] of Object.entries(headers)) {
+        if (name.toLowerCase() !== "accept-encoding") own[name] = String(value).trim(); // Body decodes only gzip
+      }
+      // As `fetch` does, for example with a tenant in a stream's name.
+      const target = this.#prefix + path.replace(/[^!-~]+/g, encodeURIComponent);
+      const request = this.#module.request({
+        agent: this.#agent,
+        hostname: this.#hostname,
+        port: this.#port,
+        method,
+        path: target,
+        headers: own,
+      });
+      /** @type {Body | undefined} */
+      let received;
+      const fail = (/** @type {unknown} */ why) => (received ? received.fail(why) : (reject(why), request.destroy()));
+      attempt.onAbort = fail;
+      request.on("error", fail).on("response", (message) => {
+        const { statusCode: status = 0 } = message;
+        const stream = (received = new Body(message));
+        const get = (/** @type {string} */ name) => message.headers[name.toLowerCase()]?.toString() ?? null;
+        resolve({
+          ok: status >= 200 && status < 300,
+          status,
+          headers: { get },
+          text: () => stream.text(),
+          body: { getReader: () => stream },
+        });
+      });
+      if (upload) upload(request);
+      else request.end(body);
+    });
+  }
+}
+
+/** Reads an answer as the reader of a web stream does. It takes no more from the connection than its caller reads. */
+class Body {
+  #message;
+  /** @type {import("node:stream").Readable} */
+  #source;
+  /** @type {Uint8Array[]} */
+  #chunks = [];
+  #bytes = 0;
+  /** @type {{ failed: boolean, why?: unknown } | undefined} */
+  #end;
+  #wake = () => {};
+
+  /** @param {import("node:http").IncomingMessage} message */
+  constructor(message) {
+    const fail = (/** @type {unknown} */ why) => this.fail(why);
+    this.#message = message.on("error", fail);
+    this.#source =
+      message.headers["content-encoding"] === "gzip"
+        ? message.pipe(builtin("zlib").createGunzip().on("error", fail))
+        : message;
+    this.#source
+      .on("end", () => this.#finish({ failed: false }))
+      .on("data", (chunk) => {
+        if (this.#end) return;
+        this.#chunks.push(chunk);
+        if ((this.#bytes += chunk.length) > 1 << 16) this.#source.pause();
+        this.#wake();
+      });
+  }
+
+  /** @returns {Promise<{ done: boolean, value?: Uint8Array }>} */
+  async read() {
+    while (this.#chunks.length === 0 && !this.#end)
+      await new Promise((resolve) => (this.#wake = () => resolve(undefined)));
+    if (this.#end?.failed) throw this.#end.why;
+    const chunks = this.#chunks.splice(0);
+    this.#bytes = 0;
+    this.#source.resume();
+    return { done: chunks.length === 0, value: chunks.length > 1 ? runtime.Buffer.concat(chunks) : chunks[0] };
+  }
+
+  async text() {
+    const chunks = [];
+    for (let next; !(next = await this.read()).done;) chunks.push(next.value);
+    return /** @type {string} */ ((chunks.length === 1 ? chunks[0] : runtime.Buffer.concat(chunks)).toString());
+  }
+
+  async cancel() {
+    if (!this.#finish({ failed: false })) return;
+    this.#source.resume();
+    if (this.#message.complete) return;
+    const timer = setTimeout(() => this.#message.destroy(), endMs);
+    this.#message.once("close", () => clearTimeout(timer));
+  }
+
+  /** @param {unknown} why */
+  fail(why) {
+    if (this.#finish({ failed: true, why })) this.#message.destroy();
+  }
+
+  /**
+   * Reports whether this is the first end.
+   * @param {{ failed: boolean, why?: unknown }} end
+   */
+  #finish(end) {
+    if (this.#end) return false;
+    this.#end = end;
+    this.#wake();
+    return true;
+  }
+}

@@ -1,0 +1,109 @@
+// Tells the answers of runlog from those of a proxy, a gateway or a login page. Such an answer never says what has
+// happened to a request.
+import { RunlogError } from "../errors.js";
+import { isObject, parsed } from "../json.js";
+/** @import { Answer } from "./nodejs-http.js" */
+
+/**
+ * The JSON of a successful answer has one of these members, in every version of runlog. Other routes may have any
+ * object.
+ * @type {Record<string, string[] | undefined>}
+ */
+const members = {
+  access: ["open"],
+  agents: ["paused"],
+  "agents/*": ["agent"],
+  cancels: ["runs"],
+  changes: ["tail"],
+  claims: ["runs"],
+  interrupts: ["interrupts"],
+  leases: ["runs"],
+  "locks/*": ["epoch"],
+  runs: ["runId", "runs"],
+  "runs/*": ["runId"],
+  "runs/*/calls": ["calls"],
+  "runs/*/cancel": ["runId"],
+  "runs/*/events": ["tail"],
+  "runs/*/give-back": [],
+  "runs/*/inbox": ["inputs"],
+  "runs/*/lease": ["epoch"],
+  "runs/*/place": [],
+  "runs/*/records": ["records"],
+  "runs/*/retry": ["runId"],
+  "runs/*/wait": ["calls"],
+  "runs/*/transcript": ["messages"],
+  schedules: ["schedules"],
+  "schedules/*": ["scheduleId"],
+  search: ["hits"],
+  stats: ["runs"],
+  "stream/*/jwks.json": ["keys"],
+  threads: ["threads"],
+  "threads/*": ["threadId"],
+  "threads/*/attachments": ["attachments"],
+  "threads/*/envelope": ["threadId"],
+  "threads/*/prompt": ["threadId"],
+  tickets: ["ticket"],
+};
+
+/** The routes that can answer a POST with 204. */
+const withoutContent = new Set(["runs/*/give-back", "runs/*/place", "runs/*/wait"]);
+
+/** ForeignAnswer is thrown for an answer that is not from runlog. `Nodes` treats it as no answer. */
+export class ForeignAnswer extends Error {
+  /**
+   * @param {{ status: number, headers: { get(name: string): string | null } }} response
+   * @param {string} [text] its body
+   */
+  constructor({ status, headers }, text = "") {
+    const location = status >= 300 && status < 400 && headers.get("Location")?.split("?")[0];
+    super(
+      status === 0
+        ? "a redirect"
+        : `${status} ${location ? `redirect to ${location}` : text.slice(0, 2000).replace(/\s+/g, " ").trim().slice(0, 200)}`.trim(),
+    );
+    this.status = status;
+  }
+}
+
+/**
+ * Returns the error of a rejected request. It throws a ForeignAnswer if runlog has not rejected it.
+ * @param {Answer} response
+ */
+export async function problemOf(response) {
+  const text = await response.text();
+  const problem = parsed(text);
+  if (!String(problem?.type).startsWith("urn:runlog:problem:") || typeof problem?.code !== "string")
+    throw new ForeignAnswer(response, text);
+  return new RunlogError(problem.code, problem.detail ?? problem.title, {
+    problem: { ...problem, status: response.status },
+  });
+}
+
+/**
+ * Returns the JSON of a successful answer, or "" for 204. It throws a ForeignAnswer if runlog does not answer in this
+ * way.
+ * @param {Answer} response
+ * @param {string} text its body
+ * @param {string} path
+ * @param {string} [method]
+ */
+export function jsonOf(response, text, path, method) {
+  const route = path
+    .split("?", 1)[0]
+    .slice("/v1/".length)
+    .replace(/\/[^/]*/, "/*");
+  const wanted = members[route];
+  if (response.status === 204 && (!wanted || method === "DELETE" || withoutContent.has(route))) return "";
+  const value = parsed(text);
+  if (!isObject(value) || (wanted && !wanted.some((name) => name in value))) throw new ForeignAnswer(response, text);
+  return value;
+}
+
+/**
+ * Throws a ForeignAnswer unless a successful answer has server-sent events, or says that there are no more.
+ * @param {Answer} response
+ */
+export async function checkEvents(response) {
+  if (response.status !== 204 && !response.headers.get("Content-Type")?.startsWith("text/event-stream"))
+    throw new ForeignAnswer(response, await response.text());
+}

@@ -1,0 +1,53 @@
+import { timeOfDate, wrong } from "../options/value-checks.js";
+import { changesLevel, lifetimesLevel, retriesLevel } from "./levels.js";
+/** @import { Client, Named, RunFilter } from "../types.js" */
+
+/**
+ * Returns the query string of a list, a search or statistics. A program with a tenant gets only what belongs to this
+ * tenant, also from a node that serves everybody.
+ * @param {Client} log
+ * @param {RunFilter<Named> & { signal?: AbortSignal }} filter
+ * @param {Record<string, string | number | boolean | undefined>} [more] other parameters
+ * @param {string[]} [newer] the parameters beside `metadata` that an older node would ignore
+ */
+export async function filterQuery({ _tenant: tenant, _level: level }, filter, more = {}, newer = ["agent"]) {
+  const { prefix, threadPrefix, threadId, status, tool, since, until, agent, metadata, signal } = filter;
+  const parameters = {
+    ...more,
+    prefix: tenant.inCluster(prefix ?? (threadPrefix ? undefined : "")) || undefined,
+    threadPrefix: tenant.inCluster(threadPrefix || undefined),
+    threadId: tenant.inCluster(threadId),
+    status,
+    tool,
+    since,
+    until,
+    agent,
+    ...labelsOf(metadata ?? {}),
+  };
+  const query = new URLSearchParams({ consistency: "linearizable" });
+  for (const [name, value] of Object.entries(parameters)) {
+    if (value !== undefined && value !== null)
+      query.set(name, String(value instanceof Date ? timeOfDate(value) : value));
+  }
+  if (query.has("minDurationMs")) await level.need(lifetimesLevel, "the filter minDurationMs", signal);
+  if (threadPrefix) await level.need(changesLevel, "the filter threadPrefix", signal);
+  const needs = [...query.keys()].find((name) => name.startsWith("metadata.") || newer.includes(name));
+  if (needs) await level.need(retriesLevel, `the filter ${needs}`, signal);
+  return query;
+}
+
+/**
+ * labelsOf also refuses `undefined`. Without that filter, a user could get the threads of all others.
+ * @param {object} metadata
+ */
+function labelsOf(metadata) {
+  if (typeof metadata !== "object" || Symbol.iterator in metadata)
+    throw wrong("metadata", "an object with names and values", metadata);
+  return Object.fromEntries(
+    Object.entries(metadata).map(([name, value]) => {
+      if (typeof value !== "string" && typeof value !== "boolean" && !Number.isFinite(value))
+        throw wrong(`metadata.${name}`, "a string, a number or a boolean", value);
+      return [`metadata.${name}`, value];
+    }),
+  );
+}

@@ -1,0 +1,132 @@
+// The stream with which an AG-UI client joins a conversation. All ids are those of the cluster.
+import { copiesOf } from "./conversation-cache.js";
+import { checkEvents } from "./proxy-responses.js";
+import { readBranch, readThread } from "./history.js";
+import { runPath, threadPath } from "./nodes.js";
+/** @import { Init, Json, Nodes } from "../types.js" */
+
+/**
+ * @typedef {(nodes: Nodes, input: { threadId: string, messages?: Json[] }, signal?: AbortSignal) => Promise<Response>}
+ *   Connect
+ */
+
+/**
+ * Joins all runs of a thread.
+ * @type {Connect}
+ */
+export function connectThread(nodes, input, signal) {
+  const messages = Array.isArray(input.messages)
+    ? input.messages.map((message) => ({ id: message?.id }))
+    : input.messages; // a node reads only ids
+  const path = threadPath(input.threadId, "/connect?consistency=linearizable");
+  return open(nodes, input.threadId, path, { method: "POST", body: JSON.stringify({ ...input, messages }), signal });
+}
+
+/**
+ * Joins the newest branch. The route of a run knows neither the client's messages nor the interrupts of other runs,
+ * so both are added here.
+ * @type {Connect}
+ */
+export async function connectBranch(nodes, input, signal) {
+  const thread = await readThread(nodes, input.threadId, { signal });
+  const run = thread.activeRun ?? thread.runs[0];
+  if (!run?.tail) return connectThread(nodes, input, signal);
+  const { threadId } = input;
+  const { runId, ended } = run;
+  const { interrupts } =
+    ended && thread.interrupts.length > 0
+      ? await readBranch(nodes, thread, { signal, page: { turns: 1 } })
+      : { interrupts: [] };
+  const pending = interrupts.filter(({ status }) => status === "pending").map(({ interrupt }) => interrupt);
+  let known = input.messages ?? [];
+
+  /** @param {Json} event */
+  function corrected(event) {
+    if (event.type === "MESSAGES_SNAPSHOT") {
+      const reset = resetFor(known, event.messages);
+      known = [];
+      return [...reset, event];
+    }
+    return ended ? withPending(event, { threadId, runId }, pending) : [event];
+  }
+
+  const response = await open(
+    nodes,
+    threadId,
+    runPath(runId, "/events?join=snapshot&scope=branch&consistency=linearizable"),
+    { signal },
+  );
+  return new Response(response.body?.pipeThrough(replacing(corrected)), response);
+}
+
+/**
+ * Returns server-sent events with their attachments. Each chunk has whole lines.
+ * @param {Nodes} nodes
+ * @param {string} threadId
+ * @param {string} path with a query
+ * @param {Init} init
+ * @returns {Promise<Response>}
+ */
+function open(nodes, threadId, path, init) {
+  const copies = copiesOf(nodes);
+  return nodes.send(
+    path + copies.query,
+    { ...init, headers: { Accept: "text/event-stream" }, web: true },
+    async (response, attempt) => {
+      await checkEvents(response);
+      attempt.keep();
+      const web = /** @type {Response} */ (response);
+      return web.body ? new Response(web.body.pipeThrough(copies.completing(threadId, init.signal)), web) : web;
+    },
+  );
+}
+
+/**
+ * Returns the snapshot that makes a client drop its messages, unless they are the first ones of the branch. The client
+ * merges a snapshot into its own order, and keeps its reasoning and activities if the snapshot has none.
+ * @param {Json[]} known a client does not send its activities
+ * @param {Json[]} messages
+ */
+function resetFor(known, messages) {
+  const sent = messages.filter(({ role }) => role !== "activity");
+  if (messages.length === 0 || known.every(({ id }, i) => id === sent[i]?.id)) return [];
+  const metadata =
+    sent.length < messages.length ? { "@ag-ui/client": { authoritativeActivityTypes: null } } : undefined;
+  return [{ type: "MESSAGES_SNAPSHOT", messages: [{ id: messages[0].id, role: "reasoning", content: "" }], metadata }];
+}
+
+/**
+ * Returns what a client gets for an event of an ended run. The client reads open interrupts only from the last
+ * RUN_FINISHED, and accepts that only if no span is open.
+ * @param {Json} event
+ * @param {{ threadId: string, runId: string }} ids
+ * @param {unknown[]} interrupts
+ */
+function withPending(event, ids, interrupts) {
+  const finished = { type: "RUN_FINISHED", ...ids };
+  if (interrupts.length === 0) return [event.outcome?.type === "interrupt" ? finished : event];
+  if (event.type === "RUN_FINISHED" || event.type === "RUN_ERROR")
+    return [{ ...finished, outcome: { type: "interrupt", interrupts } }];
+  return event.type === "RUN_STARTED" || event.type.endsWith("_SNAPSHOT") ? [event] : [];
+}
+
+/**
+ * Returns a stream that replaces each event of `open`. An event that stays keeps its bytes.
+ * @param {(event: Json) => Json[]} replace
+ * @returns {TransformStream<Uint8Array, Uint8Array>}
+ */
+function replacing(replace) {
+  const decoder = new TextDecoder();
+  const encoder = new TextEncoder();
+  /** @param {string} line */
+  function replaced(line) {
+    if (!line.startsWith("data:")) return line;
+    const event = JSON.parse(line.slice("data:".length));
+    return replace(event)
+      .map((next) => (next === event ? line : `data: ${JSON.stringify(next)}`))
+      .join("\n\n");
+  }
+  return new TransformStream({
+    transform: (bytes, out) => out.enqueue(encoder.encode(decoder.decode(bytes).split("\n").map(replaced).join("\n"))),
+  });
+}

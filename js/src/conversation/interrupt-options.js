@@ -1,0 +1,122 @@
+// Who may answer a question, in which form, and what an answer means.
+import { RunlogError } from "../errors.js";
+import { isObject } from "../json.js";
+import { wrong } from "../options/value-checks.js";
+import { openCallIds } from "./call-ids.js";
+
+/** @typedef {import("../../index.js").History["interrupts"][number]} Asked */
+
+const needsKey = "runlog.needs";
+const expectsKey = "runlog.expects";
+
+/**
+ * Checks an option that says who may answer.
+ * @param {string} option
+ * @param {unknown} needs
+ * @returns {"write" | undefined}
+ */
+export function needsOf(option, needs) {
+  if ((needs ?? "write") !== "write") throw wrong(option, '"write"', needs);
+  return needs === "write" ? needs : undefined;
+}
+
+/**
+ * Returns an interrupt that needs a permission.
+ * @template {{ id: string, metadata?: object }} T
+ * @param {T} interrupt
+ * @param {"write" | undefined} needs
+ * @returns {T}
+ */
+export const restricted = (interrupt, needs) =>
+  needs ? { ...interrupt, metadata: { ...interrupt.metadata, [needsKey]: needs } } : interrupt;
+
+/** @param {any} interrupt */
+export const isRestricted = (interrupt) => interrupt?.metadata?.[needsKey] !== undefined;
+
+/**
+ * Returns an interrupt with the option `expects`.
+ * @template {{ id: string, metadata?: object }} T
+ * @param {T} interrupt
+ * @param {unknown} expects
+ * @returns {T}
+ */
+export function expecting(interrupt, expects) {
+  if ((expects ?? "approval") !== "approval") throw wrong("expects", '"approval"', expects);
+  return expects ? { ...interrupt, metadata: { ...interrupt.metadata, [expectsKey]: expects } } : interrupt;
+}
+
+/** @param {any} interrupt */
+export const expectsApproval = (interrupt) => interrupt?.metadata?.[expectsKey] !== undefined;
+
+/**
+ * Returns the metadata with which an answer counts only for the interrupt of one run.
+ * @param {string} runId
+ */
+export const askedBy = (runId) => ({ "runlog.askedBy": runId });
+
+/**
+ * Returns the `resume` of an input. In a lenient run, that can be anything.
+ * @param {any} input
+ * @returns {Array<Record<string, any>>}
+ */
+export const decisionsIn = (input) => (Array.isArray(input?.resume) ? input.resume.filter(isObject) : []);
+
+/**
+ * Reports whether the payload of an answer is a clear yes.
+ * @param {any} payload
+ */
+export const approves = (payload) => payload === true || payload?.approved === true;
+
+/**
+ * Reports whether no tool may run after an answer. Forms and databases turn `false` into the other values.
+ * @param {any} payload
+ */
+export const refuses = (payload) => payload === false || [false, null, 0, "", "false"].includes(payload?.approved);
+
+/**
+ * Reports whether the `resume` of a run says yes. The cluster has checked who sent that. An approval that another
+ * run has got does not count, or a page could use it again on a new branch.
+ * @param {Asked} asked
+ * @param {string} runId
+ */
+export const isApprovedBy = ({ byRunId, status, response }, runId) =>
+  byRunId === runId && status === "resolved" && approves(response);
+
+/** @param {string} interruptId */
+export const outdatedApproval = (interruptId) =>
+  new RunlogError(
+    "interrupt_outdated",
+    [
+      "The approved call cannot run, because the conversation has gone on without it.",
+      `Cancel the interrupt ${interruptId}.`,
+      "If its run is an independent job, approve it again with that run as parentRunId.",
+    ].join(" "),
+  );
+
+/**
+ * Reports whether a decision denies or cancels the interrupt of a turn that the user has replaced.
+ * @param {Asked[]} interrupts of the branch
+ * @param {Record<string, any>} decision
+ */
+export const closesOtherBranch = (interrupts, { interruptId, status, payload }) =>
+  (status === "cancelled" || refuses(payload)) && !interrupts.some((asked) => asked.interruptId === interruptId);
+
+/**
+ * Reports whether a run only denies or cancels interrupts of older or replaced turns, while the newest call still
+ * waits.
+ * @param {import("../../index.js").History} history
+ * @param {string} runId
+ * @param {Array<Record<string, any>>} resume
+ */
+export function onlyClosesOlder({ messages, interrupts }, runId, resume) {
+  const newest = interrupts.at(-1);
+  const answered = interrupts.filter(({ byRunId }) => byRunId === runId);
+  const closesOlder = (/** @type {Asked} */ asked) =>
+    asked.runId !== newest?.runId && (asked.status === "cancelled" || refuses(asked.response));
+  const lastTurn = messages.slice(messages.findLastIndex(({ role }) => role === "user") + 1);
+  const decides =
+    answered.length > 0 || (resume.length > 0 && resume.every((decision) => closesOtherBranch(interrupts, decision)));
+  return (
+    decides && answered.every(closesOlder) && openCallIds(lastTurn).some((id) => id === newest?.interrupt.toolCallId)
+  );
+}

@@ -1,0 +1,140 @@
+// A posted list of AG-UI messages. Libraries split and join the messages of a reply in their own ways, so it is
+// compared with the log by turns: a user message and all messages up to the next one.
+import { parsed } from "../json.js";
+import { asSent } from "./call-ids.js";
+import { has, isUser, lastTurnOf, turnIn } from "./posted-messages-plan.js";
+/** @import { Json } from "../types.js" */
+
+/** A frontend writes no instructions, and no activities such as a summary. */
+const roles = ["user", "assistant", "reasoning", "tool"];
+
+/** TanStack AI adds such a message when a request fails. */
+const isEmptyReply = (/** @type {Json} */ { role, content, toolCalls }) =>
+  role === "assistant" && !content && !toolCalls?.length;
+/** With `pendingExecution`, a tool message is an approval of TanStack AI. */
+const isResult = (/** @type {Json} */ { role, toolCallId, content }) =>
+  role === "tool" && typeof toolCallId === "string" && !parsed(content)?.pendingExecution;
+
+/**
+ * Reads the input of `submit`. It sends the user messages at its end.
+ * @param {{ messages: readonly Json[], resume?: Json[] }} input
+ * @param {string} [shownRunId]
+ * @returns {import("./posted-messages-plan.js").List}
+ */
+export function listOf({ messages, resume }, shownRunId) {
+  const list = messages
+    .filter(({ role }) => role !== "system" && role !== "developer")
+    .filter((message, i, { length }) => i === length - 1 || !isEmptyReply(message));
+  const start = list.findLastIndex((message) => !isUser(message)) + 1;
+  const earlier = list.slice(0, start);
+  const said = list.slice(start);
+  return {
+    said,
+    earlier,
+    resume,
+    shownRunId,
+    compare: ({ content }) => (JSON.stringify(content) === JSON.stringify(said.at(-1)?.content) ? "same" : "edited"),
+    endIn: (logged) => endIn(logged, lastTurnOf(earlier)),
+    resultsFor: ({ logged }) => resultsFor(logged, earlier),
+    oldChat: start > 0 ? () => oldChatOf(earlier) : undefined,
+  };
+}
+
+/**
+ * Returns the index after a posted turn, if the log has it in the same version.
+ * @param {Json[]} logged
+ * @param {Json[]} posted
+ */
+function endIn(logged, [question, ...reply]) {
+  if (!question) return 0;
+  const turn = turnIn(logged, question);
+  // Models repeat the ids of calls.
+  const ids = new Set(reply.filter(({ role }) => role !== "tool").map(({ id }) => asSent(id)));
+  return turn?.reply.some(({ id }) => ids.has(asSent(id))) ? turn.end : undefined;
+}
+
+/**
+ * Returns the posted results of the calls that have none in the log.
+ * @param {Json[]} logged
+ * @param {Json[]} posted
+ */
+function resultsFor(logged, posted) {
+  const answered = new Set(logged.map(({ toolCallId }) => toolCallId));
+  return logged.flatMap((caller, at) =>
+    (caller.toolCalls ?? []).flatMap((/** @type {Json} */ { id: toolCallId }) => {
+      const result = !answered.has(toolCallId) && resultOf(toolCallId, logged.slice(0, at + 1), posted);
+      if (!result) return [];
+      // The node ignores a message whose id it has.
+      const id = has(logged, result.id) ? `${toolCallId}-result` : result.id;
+      return { caller, result: plain({ ...result, id, toolCallId }) };
+    }),
+  );
+}
+
+/**
+ * Finds the posted result of a call. If the model has used an id again, only the log may have made it unique. Then the
+ * nth result with that id in the turn belongs to the nth call.
+ * @param {string} callId
+ * @param {Json[]} logged the messages up to the call
+ * @param {Json[]} posted
+ */
+function resultOf(callId, logged, posted) {
+  const isNamesake = (/** @type {string} */ id) => asSent(id) === asSent(callId);
+  const resultsIn = (/** @type {Json[]} */ messages) =>
+    messages.filter((message) => isNamesake(String(message.toolCallId)) && isResult(message));
+  const question = logged.findLast(isUser);
+  const start = logged.findLastIndex(isUser) + 1;
+  const from = posted.findIndex(({ id }) => id === question?.id) + 1;
+  if (question && from === 0 && posted.some(isUser)) return undefined; // the turn of another tab
+  const callsIn = (/** @type {Json[]} */ messages) =>
+    messages
+      .flatMap(({ toolCalls }) => toolCalls ?? [])
+      .map(({ id }) => id)
+      .filter(isNamesake);
+  // A late result can follow later turns, up to the first of them that uses the id again.
+  const next = posted.findIndex((message, i) => i >= from && isUser(message));
+  const end = posted.findIndex((message, i) => next >= 0 && i > next && callsIn([message]).length > 0);
+  const results = resultsIn(posted.slice(from, end < 0 ? undefined : end));
+  return (
+    results.find(({ toolCallId }) => toolCallId === callId && callId !== asSent(callId)) ??
+    results[callsIn(logged.slice(start)).indexOf(callId)]
+  );
+}
+
+/**
+ * Returns messages in which each call has one result. A host could run a call without one, and providers reject a
+ * result without its call.
+ * @param {Json[]} posted
+ */
+function oldChatOf(posted) {
+  const texts = new Set(
+    posted.filter(({ role }) => roles.includes(role)).map((message) => JSON.stringify(plain(message))),
+  ); // the node drops exact repeats, too
+  /** @type {Json[]} */
+  const messages = [...texts].map((text) => JSON.parse(text));
+  const open = new Map();
+  const paired = new Set();
+  for (const message of messages) {
+    for (const call of message.toolCalls ?? []) open.set(call.id, call);
+    if (!open.has(message.toolCallId) || !isResult(message)) continue;
+    paired.add(message).add(open.get(message.toolCallId));
+    open.delete(message.toolCallId);
+  }
+  return messages
+    .filter((message) => message.role !== "tool" || paired.has(message))
+    .map(({ toolCalls, ...message }) => {
+      const answered = toolCalls?.filter((/** @type {Json} */ call) => paired.has(call));
+      return answered?.length ? { ...message, toolCalls: answered } : message;
+    })
+    .filter((message) => !isEmptyReply(message));
+}
+
+/**
+ * Returns a message with only the fields of AG-UI, and without the marks of a node. TanStack AI would read approvals
+ * from `parts`.
+ * @param {Json} message
+ */
+function plain({ id, role, name, content, toolCalls, toolCallId, error, encryptedValue, subagentRunId, metadata }) {
+  const own = metadata ? { ...metadata, "runlog.summary": undefined, "runlog.envelope": undefined } : undefined;
+  return { id, role, name, content, toolCalls, toolCallId, error, encryptedValue, subagentRunId, metadata: own };
+}

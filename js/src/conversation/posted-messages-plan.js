@@ -1,0 +1,283 @@
+// What the list of a frontend means for its thread. `submit` and the adapter of the AI SDK both follow this rule. It
+// reads and writes nothing: client/posted-messages.js does that. All ids are those of the cluster.
+import { asSent, findCall } from "./call-ids.js";
+/** @import { Branch, Json, Thread } from "../types.js" */
+
+/**
+ * @typedef {{ branch: Branch, logged: Json[] }} Version a branch, and its messages in the format of the list
+ * @typedef {NonNullable<Thread["queued"]>[number]} Queued
+ */
+
+/**
+ * @typedef {Object} List what a frontend has posted. The functions hide its format
+ * @property {Json[]} said the messages that it sends
+ * @property {Json[]} earlier the messages before them
+ * @property {Json[]} [resume]
+ * @property {string} [shownRunId] the last run that the frontend has got
+ * @property {(queued: Json) => "same" | "edited" | "resent"} compare tells how the last message differs from its AG-UI
+ *   message in the queue
+ * @property {(logged: Json[]) => number | undefined} endIn returns the index after the end of `earlier`, if these
+ *   messages have that end
+ * @property {(version: Version) => Array<{ caller: Json, result: Json }>} resultsFor returns its AG-UI tool messages
+ *   for open calls
+ * @property {() => Json[]} [oldChat] returns what an empty thread gets of `earlier`
+ */
+
+/**
+ * @typedef {Object} Rules the intended differences between frontends
+ * @property {"never" | "always" | "ifShown"} removesTurns whether logged turns after the end of the list are removed. A
+ *   tab can also be behind others
+ * @property {"open" | "pending"} answersCalls whether results count for all open calls of an ended reply, or only for
+ *   those left to the frontend
+ * @property {boolean} dismissesInterrupts whether a message cancels the interrupts of the turns that stay, too
+ */
+
+/**
+ * @template {Version} [V=Version]
+ * @typedef {Object} Known what was read of the thread
+ * @property {Thread} thread
+ * @property {V} newest
+ * @property {V} [shown] the branch that the frontend has got
+ * @property {V} [followed] the branch that has the end of the list
+ * @property {Json[]} [edited] the logged messages after the changes of `setMessages`, or with the rows of an app's
+ *   table
+ * @property {boolean} [isDeleted]
+ * @property {Json[]} [calls] the tool history of the branch
+ */
+
+/**
+ * @template {Version} [V=Version]
+ * @typedef {Object} Plan
+ * @property {string} [repeats] the run that already has what the list sends. No other run starts
+ * @property {Queued[]} unqueued the queued runs to cancel, oldest first. After that, the list needs a new plan
+ * @property {V} parent the branch that the run continues or changes
+ * @property {Json[]} before the conversation before the new messages. Those that stay are the objects of
+ *   `parent.logged`
+ * @property {Json[]} results
+ * @property {Json[]} added
+ * @property {boolean} replaces whether the newest branch loses turns. Their runs and interrupts are cancelled
+ * @property {Branch["interrupts"]} dismissed the interrupts to cancel even if their turns stay
+ */
+
+/** In the metadata of a queued message: the id of the user message before it in its list. */
+export const followsKey = "runlog.follows";
+
+export const isUser = (/** @type {Json} */ { role }) => role === "user";
+export const lastTurnOf = (/** @type {Json[]} */ messages) =>
+  messages.some(isUser) ? messages.slice(messages.findLastIndex(isUser)) : [];
+export const queuedIn = (/** @type {Thread} */ { queued = [] }) => queued.flatMap(({ messages }) => messages);
+export const has = (/** @type {Json[]} */ messages, /** @type {unknown} */ id) =>
+  messages.some((message) => message.id === id);
+const textOf = (/** @type {Json} */ { content }) =>
+  Array.isArray(content) ? content.map(({ text }) => text ?? "").join("") : content;
+
+/**
+ * Returns the parent of a list's run, its new messages, and what to cancel.
+ * @template {Version} V
+ * @param {List} list
+ * @param {Known<V>} known
+ * @param {Rules} rules
+ * @returns {Plan<V>}
+ */
+export function planOf(list, known, rules) {
+  const { thread, newest } = known;
+  const queued = queuedIn(thread);
+  // A run can take it between two reads.
+  const waits = (/** @type {Json} */ { id }) => has(queued, id) && !has(newest.branch.messages, id);
+  const { parent, kept } = list.said.some(({ id }) => has(queued, id))
+    ? { parent: newest, kept: newest.logged }
+    : cutOf(list, known, rules);
+  const before = kept.filter((message) => !waits(message));
+  const added = list.said.filter((message) => !waits(message) && !has(before, message.id));
+  const results = list
+    .resultsFor(parent)
+    .flatMap(({ caller, result }) =>
+      before.includes(caller) && mayAnswer(result, parent, known, rules) ? [result] : [],
+    );
+  const isDismissed = (/** @type {Json} */ asked) =>
+    rules.dismissesInterrupts || list.resume?.some(({ interruptId }) => interruptId === asked.interruptId);
+  return {
+    parent,
+    before,
+    results,
+    added,
+    replaces: parent !== newest || newest.logged.some((message, i) => message !== before[i]),
+    dismissed: [...new Set([...newest.branch.interrupts, ...parent.branch.interrupts])].filter(isDismissed),
+    repeats: results.length === 0 ? runWithResult(list, known) : undefined,
+    ...inQueue(list, known),
+  };
+}
+
+/**
+ * Finds the queued run that a list repeats, or those that it replaces. An edit also replaces the messages behind it.
+ * @param {List} list
+ * @param {Known} known
+ * @returns {{ repeats?: string, unqueued: Queued[] }}
+ */
+function inQueue(list, known) {
+  const { queued = [] } = known.thread;
+  const lastId = list.said.at(-1)?.id;
+  const own = queuedIn(known.thread).find(({ id }) => id === lastId);
+  const change = own && list.compare(own);
+  const editedId = own?.id ?? firstTakenBack(list, known);
+  const at = queued.findIndex(({ messages }) => has(messages, editedId));
+  if (lastId === undefined || editedId === undefined || at < 0) return { unqueued: [] };
+  if (change === "same") return { repeats: queued[at].runId, unqueued: [] };
+  return {
+    unqueued: change === "resent" ? [queued[at]] : queued.slice(at).filter(({ messages }) => messages.length > 0),
+  };
+}
+
+/**
+ * firstTakenBack is for a frontend whose last run is queued. It returns the id of the oldest user message that the list
+ * has lost since then. Other queued messages that it lacks come from other tabs.
+ * @param {List} list
+ * @param {Known} known
+ * @returns {string | undefined}
+ */
+function firstTakenBack({ earlier, said, shownRunId }, { thread, newest }) {
+  const messages = [...newest.branch.messages, ...queuedIn(thread)];
+  const posted = [...earlier, ...said];
+  let first;
+  let sought = thread.queued?.find(({ runId }) => runId === shownRunId)?.messages.findLast(isUser)?.id;
+  for (const { id, metadata } of messages.reverse()) {
+    if (sought !== undefined && id === sought && !has(posted, id)) [first, sought] = [id, metadata?.[followsKey]];
+  }
+  return first;
+}
+
+/**
+ * Returns the branch that a list continues, and the conversation before its new messages.
+ * @template {Version} V
+ * @param {List} list
+ * @param {Known<V>} known
+ * @param {Rules} rules
+ */
+function cutOf(list, known, rules) {
+  const { newest, edited = newest.logged, isDeleted } = known;
+  const { parent = newest, end } = (list.said.length > 0 && returnOf(list, known, rules)) || {};
+  const oldChat = () => (newest.logged.length === 0 && !isDeleted ? list.oldChat?.() : undefined);
+  const messages = end === undefined ? (oldChat() ?? edited) : parent.logged.slice(0, end);
+  return { parent, kept: messages.slice(0, editIn(messages, list)) };
+}
+
+/**
+ * Returns the index of the message that the user has reworded, or wants another reply to. A request that cancels an
+ * interrupt also ends with a logged message, if the agent has said nothing since.
+ * @param {Json[]} messages
+ * @param {List} list
+ */
+function editIn(messages, { said, resume }) {
+  for (const message of said) {
+    const at = messages.findIndex(({ id }) => id === message.id);
+    if (at < 0) continue;
+    const regenerates =
+      message === said.at(-1) && (!resume?.length || messages.slice(at).some(({ role }) => role === "assistant"));
+    if (regenerates || textOf(message) !== textOf(messages[at])) return at;
+  }
+  return undefined;
+}
+
+/**
+ * Finds the turn to which the user has gone back. It finds none for a tab that is only behind others.
+ * @template {Version} V
+ * @param {List} list
+ * @param {Known<V>} known
+ * @param {Rules} rules
+ * @returns {{ parent?: V, end?: number } | undefined}
+ */
+function returnOf(list, known, { removesTurns }) {
+  const { newest, followed } = known;
+  const { said, earlier } = list;
+  if (removesTurns === "never") return undefined;
+  if (removesTurns === "always") return followed && { parent: followed, end: list.endIn(followed.logged) };
+
+  const shown = known.shown ?? (has(newest.logged, firstTakenBack(list, known)) ? newest : undefined);
+  const isPlacedById = has(newest.logged, said.at(-1)?.id) || editIn(newest.logged, list) !== undefined;
+  if (!shown?.logged.some(isUser) || isPlacedById || hasMissedReply(list, shown, known)) return undefined;
+  const question = earlier.findLast(isUser);
+  if (!question) return { end: Math.max(0, newest.logged.findIndex(isUser)) };
+  const parent = followed && list.endIn(shown.logged) === undefined ? followed : shown;
+  const end = turnIn(parent.logged, question)?.end;
+  const continues = end === parent.logged.length && (parent === shown || parent === newest);
+  return end === undefined || continues ? undefined : { parent, end };
+}
+
+/**
+ * Reports whether a list lacks at most the last reply, and that reply stays. The tab may have lost its connection,
+ * and a model that forgets a call would make it again.
+ * @param {List} list
+ * @param {Version} shown
+ * @param {Known} known
+ */
+function hasMissedReply({ said }, shown, { thread, newest }) {
+  const [question, ...reply] = lastTurnOf(shown.logged);
+  if (!has(said.slice(0, -1), question.id) && newest.logged.findLast(isUser)?.id !== said.at(-2)?.id) return false;
+  const isRemoved =
+    shown === newest && !thread.activeRun && reply.some(({ role, content }) => role === "assistant" && content);
+  return !isRemoved || reply.some(({ toolCalls }) => toolCalls?.length);
+}
+
+/**
+ * Returns the reply to a user message, and the index after it.
+ * @param {Json[]} messages
+ * @param {Json} question
+ */
+export function turnIn(messages, question) {
+  const start = messages.findIndex(({ id }) => id === question.id) + 1;
+  const next = messages.findIndex((message, i) => i >= start && isUser(message));
+  const end = next < 0 ? messages.length : next;
+  return start === 0 ? undefined : { reply: messages.slice(start, end), end };
+}
+
+/**
+ * Reports whether the frontend may give an open call its result. A call is also open while its host works on it, or was
+ * cut off.
+ * @param {Json} result
+ * @param {Version} parent
+ * @param {Known} known
+ * @param {Rules} rules
+ */
+function mayAnswer({ toolCallId }, parent, { thread, newest, calls = [] }, { answersCalls }) {
+  if (answersCalls === "open") return parent !== newest || thread.runs[0].ended;
+  const call = calls.find((logged) => logged.toolCallId === toolCallId);
+  if (!call || queuedIn(thread).some((message) => message.toolCallId === toolCallId)) return false;
+  const beside = parent.branch.interrupts.filter(({ runId }) => runId === call.runId);
+  const ids = calls.filter(({ runId }) => runId === call.runId).map((logged) => logged.toolCallId);
+  // A later run can ask about the call, too.
+  const open = parent.branch.interrupts.filter(({ status }) => status === "pending");
+  if (
+    [...beside, ...open].some(
+      ({ interrupt }) => interrupt?.toolCallId && findCall(ids, interrupt.toolCallId) === toolCallId,
+    )
+  )
+    return false;
+  if (call.status === "pending") return true;
+  // A run that ends with interrupts names no other pending calls. TanStack AI has none: it holds its own tools back for
+  // an approval.
+  return beside.length > 0 && beside.every(({ interrupt }) => interrupt?.metadata?.kind !== "approval");
+}
+
+/**
+ * Returns the run that goes on after the result at the end of a list, if the frontend has not got that run. Each
+ * open tab runs the frontend's tool.
+ * @param {List} list
+ * @param {Known} known
+ */
+function runWithResult(
+  { said, earlier, resume, shownRunId },
+  {
+    thread: {
+      runs: [run],
+    },
+    newest,
+  },
+) {
+  const { toolCallId } = earlier.at(-1) ?? {};
+  if (said.length > 0 || resume?.length || !toolCallId || !shownRunId || !run || run.runId === shownRunId)
+    return undefined;
+  const turn = lastTurnOf(newest.logged);
+  const isLogged =
+    has(earlier, turn[0]?.id) && turn.some((message) => asSent(message.toolCallId ?? "") === asSent(toolCallId));
+  return isLogged && ["running", "waiting", "completed"].includes(run.status) ? run.runId : undefined;
+}

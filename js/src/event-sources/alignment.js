@@ -1,0 +1,442 @@
+import { RunlogError } from "../errors.js";
+import { ChunkStreams, closesAll } from "./chunk-streams.js";
+import { differenceOf, hintOf, noticeOf } from "./event-comparison.js";
+
+/** How many characters one side may be ahead of the other one. */
+const mostAhead = 8 << 20;
+/** How many CUSTOM and RAW events of the log are remembered, because the new host may still send them. */
+const mostNotices = 4096;
+/** How far the log is searched for a CUSTOM or RAW event. */
+const searchEvents = 1024;
+const searchSize = 256 << 10;
+
+const notices = new Set(["CUSTOM", "RAW"]);
+const idOf = (/** @type {unknown} */ id) => (typeof id === "string" ? id : "");
+
+/** An event, prepared for the comparison. */
+export class Item {
+  /**
+   * - `strict`: has a fixed place among all strict events.
+   * - `delta`: a piece of a text. Pieces can be divided differently, and move among events of other ids.
+   * - `notice`: CUSTOM or RAW. Either side may lack it.
+   * @type {"strict" | "delta" | "notice"}
+   */
+  kind = "strict";
+  /** The text that the delta belongs to. */
+  key = "";
+  /**
+   * Texts whose deltas cannot pass this event.
+   * @type {string[]}
+   */
+  bounds = [];
+  /**
+   * Texts whose stream of chunks this event ends.
+   * @type {string[]}
+   */
+  closes = [];
+  /** A chunk that opens its stream: it is a strict event with a delta. */
+  opens = false;
+  /** A chunk without a stream. */
+  odd = false;
+  /** Whether only the delta is still to be compared. */
+  met = false;
+  /** How much of the delta the log has. */
+  done = 0;
+  offset = 0;
+  /** The number of a stored strict event. */
+  sequence = 0;
+
+  /**
+   * @param {any} event
+   * @param {ChunkStreams} streams of the same side
+   * @param {string} [json]
+   */
+  constructor(event, streams, json = "") {
+    this.event = event;
+    this.json = json;
+    this.lane = idOf(event.subagentRunId);
+    const { type } = event;
+    const message = "m" + idOf(event.messageId);
+    // A message and its reasoning can have the same id and be open at the same time.
+    const reasoning = "r" + idOf(event.messageId);
+    const call = "t" + idOf(event.toolCallId);
+    if (notices.has(type)) this.kind = "notice";
+    else if (type === "TEXT_MESSAGE_CONTENT") this.#belongsTo(message);
+    else if (type === "REASONING_MESSAGE_CONTENT") this.#belongsTo(reasoning);
+    else if (type === "TOOL_CALL_ARGS") this.#belongsTo(call);
+    else if (type === "THINKING_TEXT_MESSAGE_CONTENT") this.#belongsTo("thinking");
+    else if (/^TEXT_MESSAGE_(START|END)$/.test(type)) this.bounds.push(message);
+    else if (/^REASONING_MESSAGE_(START|END)$/.test(type)) this.bounds.push(reasoning);
+    else if (/^(TOOL_CALL_RESULT|ACTIVITY_(SNAPSHOT|DELTA))$/.test(type)) this.bounds.push(message, reasoning);
+    else if (/^TOOL_CALL_(START|END)$/.test(type)) this.bounds.push(call);
+    else if (/^THINKING_TEXT_MESSAGE_(START|END)$/.test(type)) this.bounds.push("thinking");
+    this.wall = closesAll.has(type);
+    streams.take(this);
+    /** The delta. It is empty for other events. */
+    this.text = this.kind === "delta" || this.opens ? idOf(event.delta) : "";
+    this.size = json.length || (this.kind === "strict" ? JSON.stringify(event).length : this.text.length + 100);
+  }
+
+  /** @param {string} key */
+  #belongsTo(key) {
+    this.kind = "delta";
+    this.key = key;
+  }
+
+  /** The event with only the text that the log lacks, as JSON. */
+  get rest() {
+    return this.done === 0 ? this.json : JSON.stringify({ ...this.event, delta: this.text.slice(this.done) });
+  }
+}
+
+/**
+ * Stored text that was not sent again yet. Without `text` it is a bound: only the strict event `item` can pass it.
+ * @typedef {{ item: Item, text?: string }} Segment
+ */
+
+/**
+ * Compares a run that is sent again from its first event with the log, and finds what the log lacks. Its rules
+ * are those of `POST /v1/runs/{runId}/replay`: see docs/reference/api.md. Both sides are read as streams, so a long run
+ * needs little memory.
+ */
+export class Alignment {
+  #read;
+  #ids;
+  #end;
+  #next = 0; // the offset of the next stored event
+  /** @type {any[]} */
+  #page = [];
+  #stored = new ChunkStreams();
+  #sent = new ChunkStreams();
+  /**
+   * Stored strict events that were not sent again yet. Only the last one can be a wall.
+   * @type {Item[]}
+   */
+  #strict = [];
+  /** @type {Map<string, Segment[]>} */
+  #texts = new Map();
+  #pieces = 0; // segments with text
+  /** @type {{ notice: string | undefined, sequence: number }[]} */
+  #notices = [];
+  #sequence = 0;
+  #ahead = 0;
+  /** @type {Item[]} */
+  #missing = [];
+  #missingSize = 0;
+  #ended = false;
+
+  /**
+   * @param {(from: number) => Promise<any[]>} read returns stored events from an offset on, at least one
+   * @param {{ runId: string, threadId: string, tail: number }} run
+   */
+  constructor(read, { runId, threadId, tail }) {
+    this.#read = read;
+    this.#ids = { runId, threadId };
+    this.#end = tail;
+  }
+
+  /** Whether everything that was read has been sent again. */
+  get #clear() {
+    return this.#strict.length === 0 && this.#pieces === 0;
+  }
+
+  /** Whether the next events can simply be appended, because the log has nothing more to compare with. */
+  get done() {
+    return this.covered === this.#end && this.#notices.length === 0 && this.#missing.length === 0;
+  }
+
+  /** The number of stored events that were sent again. */
+  get covered() {
+    return this.#first()?.offset ?? this.#next;
+  }
+
+  /**
+   * Compares the next event. It throws `diverged` if the log has something else.
+   * @param {string} json
+   */
+  async take(json) {
+    const item = new Item(JSON.parse(json), this.#sent, json);
+    if (item.kind === "notice") await this.#placeNotice(item);
+    else if (item.kind === "strict") await this.#placeStrict(item);
+    else if (item.text === "") await this.#placeEmpty(item);
+    else await this.#placeDelta(item);
+    this.#checkClosed(item);
+  }
+
+  /** Says that nothing more will be sent, so that everything that the log lacks can be appended. */
+  end() {
+    this.#ended = true;
+  }
+
+  /**
+   * Returns the events to append now, as JSON. It returns none until the log was sent again completely. So a
+   * difference is found before anything is written after it.
+   */
+  missing() {
+    if (!this.#ended && !this.#clear) return [];
+    const items = this.#missing;
+    this.#missing = [];
+    this.#missingSize = 0;
+    for (const { event } of items) new Item(event, this.#stored);
+    return items.map(({ rest }) => rest);
+  }
+
+  /** @param {Item} item */
+  #add(item) {
+    if (!this.#clear) {
+      if (this.#missingSize > mostAhead) throw this.#lost(item);
+      if (this.#breaks(item)) throw diverged(/** @type {Item} */ (this.#first()), item, "type");
+    }
+    this.#missing.push(item);
+    this.#missingSize += item.size;
+  }
+
+  /**
+   * Reports whether an event that waits would end a stream of chunks that the log has, and that was not sent again
+   * yet. The stream could then not continue.
+   * @param {Item} item
+   */
+  #breaks(item) {
+    const streams = new ChunkStreams();
+    streams.open = [...this.#stored.open];
+    return new Item(item.event, streams).closes.some((key) => !item.closes.includes(key));
+  }
+
+  /** @param {Item} item */
+  async #placeStrict(item) {
+    while (this.#strict.length === 0) {
+      if (await this.#pull(item)) continue;
+      this.#checkBefore(item, item);
+      this.#passNotices(Infinity);
+      return this.#add(item);
+    }
+    const stored = this.#strict[0];
+    const difference = differenceOf(stored.event, item.event, this.#ids, stored.odd || item.odd);
+    if (difference) throw diverged(stored, item, difference.field, hintOf(difference, stored.event.type));
+    this.#checkBefore(stored, item);
+    for (const key of stored.bounds) {
+      for (let own = false; !own && this.#texts.has(key); this.#shift(key))
+        own = this.#texts.get(key)?.[0].item === stored;
+    }
+    this.#strict.shift();
+    this.#ahead -= stored.size;
+    this.#passNotices(stored.sequence);
+    item.met = true;
+    if (item.text !== "") await this.#placeDelta(item);
+  }
+
+  /**
+   * Checks the text before a strict event: the log must not have text there that is sent only after it.
+   * @param {Item} bound the stored event, or the one that was sent if the log lacks it
+   * @param {Item} item
+   */
+  #checkBefore(bound, item) {
+    if (bound.wall && this.#pieces > 0) throw diverged(/** @type {Item} */ (this.#firstText()), item, "delta");
+    for (const key of bound.bounds) {
+      for (const segment of this.#texts.get(key) ?? []) {
+        if (segment.text !== undefined) throw diverged(segment.item, item, "delta");
+        if (segment.item === bound) break;
+      }
+    }
+  }
+
+  /**
+   * Checks the streams of chunks that an event has ended: the log must not have more text in them.
+   * @param {Item} item
+   */
+  #checkClosed(item) {
+    for (const key of item.closes) {
+      const first = this.#texts.get(key)?.[0];
+      if (first?.text !== undefined) throw diverged(first.item, item, "delta");
+      if (first?.item.kind === "delta") this.#shift(key);
+    }
+  }
+
+  /** @param {Item} item */
+  async #placeDelta(item) {
+    while (item.done < item.text.length) {
+      const segment = this.#texts.get(item.key)?.[0];
+      if (segment) {
+        this.#meet(item, segment);
+        continue;
+      }
+      const last = this.#strict.at(-1);
+      if (last?.wall) throw diverged(last, item, "delta");
+      if (!(await this.#pull(item))) return this.#add(item);
+    }
+  }
+
+  /**
+   * Compares a delta with the next stored text of its id.
+   * @param {Item} item
+   * @param {Segment} segment
+   */
+  #meet(item, segment) {
+    const { text, item: stored } = segment;
+    if (text === undefined) throw diverged(stored, item, "delta");
+    if (stored.event.type !== item.event.type) throw diverged(stored, item, "type");
+    const length = Math.min(text.length, item.text.length - item.done);
+    if (text.slice(0, length) !== item.text.slice(item.done, item.done + length)) throw diverged(stored, item, "delta");
+    item.done += length;
+    segment.text = text.slice(length);
+    if (segment.text === "") this.#shift(item.key);
+  }
+
+  /**
+   * An empty delta says nothing. It is appended only at the end of the log.
+   * @param {Item} item
+   */
+  async #placeEmpty(item) {
+    for (;;) {
+      if (this.#missing.length > 0) return this.#add(item);
+      if (!this.#clear) return;
+      const read = await this.#pull(item);
+      if (!read) return this.#add(item);
+      if (read.kind === "delta" && read.text === "" && read.key === item.key && read.event.type === item.event.type)
+        return;
+    }
+  }
+
+  /**
+   * Looks for a CUSTOM or RAW event between the strict events around it. Nothing can be inserted between
+   * stored events, so a notice that is missing there is left out.
+   * @param {Item} item
+   */
+  async #placeNotice(item) {
+    const notice = noticeOf(item.event);
+    if (this.#takeNotice(notice)) return;
+    if (this.#missing.length > 0) return this.#add(item);
+    const [from, ahead] = [this.#next, this.#ahead];
+    while (this.#strict.length === 0 && this.#next - from < searchEvents && this.#ahead - ahead < searchSize) {
+      const read = await this.#pull(item);
+      if (!read) {
+        if (this.#clear) this.#add(item);
+        return;
+      }
+      if (read.kind === "notice" && this.#takeNotice(notice)) return;
+    }
+  }
+
+  /**
+   * Reads a stored event, and puts it where it will be looked for. It returns nothing at the end of the log.
+   * @param {Item} sent
+   */
+  async #pull(sent) {
+    if (this.#next === this.#end || this.#missing.length > 0) return undefined;
+    if (this.#page.length === 0) this.#page = (await this.#read(this.#next)).reverse();
+    const item = new Item(this.#page.pop(), this.#stored);
+    item.offset = this.#next++;
+    this.#file(item);
+    if (this.#ahead > mostAhead) throw this.#lost(sent);
+    return item;
+  }
+
+  /** @param {Item} item */
+  #file(item) {
+    if (item.kind === "notice") {
+      if (this.#notices.length === mostNotices) this.#notices.shift();
+      this.#notices.push({ notice: noticeOf(item.event), sequence: this.#sequence });
+      return;
+    }
+    if (item.kind === "strict") {
+      item.sequence = ++this.#sequence;
+      this.#strict.push(item);
+      this.#ahead += item.size;
+      for (const key of item.bounds) this.#put(key, { item });
+    } else {
+      // A stream that was passed already would never reach the bound.
+      for (const key of item.closes) if (this.#sent.has(key) || this.#texts.has(key)) this.#put(key, { item });
+    }
+    if (item.text === "") return;
+    this.#put(item.key, { item, text: item.text });
+    this.#pieces++;
+    this.#ahead += item.size;
+  }
+
+  /**
+   * @param {string} key
+   * @param {Segment} segment
+   */
+  #put(key, segment) {
+    const segments = this.#texts.get(key);
+    if (segments) segments.push(segment);
+    else this.#texts.set(key, [segment]);
+  }
+
+  /**
+   * Removes the first segment of a text.
+   * @param {string} key
+   */
+  #shift(key) {
+    const segments = /** @type {Segment[]} */ (this.#texts.get(key));
+    const { item, text } = /** @type {Segment} */ (segments.shift());
+    if (text !== undefined) {
+      this.#pieces--;
+      this.#ahead -= item.size;
+    }
+    if (segments.length === 0) this.#texts.delete(key);
+  }
+
+  /** Returns the first stored event that was not sent again. */
+  #first() {
+    const text = this.#firstText();
+    const strict = this.#strict[0];
+    return text && (!strict || text.offset < strict.offset) ? text : strict;
+  }
+
+  #firstText() {
+    /** @type {Item | undefined} */
+    let first;
+    if (this.#pieces === 0) return first;
+    for (const segments of this.#texts.values()) {
+      for (const { item, text } of segments)
+        if (text !== undefined && (!first || item.offset < first.offset)) first = item;
+    }
+    return first;
+  }
+
+  /**
+   * Forgets the notices before a strict event.
+   * @param {number} sequence
+   */
+  #passNotices(sequence) {
+    const kept = this.#notices.findIndex((notice) => notice.sequence >= sequence);
+    this.#notices.splice(0, kept < 0 ? this.#notices.length : kept);
+  }
+
+  /**
+   * Finds a notice before the next strict event.
+   * @param {string | undefined} notice
+   */
+  #takeNotice(notice) {
+    const before = this.#strict[0]?.sequence ?? Infinity;
+    const at = this.#notices.findIndex((stored) => stored.sequence < before && stored.notice === notice);
+    if (at >= 0) this.#notices.splice(at, 1);
+    return at >= 0;
+  }
+
+  /** @param {Item} item */
+  #lost(item) {
+    return diverged(
+      this.#first() ?? item,
+      item,
+      "delta",
+      "one of the two goes on for over 8 MiB before the other comes to this event",
+    );
+  }
+}
+
+/**
+ * @param {Item} stored
+ * @param {Item} sent
+ * @param {string} field
+ * @param {string} [hint]
+ */
+function diverged({ offset, event }, sent, field, hint) {
+  const problem = { status: 409, code: "diverged", offset, stored: event, replayed: sent.event, field, hint };
+  return new RunlogError(
+    "diverged",
+    `the second execution differs from the event at offset ${offset} in its ${field}${hint ? `: ${hint}` : ""}`,
+    { problem },
+  );
+}

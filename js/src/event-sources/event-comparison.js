@@ -1,0 +1,150 @@
+// Which events are the same when a run is sent again. runlog itself has the same table, in
+// event/alignment/event_comparison.go.
+import { canonical } from "../json.js";
+
+/**
+ * @typedef {Object} Field
+ * @property {unknown} [absent] what an absent member stands for
+ * @property {boolean} [may] the member may be missing in the run that is sent again
+ * @property {boolean} [null] null is a value, and does not mean that the member is absent
+ * @property {boolean} [id] an id that a program may create anew each time it runs
+ */
+
+/** @type {Field} */
+const equal = {};
+/** @type {Field} */
+const id = { id: true };
+const run = { id: true, may: true };
+const lane = { subagentRunId: id };
+const message = { messageId: id };
+const call = { toolCallId: id };
+const metadata = { metadata: equal };
+const success = { absent: { type: "success" } };
+
+/**
+ * The members that must be equal, by type. Others, such as `timestamp`, are ignored.
+ * @type {Record<string, Record<string, Field>>}
+ */
+const compared = {
+  RUN_STARTED: {
+    threadId: run,
+    runId: run,
+    parentRunId: { may: true },
+    "input.messages": { absent: [], may: true },
+    "input.resume": { absent: [], may: true },
+  },
+  RUN_FINISHED: { threadId: run, runId: run, outcome: success, result: equal },
+  RUN_ERROR: { message: equal, code: equal },
+  STEP_STARTED: { stepName: equal, ...lane },
+  STEP_FINISHED: { stepName: equal, ...lane },
+  TEXT_MESSAGE_START: { ...message, role: { absent: "assistant" }, name: equal, ...lane, ...metadata },
+  TEXT_MESSAGE_END: { ...message, ...lane, ...metadata },
+  TEXT_MESSAGE_CHUNK: { ...message, role: { absent: "assistant" }, name: equal, ...lane },
+  TOOL_CALL_START: { ...call, toolCallName: equal, parentMessageId: id, ...lane, ...metadata },
+  TOOL_CALL_END: { ...call, ...lane, ...metadata },
+  TOOL_CALL_CHUNK: { ...call, toolCallName: equal, parentMessageId: id, ...lane },
+  TOOL_CALL_RESULT: { ...call, ...message, content: equal, role: { absent: "tool" }, ...lane, ...metadata },
+  STATE_SNAPSHOT: { snapshot: { null: true }, ...lane },
+  STATE_DELTA: { delta: equal, ...lane },
+  MESSAGES_SNAPSHOT: { messages: equal, ...metadata },
+  ACTIVITY_SNAPSHOT: {
+    ...message,
+    activityType: equal,
+    content: equal,
+    replace: { absent: true },
+    ...lane,
+    ...metadata,
+  },
+  ACTIVITY_DELTA: { ...message, activityType: equal, patch: equal, ...lane, ...metadata },
+  REASONING_START: { ...message, ...lane },
+  REASONING_END: { ...message, ...lane },
+  REASONING_MESSAGE_START: { ...message, role: { absent: "reasoning" }, ...lane, ...metadata },
+  REASONING_MESSAGE_END: { ...message, ...lane, ...metadata },
+  REASONING_MESSAGE_CHUNK: { ...message, ...lane },
+  REASONING_ENCRYPTED_VALUE: { subtype: equal, entityId: id, encryptedValue: equal, ...lane },
+  RAW: { event: { null: true }, source: equal, ...lane },
+  CUSTOM: { name: equal, value: { null: true }, ...lane },
+  SUBAGENT_STARTED: {
+    ...lane,
+    name: equal,
+    description: equal,
+    parentSubagentRunId: id,
+    parentToolCallId: id,
+    parentMessageId: id,
+  },
+  SUBAGENT_FINISHED: { ...lane, result: equal, outcome: success },
+  SUBAGENT_ERROR: { ...lane, message: equal, code: equal },
+  THINKING_START: { title: equal },
+  THINKING_END: {},
+  THINKING_TEXT_MESSAGE_START: {},
+  THINKING_TEXT_MESSAGE_END: {},
+};
+
+/** Ignored in types that have no entry in the table. */
+const ignored = new Set(["timestamp", "rawEvent"]);
+
+/**
+ * Returns the first member in which two events differ, and whether only ids differ.
+ * @param {any} stored
+ * @param {any} sent
+ * @param {Record<string, string>} ids `runId` and `threadId` of the run. Events may omit them
+ * @param {boolean} whole compares all members
+ * @returns {{ field: string, onlyIds: boolean } | undefined}
+ */
+export function differenceOf(stored, sent, ids, whole) {
+  if (stored.type !== sent.type) return { field: "type", onlyIds: false };
+  const fields = whole ? undefined : compared[stored.type];
+  if (!fields) {
+    const field = Object.keys({ ...stored, ...sent }).find(
+      (name) => !ignored.has(name) && canonical(stored[name]) !== canonical(sent[name]),
+    );
+    return field === undefined ? undefined : { field, onlyIds: false };
+  }
+  const differing = Object.keys(fields).filter(
+    (name) => !isSame(fields[name], valueOf(stored, name), valueOf(sent, name), ids[name]),
+  );
+  return differing.length === 0
+    ? undefined
+    : { field: differing[0], onlyIds: differing.every((name) => fields[name].id) };
+}
+
+/**
+ * @param {Field} field
+ * @param {unknown} stored
+ * @param {unknown} sent
+ * @param {string | undefined} own
+ */
+function isSame({ absent, may, null: isValue, id }, stored, sent, own) {
+  if (stored === sent) return true;
+  if (!isValue) [stored, sent] = [stored ?? undefined, sent ?? undefined];
+  if (sent === undefined && may) return true;
+  if (stored === undefined && may && id) return own === undefined || sent === own;
+  return canonical(stored === undefined ? absent : stored) === canonical(sent === undefined ? absent : sent);
+}
+
+/**
+ * @param {any} event
+ * @param {string} path
+ */
+function valueOf(event, path) {
+  const [name, inner] = path.split(".");
+  return inner === undefined ? event[name] : event[name]?.[inner];
+}
+
+/**
+ * Identifies a CUSTOM or RAW event.
+ * @param {any} event
+ */
+export const noticeOf = (event) =>
+  canonical([event.type, ...Object.keys(compared[event.type]).map((name) => event[name])]);
+
+/**
+ * @param {{ onlyIds: boolean, field: string }} difference
+ * @param {string} type
+ */
+export function hintOf({ onlyIds, field }, type) {
+  if (!onlyIds) return undefined;
+  if (type === "RUN_STARTED" || type === "RUN_FINISHED")
+    return `only ${field} differs: use the ids of the run that you take over`;
+  return "only ids differ: derive ids from the run and their place in it, or save them, so that a second execution gives the same";
+}

@@ -1,0 +1,89 @@
+import { withAllUsage } from "./token-usage.js";
+
+/**
+ * Returns the iterator of a source.
+ * @param {any} source
+ * @returns {AsyncIterator<any> | Iterator<any>}
+ */
+export function iterate(source) {
+  if (source?.[Symbol.asyncIterator]) return source[Symbol.asyncIterator]();
+  if (source?.[Symbol.iterator] && typeof source !== "string") return source[Symbol.iterator]();
+  if (source?.getReader) return readerOf(source);
+  throw new TypeError("the source is not an iterable or a stream of AG-UI events");
+}
+
+/** The types of AG-UI events. */
+const eventType = /^((RUN|STEP|TEXT_MESSAGE|TOOL_CALL|REASONING|STATE|MESSAGES|ACTIVITY|SUBAGENT)_[A-Z_]+|CUSTOM|RAW)$/;
+
+/**
+ * Reports whether what an agent has returned is a source of events, and not a result.
+ * @param {any} value
+ */
+export function isSource(value) {
+  if (Array.isArray(value)) return value.length > 0 && value.every((item) => eventType.test(item?.type));
+  return Boolean(value?.[Symbol.asyncIterator] || value?.getReader || (value?.[Symbol.iterator] && value.next));
+}
+
+/**
+ * Reports whether an agent has returned something that cannot be read as events. A collection of events can, also an
+ * empty one, and one with types that AG-UI does not have.
+ * @param {any} value
+ */
+export function isResult(value) {
+  if (isSource(value)) return false;
+  return (
+    typeof value !== "object" || !value?.[Symbol.iterator] || [...value].some((item) => typeof item?.type !== "string")
+  );
+}
+
+/**
+ * Iterates a web stream. The streams of some browsers are not iterable.
+ * @param {ReadableStream<any>} stream
+ * @returns {AsyncIterator<any>}
+ */
+function readerOf(stream) {
+  const reader = stream.getReader();
+  return {
+    next: () => /** @type {Promise<any>} */ (reader.read()),
+    return: async () => {
+      await reader.cancel();
+      return { done: true, value: undefined };
+    },
+  };
+}
+
+/**
+ * Makes one run of what an agent sends. An agent may send a RUN_STARTED and a RUN_FINISHED for each turn of its
+ * model. Only the first RUN_STARTED and the last RUN_FINISHED count, and they get the ids of the run.
+ * @param {AsyncIterator<any> | Iterator<any>} events
+ * @param {{ runId: string, threadId: string }} ids
+ * @param {{ tenant: import("../cluster/tenant.js").Tenant, begun: boolean, input?: Record<string, unknown> }} options
+ *   `begun`:
+ * RUN_STARTED is in the log
+ * @returns {AsyncGenerator<any, void, void>}
+ */
+export async function* oneRun(events, { runId, threadId }, { tenant, begun, input }) {
+  const ids = { threadId, runId };
+  /** @param {any} [event] */
+  const start = (event) => ({ type: "RUN_STARTED", ...tenant.sent(event), ...(input && { input }), ...ids });
+  let finished;
+  for (;;) {
+    const { done, value: event } = await events.next();
+    if (done) break;
+    if (event?.type === "RUN_STARTED") {
+      if (!begun) yield start(event);
+      begun = true;
+      continue;
+    }
+    if (!begun) yield start();
+    begun = true;
+    if (event?.type === "RUN_FINISHED") {
+      finished = withAllUsage(finished, event);
+      continue;
+    }
+    yield tenant.sentEvent(event?.type === "RUN_ERROR" ? withAllUsage(finished, event) : event);
+    if (event?.type === "RUN_ERROR") return;
+  }
+  if (!begun) yield start();
+  yield { type: "RUN_FINISHED", ...finished, ...ids };
+}

@@ -1,0 +1,34 @@
+// The tokens that a run has used, as AG-UI counts them.
+import { sums } from "../records/terminal-event.js";
+
+/**
+ * Returns the `usage` of an event as a list. TanStack AI yields one object with its own names instead.
+ * @param {any} usage
+ * @returns {import("../records/terminal-event.js").Usage[]}
+ */
+export function countsOf(usage) {
+  if (!isTanstack(usage)) return usage ?? [];
+  return [
+    {
+      inputTokens: usage.promptTokens,
+      outputTokens: usage.completionTokens,
+      totalTokens: usage.totalTokens,
+      reasoningTokens: usage.completionTokensDetails?.reasoningTokens,
+      cachedInputTokens: usage.promptTokensDetails?.cachedTokens,
+    },
+  ];
+}
+
+/** @param {any} usage */
+const isTanstack = (usage) => typeof usage?.promptTokens === "number";
+
+/**
+ * Returns the RUN_FINISHED or RUN_ERROR of a turn of the model, with the usage of the turns before it.
+ * @param {any} before what this function has returned for the last turn
+ * @param {any} end
+ */
+export function withAllUsage(before, end) {
+  const own = countsOf(end.usage);
+  if (Array.isArray(before?.usage) && Array.isArray(own)) return { ...end, usage: sums([...before.usage, ...own]) };
+  return isTanstack(end.usage) ? { ...end, usage: own } : end;
+}

@@ -1,0 +1,332 @@
+import { readRun } from "../cluster/nodes.js";
+import { CallInDoubt } from "../cluster/rejections.js";
+import { RunlogError, hasCode } from "../errors.js";
+import { stepRecord } from "../events.js";
+import { isRefusedEvent, outlasted } from "../lease/held-run.js";
+import { checkOneAppend, write } from "../lease/event-batches.js";
+import { pause, unlessAborted } from "../platform/timers.js";
+import { onAbort } from "../platform/abort-signals.js";
+import { errorEvent } from "../records/terminal-event.js";
+import { agentFailureOf } from "../records/failures.js";
+import { afterEarlierHosts } from "../event-sources/takeover-continuation.js";
+import { isResult, isSource, iterate, oneRun } from "../event-sources/iteration.js";
+import { warnOnce } from "../warnings.js";
+import { Queue } from "./async-queue.js";
+/** @import { Hold, Nodes, Outcome, Steps, Tenant } from "../types.js" */
+
+/**
+ * @typedef {{ tenant: Tenant, input?: Record<string, unknown>, onTakeover?: "replay" | "continue", result?: boolean,
+ *   maxCutOffs?: number }} Options
+ */
+
+/** How many events wait for the append in progress, which has at most as many. */
+const ahead = 1000;
+
+/**
+ * Calls an agent and writes its run, until one of them ends. It does not reject.
+ * @param {Nodes} nodes
+ * @param {Hold} hold
+ * @param {Steps} steps
+ * @param {() => any} agent returns a source of events, or uses steps
+ * @param {Options} options
+ * @returns {Promise<Outcome>}
+ */
+export async function recordRun(nodes, hold, steps, agent, options) {
+  const called = (async () => agent())();
+  const settled = unlessAborted(called, steps.halted); // an agent that catches all errors may never end
+  const wantsResult = Boolean(hold.claim?.callerRunId || options.result);
+  try {
+    const isValue = await settled.then(
+      (result) => (wantsResult ? !isSource(result) : steps.hasAgent && isResult(result)),
+      () => false,
+    );
+    hold.signal.throwIfAborted();
+    if (isValue) void steps.ready(); // an agent may return before its first step
+    if (steps.used) return await endSteps(hold, steps, settled, options.result);
+  } catch (error) {
+    steps.forbid();
+    called.then((source) => iterate(source).return?.()).catch(() => {});
+    return leave(nodes, hold, error, steps.used ? steps.functionsReturned() : called);
+  }
+  steps.forbid();
+  settled.then(
+    () => (steps.remains.returnsEvents = true),
+    () => {},
+  );
+  return recordSource(nodes, hold, () => called, options);
+}
+
+/**
+ * Ends the run of an agent that uses steps, after the last of them.
+ * @param {Hold} hold
+ * @param {Steps} steps
+ * @param {Promise<unknown>} called
+ * @param {boolean | undefined} showsResult whether RUN_FINISHED gets what the agent returns
+ * @returns {Promise<Outcome>}
+ */
+async function endSteps(hold, steps, called, showsResult) {
+  try {
+    const finished = await unlessAborted(
+      steps.finish(
+        await called.then(
+          () => true,
+          () => false,
+        ),
+      ),
+      hold.signal,
+    );
+    const result = await called;
+    if (isSource(result)) throw new TypeError("an agent that uses steps cannot return events. Use `step.emit`");
+    const isChild = Boolean(hold.claim?.callerRunId);
+    const answer =
+      (isChild || showsResult) && statusOf(finished) === "completed" ? await steps.answerOf(result) : undefined;
+    // A caller also finds `result`.
+    const returned = isChild && !showsResult && answer !== undefined ? [stepRecord({ returned: answer })] : [];
+    const events = checkOneAppend([...returned, showsResult ? { ...finished, result: answer } : finished].map(write));
+    if (steps.hasFunctions) await awaitFunctions(hold, steps, statusOf(finished));
+    await hold.appendWhole(events);
+    return { status: statusOf(finished), tail: hold.tail, ...(result !== undefined && { result }) };
+  } catch (error) {
+    hold.signal.throwIfAborted();
+    if (await steps.giveBack()) return { status: "released", tail: hold.tail, error };
+    if (steps.hasFunctions) await awaitFunctions(hold, steps, "failed");
+    return fail(hold, error, errorEvent(error, steps.usage), steps.hidesRecords);
+  }
+}
+
+/**
+ * Resolves when the run may end with a status. It rejects if the work stops meanwhile.
+ * @param {Hold} hold it can be from an older copy of this package
+ * @param {Steps} steps
+ * @param {Outcome["status"]} status
+ */
+async function awaitFunctions(hold, steps, status) {
+  await hold.awaitFunctionsBefore?.(status, steps.functionsReturned());
+  hold.signal.throwIfAborted();
+}
+
+/**
+ * Writes what a source sends into a run.
+ * @param {Nodes} nodes
+ * @param {Hold} hold
+ * @param {() => any} source
+ * @param {Options} options
+ * @returns {Promise<Outcome>}
+ */
+async function recordSource(nodes, hold, source, { tenant, input, onTakeover = "replay", maxCutOffs = Infinity }) {
+  /** @type {Queue<string>} */
+  const queue = new Queue(ahead);
+  const unfollow = onAbort(hold.signal, (reason) => queue.fail(reason));
+
+  /** @type {AsyncIterator<any> | Iterator<any> | undefined} */
+  let iterator;
+  /** @type {any} */
+  let last;
+  /** @type {{ error: unknown } | undefined} */
+  let thrown;
+  const read = async () => {
+    try {
+      iterator = iterate(await source());
+      if (onTakeover === "replay" && hold.leases - 1 > maxCutOffs) {
+        // each invocation starts the agent again
+        Promise.resolve(iterator.return?.()).catch(() => {});
+        throw outlasted("The agent", hold.leases - 1);
+      }
+      const begun = hold.takenOver && onTakeover === "continue";
+      let events = oneRun(iterator, hold, { tenant, input, begun });
+      if (begun && hold.tail > 1)
+        events = afterEarlierHosts(events, nodes, hold, tenant.received({ runId: hold.runId }).runId);
+      for await (const event of events) {
+        if (last === undefined && onTakeover === "replay") hold.replay();
+        last = event;
+        if (event.type === "TOOL_CALL_RESULT" && onTakeover === "replay" && hold.served) {
+          warnOnce(
+            "an agent that returns events has run a tool. After a crash, the next host runs all its tools again. Use steps, or `invoke` of an adapter.",
+          );
+        }
+        if (!(await queue.put(write(event)))) break;
+      }
+    } catch (error) {
+      thrown = { error };
+      // If an earlier host has begun an answer, the run stays open for a host that can repeat it.
+      if (last === undefined && onTakeover === "replay" && !hold.served && hold.tail > 1) hold.replay();
+    }
+    queue.end();
+  };
+  const reading = read(); // an agent that does not listen to the signal may never end
+
+  try {
+    for (let events; (events = await queue.take()).length > 0;) await hold.append(events);
+    await hold.flush();
+    if (thrown && hold.served && last === undefined) {
+      // The cluster was the cause, so another host tries.
+      if (hasCode(thrown.error, "unreachable", "unavailable", "overloaded")) throw thrown.error;
+      return await fail(hold, thrown.error, errorEvent(thrown.error));
+    }
+    if (thrown) return await fail(hold, thrown.error);
+    return { status: statusOf(last), tail: hold.tail };
+  } catch (error) {
+    queue.fail(error);
+    Promise.resolve(iterator?.return?.()).catch(() => {});
+    if (!hold.signal.aborted && isRefusedEvent(error))
+      return fail(hold, error).catch((e) => leave(nodes, hold, e, reading));
+    return leave(nodes, hold, error, reading);
+  } finally {
+    unfollow();
+  }
+}
+
+/**
+ * Returns what became of a run that ended with this event.
+ * @param {any} end
+ * @returns {Outcome["status"]}
+ */
+function statusOf(end) {
+  if (end.type === "RUN_ERROR") return "failed";
+  const outcome = end.outcome?.type;
+  return outcome === "interrupt" ? "waiting" : outcome === "cancelled" ? "cancelled" : "completed";
+}
+
+/**
+ * Ends the run with an error of its source.
+ * @param {Hold} hold
+ * @param {any} error
+ * @param {object} [end] the RUN_ERROR
+ * @param {boolean} [withCause] whether a step record with the exception precedes it
+ * @returns {Promise<Outcome>}
+ */
+async function fail(hold, error, end, withCause = hold.served) {
+  const { runId, threadId } = hold;
+  const code = error?.code;
+  const events = [
+    end ?? {
+      type: "RUN_ERROR",
+      message: String(error?.message || error || "the agent failed"),
+      ...(typeof code === "string" && { code }),
+    },
+  ];
+  if (hold.tail === 0) events.unshift({ type: "RUN_STARTED", threadId, runId });
+  if (
+    !withCause ||
+    hold.replays ||
+    !(await appendUnlessRefused(hold, events.toSpliced(-1, 0, stepRecord(agentFailureOf(error)))))
+  ) {
+    await hold.append(events.map(write));
+    await hold.flush();
+  }
+  return { status: "failed", tail: hold.tail, error };
+}
+
+/**
+ * Reports whether the log has taken the events.
+ * @param {Hold} hold
+ * @param {object[]} events
+ */
+const appendUnlessRefused = (hold, events) =>
+  hold.appendWhole(events.map(write)).then(
+    () => true,
+    (error) => (isRefusedEvent(error) ? false : Promise.reject(error)),
+  );
+
+/**
+ * Stops the work on a run that did not end as its source did.
+ * @param {Nodes} nodes
+ * @param {Hold} hold
+ * @param {unknown} error
+ * @param {Promise<unknown>} returned settles when the code of the run can have no further effect
+ * @returns {Promise<Outcome>}
+ */
+async function leave(nodes, hold, error, returned) {
+  if (hasCode(error, "cancelled")) {
+    await hold.awaitFunctions?.(returned); // the hold can be from an older copy of this package
+    await hold.release(0).catch(() => {}); // the cluster closes what is open
+    const run = await ended(nodes, hold);
+    const { status, tail } = run; // the agent's own end may have been on its way
+    return (
+      timeoutIn(run) ?? {
+        status: status === "completed" || status === "waiting" || status === "failed" ? status : "cancelled",
+        tail,
+      }
+    );
+  }
+  if (hasCode(error, "fenced", "epoch_required")) return { status: "fenced", tail: hold.tail, error };
+  if (hasCode(error, "run_ended", "run_deleted")) {
+    const run = await ended(nodes, hold);
+    const { status, tail } = run;
+    return timeoutIn(run) ?? (status === "cancelled" ? { status, tail } : { status: "ended", tail, error });
+  }
+  if (error instanceof CallInDoubt) {
+    // another host would repeat the steps that are in progress
+    await hold.awaitFunctionsBefore?.("failed", returned);
+    const end = write({ type: "RUN_ERROR", message: error.message, code: error.code });
+    if (
+      await hold.appendLast([end]).then(
+        () => true,
+        () => false,
+      )
+    )
+      return { status: "failed", tail: await tailOf(nodes, hold), error };
+  }
+  await (hold.served && !hasCode(error, "released") ? abandon(hold, error) : hold.release()).catch(() => {});
+  return { status: "released", tail: await tailOf(nodes, hold), ...(!hasCode(error, "released") && { error }) };
+}
+
+/**
+ * Returns the outcome of a run that has timed out. The cluster stops its host as for a cancel.
+ * @param {Awaited<ReturnType<typeof ended>>} run
+ * @returns {Outcome | undefined}
+ */
+const timeoutIn = ({ error, tail }) =>
+  error?.code === "run_timeout"
+    ? { status: "failed", tail, error: new RunlogError(error.code, error.message) }
+    : undefined;
+
+/**
+ * Gives up a run of `serve` after an error. A release would bring the run and the error back at once, without an end.
+ * So the lease expires, and the cluster counts that. Nobody can continue a run whose replay differs, so that one ends.
+ * @param {Hold} hold
+ * @param {unknown} error
+ */
+async function abandon(hold, error) {
+  hold.over = true;
+  if (hasCode(error, "diverged"))
+    await hold.appendLast([
+      write({ type: "RUN_ERROR", message: "The answer was interrupted. Please ask again.", code: "diverged" }),
+    ]);
+}
+
+/**
+ * Returns where a released run stands. The answer to the last append may have got lost.
+ * @param {Nodes} nodes
+ * @param {Hold} hold
+ * @returns {Promise<number>}
+ */
+async function tailOf(nodes, hold) {
+  const run = await lastLook(nodes, hold);
+  return run?.epoch === hold.epoch ? run.tail : hold.tail;
+}
+
+/**
+ * Returns a run after the end of the work, if the cluster gives it.
+ * @param {Nodes} nodes
+ * @param {Hold} hold
+ */
+const lastLook = (nodes, hold) =>
+  readRun(nodes, hold.runId, hold.lastRequest).catch((error) =>
+    error instanceof RunlogError ? undefined : Promise.reject(error),
+  );
+
+/**
+ * Waits for the end that the cluster writes.
+ * @param {Nodes} nodes
+ * @param {Hold} hold
+ * @returns {Promise<{ status?: string, tail: number, error?: { code?: string, message: string } }>}
+ */
+async function ended(nodes, hold) {
+  for (const end = Date.now() + 5000; Date.now() < end; await pause(20)) {
+    const run = await lastLook(nodes, hold);
+    if (!run) break;
+    if (run.ended) return run;
+  }
+  return hold;
+}

@@ -1,0 +1,214 @@
+// New code replays the records of open runs as their next host would, but with a hold that writes nothing.
+import { Appends } from "../cluster/append-batching.js";
+import { filterQuery } from "../cluster/run-filter.js";
+import { readInput, readMessages } from "../cluster/history.js";
+import { lifetimesLevel } from "../cluster/levels.js";
+import { rowsOf } from "../cluster/lists.js";
+import { runPath } from "../cluster/nodes.js";
+import { RunlogError, hasCode } from "../errors.js";
+import { Clock } from "../lease/clock.js";
+import { Hold } from "../lease/held-run.js";
+import { Seats } from "../lease/concurrency-slots.js";
+import { checkCount, wrong } from "../options/value-checks.js";
+import { pause } from "../platform/timers.js";
+import { abortWith, sharedController } from "../platform/abort-signals.js";
+import { reorderedText } from "../records/same-name-order.js";
+import { textOf } from "../steps/errors.js";
+import { inputsOf } from "./run-inputs.js";
+import { checkSummarize, summarizing } from "./summarize-option.js";
+/** @import { CheckOptions, Checked, Client, Nodes, RunInfo, Steps, Timer } from "../types.js" */
+
+/** @typedef {Partial<Record<"diverged" | "reordered", Checked["diverged"][number]>>} Verdict */
+
+/** So many runs are read and replayed at the same time. */
+const lanes = 16;
+/** An agent that needs longer probably waits for a missing call. Its lane goes on, so that these waits overlap. */
+const laneMs = 100;
+/**
+ * The time of the earlier hosts includes the sleeps that they have kept. So only this much of it delays the verdict.
+ */
+const earlierMs = 10_000;
+/** How long an agent may stay in code outside steps before the end of the records. */
+const patienceMs = 30_000;
+
+/**
+ * Calls an agent for the open runs. index.d.ts describes it.
+ * @param {Client} log
+ * @param {(context: any) => unknown} agent
+ * @param {CheckOptions & { declared: boolean }} options
+ * @returns {Promise<Checked>}
+ */
+export async function check(log, agent, options) {
+  if (typeof agent !== "function") throw wrong("the first argument of check", "a function", agent);
+  const { signal, declared, summarize } = options;
+  const max = options.max ?? Infinity;
+  if (max !== Infinity) checkCount("max", max);
+  checkSummarize(summarize);
+  if (summarize) await log._level.need(lifetimesLevel, "summarize", signal);
+  signal?.throwIfAborted();
+  const stop = sharedController();
+  const unfollow = abortWith(signal, stop);
+
+  let leftOut = 0;
+  /** @type {RunInfo | undefined} */
+  let example;
+  const runs = openRuns(log, { ...options, max, signal: stop.signal }, (run) => (leftOut++, (example ??= run)));
+  /** @type {Array<Promise<Verdict | undefined | void>>} */
+  const verdicts = [];
+  const lane = async () => {
+    for await (const run of runs) {
+      stop.signal.throwIfAborted();
+      await new Promise((goOn) => {
+        verdicts.push(
+          replay(
+            log,
+            summarizing(agent, summarize),
+            run,
+            { signal: stop.signal, declared },
+            () => void pause(laneMs).then(goOn),
+          )
+            .catch((error) => stop.abort(error))
+            .finally(() => goOn(undefined)),
+        );
+      });
+    }
+  };
+  await Promise.all(Array.from({ length: lanes }, () => lane().catch((error) => stop.abort(error))));
+  const found = (await Promise.all(verdicts)).flatMap((verdict) => verdict ?? []);
+  const diverged = found.flatMap((verdict) => verdict.diverged ?? []);
+  const reordered = found.flatMap((verdict) => verdict.reordered ?? []);
+  unfollow();
+  stop.signal.throwIfAborted();
+  if (example && verdicts.length === 0) {
+    const agentName = example.agent ? `the agent "${example.agent}"` : "no agent";
+    console.warn(
+      `runlog: check has left out all ${leftOut} open runs. The oldest has ${agentName}. The options agent and prefix select the runs.`,
+    );
+  }
+  const skipped = verdicts.length - found.length;
+  return {
+    checked: found.length,
+    diverged,
+    ...(reordered.length > 0 && { reordered }),
+    ...(leftOut > 0 && { leftOut }),
+    ...(skipped > 0 && { skipped }),
+  };
+}
+
+/**
+ * Yields the selected runs, the oldest first, with the ids of the cluster. A list can only select by the id of the run,
+ * and `serve` selects by that of the thread.
+ * @param {Client} log
+ * @param {CheckOptions & { max: number }} options
+ * @param {(run: RunInfo) => void} onLeftOut gets the other open runs
+ * @returns {AsyncGenerator<RunInfo>}
+ */
+async function* openRuns(log, { agent, prefix, max, signal }, onLeftOut) {
+  const query = await filterQuery(log, { status: "running", signal }, { order: "asc" });
+  const start = log._tenant.inCluster(prefix ?? "");
+  let count = 0;
+  for await (const run of rowsOf(log._nodes, "runs", query, signal)) {
+    const matches =
+      (run.agent || undefined) === (agent ?? undefined) &&
+      (run.runId.startsWith(start) || run.threadId.startsWith(start));
+    if (matches && count++ < max) yield run;
+    else onLeftOut(run);
+  }
+}
+
+/**
+ * Returns why an agent must not continue a run, or undefined if it skips the run. It rejects if the cluster does not
+ * give the run.
+ * @param {Client} log
+ * @param {(context: any) => unknown} agent
+ * @param {RunInfo} run
+ * @param {{ signal: AbortSignal, declared: boolean }} options
+ * @param {() => void} onCall is called when the run is read
+ * @returns {Promise<Verdict | undefined>}
+ */
+async function replay(log, agent, run, { signal, declared }, onCall) {
+  if (run.tail === 0) return undefined;
+  const { _nodes: nodes, _tenant: tenant } = log;
+  const { createdBy } = run.firstRunId ? await nodes.json(runPath(run.firstRunId), { signal }) : run;
+  const hold = new Reading(nodes, { ...run, createdBy });
+  /**
+   * Set when the agent is called.
+   * @type {Steps | undefined}
+   */
+  let called;
+  /** @type {Timer | undefined} */
+  let timer;
+  const { runId, done } = log._start(hold, agent, { signal }, async (steps) => {
+    // An agent that returns events would begin its work.
+    if (!steps.used) throw new RunlogError("released", "the run has no steps");
+    const [input = {}, messages] = await Promise.all([readInput(nodes, hold), readMessages(nodes, hold)]);
+    const inputs = await inputsOf(nodes, hold, input, declared);
+    const context = {
+      takenOver: true,
+      messages: await steps.completed(messages),
+      callerRunId: tenant.inProgram(run.callerRunId),
+      callerStatus: run.callerStatus,
+    };
+    const end = performance.now() + patienceMs;
+    timer = setInterval(
+      () =>
+        (steps.missing === undefined || performance.now() > end) &&
+        hold.stop(new RunlogError("released", "the check is over")),
+      laneMs,
+    );
+    called = steps;
+    onCall();
+    return Object.assign(inputs, context);
+  });
+  const { error } = await done.finally(() => clearInterval(timer));
+  if (!called)
+    return error && !hasCode(error, "released", "run_not_found", "run_deleted") ? Promise.reject(error) : undefined;
+  const { missing, reordered } = called;
+  const toolStillRuns = hasCode(error, "context_lost") && run.lease?.state === "held"; // it only seems cut off
+  return {
+    diverged: missing && !toolStillRuns ? { runId, step: missing, message: messageOf(missing, error) } : undefined,
+    reordered: reordered ? { runId, step: reordered, message: reorderedText(reordered) } : undefined,
+  };
+}
+
+/**
+ * @param {string} step
+ * @param {unknown} error
+ */
+function messageOf(step, error) {
+  if (hasCode(error, "steps_diverged", "context_lost")) return error.message;
+  if (error === undefined) return `The agent has not called the step ${step} within ${patienceMs / 1000} s.`;
+  return `The agent throws before it calls the step ${step}: ${textOf(error)}`;
+}
+
+/** Stands for the hold of a run's next host. It has no lease, and drops what it should write. */
+class Reading extends Hold {
+  /**
+   * @param {Nodes} nodes
+   * @param {RunInfo} run
+   */
+  constructor(nodes, run) {
+    const seat = new Seats(1, { onFree() {}, onLack() {} }).seat();
+    const claim = { seat, limited: false, blank: false, callerRunId: run.callerRunId, clock: new Clock() };
+    super(nodes, new Appends(nodes), {
+      ...run,
+      holder: "check",
+      epoch: Math.max(run.epoch, 1) + 1,
+      leaseMs: 0,
+      takeoverMs: 0,
+      askedAt: 0,
+      claim,
+    });
+    this.test = { earlierMs, onlyReads: true };
+  }
+
+  async append() {
+    return { tail: this.tail, exact: true };
+  }
+
+  async appendWhole() {}
+
+  async appendLast() {}
+
+  async release() {}
+}

@@ -1,0 +1,40 @@
+// The option `summarize`.
+import { checkCount, wrong } from "../options/value-checks.js";
+import { checkOptions } from "../options/option-names.js";
+import { isSource } from "../event-sources/iteration.js";
+import { stepsMember } from "../steps/scope.js";
+/** @import { Json, Summarize } from "../types.js" */
+
+/**
+ * Throws unless the option is absent or complete.
+ * @param {Summarize | null | undefined} options
+ */
+export function checkSummarize(options) {
+  if (options === undefined || options === null) return;
+  if (typeof options !== "object") throw wrong("summarize", "an object with aboveChars and write", options);
+  const { aboveChars, keepChars = 0, write } = checkOptions("summarize", options);
+  checkCount("summarize.aboveChars", aboveChars);
+  if (!Number.isInteger(keepChars) || keepChars < 0 || keepChars >= aboveChars)
+    throw wrong("summarize.keepChars", "a whole number from 0 that is below aboveChars", keepChars);
+  if (typeof write !== "function") throw wrong("summarize.write", "a function", write);
+}
+
+/**
+ * Returns an agent that gets the short conversation, if the option is set.
+ * @param {(run: any) => any} agent
+ * @param {Summarize | undefined} options
+ * @param {Json[]} [claimed] the messages of a claim with these options
+ * @returns {typeof agent}
+ */
+export function summarizing(agent, options, claimed) {
+  if (!options) return agent;
+  return async (run) => {
+    run.messages = await run[stepsMember].summarize(options, claimed);
+    const result = await agent(run);
+    if (isSource(result))
+      throw new TypeError(
+        "runlog: summarize needs an agent with steps, but this one returns events. Use `invoke` of an adapter",
+      );
+    return result;
+  };
+}

@@ -1,0 +1,65 @@
+// Events in the form in which they are sent.
+import { RunlogError } from "../errors.js";
+
+/** Limits of one append: a node takes 1,000 events, and proxies often take at most 1 MB. */
+const batchEvents = 1000;
+const batchBytes = 900_000;
+/** The largest append that a node takes: a tool result of 16 MiB with its ids, and 1 MiB beside it. */
+const eventBytes = (16 << 20) + (3 << 10);
+const besideBytes = 1 << 20;
+
+/**
+ * Returns an event as JSON. It is written at once, because agents may change an event after they have sent it.
+ * @param {any} event
+ * @returns {string}
+ */
+export function write(event) {
+  const text = JSON.stringify(event);
+  if (typeof event !== "object" || event === null || typeof event.type !== "string") {
+    throw new TypeError(`the source sent ${text?.slice(0, 100)}, which is not an AG-UI event`);
+  }
+  return text;
+}
+
+/**
+ * Divides events into appends that a node accepts.
+ * @param {string[]} events
+ * @returns {Generator<string[], void, void>}
+ */
+export function* batches(events) {
+  /** @type {string[]} */
+  let batch = [];
+  let bytes = 0;
+  for (const event of events) {
+    const size = bytesOf(event);
+    if (batch.length === batchEvents || (batch.length > 0 && bytes + size > batchBytes)) {
+      yield batch;
+      batch = [];
+      bytes = 0;
+    }
+    batch.push(event);
+    bytes += size + 1;
+  }
+  if (batch.length > 0) yield batch;
+}
+
+/**
+ * Returns events that must not be divided. It throws if no node would take them: a node may close the
+ * connection before it has read so much, and then its answer is lost.
+ * @param {string[]} events
+ */
+export function checkOneAppend(events) {
+  const tooLarge = (/** @type {string} */ what) =>
+    new RunlogError("too_large", `the events of a step must fit into one append, but ${what}`);
+  if (events.length > batchEvents)
+    throw tooLarge(`there are ${events.length} of them, and the limit is ${batchEvents}`);
+  if (3 * events.reduce((chars, event) => chars + event.length, 0) <= besideBytes) return events;
+  const [largest, ...others] = events.map((event) => new TextEncoder().encode(event).length).sort((a, b) => b - a);
+  if (largest > eventBytes) throw tooLarge(`one has ${largest} bytes of JSON, and the limit is 16 MiB`);
+  if (others.reduce((sum, bytes) => sum + bytes, 0) > besideBytes)
+    throw tooLarge("those beside the largest one have more than 1 MiB");
+  return events;
+}
+
+/** @param {string} text */
+const bytesOf = (text) => (text.length < 1000 ? 3 * text.length : new TextEncoder().encode(text).length);

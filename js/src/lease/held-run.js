@@ -1,0 +1,473 @@
+import { headersOf } from "../cluster/append-batching.js";
+import { blockedMs, isTransient, readRun, runPath } from "../cluster/nodes.js";
+import { CallInDoubt } from "../cluster/rejections.js";
+import { RunlogError, fallback, hasCode } from "../errors.js";
+import { pause, settlesWithin, unlessAborted } from "../platform/timers.js";
+import { sharedController } from "../platform/abort-signals.js";
+import { Alignment } from "../event-sources/alignment.js";
+import { Clock } from "./clock.js";
+import { batches } from "./event-batches.js";
+/** @import { Init, Nodes, RunInfo } from "../types.js" */
+
+/**
+ * @typedef {Object} Claim what a host knows about a run that a claim has given
+ * @property {import("./concurrency-slots.js").Seat} seat
+ * @property {boolean} limited whether the run has a `limit`
+ * @property {string} [callerRunId]
+ * @property {boolean} blank whether the run has no step records, and continues no steps of other runs
+ * @property {Clock} clock
+ * @property {number} [stayMs] how long the host may keep the run while it only waits for children
+ * @property {string} [instance] the name under which this host gives the run back
+ * @typedef {Object} Test
+ * @property {number} earlierMs the most time that an earlier host has needed to call a step
+ * @property {boolean} [onlyReads] the host stops before its first new work
+ * @typedef {{ until?: number, message?: boolean, calls?: string[] }} Wake the first of these things makes a released
+ *   run ready
+ */
+
+/** Each epoch has one writer, so all hosts can use the same producer name. */
+const producer = "runlog-js";
+/** The time between two reads of a cancelled run that waits for its functions. */
+const lookMs = 500;
+/** How long an end waits for functions. A cancel has the same default. */
+const endWithinMs = 10_000;
+
+/**
+ * A run whose lease this process has. It appends events in order and each of them once, also if answers get
+ * lost.
+ */
+export class Hold {
+  #nodes;
+  #appends;
+  #stop = sharedController();
+  #abandon = sharedController();
+  /** Aborts when nothing is left to wait for after a cancel. */
+  #mayEnd = new AbortController();
+  /** Whether the run still needs its lease, although its work has stopped. */
+  awaitsFunctions = false;
+  /** @type {Promise<unknown>} */
+  #last = Promise.resolve(); // the requests of a hold follow one another
+  #requests = 0; // that wait or run
+  #sequence = 0;
+  /** When the newest request was sent whose answer has confirmed the lease. */
+  #confirmedAt;
+  /**
+   * Set while the run is sent again.
+   * @type {Alignment | undefined}
+   */
+  #alignment;
+  /** @type {Promise<unknown> | undefined} */
+  #farewell;
+  /**
+   * What the run waits for after its release.
+   * @type {Wake | undefined}
+   */
+  wake;
+  /**
+   * What this process does with the run. `claimed`: a lock protects it, and whoever has the lock may write.
+   * @type {"idle" | "claimed" | "written"}
+   */
+  use = "idle";
+  /**
+   * The client that renews the lease.
+   * @type {unknown}
+   */
+  keeper;
+  /** Whether several clients of this process use the run. */
+  shared = false;
+  /** Whether this process has given the run up, or ended it. */
+  over = false;
+  /** Whether the end of a serverless invocation has stopped the work. */
+  isCutOff = false;
+  /**
+   * Returns the events to store before the run is released.
+   * @type {(() => string[]) | undefined}
+   */
+  onRelease;
+  /**
+   * Is called when the client begins to drain.
+   * @type {(() => void) | undefined}
+   */
+  onDrain;
+  /**
+   * The waits of the run's steps.
+   * @type {import("../steps/waits.js").Waits | undefined}
+   */
+  waits;
+  /**
+   * Set if the agent gets the short conversation. It says where that ends.
+   * @type {{ summarized: true, runId?: string, at?: number } | undefined}
+   */
+  view;
+  /**
+   * Set if this host only tries its code.
+   * @type {Test | undefined}
+   */
+  test;
+  /**
+   * Lets a crash test end this host.
+   * @type {import("../testing/crash-points.js").Probe | undefined}
+   */
+  probe;
+
+  /**
+   * @param {Nodes} nodes
+   * @param {import("../cluster/append-batching.js").Appends} appends
+   * @param {{ runId: string, threadId: string, holder: string, epoch: number, tail: number, leaseMs: number,
+   *   takeoverMs: number, askedAt: number, claim?: Claim }
+   *   & Pick<RunInfo, "retryOf" | "firstRunId" | "createdBy" | "scheduledAt" | "agent" | "metadata">} run
+   * `askedAt`: when the request for the lease was sent, as `performance.now` gives it
+   */
+  constructor(nodes, appends, run) {
+    this.#nodes = nodes;
+    this.#appends = appends;
+    this.pace = appends.pace;
+    this.#confirmedAt = run.askedAt;
+    this.runId = run.runId;
+    this.retryOf = run.retryOf;
+    /** Of a retry: the first failed run. */
+    this.firstRunId = run.firstRunId;
+    this.createdBy = run.createdBy;
+    this.scheduledAt = run.scheduledAt;
+    this.agent = run.agent;
+    this.metadata = run.metadata;
+    this.threadId = run.threadId;
+    this.holder = run.holder;
+    this.epoch = run.epoch;
+    /** How many leases the run has had, with this one. */
+    this.leases = run.epoch % epochsPerCycle;
+    /** The number of events in the log. */
+    this.tail = run.tail;
+    this.leaseMs = run.leaseMs;
+    this.takeoverMs = run.takeoverMs;
+    /**
+     * Whether a claim has given the run. The cluster then counts its takeovers, and gives it to a host again after a
+     * release.
+     */
+    this.served = run.claim !== undefined;
+    this.claim = run.claim;
+    this.clock = run.claim?.clock ?? new Clock();
+    /** Whether the run has events of an earlier host. */
+    this.takenOver = run.tail > 0;
+  }
+
+  /** The signal aborts when the work on this run must stop. Its reason is a RunlogError. */
+  get signal() {
+    return this.#stop.signal;
+  }
+
+  /** The options of the requests that follow the end of the work. */
+  get lastRequest() {
+    return { signal: this.#abandon.signal, patienceMs: 5000, attemptMs: 5000, urgent: true };
+  }
+
+  /** Ends those requests. */
+  abandon() {
+    this.#abandon.abort(new RunlogError("unreachable", "the cluster has not answered within the time of the drain"));
+  }
+
+  /** Whether an append is in progress. */
+  get writes() {
+    return this.#requests > 0;
+  }
+
+  /** Whether an answer has confirmed the lease so recently that no other host can be expected to have the run. */
+  get isConfirmed() {
+    return performance.now() - this.#confirmedAt < this.leaseMs / 3;
+  }
+
+  /** @param {number} sentAt the time of a request whose answer has confirmed the lease */
+  confirm(sentAt) {
+    this.#confirmedAt = Math.max(this.#confirmedAt, sentAt);
+  }
+
+  /** Whether the next events are compared with those of an earlier host. */
+  get replays() {
+    return this.#alignment !== undefined;
+  }
+
+  /** @param {RunlogError} why */
+  stop(why) {
+    this.#stop.abort(why);
+    if (hasCode(why, "released")) this.#mayEnd.abort(why);
+  }
+
+  /**
+   * Keeps a cancelled run while its functions run, if its end would let other work begin. The cluster ends the run
+   * when the time of the cancel is over. A host that gives the run up does not wait. One that cannot read the run does.
+   * @param {Promise<unknown>} returned
+   */
+  async awaitFunctions(returned) {
+    const { signal } = this.#mayEnd;
+    const end = () => this.#mayEnd.abort();
+    const waits = () =>
+      readRun(this.#nodes, this.runId, { signal, patienceMs: Infinity, urgent: true }).then(
+        (run) => run.cancelWaits,
+        () => false,
+      );
+    returned.then(end, end);
+    this.awaitsFunctions = true;
+    await this.#storeLast(); // the cluster may end the run before this host does
+    while (!signal.aborted && (await waits())) await pause(lookMs, signal);
+  }
+
+  /**
+   * Delays an end that starts a deferred child, because the function of a step that has timed out can still run.
+   * @param {string} status of that end
+   * @param {Promise<unknown>} returned
+   */
+  async awaitFunctionsBefore(status, returned) {
+    const over = new AbortController();
+    const waited = readRun(this.#nodes, this.runId, { signal: over.signal, patienceMs: Infinity, urgent: true }).then(
+      (run) => run.endWaits?.includes(status) && returned,
+    );
+    this.awaitsFunctions = this.signal.aborted;
+    await settlesWithin(
+      unlessAborted(Promise.race([returned, waited]), this.awaitsFunctions ? this.#mayEnd.signal : this.signal),
+      endWithinMs,
+    );
+    over.abort();
+  }
+
+  /** Says that the next events are the run from its first event on. */
+  replay() {
+    if (this.tail > 0) this.#alignment = new Alignment((from) => this.#read(from), this);
+  }
+
+  /**
+   * Resolves when the events are in the log, or are known to be there from an earlier host. `exact` is false if
+   * their offsets are not known because of a replay.
+   * @param {string[]} events
+   * @returns {Promise<{ tail: number, exact: boolean }>}
+   */
+  append(events) {
+    return this.#inOrder(() => this.#append(events));
+  }
+
+  /**
+   * Writes all events in one append, or none of them.
+   * @param {string[]} events
+   */
+  appendWhole(events) {
+    return this.#inOrder(() => this.#send(events));
+  }
+
+  /** Says that the run will not be sent any further. It resolves when everything is in the log. */
+  flush() {
+    return this.#inOrder(async () => {
+      this.#alignment?.end();
+      await this.#write(this.#alignment?.missing() ?? []);
+    });
+  }
+
+  /**
+   * Gives the run up. With a takeover window of 0 the cluster ends it at once.
+   * @param {number} [takeoverMs]
+   * @returns {Promise<void>}
+   */
+  async release(takeoverMs = this.takeoverMs) {
+    this.over = true;
+    const init = { headers: { "Run-Epoch": String(this.epoch) }, ...this.lastRequest };
+    // If this request fails, the lease expires, and the cluster counts a takeover.
+    if (this.wake)
+      return void (await this.#nodes.json(runPath(this.runId, "/wait"), {
+        ...init,
+        method: "POST",
+        json: this.wake,
+        patienceMs: Math.max(this.leaseMs, 5000),
+      }));
+    await this.#storeLast();
+    await this.#nodes.json(runPath(this.runId, `/lease?takeoverMs=${takeoverMs}`), { ...init, method: "DELETE" });
+  }
+
+  #storeLast() {
+    return (this.#farewell ??= this.appendLast(this.onRelease?.() ?? []).catch(() => {})); // the release matters more
+  }
+
+  /**
+   * Releases the run for the other hosts. It reports whether the cluster can do that.
+   * @param {string} message of the run's error, if no host can continue it
+   */
+  async giveBack(message) {
+    this.over = true; // a renewal would find the lease lost, and end the request
+    this.over = await this.request("/give-back", { json: { instance: this.claim?.instance, message } }).then(
+      () => true,
+      fallback(false, "upgrade_pending"),
+    );
+    return this.over;
+  }
+
+  /**
+   * Sends a request that only the holder of the run may send. Unless the caller can handle its failure, it stops the
+   * work.
+   * @param {string} below the path below the run
+   * @param {Init & { json?: unknown }} [init]
+   */
+  async request(below, { signal = this.signal, ...init } = {}) {
+    try {
+      const headers = { "Run-Epoch": String(this.epoch) };
+      return await this.#nodes.json(runPath(this.runId, below), {
+        method: "POST",
+        headers,
+        signal,
+        patienceMs: Infinity,
+        repeat: isRepeated,
+        ...init,
+      });
+    } catch (error) {
+      if (hasCode(error, "not_found", "upgrade_pending"))
+        throw new RunlogError(
+          "upgrade_pending",
+          "inbox and call need a cluster with level 8. Upgrade all nodes of runlog",
+        );
+      if (error instanceof RunlogError && error.code !== "not_ready" && !isRefusedEvent(error)) this.stop(error);
+      throw error;
+    }
+  }
+
+  /**
+   * Stores events after the work has stopped. It has its own producer, because the outcome of the last append may
+   * be unknown. So a hold can call it only once.
+   * @param {string[]} events
+   */
+  async appendLast(events) {
+    if (events.length === 0) return;
+    const { runId, epoch } = this;
+    const headers = headersOf({
+      runId,
+      runEpoch: epoch,
+      producerId: `${producer}-release`,
+      producerEpoch: epoch,
+      producerSeq: 0,
+    });
+    await this.#nodes.json(runPath(runId, "/events"), {
+      method: "POST",
+      headers,
+      body: `[${events.join(",")}]`,
+      ...this.lastRequest,
+    });
+  }
+
+  /**
+   * @template T
+   * @param {() => Promise<T>} work
+   * @returns {Promise<T>}
+   */
+  #inOrder(work) {
+    this.#requests++;
+    const done = this.#last.then(work);
+    const over = () => this.#requests--;
+    this.#last = done.then(over, over);
+    return done;
+  }
+
+  /** @param {string[]} events */
+  async #append(events) {
+    const alignment = this.#alignment;
+    if (!alignment) {
+      await this.#write(events);
+      return { tail: this.tail, exact: true };
+    }
+    const before = this.tail;
+    try {
+      for (const event of events) {
+        this.signal.throwIfAborted();
+        await alignment.take(event);
+      }
+    } catch (error) {
+      if (error instanceof RunlogError) this.stop(error);
+      throw error;
+    }
+    await this.#write(alignment.missing());
+    if (alignment.done) this.#alignment = undefined;
+    return { tail: this.tail > before ? this.tail : alignment.covered, exact: false };
+  }
+
+  /**
+   * Returns events of the log from an offset on.
+   * @param {number} from
+   * @returns {Promise<any[]>}
+   */
+  async #read(from) {
+    const init = { signal: this.signal, patienceMs: this.served ? Infinity : undefined, urgent: true };
+    const { events } = await this.#nodes.json(runPath(this.runId, `/events?from=${from}&minOffset=${from + 1}`), init);
+    return events.map((/** @type {{ event: any }} */ { event }) => event);
+  }
+
+  /** @param {string[]} events */
+  async #write(events) {
+    for (const batch of batches(events)) {
+      try {
+        await this.#send(batch);
+      } catch (error) {
+        const index = hasCode(error, "invalid_event") ? error.problem?.index : 0;
+        if (index > 0) await this.#send(batch.slice(0, index)); // a batch is rejected as a whole
+        throw error;
+      }
+    }
+  }
+
+  /** @param {string[]} batch */
+  async #send(batch) {
+    if (this.over) throw new RunlogError("released", `this process has given up run ${this.runId}`);
+    const { runId, epoch, signal } = this;
+    const head = { runId, runEpoch: epoch, producerId: producer, producerEpoch: epoch, producerSeq: this.#sequence };
+    // An outage does not count for the lease, so only the cluster knows whether the run is over. But a caller waits for
+    // `record`.
+    const patienceMs = this.served ? Infinity : this.leaseMs + this.takeoverMs + 10_000;
+    const sentAt = performance.now();
+    // While renewals keep the run, the append waits for the verdict about a firewall. Another host would only repeat
+    // the step.
+    const extraMs = () => Math.min(Math.max(this.#confirmedAt - sentAt, 0), 2 * blockedMs);
+    const advance = (/** @type {number} */ tail) => {
+      this.#sequence++;
+      this.tail = tail;
+    };
+    try {
+      const answer = await this.#appends.send(head, `[${batch.join(",")}]`, {
+        signal,
+        patienceMs,
+        extraMs,
+        onFence: advance,
+      });
+      if (answer.cancelRequested) this.stop(cancelled(runId));
+      this.confirm(sentAt);
+      advance(answer.tail);
+    } catch (error) {
+      if (error instanceof RunlogError && !isRefusedEvent(error)) this.stop(error);
+      throw error;
+    }
+  }
+}
+
+/** @param {RunlogError} failure */
+export const isRepeated = (failure) => isTransient(failure) && failure.code !== "upgrade_pending";
+
+/**
+ * Reports whether the log refuses an event for what it says. The run itself can continue.
+ * @param {unknown} error
+ * @returns {error is RunlogError}
+ */
+export const isRefusedEvent = (error) =>
+  !(error instanceof CallInDoubt) && hasCode(error, "invalid_event", "too_large", "interrupt_not_pending");
+
+/** @param {string} runId */
+export const cancelled = (runId) =>
+  new RunlogError("cancelled", `somebody requested the end of run ${runId}, or it has timed out`);
+
+/** @param {unknown} cause the reason of the caller's signal */
+export const givenUp = (cause) => new RunlogError("released", "the caller gave the run up", { cause });
+
+/**
+ * Returns the error of a run that one serverless invocation after the other has cut off.
+ * @param {string} what
+ * @param {number} times
+ */
+export const outlasted = (what, times) =>
+  new RunlogError(
+    "too_many_takeovers",
+    `${what} was cut off ${times} times in a row. It takes longer than one invocation of the handler.`,
+  );
+
+/** A cluster that forgets ids adds a multiple of this to the epochs of new runs. */
+export const epochsPerCycle = 1e9;

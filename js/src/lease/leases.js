@@ -1,0 +1,314 @@
+import { runPath } from "../cluster/nodes.js";
+import { RunlogError, hasCode } from "../errors.js";
+import { pause, settlesWithin } from "../platform/timers.js";
+import { isBoundToRequests } from "../platform/edge-runtime.js";
+import { Clock } from "./clock.js";
+import { Hold } from "./held-run.js";
+import { Upkeep, needsLease } from "./renewal.js";
+/** @import { Nodes, RecordOptions } from "../types.js" */
+
+const processWide = /** @type {any} */ (globalThis);
+
+/**
+ * All runs that this process has. A process may contain several clients, and even several copies of this package, as
+ * bundlers make them. They must know of each other, or one of them waits forever for a run that another one has.
+ * @type {Set<Hold>}
+ */
+const held = (processWide[Symbol.for("@runlog/client/1/held")] ??= new Set());
+
+/**
+ * @typedef {RecordOptions & { retries?: boolean }} Wanted `retries`: the caller can continue a failed run
+ * @typedef {"idle" | "claimed" | "written"} Use
+ */
+
+/** An acquisition takes no longer than this and its `waitMs`, unless the platform has ended its request. */
+const acquiringMs = 90_000;
+
+/** May a run that this process has be used for something else as well? */
+const free = (/** @type {Hold} */ hold, /** @type {Use} */ use) =>
+  hold.use === "idle" || (hold.use === "claimed" && use === "written");
+
+/** Acquires and renews the leases of one client. */
+export class Leases {
+  #nodes;
+  #defaults;
+  #holder;
+  /** @type {Map<string, { over: Promise<unknown>, until: number }>} */
+  #acquiring = new Map();
+  /**
+   * That of all runs, where they can share one.
+   * @type {Upkeep | undefined}
+   */
+  #shared;
+  /** @type {WeakMap<Hold, Upkeep>} */
+  #upkeeps = new WeakMap();
+
+  /**
+   * @param {Nodes} nodes
+   * @param {{ holder?: string, leaseMs: number, takeoverMs: number }} defaults
+   */
+  constructor(nodes, defaults) {
+    this.#nodes = nodes;
+    this.#defaults = defaults;
+    this.#holder = defaults.holder;
+  }
+
+  /**
+   * The name of this process. It is made at its first use: Cloudflare Workers have no random values while a module
+   * loads, and all copies of a snapshot would get the same name.
+   */
+  get holder() {
+    return (this.#holder ??= `js-${crypto.randomUUID()}`);
+  }
+
+  /** The runs that this client has. */
+  get all() {
+    return this.kept.filter((hold) => !hold.over);
+  }
+
+  /** The runs that this client has, or still releases. */
+  get kept() {
+    return [...held].filter((hold) => hold.keeper === this);
+  }
+
+  /** Returns the upkeep for the runs that the caller gets. */
+  upkeep() {
+    if (this.#shared) return this.#shared;
+    for (const hold of this.kept) dropIfOrphan(hold);
+    /** @type {Upkeep} */
+    const upkeep = new Upkeep(this.#nodes, {
+      holder: this.holder,
+      holds: () => this.all.filter((hold) => this.#upkeeps.get(hold) === upkeep),
+      drop,
+    });
+    if (!isBoundToRequests()) this.#shared = upkeep;
+    return upkeep;
+  }
+
+  /**
+   * Reports whether the platform has ended the request that has worked on a run of this client.
+   * @param {Hold} hold
+   */
+  isOrphan(hold) {
+    return this.#upkeeps.get(hold)?.hasEnded(hold) ?? false;
+  }
+
+  /**
+   * Reports whether this client still needs a lease, which may have expired.
+   * @param {import("./claims.js").Lease} lease
+   */
+  worksUnder({ runId, epoch }) {
+    return this.all.some(
+      (hold) => hold.runId === runId && hold.epoch === epoch && needsLease(hold) && !this.isOrphan(hold),
+    );
+  }
+
+  /**
+   * Keeps a run that a claim has given. If another host had it meanwhile, this process may still work with an older
+   * epoch.
+   * @param {import("./claims.js").Claimed} run
+   * @param {import("./concurrency-slots.js").Seat} seat
+   * @param {Upkeep} upkeep
+   */
+  adopt({ runId, threadId, epoch, tail, askedAt, retryOf, firstRunId, createdBy, scheduledAt, ...run }, seat, upkeep) {
+    const { holder } = this;
+    const { leaseMs } = this.#defaults;
+    const older = holdOf(runId, holder);
+    older?.stop(new RunlogError("fenced", `this process has got run ${runId} again, after its lease had expired`));
+    if (older) drop(older);
+    const takeoverMs = Math.max(run.takeoverMs, this.#defaults.takeoverMs);
+    const blank = !retryOf && run.records?.length === 0 && run.earlier?.length === 0;
+    const claim = {
+      seat,
+      blank,
+      limited: Boolean(run.limit),
+      callerRunId: run.callerRunId,
+      clock: run.clock,
+      instance: run.instance,
+      stayMs: run.stayMs,
+    };
+    const facts = {
+      runId,
+      threadId,
+      holder,
+      epoch,
+      tail,
+      leaseMs,
+      takeoverMs,
+      askedAt,
+      retryOf,
+      firstRunId,
+      createdBy,
+      scheduledAt,
+      claim,
+    };
+    return this.#keep(new Hold(this.#nodes, upkeep.appends, facts), "written", upkeep);
+  }
+
+  /**
+   * Says that a run of this client is over.
+   * @param {Hold} hold
+   */
+  dropped(hold) {
+    this.#upkeeps.get(hold)?.forget(hold);
+  }
+
+  /**
+   * Creates a run, or takes over a run whose host is gone.
+   * @param {Wanted} wanted
+   * @param {Use} [use]
+   * @returns {Promise<Hold>}
+   */
+  async acquire(wanted, use = "written") {
+    const { runId } = wanted;
+    const upkeep = this.upkeep();
+    // The cluster chooses the id.
+    if (runId === undefined) return this.#keep(await this.#create(wanted, upkeep), use, upkeep);
+    for (let other; (other = this.#acquiring.get(runId)) && Date.now() < other.until;)
+      await settlesWithin(other.over, other.until - Date.now());
+    const hold = this.#acquire({ ...wanted, runId }, use, upkeep);
+    const until = isBoundToRequests() ? Date.now() + (wanted.waitMs ?? 0) + acquiringMs : Infinity;
+    this.#acquiring.set(runId, { over: hold.catch(() => {}).then(() => this.#acquiring.delete(runId)), until });
+    return hold;
+  }
+
+  /**
+   * @param {Wanted & { runId: string }} wanted
+   * @param {Use} use
+   * @param {Upkeep} upkeep
+   */
+  async #acquire(wanted, use, upkeep) {
+    const until = Date.now() + (wanted.waitMs ?? 0);
+    for (;;) {
+      const here = holdOf(wanted.runId, this.holder);
+      if (here && free(here, use)) return this.#keep(here, use, upkeep);
+      try {
+        if (here) throw heldHere(here);
+        return this.#keep(await this.#create(wanted, upkeep), use, upkeep);
+      } catch (error) {
+        if (!hasCode(error, "lease_held")) throw error;
+        const other = holdOf(wanted.runId, error.problem?.holder);
+        if (other && free(other, use)) return this.#keep(other, use, upkeep);
+        const left = until - Date.now();
+        if (left <= 0) throw error;
+        await this.#wait(wanted.runId, left, other, use, wanted.signal);
+      }
+    }
+  }
+
+  /**
+   * @param {Wanted} wanted
+   * @param {Upkeep} upkeep
+   * @returns {Promise<Hold>}
+   */
+  async #create(wanted, upkeep) {
+    const { runId, threadId, onBusy, parentRunId, metadata, retries, signal } = wanted;
+    const { holder } = this;
+    const leaseMs = wanted.leaseMs ?? this.#defaults.leaseMs;
+    const takeoverMs = wanted.takeoverMs ?? this.#defaults.takeoverMs;
+    const askedAt = performance.now();
+    try {
+      const run = await this.#nodes.json("/v1/runs", {
+        method: "POST",
+        signal,
+        urgent: true,
+        headers: { "Idempotency-Key": crypto.randomUUID() },
+        json: { runId, threadId, holder, leaseMs, takeoverMs, onBusy, parentRunId, metadata, retries, started: false },
+      });
+      const { createdBy } = run.firstRunId
+        ? await this.#nodes.json(runPath(run.firstRunId), { signal, urgent: true })
+        : run;
+      const hold = new Hold(this.#nodes, upkeep.appends, { ...run, createdBy, holder, leaseMs, takeoverMs, askedAt });
+      // Without a claim, records do not relate their times to the log. So the clock of each such host includes all
+      // skips.
+      if (run.skippedMs !== undefined) (hold.clock = new Clock({ skippedMs: 0 })).skipTo(run.skippedMs);
+      return hold;
+    } catch (error) {
+      // A run that is taken over keeps its thread.
+      if (threadId !== undefined || !hasCode(error, "run_exists")) throw error;
+      return this.#create({ ...wanted, threadId: error.problem?.run.threadId }, upkeep);
+    }
+  }
+
+  /**
+   * Returns when the run may be free.
+   * @param {string} runId
+   * @param {number} ms
+   * @param {Hold | undefined} here the run, if this process has it
+   * @param {Use} use
+   * @param {AbortSignal | undefined} signal
+   */
+  async #wait(runId, ms, here, use, signal) {
+    for (const end = Date.now() + ms; Date.now() < end;) {
+      await pause(Math.min(100, end - Date.now()), signal);
+      signal?.throwIfAborted();
+      if (here) {
+        if (dropIfOrphan(here) || here.over || free(here, use)) return;
+      } else {
+        const run = await this.#nodes.json(runPath(runId), { signal });
+        if (run.ended || run.lease?.state !== "held") return;
+      }
+    }
+  }
+
+  /**
+   * @param {Hold} hold
+   * @param {Use} use
+   * @param {Upkeep} upkeep
+   */
+  #keep(hold, use, upkeep) {
+    hold.use = use;
+    hold.shared ||= hold.keeper !== undefined && hold.keeper !== this;
+    if (hold.keeper !== this || this.#upkeeps.get(hold) !== upkeep) keeperOf(hold)?.dropped?.(hold);
+    hold.keeper = this;
+    held.add(hold);
+    this.#upkeeps.set(hold, upkeep);
+    upkeep.watch(hold);
+    return hold;
+  }
+}
+
+/**
+ * Forgets a run that is over.
+ * @param {Hold} hold
+ */
+export function drop(hold) {
+  hold.over = true;
+  held.delete(hold);
+  keeperOf(hold)?.dropped?.(hold);
+}
+
+/**
+ * Forgets a run on which nothing works any more, so that this process can take it over. It reports whether it has.
+ * @param {Hold} hold
+ */
+function dropIfOrphan(hold) {
+  if (!keeperOf(hold)?.isOrphan?.(hold)) return false;
+  hold.over = true;
+  return held.delete(hold); // its timers and requests are gone
+}
+
+/**
+ * The keeper can be from an older copy of this package.
+ * @param {Hold} hold
+ */
+const keeperOf = (hold) => /** @type {Partial<Leases> | undefined} */ (hold.keeper);
+
+/**
+ * Returns the run with this id that this process has.
+ * @param {string} runId
+ * @param {string} [holder]
+ */
+export function holdOf(runId, holder) {
+  for (const hold of held) {
+    if (hold.runId === runId && !hold.over && (holder === undefined || hold.holder === holder) && !dropIfOrphan(hold))
+      return hold;
+  }
+  return undefined;
+}
+
+/** @param {Hold} hold */
+const heldHere = ({ runId, holder }) =>
+  new RunlogError("lease_held", `this process already records run ${runId}`, {
+    problem: { code: "lease_held", status: 409, holder },
+  });

@@ -1,0 +1,135 @@
+import { Appends } from "../cluster/append-batching.js";
+import { RunlogError } from "../errors.js";
+import { isBoundToRequests } from "../platform/edge-runtime.js";
+import { warnOnce } from "../warnings.js";
+import { Cancels } from "./cancel-watch.js";
+import { cancelled } from "./held-run.js";
+import { Skips } from "./test-clock.js";
+/** @import { Hold, Nodes, Timer } from "../types.js" */
+
+/**
+ * Whether work on a run goes on.
+ * @param {Hold} hold
+ */
+export const needsLease = (hold) => !hold.signal.aborted || hold.awaitsFunctions;
+
+/**
+ * @param {number} lateMs
+ * @param {number} leaseMs
+ */
+function warnOfDelay(lateMs, leaseMs) {
+  warnOnce(
+    `a blocked event loop or a paused process has delayed a renewal by ${lateMs} ms. After ${leaseMs} ms without one, another host can take the runs over, ` +
+      "and repeats their open steps. Use asynchronous calls, move the work to a worker thread or a child process, or raise leaseMs",
+    "a late renewal",
+  );
+}
+
+/**
+ * Has the timers and requests that runs share: for their renewals, their appends, their cancels and the clock of a
+ * test.
+ */
+export class Upkeep {
+  #nodes;
+  #keeper;
+  #cancels;
+  #skips;
+  /** @type {Timer | undefined} */
+  #timer;
+  #due = 0; // when the timer fires
+
+  /**
+   * @param {Nodes} nodes
+   * @param {{ holder: string, holds(): Hold[], drop(hold: Hold): void }} keeper `holds` returns the runs that are kept
+   *   up here
+   */
+  constructor(nodes, keeper) {
+    this.#nodes = nodes;
+    this.#keeper = keeper;
+    this.#cancels = new Cancels(nodes, keeper.holder);
+    this.#skips = new Skips(nodes);
+    this.appends = new Appends(nodes);
+  }
+
+  /** @param {Hold} hold */
+  watch(hold) {
+    if (hold.use === "written") this.#cancels.watch(hold);
+    if (hold.clock?.canSkip) this.#skips.watch(hold); // the hold can be from an older copy of this package
+    if (!this.#timer || this.#due > Date.now() + hold.leaseMs / 4) this.#plan();
+  }
+
+  /** @param {Hold} hold */
+  forget(hold) {
+    this.#cancels.forget(hold);
+    this.#skips.forget(hold);
+  }
+
+  /**
+   * Reports whether the platform has ended the request in which a run was kept up. Nothing says so, but the timer
+   * fires no more. A renewal takes at most a lease and a quarter.
+   * @param {Hold} hold
+   */
+  hasEnded(hold) {
+    return isBoundToRequests() && Date.now() > this.#due + 1.5 * hold.leaseMs;
+  }
+
+  /** Makes sure that the next renewal comes after a quarter of the shortest lease. */
+  #plan() {
+    const ms = Math.min(...this.#keeper.holds().map((hold) => hold.leaseMs)) / 4;
+    const due = Date.now() + ms;
+    if (ms === Infinity || (this.#timer && this.#due <= due)) return;
+    clearTimeout(this.#timer);
+    this.#due = due;
+    this.#timer = this.#after(ms, async () => {
+      const watch = this.#after(ms, () => {}); // the event loop can also block during the request
+      await this.#renew(ms);
+      clearTimeout(watch);
+      this.#timer = undefined;
+      this.#plan();
+    });
+  }
+
+  /**
+   * Sets a timer. It warns if the timer is late by more than half a lease.
+   * @param {number} ms a quarter of the lease
+   * @param {() => unknown} callback
+   */
+  #after(ms, callback) {
+    const due = performance.now() + ms;
+    const timer = setTimeout(() => {
+      const lateMs = Math.round(performance.now() - due);
+      if (lateMs > 2 * ms && this.#keeper.holds().length > 0) warnOfDelay(lateMs, 4 * ms);
+      callback();
+    }, ms);
+    /** @type {any} */ (timer).unref?.(); // a process with nothing else to do may exit
+    return timer;
+  }
+
+  /**
+   * Renews all runs with one request. It never concludes from the time that a lease is lost: a run belongs to this
+   * process until another one takes it.
+   * @param {number} ms
+   */
+  async #renew(ms) {
+    const holds = this.#keeper.holds().filter(needsLease);
+    if (holds.length === 0) return;
+    const sentAt = performance.now();
+    try {
+      const { runs } = await this.#nodes.json("/v1/leases", {
+        method: "PUT",
+        patienceMs: 4 * ms,
+        attemptMs: Math.max(500, ms),
+        json: { holder: this.#keeper.holder, runs: holds.map(({ runId, epoch }) => ({ runId, epoch })) },
+      });
+      for (const [i, run] of runs.entries()) {
+        if (run.ok) holds[i].confirm?.(sentAt); // the hold can be from an older copy of this package
+        if (run.cancelRequested) holds[i].stop(cancelled(run.runId));
+        // The append may have ended the run. Its answer tells.
+        if (run.code === "run_ended" && holds[i].writes) continue;
+        if (!run.ok)
+          holds[i].stop(new RunlogError(run.code, `this process no longer has run ${run.runId}: ${run.code}`));
+        if (holds[i].signal.aborted && holds[i].use === "idle") this.#keeper.drop(holds[i]);
+      }
+    } catch {} // the next renewal follows
+  }
+}

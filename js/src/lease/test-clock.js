@@ -1,0 +1,66 @@
+import { pause } from "../platform/timers.js";
+/** @import { Hold, Nodes } from "../types.js" */
+
+const waitMs = 20_000;
+
+/**
+ * Keeps one request open at a temporary node while a client has runs there. It tells the node which runs only wait, and
+ * moves their clocks when a test skips time.
+ */
+export class Skips {
+  #nodes;
+  /** @type {Set<Hold>} */
+  #holds = new Set();
+  #skippedMs = 0;
+  /** @type {AbortController | undefined} */
+  #following;
+
+  /** @param {Nodes} nodes */
+  constructor(nodes) {
+    this.#nodes = nodes;
+  }
+
+  /** @param {Hold} hold */
+  watch(hold) {
+    this.#holds.add(hold);
+    hold.clock.skipTo(this.#skippedMs); // the skip can be faster than the answer that gives the run to this process
+    if (!this.#following) void this.#follow((this.#following = new AbortController()).signal);
+  }
+
+  /**
+   * Ends the request with the last run, so that the process can exit.
+   * @param {Hold} hold
+   */
+  forget(hold) {
+    if (!this.#holds.delete(hold) || this.#holds.size > 0) return;
+    this.#following?.abort();
+    this.#following = undefined;
+    this.#skippedMs = 0;
+  }
+
+  /** @param {AbortSignal} signal */
+  async #follow(signal) {
+    for (let round = 0; !signal.aborted;) {
+      const waiting = [...this.#holds]
+        .filter(({ waits }) => waits?.rests)
+        .map(({ runId, epoch }) => ({ runId, epoch }));
+      try {
+        // A repetition must not name the runs of this moment.
+        const init = {
+          method: "POST",
+          json: { round, waiting, waitMs },
+          signal,
+          once: true,
+          attemptMs: waitMs + 10_000,
+        };
+        ({ round, skippedMs: this.#skippedMs } = await this.#nodes.json("/v1/test/clock", init));
+      } catch {
+        await pause(500, signal);
+      }
+      for (const { clock, waits } of this.#holds) {
+        clock.skipTo(this.#skippedMs);
+        waits?.readClock();
+      }
+    }
+  }
+}

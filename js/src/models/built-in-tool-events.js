@@ -1,0 +1,124 @@
+// How the extras of an answer get into the log. An append has room for only one large event, and that is the record. So
+// pictures and other large extras follow it, each in its own append. The next host stores those that are missing.
+import { callEvents, resultEvent } from "../events.js";
+import { perObject } from "../platform/per-object-cache.js";
+import { bodyOf } from "./reply-record.js";
+import { earlierCallsOf } from "./pending-tool-calls.js";
+import { extrasOf } from "./built-in-tools.js";
+import { objectsIn } from "./wire.js";
+import { earlierAnswers } from "./step-names.js";
+/** @import { Attempt, Json, ModelRequest, Steps } from "../types.js" */
+/** @import { Answer } from "./reply-record.js" */
+
+/**
+ * @typedef {{ at: number, messageId?: string, callId?: string }} Place the number of an extra, and its ids in the
+ *   conversation
+ */
+
+/** What the append of a record takes of the extras. */
+const roomChars = 100_000;
+const roomEvents = 300;
+
+/**
+ * The built-in tools whose results a request can bring. It maps the ids of the provider to those of the conversation.
+ */
+const openCallsOf = perObject(
+  (/** @type {Steps} */ steps) => new Map(earlierAnswers(steps).flatMap(({ openCalls = [] }) => openCalls)),
+);
+
+/**
+ * Adds the extras of an answer to its attempt. It returns what the answer must store for `finishExtras`.
+ * @param {{ steps: Steps, attempt: Attempt, speaker: import("./live-events.js").Speaker }} writer
+ * @param {ModelRequest} request
+ * @param {Json} body
+ * @param {string[]} callIds of the answer's other calls
+ * @returns {Pick<Answer, "late" | "openCalls">}
+ */
+export function emitExtras({ steps, attempt, speaker }, request, body, callIds) {
+  const late = [];
+  const openCalls = /** @type {Array<[unknown, string]>} */ ([]);
+  const taken = new Set(callIds);
+  let chars = 0;
+  let count = 0;
+  for (const [at, extra] of extrasOf(request, body).entries()) {
+    const { activity, id, name } = extra;
+    const place = /** @type {Place} */ ({ at });
+    if (name) {
+      const isFree = typeof id === "string" && /^[!-~]{1,200}$/.test(id) && !taken.has(id) && !steps.hasCall(id);
+      taken.add((place.callId = isFree ? id : `call_${attempt.step.key.slice(0, 16)}_${callIds.length + at}`));
+      if (extra.result === undefined) openCalls.push([id, place.callId]);
+    } else if (!activity) place.callId = openCallsOf(steps).get(id) ?? String(id);
+    if (activity || name) place.messageId = activity ? speaker.nextId() : speaker.parentOfBuiltIn();
+    const events = eventsOf(extra, place);
+    [chars, count] = [chars + JSON.stringify(events).length, count + events.length];
+    // The log can refuse a result without its call. That must not cost the answer.
+    if (chars > roomChars || count > roomEvents || !place.messageId) late.push(place);
+    else attempt.emit(...events);
+  }
+  return {
+    ...(late.length > 0 && { late: { runId: steps.runId, places: late } }),
+    ...(openCalls.length > 0 && { openCalls }),
+  };
+}
+
+/**
+ * Stores the extras that follow the record of an answer. Each host calls it before the library gets that answer.
+ * @param {Steps} steps
+ * @param {ModelRequest} request
+ * @param {Answer} answer
+ */
+export async function finishExtras(steps, request, answer) {
+  for (const [sentId, id] of answer.openCalls ?? []) openCallsOf(steps).set(sentId, id);
+  if (answer.late?.runId !== steps.runId) return;
+  const extras = extrasOf(request, bodyOf(request, answer));
+  for (const place of answer.late.places)
+    await steps.storeOnce(`${answer.messageId} ${place.at}`, eventsOf(extras[place.at], place));
+}
+
+/**
+ * Returns the events for the results that a request of Responses gives to built-in tools, such as a shell.
+ * A call of an earlier run counts only if the provider keeps the conversation. A history has a made-up result for it.
+ * @param {Steps} steps
+ * @param {Json} request
+ */
+export async function builtInResults(steps, { input, previous_response_id, conversation }) {
+  const items = objectsIn(input).filter(({ type }) => /(?<!(function|custom_tool)_call)_(output|response)$/.test(type));
+  const earlier = items.length > 0 && (previous_response_id || conversation) ? await earlierCallsOf(steps) : [];
+  return [...new Map(items.map((item) => [item.call_id ?? item.approval_request_id, item]))].flatMap(
+    ([sentId, item]) => {
+      const id = openCallsOf(steps).get(sentId) ?? earlier.find((call) => call.id === sentId)?.id;
+      openCallsOf(steps).delete(sentId);
+      return id && !steps.toolPlaces.has(id) ? resultEvent(id, JSON.stringify(item), { providerTool: true }) : [];
+    },
+  );
+}
+
+/**
+ * @param {import("./built-in-tools.js").Extra} extra
+ * @param {Place} place
+ */
+function eventsOf({ activity, id, name, args, result, failed }, { messageId = "", callId = "" }) {
+  if (activity) return [{ type: "ACTIVITY_SNAPSHOT", messageId, activityType: activity.type, content: activity }];
+  const metadata = { providerTool: true, providerCallId: id && id !== callId ? id : undefined };
+  const call = name
+    ? callEvents({ parentMessageId: messageId, toolCallId: callId, toolCallName: name, args: args ?? {}, metadata })
+    : [];
+  if (result === undefined) return call;
+  return [
+    ...call,
+    resultEvent(callId, typeof result === "string" ? result : JSON.stringify(result, readable), {
+      providerTool: true,
+      failed: failed || undefined,
+    }),
+  ];
+}
+
+/**
+ * Leaves out what only the provider can read. The record has it.
+ * @this {Json}
+ * @param {string} name
+ * @param {unknown} value
+ */
+function readable(name, value) {
+  return name.startsWith("encrypted_") || (name === "data" && this.type === "base64") ? undefined : value;
+}

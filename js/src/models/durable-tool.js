@@ -1,0 +1,352 @@
+// Tools of libraries that know nothing of runlog. Not all of them tell a tool the id of its call.
+import { asSent, shortIdOf } from "../conversation/call-ids.js";
+import { approves, refuses } from "../conversation/interrupt-options.js";
+import { RunlogError } from "../errors.js";
+import { interruptedResult } from "../events.js";
+import { canonical, parsed } from "../json.js";
+import { digest } from "../platform/digest.js";
+import { pause } from "../platform/timers.js";
+import { perObject } from "../platform/per-object-cache.js";
+import { stepOptionsOf, workOf } from "../steps/argument-checks.js";
+import { StepInterrupted } from "../steps/errors.js";
+import { markMember } from "../steps/scope.js";
+import { isOfSummary } from "../steps/summary.js";
+import { warnOnce } from "../warnings.js";
+import { callerOf, endedText, warnIfUnbound } from "./run-binding.js";
+import { earlierCallsOf, unansweredQuestionAbout } from "./pending-tool-calls.js";
+import { failRun } from "./failures.js";
+import { durableNames, pairingOf } from "./result-pairing.js";
+/** @import { Scope } from "../types.js" */
+/** @import { Caller } from "./run-binding.js" */
+/** @import { EarlierCall } from "./pending-tool-calls.js" */
+
+/**
+ * @typedef {Object} Call
+ * @property {string} id in the conversation
+ * @property {string} [sentId] the id that the library knows
+ * @property {string} name
+ * @property {unknown} args
+ * @property {boolean} isSilent whether the conversation lacks it
+ * @typedef {Call & { answer: { at: number, calls: Call[] }, mayHaveRun?: boolean }} Expected a call that no tool has
+ *   taken. `at`: when the library has got it
+ * @typedef {{ name: string, args: unknown, id?: string, ownStep: string }} Use one call of a tool's function. `ownStep`
+ *   answers no call
+ * @typedef {{ callId: string, isRefused?: boolean } | { step: string }} Choice the call whose result a use stores, or
+ *   else the name of its step
+ */
+
+/** How long the tools of an answer have to begin, before the library gets another answer with an equal call. */
+const headStartMs = 3000;
+
+/**
+ * The calls of each scope, those of the newest answer first. Other scopes do not see them, because a new host skips
+ * finished steps, and would find other calls.
+ * @type {(scope: Scope) => { expected: Expected[], begun: Set<string> }}
+ */
+const callsOf = perObject(() => ({ expected: [], begun: new Set() }));
+
+/**
+ * Takes the calls of an answer, and resolves when the library may get that. The tools of parallel agents could not tell
+ * equal calls apart, so the earlier one must begin first.
+ * @param {Scope} scope
+ * @param {Call[]} made
+ */
+export async function expectCalls(scope, made) {
+  const calls = callsOf(scope);
+  const answer = { at: 0, calls: made };
+  const own = made.map((call) => ({ ...call, answer }));
+  const isAhead = (/** @type {Expected} */ other) =>
+    durableNames.has(other.name) &&
+    performance.now() < other.answer.at + headStartMs &&
+    own.some(({ name, args }) => name === other.name && canonical(args) === canonical(other.args));
+  while (calls.expected.some(isAhead) && !scope.isStopped) await pause(5);
+  answer.at = performance.now();
+  calls.expected.unshift(...own);
+}
+
+/**
+ * Drops the calls that a request answers.
+ * @param {Scope} scope
+ * @param {Array<string | undefined>} ids
+ */
+export function closeCalls(scope, ids) {
+  const calls = callsOf(scope);
+  const closed = new Set(ids);
+  calls.expected = calls.expected.filter(({ id }) => !closed.has(id));
+}
+
+/**
+ * A summary counts as a tool, because its calls do not belong to the conversation either.
+ * @param {Scope} scope
+ */
+export const isInTool = ({ prefix }) => isOfSummary(prefix) || /(^|\/)(tool|execute|call):/.test(prefix);
+
+/** @type {typeof import("../../models.js").durableTool} */
+export const durableTool = (/** @type {string} */ name, /** @type {Function} */ fn, /** @type {any} */ options) => {
+  workOf("durableTool", "a name", name, fn);
+  stepOptionsOf("tool", options);
+  durableNames.add(name);
+  return async (/** @type {any} */ args, /** @type {any[]} */ ...context) => {
+    const caller = callerOf();
+    const work = (/** @type {unknown} */ step) => fn(args, step, ...context);
+    if (caller === "ended") throw new RunlogError("run_ended", endedText);
+    warnIfUnbound(caller);
+    if (!caller)
+      return work({ key: crypto.randomUUID(), attempt: 1, signal: new AbortController().signal, [markMember]: null });
+    const runner = caller.scope.forUsers();
+    const id = context.map(idIn).find((found) => typeof found === "string");
+    const use = { name, args, id, ownStep: `call:${name}:${(await digest(canonical(args))).slice(0, 8)}` };
+    const isOwn =
+      id === undefined ||
+      caller.steps.hasCall(id) ||
+      callsOf(caller.scope).expected.some(({ sentId }) => sentId === id);
+    const choice = (isOwn ? undefined : await takeEarlierById(caller, id, use)) ??
+      takeCall(caller, use) ??
+      (await takeEarlierByArguments(caller, use)) ?? { step: use.ownStep };
+    if ("step" in choice) return runner.step(choice.step, work, options).catch(asToolResult);
+    const settings = choice.isRefused ? { ...options, repeat: false } : options; // it has begun, and must not run again
+    return runner
+      .tool(choice.callId, work, settings)
+      .finally(() => pairingOf(caller.steps).unanswered.delete(choice.callId));
+  };
+};
+
+/**
+ * @param {Scope} scope
+ * @param {string} step
+ */
+const isRecorded = (scope, step) => scope.past.attemptsOf(scope.nextName(step)) > 0;
+
+/** @param {Call} call */
+const stepOf = ({ id, isSilent }) => `${isSilent ? "call" : "tool"}:${id}`;
+
+/**
+ * Finds the id of the call in what a library passes beside the arguments.
+ * @param {any} context
+ */
+const idIn = (context) =>
+  context?.toolCallId ??
+  context?.agent?.toolCallId ??
+  context?.toolCall?.callId ??
+  context?.toolCall?.id ??
+  context?.toolUse?.toolUseId ??
+  context?.toolUse?.id ??
+  context?.toolUseBlock?.id;
+
+/**
+ * Chooses among the calls of this run.
+ * @param {Caller} caller
+ * @param {Use} use
+ * @returns {Choice | undefined}
+ */
+function takeCall({ steps, scope }, { name, args, id, ownStep }) {
+  const calls = callsOf(scope);
+  const named = calls.expected.filter((call) => call.name === name);
+  const withId = calls.expected.filter(({ sentId }) => id !== undefined && sentId === id);
+  const isElsewhere = id !== undefined && withId.length === 0 && steps.hasCall(id); // in another step, or taken
+  if (isElsewhere && pairingOf(steps).isAnswered(id) && !isRecorded(scope, `tool:${id}`)) return { step: ownStep };
+  if (isElsewhere && !calls.begun.has(id) && !isInTool(scope))
+    withId.push({ id, name, args, isSilent: false, answer: { at: 0, calls: [] } });
+  const best =
+    withId.length === 1
+      ? withId
+      : bestFor(
+          args,
+          named.filter((call) => withId.length === 0 || withId.includes(call)),
+        );
+  if (best.length === 0) return undefined;
+  const call =
+    best.find((one) => isRecorded(scope, stepOf(one))) ?? best.find(({ mayHaveRun }) => !mayHaveRun) ?? best[0];
+  if (steps.asksAbout(call.sentId || call.id)) throw notApproved(call.id, "pending");
+
+  const step = `${ownStep}:unsure`;
+  const isSure = withId.length === 1 || (!isElsewhere && showsCall(args, best));
+  const wasSure = isRecorded(scope, stepOf(call));
+  const wasUnsure = isRecorded(scope, step); // the choice of an earlier host stays
+  // An older host has misread the name of the call.
+  if (!wasSure && !wasUnsure && isRecorded(scope, ownStep)) return undefined;
+  if (wasSure === wasUnsure ? !isSure : wasUnsure) {
+    warnOnce(`the arguments of the tool ${name} do not show its call. Pass { toolCallId } after them`);
+    call.mayHaveRun = true;
+    return { step };
+  }
+  calls.expected = calls.expected.filter((expected) => expected !== call);
+  calls.begun.add(call.id);
+  return call.isSilent ? { step: stepOf(call) } : { callId: call.id };
+}
+
+/**
+ * Reports whether arguments leave no doubt. Taken calls compete, too, because a program can run a tool twice.
+ * @param {unknown} given
+ * @param {Expected[]} best
+ */
+function showsCall(given, [{ name, args, answer }, ...others]) {
+  const rivals = bestFor(
+    given,
+    answer.calls.filter((call) => call.name === name),
+  );
+  return (
+    others.every((call) => call.answer === answer) && rivals.every((call) => canonical(call.args) === canonical(args))
+  );
+}
+
+/**
+ * Returns the calls of earlier runs that a tool can answer.
+ * @param {Caller} caller
+ */
+const earlierCallsFor = async ({ steps, scope }) =>
+  isInTool(scope) || scope.isStopped || steps.isClosed ? [] : earlierCallsOf(steps);
+
+/**
+ * Reports whether no tool has taken an earlier call, also in a scope that this host has skipped.
+ * @param {Caller} caller
+ * @param {EarlierCall} call
+ */
+const isFree = ({ steps, scope }, { id }) =>
+  (steps.toolPlaces.get(id) ?? scope.prefix) === scope.prefix &&
+  !callsOf(scope).begun.has(id) &&
+  scope.countOf(`tool:${id}`) === 0;
+
+/**
+ * @param {Caller} caller
+ * @param {string} sentId
+ * @param {Use} use
+ */
+async function takeEarlierById(caller, sentId, { ownStep }) {
+  const calls = await earlierCallsFor(caller);
+  const id = (await shortIdOf(sentId)) ?? sentId;
+  const call = calls.find((one) => one.id === id || asSent(one.id) === id);
+  if (call && !isFree(caller, call))
+    throw new RunlogError(
+      "invalid_event",
+      `This run has called the tool of ${call.id} already. To try again, use the option retry.`,
+    );
+  if (call) return takeEarlier(caller, call, ownStep);
+  const state = !isInTool(caller.scope) && (await unansweredQuestionAbout(caller.steps, id));
+  if (state) throw notApproved(id, state);
+}
+
+/**
+ * Needs all arguments of a call, because a program can also call a tool by itself.
+ * @param {Caller} caller
+ * @param {Use} use
+ */
+async function takeEarlierByArguments(caller, { name, args: given, ownStep }) {
+  const calls = await earlierCallsFor(caller);
+  const [call, ...others] = likeliest(
+    calls.filter((one) => one.name === name && isFree(caller, one)),
+    given,
+  );
+  if (others.some(({ hasBegun }) => hasBegun !== call.hasBegun)) {
+    throw failRun(
+      caller.scope,
+      "ambiguous_call",
+      `Two calls of ${name} have the same arguments, and an earlier run has begun one. Pass { toolCallId } after the arguments.`,
+    );
+  }
+  return (
+    call &&
+    takeEarlier(
+      caller,
+      call,
+      ownStep,
+      others.some(({ args }) => canonical(args) !== canonical(call.args)),
+    )
+  );
+}
+
+/**
+ * Throws if a call lacks its approval, because the run that gets one would have the effect again.
+ * @param {Caller} caller
+ * @param {EarlierCall} call
+ * @param {string} ownStep commit 55acc7f4 has run the tool as this step, which must keep its key
+ * @param {boolean} [isTied] with a different call
+ */
+function takeEarlier({ steps, scope }, { id, hasBegun, payloads, question = "approved" }, ownStep, isTied) {
+  const isNew = !hasBegun && !steps.toolPlaces.has(id);
+  if (isNew && (isRecorded(scope, ownStep) || steps.earlier.step(scope.nextName(ownStep)))) return undefined;
+  if (!hasBegun && question !== "approved") throw notApproved(id, question);
+  if (isNew && isTied) return undefined;
+  if (isNew && !payloads.every(approves))
+    warnOnce(
+      'a tool runs after an answer that is neither { approved: true } nor a refusal. To reject such answers, give run.interrupt the option expects: "approval"',
+    );
+  steps.toolPlaces.set(id, scope.prefix);
+  callsOf(scope).begun.add(id);
+  return { callId: id, isRefused: payloads.some(refuses) };
+}
+
+/**
+ * @param {string} id of a call
+ * @param {unknown} state
+ */
+const notApproved = (id, state) =>
+  new RunlogError(
+    "not_approved",
+    `The question about the call ${id} is ${state}. Call its tool only in the run that has the approval.`,
+  );
+
+/**
+ * Returns the earlier calls that fit equally well to the arguments of a tool.
+ * @param {EarlierCall[]} calls
+ * @param {unknown} given
+ */
+function likeliest(calls, given) {
+  const fitting = calls.filter(({ args }) => agreement(args, argumentsOf(given)) === valuesIn(args));
+  const groups = [
+    fitting.filter(({ question }) => question === "approved"),
+    fitting.filter(({ question, isDue, hasBegun }) => !question && (isDue || hasBegun)),
+    fitting.filter(
+      ({ question, args }) =>
+        question && question !== "closed" && (valuesIn(args) > 0 || valuesIn(argumentsOf(given) ?? {}) === 0),
+    ),
+  ];
+  const best = bestFor(given, groups.find(({ length }) => length > 0) ?? []);
+  if (best.length === 0 && calls.some(({ question }) => question === "approved")) {
+    warnOnce(
+      "a tool has other arguments than its approved call, so that call gets no result. To answer it, pass { toolCallId } after the arguments",
+    );
+  }
+  return best;
+}
+
+/** @param {unknown} given */
+const argumentsOf = (given) => (typeof given === "string" ? (parsed(given) ?? given) : given);
+
+/**
+ * Returns the calls whose arguments agree best. The schema of a tool can add, drop and change members.
+ * @template {{ args: unknown }} T
+ * @param {unknown} given
+ * @param {T[]} calls
+ */
+function bestFor(given, calls) {
+  const args = argumentsOf(given);
+  const scores = calls.map((call) =>
+    canonical(call.args) === canonical(args) ? Infinity : agreement(call.args, args),
+  );
+  return calls.filter((_, at) => scores[at] === Math.max(...scores));
+}
+
+/**
+ * Counts values.
+ * @param {unknown} args
+ */
+const valuesIn = (args) => agreement(args, args);
+
+/**
+ * Counts the values that are equal and at the same place.
+ * @param {any} a
+ * @param {any} b
+ * @returns {number}
+ */
+function agreement(a, b) {
+  if (typeof a !== "object" || a === null) return Number(a === b);
+  return Object.keys(a).reduce((total, name) => total + agreement(a[name], b?.[name]), 0);
+}
+
+/**
+ * Gives a step that was cut off the result that a tool has then.
+ * @param {unknown} error
+ */
+const asToolResult = (error) =>
+  error instanceof StepInterrupted ? interruptedResult(error.code) : Promise.reject(error);

@@ -1,0 +1,94 @@
+// The forms in which frameworks take a history. Each follows from the form of an API.
+import { objectsIn } from "./wire.js";
+/** @import { Json } from "../types.js" */
+
+/** @type {Record<string, { api: string, convert: (history: Json) => any }>} */
+export const frameworks = {
+  "openai-agents": { api: "responses", convert: ({ input }) => ({ input: forAgents(input) }) },
+  mastra: { api: "openai", convert: ({ messages }) => ({ messages: forMastra(messages) }) },
+};
+
+/**
+ * Converts items of the Responses API. OpenAI Agents sends `providerData` as it is.
+ * @param {Json[]} items
+ */
+function forAgents(items) {
+  const names = new Map(items.filter(({ name }) => name).map(({ call_id, name }) => [call_id, name]));
+  return items.map((item) => {
+    const { type, id, role, content, call_id: callId, summary, ...rest } = item;
+    const status = "completed";
+    if (role === "assistant")
+      return { type: "message", id, role, status, ...rest, content: [content].flat().map(answerPartOf) };
+    if (role === "user") return { role, content: typeof content === "string" ? content : content.map(questionPartOf) };
+    if (role) return { role: "system", content };
+    if (type === "function_call") return { type, id, callId, ...rest };
+    if (type === "function_call_output")
+      return { type: "function_call_result", callId, name: names.get(callId), status, ...rest };
+    if (type === "reasoning")
+      return {
+        type,
+        id,
+        content: objectsIn(summary).map(({ text }) => ({ type: "input_text", text })),
+        providerData: { ...rest, content },
+      };
+    return type === "compaction" ? item : { type: "unknown", id, providerData: item };
+  });
+}
+
+/** @param {Json | string} part */
+function answerPartOf(part) {
+  if (typeof part === "string") return { type: "output_text", text: part };
+  const { type, text, refusal, ...providerData } = part;
+  return { type, ...(type === "refusal" ? { refusal } : { text }), providerData };
+}
+
+/** @param {Json} part */
+function questionPartOf({ image_url, file_data, file_url, file_id, ...part }) {
+  if (part.type === "input_image") return { ...part, image: image_url ?? { id: file_id } };
+  return part.type === "input_file"
+    ? { ...part, file: file_data ?? (file_url ? { url: file_url } : { id: file_id }) }
+    : part;
+}
+
+/**
+ * Converts messages of Chat Completions to those of the AI SDK.
+ * @param {Json[]} messages
+ */
+function forMastra(messages) {
+  const names = new Map(
+    messages.flatMap(({ tool_calls }) => objectsIn(tool_calls)).map((call) => [call.id, call.function.name]),
+  );
+  return messages.map(({ role, content, tool_calls, tool_call_id: toolCallId }) => {
+    if (role === "system" || role === "developer") return { role: "system", content };
+    if (role === "tool")
+      return {
+        role,
+        content: [
+          {
+            type: "tool-result",
+            toolCallId,
+            toolName: names.get(toolCallId),
+            output: { type: "text", value: content },
+          },
+        ],
+      };
+    const calls = objectsIn(tool_calls).map(({ id, function: called }) => ({
+      type: "tool-call",
+      toolCallId: id,
+      toolName: called.name,
+      input: JSON.parse(called.arguments || "{}"),
+    }));
+    return { role, content: [...[content || []].flat().map(mastraPartOf), ...calls] };
+  });
+}
+
+/** @param {Json | string} part */
+function mastraPartOf(part) {
+  if (typeof part === "string") return { type: "text", text: part };
+  const { text = "", image_url, file, input_audio } = part;
+  if (image_url) return { type: "image", image: image_url.url, mediaType: /^data:([^;,]+)/.exec(image_url.url)?.[1] };
+  if (input_audio) return { type: "file", data: input_audio.data, mediaType: `audio/${input_audio.format}` };
+  return file
+    ? { type: "file", data: file.file_data ?? file.file_id, filename: file.filename, mediaType: "application/pdf" }
+    : { type: "text", text };
+}

@@ -1,0 +1,225 @@
+// OpenAI's Responses API. The last event of a stream has the whole answer.
+import { isBuiltInItem } from "./built-in-tools.js";
+import { objectsIn, outputOf, textIn } from "./wire.js";
+import { namedEvent } from "./sse.js";
+/** @import { Format, Json, Piece } from "../types.js" */
+
+/**
+ * The member with the input of a call, and the name of the events that stream it.
+ * @type {Map<string, string[]>}
+ */
+const inputs = new Map([
+  ["function_call", ["arguments", "function_call_arguments"]],
+  ["custom_tool_call", ["input", "custom_tool_call_input"]],
+  ["mcp_call", ["arguments", "mcp_call_arguments"]],
+  ["code_interpreter_call", ["code", "code_interpreter_call_code"]],
+]);
+/**
+ * The same for the text of a part.
+ * @type {Map<string, string[]>}
+ */
+const parts = new Map([
+  ["output_text", ["text", "output_text"]],
+  ["refusal", ["refusal", "refusal"]],
+  ["reasoning_text", ["text", "reasoning_text"]],
+  ["summary_text", ["text", "reasoning_summary_text"]],
+]);
+
+/** @type {Format} */
+export const responses = {
+  name: "responses",
+  provider: "openai",
+  path: /\/responses$/,
+  accepts: (request) => "model" in request || "input" in request || "prompt" in request,
+  inputsOf: ({ input }) => (typeof input === "string" ? [{ asks: input }] : objectsIn(input).flatMap(inputsIn)),
+  echoes: [
+    "instructions",
+    "tools",
+    "tool_choice",
+    "text",
+    "prompt",
+    "metadata",
+    "user",
+    "safety_identifier",
+    "prompt_cache_key",
+    "input",
+  ],
+  joiner: () => new EventJoiner(),
+  deltas: {
+    grows: /^\.(delta|logprobs)$/,
+    counts: /^\.(obfuscation|sequence_number)$/,
+    says: /^\.(?!item_id$|\w+_index$)/,
+    types: /(text|refusal|arguments|input|code|command|diff)\.delta$/,
+  },
+  eventsOf: (stream) => stream.map(namedEvent),
+
+  *streamOf([last]) {
+    const begun = { ...last.response, status: "in_progress", output: [], usage: null, incomplete_details: null };
+    const events = [
+      { type: "response.created", response: begun },
+      { type: "response.in_progress", response: begun },
+      ...objectsIn(last.response.output).flatMap((item, at) => [...itemEvents(item, at)]),
+      last,
+    ];
+    for (const [sequence_number, event] of events.entries()) yield { ...event, sequence_number };
+  },
+
+  bodyOf: ([last]) => last?.response ?? {},
+  isAnswer: ({ output }) => Array.isArray(output),
+  piecesOf: ({ output }) => objectsIn(output).flatMap(piecesIn),
+  callsOf: ({ output }) => objectsIn(output).filter(isCall).map(callOf),
+  usageOf: ({ model, usage }) => [
+    {
+      model,
+      inputTokens: usage?.input_tokens,
+      outputTokens: outputOf(usage?.input_tokens, usage?.output_tokens, usage?.total_tokens),
+      totalTokens: usage?.total_tokens,
+      reasoningTokens: usage?.output_tokens_details?.reasoning_tokens,
+      cachedInputTokens: usage?.input_tokens_details?.cached_tokens,
+      cacheWriteInputTokens: usage?.input_tokens_details?.cache_write_tokens,
+    },
+  ],
+};
+
+/** @param {Json} item */
+const isCall = ({ type }) => type === "function_call" || type === "custom_tool_call";
+
+/** @param {Json} item */
+const callOf = (item) => ({ id: item.call_id, name: item.name, args: item.arguments ?? JSON.stringify(item.input) });
+
+/**
+ * @param {Json} item
+ * @returns {import("./wire.js").Input[]}
+ */
+function inputsIn(item) {
+  if (item.role === "user") return [{ asks: textIn(item.content) }];
+  if (/_output$/.test(item.type)) return [{ id: item.call_id, content: item.output }];
+  if (isCall(item)) return [{ calls: [callOf(item)] }];
+  return item.role === "assistant" ? [{ calls: [] }] : [];
+}
+
+/**
+ * @param {boolean} isReasoning
+ * @param {unknown} text
+ * @param {number} item
+ * @param {number} [part] of a summary
+ * @returns {Piece}
+ */
+const pieceOf = (isReasoning, text, item, part) => ({
+  kind: isReasoning ? "REASONING" : "TEXT",
+  text,
+  block: `${item}.${part}`,
+});
+
+/** @type {(item: Json, at: number) => Piece[]} */
+function piecesIn(item, at) {
+  if (item.type !== "message" && item.type !== "reasoning") return isBuiltInItem(item) ? [{ kind: "TOOL" }] : [];
+  return [
+    ...objectsIn(item.summary).map(({ text }, part) => pieceOf(true, text, at, part)),
+    ...objectsIn(item.content).map(({ text, refusal }) => pieceOf(item.type === "reasoning", text ?? refusal, at)),
+  ];
+}
+
+class EventJoiner {
+  /** @type {Json[]} */
+  frames = [];
+  /** @type {Json[]} */
+  #items = [];
+  /**
+   * The types of the items that readers have got, by their indexes.
+   * @type {Map<unknown, string>}
+   */
+  #shown = new Map();
+  isOver = false;
+
+  /** @param {Json} event */
+  add(event) {
+    const { type, item } = event;
+    const isDone = type === "response.output_item.done";
+    const at = event.output_index ?? event.item_id ?? item?.id; // llama.cpp sends no index
+    if (type === "response.completed" || type === "response.incomplete") return this.#end(event);
+    if (isDone) this.#items.push(event);
+    if (item && !this.#shown.has(at) && (isDone || isBuiltInItem(item))) {
+      this.#shown.set(at, item.type);
+      return piecesIn(item, at);
+    }
+    const [, what] = /^response\.(output_text|refusal|reasoning_text|reasoning_summary_text)\.delta$/.exec(type) ?? [];
+    if (!what) return [];
+    this.#shown.set(at, what.startsWith("reasoning") ? "reasoning" : "message");
+    return [pieceOf(what.startsWith("reasoning"), event.delta, at, event.summary_index)];
+  }
+
+  /**
+   * Some servers do not repeat the output. Others stream only a part of it, with other indexes.
+   * @param {Json} event
+   */
+  #end({ response, ...event }) {
+    const output =
+      response.output?.length > 0
+        ? response.output
+        : this.#items.sort((a, b) => a.output_index - b.output_index).map(({ item }) => item);
+    this.frames = [{ ...event, response: { ...response, output }, sequence_number: undefined }];
+    this.isOver = true;
+    return objectsIn(output)
+      .filter(({ type }) => ![...this.#shown.values()].includes(type))
+      .flatMap(piecesIn);
+  }
+
+  isComplete() {
+    return this.isOver;
+  }
+}
+
+/**
+ * Yields the events of one item of the output. Those that only report progress are left out.
+ * @param {Json} item
+ * @param {number} output_index
+ */
+function* itemEvents(item, output_index) {
+  const place = { item_id: item.id, output_index };
+  const [member, name] = inputs.get(item.type) ?? [];
+  const hasInput = typeof item[member] === "string";
+  const lists = ["summary", "content"].filter(
+    (list) => ["message", "reasoning"].includes(item.type) && Array.isArray(item[list]),
+  );
+  const empty = {
+    ...(item.status && { status: "in_progress" }),
+    ...(hasInput && { [member]: "" }),
+    ...Object.fromEntries(lists.map((list) => [list, []])),
+  };
+  yield { type: "response.output_item.added", output_index, item: { ...item, ...empty } };
+  for (const list of lists) {
+    for (const [at, part] of objectsIn(item[list]).entries())
+      yield* partEvents(list === "summary" ? "reasoning_summary_part" : "content_part", part, {
+        ...place,
+        [`${list}_index`]: at,
+      });
+  }
+  if (hasInput) {
+    yield { type: `response.${name}.delta`, ...place, delta: item[member] };
+    yield { type: `response.${name}.done`, ...place, name: item.name, [member]: item[member] };
+  }
+  yield { type: "response.output_item.done", output_index, item };
+}
+
+/**
+ * @param {string} kind
+ * @param {Json} part
+ * @param {Json} place
+ */
+function* partEvents(kind, part, place) {
+  const [member, name] = parts.get(part.type) ?? [];
+  const { annotations, logprobs } = part;
+  yield {
+    type: `response.${kind}.added`,
+    ...place,
+    part: name ? { ...part, [member]: "", annotations: annotations && [], logprobs: logprobs && [] } : part,
+  };
+  if (name) {
+    yield { type: `response.${name}.delta`, ...place, delta: part[member], logprobs };
+    for (const [annotation_index, annotation] of objectsIn(annotations).entries())
+      yield { type: "response.output_text.annotation.added", ...place, annotation_index, annotation };
+    yield { type: `response.${name}.done`, ...place, [member]: part[member], logprobs };
+  }
+  yield { type: `response.${kind}.done`, ...place, part };
+}

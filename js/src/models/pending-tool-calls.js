@@ -1,0 +1,180 @@
+// A run can end before the tool of a call has run, usually to ask for an approval. A later run then gives that call its
+// result.
+import { asSent, shortIdOf } from "../conversation/call-ids.js";
+import { refuses } from "../conversation/interrupt-options.js";
+import { fallback } from "../errors.js";
+import { resultEvent } from "../events.js";
+import { parsed } from "../json.js";
+import { perObject } from "../platform/per-object-cache.js";
+import { workingAgents } from "../runtime/running-agents.js";
+import { StepFailed } from "../steps/errors.js";
+import { escaped } from "../steps/scope.js";
+import { objectsIn } from "./wire.js";
+/** @import { Json, Position, Scope, Steps } from "../types.js" */
+
+/**
+ * @typedef {Object} EarlierCall
+ * @property {string} id in the conversation
+ * @property {string} name
+ * @property {unknown} args
+ * @property {(typeof states)[number]} [question] the state of the question about it
+ * @property {unknown[]} payloads of the resolved answers that this run has for it
+ * @property {boolean} hasBegun in a run that did not finish. The step of its tool continues that work, or returns its
+ *   result
+ * @property {boolean} isDue whether it is part of the last answer, or the run answers a question
+ * @property {boolean} hasDenial as its result
+ */
+
+/**
+ * This run denies, approves or cancels a question. Another run has closed it. If a call has several, the first state
+ * counts.
+ */
+const states = /** @type {const} */ (["denied", "pending", "approved", "cancelled", "expired", "closed"]);
+
+const readCallsOnce = perObject(readCalls);
+
+/**
+ * Returns the calls of earlier runs that a run may answer, those of the newest message first.
+ * @param {Steps} steps
+ */
+export function earlierCallsOf(steps) {
+  const calls = readCallsOnce(steps).catch(fallback([], "forbidden")); // a ticket can be for one run
+  void steps.track(calls); // the agent need not await its tool
+  return steps.keep(() => calls);
+}
+
+/**
+ * Returns the messages up to the question of a run. An agent of `serve` has them already.
+ * @param {Steps} steps
+ */
+export async function conversationOf(steps) {
+  const given = workingAgents.get(steps);
+  await steps.ready();
+  return objectsIn(given ?? (await steps.history()).messages);
+}
+
+/**
+ * @param {Steps} steps
+ * @returns {Promise<EarlierCall[]>}
+ */
+async function readCalls(steps) {
+  const messages = await conversationOf(steps);
+  const begun = steps.earlier.callIds;
+  const isDenial = new Map(messages.map(({ toolCallId, metadata }) => [toolCallId, metadata?.denied === true]));
+  const made = messages
+    .filter(({ role }) => role === "assistant")
+    .reverse()
+    .map(({ toolCalls }) => objectsIn(toolCalls));
+  const open = made.flat().filter(({ id }) => begun.has(id) || (isDenial.get(id) ?? true));
+  if (open.length === 0) return [];
+  const { interrupts, resume } = await steps.history();
+  const answers = objectsIn(resume);
+  const asked = await statesOf(interrupts, answers, made.flat());
+  for (const { begin = "" } of steps.past.records) {
+    for (const { id } of open)
+      if (`/${begin}`.endsWith(`/tool:${escaped(id)}#1`))
+        steps.toolPlaces.set(id, begin.slice(0, begin.lastIndexOf("/") + 1));
+  }
+  for (const one of asked) {
+    if (one.call && one.state === "denied" && wasMisread(steps, one.call.id, one.payload)) one.state = "approved";
+  }
+  return open.map((call) => ({
+    id: call.id,
+    name: call.function?.name,
+    args: parsed(call.function?.arguments),
+    question: states.find((state) => asked.some((one) => one.call === call && one.state === state)),
+    payloads: asked
+      .filter((one) => one.call === call && ["approved", "denied"].includes(one.state))
+      .map(({ payload }) => payload),
+    hasBegun: begun.has(call.id),
+    isDue: answers.length > 0 || made[0].includes(call),
+    hasDenial: isDenial.get(call.id) ?? false,
+  }));
+}
+
+/**
+ * Reports whether an older host has begun a tool after a refusal such as `{ approved: 0 }`. The agent must call that
+ * step again, or the run would diverge.
+ * @param {Steps} steps
+ * @param {string} id of the call
+ * @param {any} payload
+ */
+function wasMisread({ past }, id, payload) {
+  const hasBegun = (/** @type {string} */ kind) =>
+    past.records.some(({ begin }) => `/${begin}`.endsWith(`/${kind}:${escaped(id)}#1`));
+  return payload !== false && payload.approved !== false && hasBegun("tool") && !hasBegun("denial");
+}
+
+/**
+ * Returns the state of the question about a call with a result, unless this run answers it.
+ * @param {Steps} steps
+ * @param {string} id
+ */
+export async function unansweredQuestionAbout(steps, id) {
+  const reading = steps.history().catch(fallback({ interrupts: [], resume: [] }, "forbidden"));
+  void steps.track(reading);
+  const { interrupts, resume } = await steps.keep(() => reading);
+  const state = (await statesOf(interrupts, objectsIn(resume), [{ id }])).findLast(({ call }) => call)?.state;
+  return ["pending", "expired", "closed"].find((unanswered) => unanswered === state);
+}
+
+/**
+ * Returns the call, the state and this run's payload for each question of the branch.
+ * @param {import("../conversation/interrupt-options.js").Asked[]} interrupts
+ * @param {Json[]} answers of this run
+ * @param {Json[]} calls the newest first, because a provider can use an id again
+ */
+function statesOf(interrupts, answers, calls) {
+  const newest = new Map(interrupts.map((asked) => [asked.interruptId, asked]));
+  return Promise.all(
+    interrupts.map(async (asked) => {
+      const { toolCallId } = asked.interrupt;
+      const id = (await shortIdOf(toolCallId)) ?? toolCallId;
+      const answer = answers.find(({ interruptId }) => newest.get(interruptId) === asked);
+      return {
+        call: calls.find((call) => call.id === id || asSent(call.id) === id),
+        state: stateOf(asked.status, answer),
+        payload: answer?.payload,
+      };
+    }),
+  );
+}
+
+/**
+ * @param {string} status of a question
+ * @param {Json} [answer] of this run
+ */
+function stateOf(status, answer) {
+  if (!answer) return status === "pending" || status === "expired" ? status : "closed";
+  if (answer.status !== "resolved") return "cancelled";
+  return refuses(answer.payload) ? "denied" : "approved";
+}
+
+/**
+ * Gives the denied calls their results. If the run can have given any result to an earlier call, it returns up to where
+ * the log has them. That is a step, because a new host would also find the results that have come later.
+ * @param {Steps} steps
+ * @param {Scope} scope
+ * @returns {Promise<Position | undefined>}
+ */
+export async function settleCalls(steps, scope) {
+  const calls = await earlierCallsOf(steps);
+  const isStored = (/** @type {string} */ name) => scope.past.attemptsOf(`${scope.prefix}${escaped(name)}#1`) > 0;
+  for (const call of calls.filter(
+    ({ question, hasBegun }) => (question === "denied" || question === "cancelled") && !hasBegun,
+  )) {
+    // An older host has seen no refusal in the answer.
+    if (isStored("history:results") && !isStored(`denial:${call.id}`)) continue;
+    const events =
+      call.hasDenial || steps.toolPlaces.has(call.id)
+        ? []
+        : [resultEvent(call.id, { status: "denied" }, { denied: true })];
+    await scope
+      .step(`denial:${call.id}`, (attempt) => attempt.emit(...events))
+      // The log refuses it only if the call has a result.
+      .catch((error) => error instanceof StepFailed || Promise.reject(error));
+    call.hasDenial = true;
+  }
+  if (calls.some(({ isDue, hasBegun }) => isDue || hasBegun))
+    return scope.step("history:results", () => steps.position());
+}

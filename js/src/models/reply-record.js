@@ -1,0 +1,274 @@
+// The answer of a model: how it is read, what is stored of it, and how it is rebuilt.
+//
+// The stored value must stay stable. It has `format`, the request's id in `headers`, and either the answer's `body` or
+// the joined `frames` of a stream:
+//
+//   - `chat`: one chunk with all choices
+//   - `responses`: the last event. Members that repeat the request are null, also in a `body`, and `echoed` names them
+//   - `anthropic`: all events but `ping`. A block is one entry with `index`, `content_block` and `deltas`
+//   - `gemini`: one response. A part with a signature is not joined
+//
+// It can have these fields:
+//
+//   - `sent`: the stream as it came, with known deltas joined. It is a JSON list of frames, compressed with zlib, as
+//     base64. In it, `{"runlog.same":PATH}` means a value in `frames`. Without `sent`, the stream is rebuilt from `frames`
+//   - `late`: the built-in tools, sources and files that did not fit into the record's append. Each of its `places` has
+//     the number `at` among these extras, and ids. A host of the run `runId` appends those without a `shown` record
+//   - `openCalls`: the built-in tools without a result, each with the provider's id and that of the conversation
+//   - `background`: the `id`, `model` and `isSilent` of a response that was queued. The retrieval that has shown it
+//     adds `hasEnded`
+//   - `callIds`: the conversation's call ids, if those of the answer differ
+//   - `askedAt`: for a reply with calls, a digest of the results in its request. A request with the same ones answers
+//     none of them
+//   - `model`, `messageId`: how the node finds the answer for a prompt, together with `format`. It then reads `body` or
+//     `frames`
+//   - `attachments`: the digests of the prompt's last 32 attachments. A prompt without any has `textOnly` instead
+//   - `promptFor`: the models for which this call shows whether the attachments work. The first is the model that was
+//     asked. Suppose that a run calls `historyFor` only for `a`, and then asks `b`. The list is then `["b","a"]`, because
+//     `b` gets the history of `a`. A record without a name counts for all models
+//   - `signedWith`: the digest of the system prompt and the tools of a request to Anthropic
+//
+// Anthropic's thinking has that digest in `metadata["runlog.signedWith"]`, and the digest of the request's messages in
+// `runlog.signedAfter`. If an adapter shortens the id of a call, it keeps the original in the call's metadata.
+//
+// A failure has the `cause` `ModelError`, with `status`, and the body as `message`. Its `code` is `model_refused` or
+// `model_aborted`. If the library had already got the head of a stream, the code is `model_broke_off`.
+//
+// These further steps belong to model calls:
+//
+//   - `call:…`: a durable tool outside the conversation
+//   - `call:NAME:DIGEST:unsure`: a durable tool that fits several calls. The next request gives these calls their
+//     results, as it does for a tool that is not durable. A `shown` record follows each such result
+//   - `history:results`: the log position up to which a history takes results for the calls of earlier runs
+//   - `denial:CALL`: a stored denial
+import { asSent, shortIdOf } from "../conversation/call-ids.js";
+import { canonical, isObject } from "../json.js";
+import { isUnfinished } from "./background-responses.js";
+import { throwErrorIn, unanswered, understood } from "./failures.js";
+import { objectsIn, sum } from "./wire.js";
+import { Sent, packed, unpacked } from "./stream-frames.js";
+import { done, framesOf } from "./sse.js";
+/** @import { Attempt, Json, ModelRequest } from "../types.js" */
+
+/**
+ * @typedef {Object} Answer
+ * @property {string} format
+ * @property {Record<string, string>} headers
+ * @property {Json} [body] of an answer without a stream
+ * @property {Json[]} [frames] of a stream, joined
+ * @property {string} [sent] the stream as it came, packed. Without it, the stream is rebuilt from `frames`
+ * @property {string[]} [echoed] the members that have repeated the request, and are null
+ * @property {string} [signedWith] for Anthropic: the digest of the system prompt and the tools
+ * @property {true} [textOnly] the prompt had no attachment
+ * @property {string[]} [attachments]
+ * @property {string} [model] as the request has named it
+ * @property {string} [messageId] the ids of its messages begin with this. A silent answer has none
+ * @property {string} [askedAt]
+ * @property {string[]} [callIds] the ids of the calls in the conversation, if they are not those of the provider
+ * @property {Array<[unknown, string]>} [openCalls] the calls of built-in tools without a result: the id of the
+ *   provider, and that in the conversation
+ * @property {{ runId: string, places: import("./built-in-tool-events.js").Place[] }} [late] the extras that follow the
+ *   record
+ * @property {import("./background-responses.js").Background} [background]
+ */
+
+/** @param {Response} response */
+export const keptHeaders = ({ headers }) =>
+  Object.fromEntries([...headers].filter(([name]) => name === "x-request-id" || name === "request-id"));
+
+/**
+ * isEventStream is true for all but JSON if the request asks for a stream, because some servers do not name the type.
+ * @param {ModelRequest} request
+ * @param {Response} response
+ */
+export const isEventStream = ({ streams }, { headers }) =>
+  streams
+    ? !/\bjson\b/i.test(headers.get("content-type") ?? "")
+    : /event-stream/i.test(headers.get("content-type") ?? "");
+
+/**
+ * Reads a response with the status 200. It throws unless that is a whole answer.
+ * @param {ModelRequest} request
+ * @param {Response} response
+ * @param {Pick<Attempt["step"], "key" | "usage">} step
+ * @param {Pick<import("./live-events.js").Speaker, "say">} [speaker]
+ * @param {Set<string>} [taken] the ids that its calls must not have. It adds theirs
+ * @param {() => Promise<Array<{ id: string }>>} [earlierCalls] those that can still get a result, also if the prompt
+ *   lacks them
+ * @returns {Promise<Answer>}
+ */
+export async function readAnswer(request, response, step, speaker, taken = new Set(), earlierCalls = async () => []) {
+  const { format } = request;
+  /** @type {Answer} */
+  const answer = { format: format.name, headers: keptHeaders(response) };
+  const whole = isEventStream(request, response) ? undefined : await response.json();
+  const sent = new Sent(format.deltas);
+  if (isObject(whole)) {
+    if (!isUnfinished(request, whole)) countTokens(step, request, whole);
+    if (!request.retrieves) throwErrorIn(whole); // the program expects a response that has failed in the background
+    if (!format.isAnswer(whole) && whole.usage)
+      throw unanswered(`runlog cannot read this answer in the format ${format.name}`, 502, false);
+    if (!format.isAnswer(whole)) throw new Error("the body is not the answer of a model");
+    answer.body = whole;
+    if (!isUnfinished(request, whole)) for (const piece of format.piecesOf(whole)) speaker?.say(piece);
+  } else {
+    answer.frames = await joined(
+      request,
+      Array.isArray(whole) ? whole : framesOf(/** @type {any} */ (response.body)),
+      sent,
+      step,
+      speaker,
+    );
+  }
+  const newId = (/** @type {number} */ at) => `call_${step.key.slice(0, 16)}_${at}`;
+  const hasNewIds =
+    idsIn(answer.body ?? answer.frames).length > 0 && replaceRepeatedIds(request, answer, newId, await earlierCalls());
+  const body = bodyOf(request, answer);
+
+  const ids = format.callsOf(body).map(({ id }) => id);
+  const short = await Promise.all(ids.map((id) => shortIdOf(id) ?? id));
+  const callIds = short.map((id, at) =>
+    typeof id === "string" && id !== "" && short.indexOf(id) === at && !taken.has(id) ? id : newId(at),
+  );
+  for (const id of callIds) taken.add(id);
+  if (callIds.some((id, at) => id !== ids[at])) answer.callIds = callIds;
+
+  const echoed = format.echoes?.filter((name) => (request.body[name] ?? null) !== null && name in body) ?? [];
+  if (echoed.length > 0) answer.echoed = echoed;
+  setEchoes([body, ...sent.frames.map((frame) => frame.response)], echoed, {});
+  if (!answer.frames || hasNewIds || canonical(sent.frames) === canonical(streamOf(request, answer.frames)))
+    return answer;
+  return { ...answer, sent: await packed(sent.frames, answer.frames) };
+}
+
+/**
+ * @param {unknown[]} responses
+ * @param {string[]} names
+ * @param {Json} values
+ */
+function setEchoes(responses, names, values) {
+  for (const response of objectsIn(responses))
+    for (const name of names) if (name in response) response[name] = values[name] ?? null;
+}
+
+/**
+ * Gives a call another id if the prompt or the answer has it already. A history must have unique ids, so the prompts
+ * of later runs would otherwise differ from those of this one. A provider that keeps the conversation needs its own
+ * ids. It reports whether it has changed the answer.
+ * @param {ModelRequest} request
+ * @param {Answer} answer
+ * @param {(at: number) => string} newId
+ * @param {Array<{ id: string }>} earlier
+ */
+function replaceRepeatedIds({ body }, answer, newId, earlier) {
+  if (body.previous_response_id || body.conversation || body.thread || body.n > 1) return false;
+  const used = new Set([
+    ...idsIn(body.messages ?? body.input).map(([call, name]) => call[name]),
+    ...earlier.map(({ id }) => asSent(id)),
+  ]);
+  let hasChanged = false;
+  for (const [at, [call, name]] of idsIn(answer.body ?? answer.frames).entries()) {
+    if (call[name] && used.has(call[name])) [call[name], hasChanged] = [newId(at), true];
+    used.add(call[name]);
+  }
+  return hasChanged;
+}
+
+/**
+ * Finds the calls of OpenAI and Anthropic, each with the name of its id.
+ * @param {unknown} value
+ * @returns {Array<[Json, string]>}
+ */
+function idsIn(value) {
+  if (!isObject(value)) return Array.isArray(value) ? value.flatMap(idsIn) : [];
+  if (value.type === "tool_use") return [[value, "id"]];
+  if (value.type === "function_call" || value.type === "custom_tool_call") return [[value, "call_id"]];
+  if (value.tool_calls) return objectsIn(value.tool_calls).map((call) => [call, "id"]);
+  return ["choices", "message", "delta", "response", "output", "content", "content_block"].flatMap((name) =>
+    idsIn(value[name]),
+  );
+}
+
+/**
+ * @param {ModelRequest} request
+ * @param {Iterable<Json> | AsyncIterable<Json | typeof done>} frames
+ * @param {Sent} sent
+ * @param {Parameters<typeof readAnswer>[2]} step
+ * @param {Parameters<typeof readAnswer>[3]} speaker
+ */
+async function joined(request, frames, sent, step, speaker) {
+  const joiner = request.format.joiner();
+  let isDone = false;
+  try {
+    for await (const frame of frames) {
+      isDone = frame === done;
+      if (frame === done) break;
+      throwErrorIn(frame);
+      sent.add(frame);
+      for (const piece of understood(() => joiner.add(frame))) speaker?.say(piece);
+      if (joiner.isOver) break;
+    }
+  } finally {
+    countTokens(step, request, request.format.bodyOf(joiner.frames)); // half an answer has a price, too
+  }
+  if (!joiner.isComplete(request.body, isDone)) throw new Error("the stream has ended before the answer");
+  return joiner.frames;
+}
+
+/**
+ * @param {Parameters<typeof readAnswer>[2]} step
+ * @param {ModelRequest} request
+ * @param {Json} body
+ */
+function countTokens(step, { format, model: asked }, body) {
+  for (const { model, ...counts } of format.usageOf(body)) {
+    const valid = Object.fromEntries(
+      Object.entries(counts).filter(([, count]) => Number.isSafeInteger(count) && Number(count) >= 0),
+    );
+    const totalTokens = Number(valid.totalTokens) || sum(valid.inputTokens, valid.outputTokens);
+    step.usage({
+      provider: format.provider,
+      model: [model, asked].find((name) => typeof name === "string" && name !== ""),
+      ...valid,
+      totalTokens,
+    });
+  }
+}
+
+/**
+ * @param {Pick<ModelRequest, "format">} request
+ * @param {Answer} answer
+ */
+export const bodyOf = ({ format }, { body, frames = [] }) => body ?? format.bodyOf(frames);
+
+/**
+ * Returns the calls of an answer, with their ids in the conversation and those of the provider.
+ * @param {Pick<ModelRequest, "format">} request
+ * @param {Answer} answer
+ */
+export const callsIn = (request, answer) =>
+  request.format.callsOf(bodyOf(request, answer)).map(({ id, name, args }, at) => ({
+    id: answer.callIds?.[at] ?? String(id),
+    sentId: id,
+    name: String(name || "unnamed"),
+    args: (typeof args === "string" ? args : JSON.stringify(args)) || "{}",
+  }));
+
+/**
+ * Returns the body that the library gets.
+ * @param {ModelRequest} request
+ * @param {Answer} stored
+ * @returns {Promise<{ json: string } | { events: string[] }>}
+ */
+export async function rebuilt(request, stored) {
+  const { body, frames, sent, echoed = [] } = stored.echoed ? structuredClone(stored) : stored;
+  const stream =
+    frames && (sent && "DecompressionStream" in globalThis ? await unpacked(sent, frames) : streamOf(request, frames));
+  setEchoes(stream?.map(({ response }) => response) ?? [body], echoed, request.body);
+  return stream && !request.isList
+    ? { events: request.format.eventsOf(stream) }
+    : { json: JSON.stringify(stream ?? body) };
+}
+
+/** @type {(request: ModelRequest, frames: Json[]) => Json[]} */
+const streamOf = ({ format, body, isList }, frames) => (isList ? frames : [...format.streamOf(frames, body)]);

@@ -1,0 +1,232 @@
+// Anthropic signs thinking together with all messages before it, and rejects it after other messages. A library can
+// have sent those in another form than the conversation has, for example the error of a tool. Every later run of the
+// thread would then fail. The signature also covers the system prompt and the tools, which a clock or a deploy changes.
+// Only the next request shows those.
+import { canonical } from "../json.js";
+import { digest } from "../platform/digest.js";
+import { perObject } from "../platform/per-object-cache.js";
+import { objectsIn, textIn } from "./wire.js";
+/** @import { Json, ModelRequest } from "../types.js" */
+
+/** The member of the metadata of a reasoning message that has the digest of the messages before it. */
+const signedAfterKey = "runlog.signedAfter";
+/** The same for the digest of the system prompt and the tools. */
+const signedWithKey = "runlog.signedWith";
+
+/** @param {Json} block */
+const isThinking = ({ type }) => type === "thinking" || type === "redacted_thinking";
+
+/**
+ * Returns the blocks of all messages, each with its role.
+ * @param {unknown} messages
+ * @returns {Json[]}
+ */
+const blocksOf = (messages) =>
+  objectsIn(messages).flatMap(({ role, content }) =>
+    (typeof content === "string" ? [{ type: "text", text: content }] : objectsIn(content)).map((block) => ({
+      ...block,
+      role,
+    })),
+  );
+
+/**
+ * Adds a block to a digest. It leaves out what does not reach the model, such as `cache_control`.
+ * @param {string} before
+ * @param {Json} block
+ */
+function continued(
+  before,
+  { role, type, text, source, id, name, input, tool_use_id, content, is_error, signature, data },
+) {
+  const attachments = objectsIn(content).flatMap((part) => part.source ?? []);
+  return digest(
+    before +
+      canonical([
+        role,
+        type,
+        text,
+        source,
+        id,
+        name,
+        input,
+        tool_use_id,
+        textIn(content),
+        attachments,
+        Boolean(is_error),
+        signature,
+        data,
+      ]),
+  );
+}
+
+/**
+ * The digests of the conversations that Anthropic keeps, by the id of their last answer.
+ * @type {(scope: object) => Map<string, { all: Promise<string>, setup: string }>}
+ */
+const threadsIn = perObject(() => new Map());
+
+/**
+ * Returns the digest of the messages of a request, with those of the thread that it continues.
+ * @param {object} scope
+ * @param {Json} request
+ */
+async function digestOf(scope, { messages, thread }) {
+  const previous = thread?.previous_message_id;
+  let all = previous ? ((await threadsIn(scope).get(previous)?.all) ?? "unknown") : "";
+  for (const block of blocksOf(messages)) all = await continued(all, block);
+  return all;
+}
+
+/**
+ * Returns the digest of the system prompt and the tools of a request.
+ * @param {Json} request
+ */
+const setupOf = ({ system, tools }) =>
+  digest(canonical([textIn(system), objectsIn(tools).map((tool) => ({ ...tool, cache_control: undefined }))]));
+
+/**
+ * Returns the digest of the setup that the model gets. A request that continues a thread need not repeat it.
+ * @param {object} scope
+ * @param {Json} request
+ */
+export const setupIn = (scope, request) =>
+  threadsIn(scope).get(request.thread?.previous_message_id)?.setup ?? setupOf(request);
+
+/**
+ * Returns the metadata for the thinking of an answer, by signature. It has the digests of what that is signed with.
+ * @param {object} scope
+ * @param {Json} request
+ * @param {Json} answer
+ */
+export async function signedIn(scope, request, { content }) {
+  const messages = [{ role: "assistant", content }];
+  const metadata = new Map();
+  if (!hasThinking(messages)) return metadata;
+  const setup = await setupIn(scope, request);
+  for await (const [signature, before] of thinkingIn(messages, await digestOf(scope, request)))
+    metadata.set(signature, { [signedAfterKey]: before, [signedWithKey]: setup });
+  return metadata;
+}
+
+/**
+ * Yields each signature, with the digest of all up to the last other block before it.
+ * @param {Json[]} messages
+ * @param {string} all the digest of what comes before the messages
+ */
+async function* thinkingIn(messages, all) {
+  let beforeThinking = all;
+  for (const block of blocksOf(messages)) {
+    all = await continued(all, block);
+    if (isThinking(block)) yield [block.signature ?? block.data, beforeThinking];
+    else beforeThinking = all;
+  }
+}
+
+/**
+ * Takes an answer that a later request may continue, without its messages. The SDK's tool runner does that.
+ * @param {object} scope
+ * @param {Json} request
+ * @param {Json} answer
+ * @param {string} setup of the answer
+ */
+export function continueThread(scope, request, { id, content }, setup) {
+  if (!request.thread) return;
+  const all = digestOf(scope, { ...request, messages: [...request.messages, { role: "assistant", content }] });
+  threadsIn(scope).set(id, { all, setup });
+}
+
+/** @param {Json[]} messages */
+export const hasThinking = (messages) => blocksOf(messages).some(isThinking);
+
+/** @param {Json[]} messages */
+export const withoutThinking = (messages) => without(messages, isThinking);
+
+/**
+ * Drops blocks, and the messages that have no others.
+ * @param {Json[]} messages
+ * @param {(block: Json) => boolean} isUnwanted
+ */
+const without = (messages, isUnwanted) =>
+  messages.flatMap((message) => {
+    if (!objectsIn(message?.content).some(isUnwanted)) return [message];
+    const content = objectsIn(message.content).filter((block) => !isUnwanted(block));
+    return content.length > 0 ? [{ ...message, content }] : [];
+  });
+
+/**
+ * Returns one member of the metadata of all thinking in a conversation.
+ * @param {Json[]} conversation AG-UI messages
+ * @param {string} key
+ * @returns {Map<string, string | undefined>}
+ */
+const bySignature = (conversation, key) =>
+  new Map(
+    conversation.map(({ encryptedValue, metadata }) => [
+      encryptedValue ?? metadata?.["ai-sdk"]?.providerMetadata?.anthropic?.redactedData,
+      metadata?.[key],
+    ]),
+  );
+
+/**
+ * For each run, the thinking of its history and of other setups, with the setups that it was signed with.
+ * @type {(steps: object) => Map<string, string | undefined>}
+ */
+const setupsOf = perObject(() => new Map());
+
+/**
+ * Says that the requests of a run can have the thinking of an export.
+ * @param {object} steps
+ * @param {Json[]} exported
+ * @param {Json[]} conversation the same as AG-UI messages
+ */
+export function expectThinking(steps, exported, conversation) {
+  const setups = bySignature(conversation, signedWithKey);
+  for (const { signature, data } of blocksOf(exported).filter(isThinking))
+    setupsOf(steps).set(signature ?? data, setups.get(signature ?? data));
+}
+
+/**
+ * Takes a stored answer that an earlier host has got with another system prompt or other tools.
+ * @param {object} steps
+ * @param {Json} answer
+ */
+export function expectStale(steps, { content }) {
+  for (const { signature, data } of objectsIn(content).filter(isThinking))
+    setupsOf(steps).set(signature ?? data, "stale");
+}
+
+/**
+ * Drops all thinking of earlier runs and hosts if some was signed with another system prompt or other tools.
+ * @param {object} steps
+ * @param {ModelRequest} request
+ * @returns {Promise<{ body: Json, changes?: RequestInit }>}
+ */
+export async function withoutStaleThinking(steps, { body, headers: given }) {
+  const setups = setupsOf(steps);
+  // That signature covers the body.
+  if (setups.size === 0 || given.get("authorization")?.startsWith("AWS4-")) return { body };
+  const isEarlier = (/** @type {Json} */ block) => isThinking(block) && setups.has(block.signature ?? block.data);
+  const setup = await setupOf(body);
+  if (
+    blocksOf(body.messages)
+      .filter(isEarlier)
+      .every(({ signature, data }) => (setups.get(signature ?? data) ?? setup) === setup)
+  )
+    return { body };
+  const fresh = { ...body, messages: without(body.messages, isEarlier) };
+  const headers = new Headers(given);
+  headers.delete("content-length");
+  return { body: fresh, changes: { headers, body: JSON.stringify(fresh) } };
+}
+
+/**
+ * Reports whether all thinking of an export follows the messages that it was signed with, as far as that is known.
+ * @param {Json[]} exported
+ * @param {Json[]} conversation the same as AG-UI messages
+ */
+export async function isAsSigned(exported, conversation) {
+  const signed = bySignature(conversation, signedAfterKey);
+  for await (const [signature, before] of thinkingIn(exported, ""))
+    if ((signed.get(signature) ?? before) !== before) return false;
+  return true;
+}

@@ -1,0 +1,260 @@
+// The names of the steps of model calls. A new host must find each answer again, although a clock or a deploy can
+// change a request, and although parallel calls come in no fixed order.
+import { digest } from "../platform/digest.js";
+import { pause } from "../platform/timers.js";
+import { perObject } from "../platform/per-object-cache.js";
+import { isModelCall, spareAmong } from "../records/model-calls.js";
+import { unwrapped } from "../records/shared-texts.js";
+import { warnOnce } from "../warnings.js";
+import { failRun } from "./failures.js";
+import { formsOf } from "./request-digests.js";
+/** @import { ModelRequest, Scope } from "../types.js" */
+
+/**
+ * @typedef {string[]} Digests of a request, from coarse to exact
+ * @typedef {{ name: string, step: string, digests: Digests, number: number, began: number, ended: number, retried?:
+ *   boolean }} Recorded a call of an
+ * earlier host, with the places of its records. `retried`: its outcome is from a failed run
+ */
+
+/**
+ * Two requests fit by as many digests as are equal, from the first. The digests cover:
+ * 1. the last message of the user, and how far the work on it has come
+ * 2. the request without the words that have a digit, such as dates and ids
+ * 3. the request without its times
+ * 4. the whole request
+ */
+const byQuestion = 1;
+const byWords = 2;
+const byAllButTimes = 3;
+const exactly = 4;
+
+/** How long the first changed request of a scope leaves a stored answer to a parallel call that fits it better. */
+const patienceMs = 500;
+/** The same for later ones. */
+const momentMs = 5;
+
+/** @param {unknown[]} parts */
+const short = async (...parts) => (await digest(JSON.stringify(parts))).slice(0, 8);
+
+/**
+ * shortWith is `short` with one more string, which is escaped already.
+ * @param {unknown[]} parts
+ * @param {string} form
+ */
+const shortWith = async (parts, form) => (await digest(`${JSON.stringify(parts).slice(0, -1)},"${form}"]`)).slice(0, 8);
+
+/**
+ * Returns the first digest.
+ * @param {Pick<ModelRequest, "format" | "body" | "streams">} request
+ */
+function questionOf({ format, body, streams }) {
+  const inputs = format.inputsOf(body).filter((input) => !("calls" in input));
+  const asked = inputs.findLastIndex((input) => "asks" in input);
+  return short(
+    format.name,
+    streams,
+    inputs[asked],
+    inputs.length - 1 - asked,
+    body.previous_response_id ?? body.thread?.previous_message_id,
+  );
+}
+
+/**
+ * Reports whether an earlier host has sent a request with the same last message of the user.
+ * @param {import("../types.js").Steps} steps
+ * @param {ModelRequest["format"]} format
+ * @param {ModelRequest["body"]} body
+ */
+export async function wasAsked({ past }, format, body) {
+  const questions = await Promise.all([true, false].map((streams) => questionOf({ format, body, streams })));
+  return past.records.some(({ begin, step }) =>
+    questions.some((question) => `/${step ?? begin}`.includes(`/model:${question}:`)),
+  );
+}
+
+/**
+ * @param {ModelRequest} request
+ * @returns {Promise<Digests>}
+ */
+export function digestsOf({ format, url, body, text, streams }) {
+  const { shape, timeless, whole } = formsOf(text);
+  const exact = shortWith([url.host], whole);
+  return Promise.all([
+    questionOf({ format, body, streams }),
+    shortWith([url.pathname, body.model], shape),
+    timeless.length === whole.length ? exact : shortWith([url.host], timeless),
+    exact,
+  ]);
+}
+
+/**
+ * The name of a request without times has its last digest only once.
+ * @param {Digests} digests
+ */
+const nameOf = (digests) => ["model", ...(digests[2] === digests[3] ? digests.slice(0, 3) : digests)].join(":");
+
+/**
+ * @param {Digests} a
+ * @param {Digests} b
+ */
+const fit = (a, b) => [...a, "end"].findIndex((one, at) => one !== b[at]);
+
+/**
+ * Returns the answers that earlier hosts have stored, also inside steps that this host skips.
+ * @type {(steps: import("../types.js").Steps) => import("./reply-record.js").Answer[]}
+ */
+export const earlierAnswers = ({ past }) =>
+  past.records.filter(({ step = "", value }) => isModelCall(step) && value).map(({ value }) => unwrapped(value));
+
+/** Returns the names of a scope that is ready. */
+export const namesIn = perObject((/** @type {Scope} */ scope) => new Names(scope));
+
+/** Decides which recorded call of a scope a request is. If it cannot tell, the run diverges. */
+class Names {
+  #scope;
+  /** @type {Recorded[]} */
+  #recorded;
+  /** The steps among them whose replies nothing has used. */
+  #spare;
+  /**
+   * The changed requests that have got a stored answer, each with the request that the answer was for.
+   * @type {Array<{ taker: Digests, owner: Digests }>}
+   */
+  #lent = [];
+  /** @type {Set<Digests>} */
+  #undecided = new Set();
+  /** @type {Promise<void> | undefined} */
+  #patience;
+  #hasChanged = false;
+
+  /** @param {Scope} scope */
+  constructor(scope) {
+    this.#scope = scope;
+    /** @type {Map<string, Recorded>} */
+    const calls = new Map();
+    /** @type {Set<string>} */
+    const steps = new Set();
+    for (const [place, { begin, step, retried }] of scope.past.records.entries()) {
+      const numbered = step ?? begin;
+      if (!numbered?.startsWith(scope.prefix) || numbered.includes("/", scope.prefix.length)) continue;
+      steps.add(numbered);
+      if (!isModelCall(numbered)) continue;
+      const [name, number] = numbered.slice(scope.prefix.length).split("#");
+      const [, question, shape, timeless, whole = timeless] = name.split(":");
+      const call = calls.get(numbered) ?? {
+        name,
+        step: numbered,
+        digests: [question, shape, timeless, whole],
+        number: Number(number),
+        began: place,
+        ended: Infinity,
+      };
+      calls.set(numbered, step === undefined ? call : { ...call, ended: place, retried });
+    }
+    this.#recorded = [...calls.values()];
+    this.#spare = spareAmong(scope.outer ? steps : []);
+  }
+
+  /**
+   * Calls a function with the name of the step for a request. The function must call that step at once.
+   * @template T
+   * @param {Digests} own
+   * @param {(name: string) => Promise<T>} step
+   */
+  async start(own, step) {
+    const { best } = this.#candidates(own);
+    if (best === exactly) return step(nameOf(own));
+    if (best > 0) {
+      this.#undecided.add(own);
+      await (this.#hasChanged
+        ? pause(momentMs)
+        : (this.#patience ??= pause(patienceMs).then(() => void (this.#patience = undefined))));
+      // Those that fit better choose first.
+      for (let turn = byAllButTimes; turn > this.#candidates(own).best; turn--) await pause(momentMs);
+      this.#undecided.delete(own);
+    }
+    return step(this.#closestTo(own));
+  }
+
+  /** @param {Digests} own */
+  #closestTo(own) {
+    const {
+      best,
+      calls: [first, ...others],
+    } = this.#candidates(own);
+    this.#checkLent(own, best);
+    if (!first) return nameOf(own);
+    // A call without an outcome is sent again, so it gives nobody a wrong answer.
+    const wasParallel = others.some(
+      ({ name, began, ended }) => name !== first.name && began < first.ended && Math.min(ended, first.ended) < Infinity,
+    );
+    const isParallel =
+      first.ended < Infinity &&
+      [...this.#undecided].some((other) => fit(other, own) >= best && fit(other, own) < exactly);
+    if (wasParallel || isParallel) {
+      if (this.#spare.has(first.step)) return nameOf(own);
+      throw this.#diverge(own);
+    }
+    if (first.ended < Infinity) this.#lent.push({ taker: own, owner: first.digests });
+    this.#hasChanged = true;
+    return first.name;
+  }
+
+  /**
+   * Throws if a request has the same right to an answer that another one has got, or more. Only their order could tell
+   * the two apart, and timers can reverse that. The requests of a loop differ only in their times, so for these it
+   * warns.
+   * @param {Digests} own
+   * @param {number} best how well it fits a call that is left
+   */
+  #checkLent(own, best) {
+    for (const { taker, owner } of this.#lent) {
+      const right = fit(taker, owner);
+      const likeness = fit(own, taker);
+      const isRival = best <= right && likeness >= right;
+      if (fit(own, owner) > right || (isRival && likeness < byAllButTimes)) throw this.#diverge(own);
+      if (isRival && likeness === byAllButTimes) {
+        warnOnce(
+          "several requests to a model differ only in their times, so a new host has given them the stored answers in their order. If that order can change, put each into a step with its own name",
+        );
+      }
+    }
+  }
+
+  /**
+   * Returns the calls that fit a request best, among those that this host has not made yet.
+   * @param {Digests} own
+   */
+  #candidates(own) {
+    const open = this.#recorded.filter(
+      (call) =>
+        call.digests[0] === own[0] &&
+        call.number > this.#scope.countOf(call.name) &&
+        fit(own, call.digests) >= this.#leastFit(call),
+    );
+    const best = open.reduce((most, { digests }) => Math.max(most, fit(own, digests)), 0);
+    return { best, calls: open.filter(({ digests }) => fit(own, digests) === best) };
+  }
+
+  /**
+   * Returns how well a request must fit a call to get its answer.
+   * @param {Recorded} call
+   */
+  #leastFit({ step, retried }) {
+    // A dropped call can be about another dropped reply. The run can be from an older copy of this package.
+    if (this.#scope.order.replies?.isDropped(step)) return byAllButTimes;
+    // In the retry of a failed step, other words are the repair.
+    return retried && this.#spare.has(step) ? byWords : byQuestion;
+  }
+
+  /** @param {Digests} own */
+  #diverge(own) {
+    return failRun(
+      this.#scope,
+      "steps_diverged",
+      "Several calls of a model have the same last user message, and their prompts have changed since an earlier host sent them. " +
+        `This host cannot tell which answer belongs to ${this.#scope.prefix}${nameOf(own)}. Put each call or branch into a step with its own name.`,
+    );
+  }
+}

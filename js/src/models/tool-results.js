@@ -1,0 +1,103 @@
+// The results of tools in a request, and their form in the conversation.
+import { canonical, isObject, parsed } from "../json.js";
+/** @import { Json } from "../types.js" */
+/** @import { Input, Result, SentCall } from "./wire.js" */
+
+/**
+ * @typedef {Object} SentResult a result, with what its request says about the call
+ * @property {Result} result
+ * @property {string} [id]
+ * @property {SentCall} [call] it is missing if the provider keeps the conversation
+ * @property {boolean} isNewest whether no reply follows it
+ */
+
+/**
+ * Stands for the name and the arguments of a call.
+ * @param {{ name: unknown, args: unknown }} call
+ */
+export const keyOf = ({ name, args }) =>
+  canonical([name, (typeof args === "string" ? (parsed(args) ?? args) : args) || {}]);
+
+/**
+ * Gives each result of a request its call. Results without ids have the order of their calls.
+ * @param {Input[]} inputs
+ * @returns {SentResult[]}
+ */
+export function resultsIn(inputs) {
+  const lastReply = inputs.findLastIndex((input) => "calls" in input);
+  /** @type {SentCall[]} */
+  let open = [];
+  return inputs.flatMap((input, at) => {
+    const continuesReply = at > 0 && "calls" in inputs[at - 1]; // Responses has an item for each call
+    if ("calls" in input) open = continuesReply ? [...open, ...input.calls] : input.calls;
+    if (!("content" in input)) return [];
+    const call = open.find(({ id, name }) => (id && input.id ? id === input.id : name === input.name));
+    open = open.filter((other) => other !== call);
+    const id = input.id || call?.id; // Google's SDK can leave it out of a result
+    return [
+      { result: input, id: typeof id === "string" && id !== "" ? id : undefined, call, isNewest: at > lastReply },
+    ];
+  });
+}
+
+/**
+ * Returns a text, or the parts of AG-UI if the result has a file.
+ * @param {Result} result
+ */
+export function contentOf({ content }) {
+  const parts = [content ?? []].flat().map((part) => fileIn(part) ?? { type: "text", text: textOf(part) });
+  return parts.every(({ type }) => type === "text") ? parts.map(({ text }) => text).join("\n") : parts;
+}
+
+/**
+ * A part of an unknown type stays JSON.
+ * @param {any} part
+ */
+function textOf(part) {
+  const text = isObject(part) ? part.text : part;
+  return typeof text === "string" ? text : JSON.stringify(part);
+}
+
+/**
+ * Reads a file in any of the four formats.
+ * @param {any} part
+ * @returns {Json | undefined}
+ */
+function fileIn(part) {
+  if (!isObject(part)) return undefined;
+  const { type, image_url, input_audio, source } = part;
+  const file = part.file ?? part;
+  if (type === "image_url") return fileOf("image", { url: image_url?.url });
+  if (type === "input_image") return fileOf("image", { url: image_url, id: part.file_id });
+  if (type === "input_audio")
+    return fileOf("audio", { mimeType: `audio/${input_audio?.format}`, data: input_audio?.data });
+  if (type === "file" || type === "input_file")
+    return fileOf("document", { url: file.file_data ?? file.file_url, id: file.file_id });
+  if ((type === "image" || type === "document") && source?.type !== "text") {
+    return fileOf(type, {
+      mimeType: source?.media_type,
+      data: source?.data,
+      url: source?.url,
+      id: source?.file_id,
+      provider: "anthropic",
+    });
+  }
+  const media = part.inlineData ?? part.inline_data ?? part.fileData ?? part.file_data;
+  const mimeType = media?.mimeType ?? media?.mime_type;
+  const kind = /^(image|audio|video)\//.exec(mimeType)?.[1] ?? "document";
+  return fileOf(kind, { mimeType, data: media?.data, url: media?.fileUri ?? media?.file_uri });
+}
+
+/**
+ * @param {string} type
+ * @param {{ mimeType?: unknown, data?: unknown, url?: unknown, id?: unknown, provider?: string }} place
+ * @returns {Json | undefined}
+ */
+function fileOf(type, { mimeType, data, url, id, provider = "openai" }) {
+  const head = typeof url === "string" && /^data:([^;,]+)[^,]*;base64,/.exec(url);
+  if (head) return fileOf(type, { mimeType: head[1], data: url.slice(head[0].length) });
+  if (typeof data === "string" && typeof mimeType === "string")
+    return { type, source: { type: "data", value: data, mimeType } };
+  if (typeof url === "string") return { type, source: { type: "url", value: url, mimeType: mimeType ?? undefined } };
+  return typeof id === "string" ? { type, source: { type: "file", value: id, provider } } : undefined;
+}

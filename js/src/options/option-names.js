@@ -1,0 +1,340 @@
+// The names of all options. No other name is ignored in silence: a mistake that is certain is refused, and the rest
+// gets a warning.
+import { warnOnce } from "../warnings.js";
+import { warnOfValues } from "./value-warnings.js";
+import { nearMiss, stem } from "./name-suggestions.js";
+
+const filter = /** @type {const} */ (["prefix", "agent", "metadata", "since", "until", "signal"]);
+const client = /** @type {const} */ ([
+  "holder",
+  "leaseMs",
+  "takeoverMs",
+  "keepWaiting",
+  "maxTakeovers",
+  "fetch",
+  "headers",
+  "access",
+  "tenant",
+  "onRetry",
+  "globalHooks",
+]);
+const ask = /** @type {const} */ ([
+  "key",
+  "runId",
+  "threadId",
+  "onBusy",
+  "agent",
+  "startAt",
+  "limit",
+  "timeoutMs",
+  "retainMs",
+  "parentRunId",
+  "newBranch",
+  "metadata",
+  "takeoverMs",
+  "keepWaiting",
+  "priority",
+  "signal",
+]);
+const step = /** @type {const} */ (["repeat", "retry", "timeoutMs"]);
+const modelCall = /** @type {const} */ (["fetch", "retry", "timeoutMs", "silent", "storeInstructions"]);
+const invoke = /** @type {const} */ ([
+  "noRepeat",
+  "toolTimeoutMs",
+  "allowUntrustedInstructions",
+  "approvalsNeed",
+  "storeInstructions",
+]);
+const hiding = /** @type {const} */ (["sendReasoning", "sendSources", "onError", "redactToolErrors"]);
+
+/** The options of each function. A test compares them with the declarations. */
+export const optionNames = /** @type {const} */ ({
+  runlog: client,
+  record: [
+    "runId",
+    "threadId",
+    "input",
+    "onTakeover",
+    "result",
+    "waitMs",
+    "onBusy",
+    "parentRunId",
+    "metadata",
+    "leaseMs",
+    "takeoverMs",
+    "signal",
+  ],
+  ask,
+  submit: [
+    "threadId",
+    "key",
+    "shownRunId",
+    "parentRunId",
+    "agent",
+    "limit",
+    "timeoutMs",
+    "retainMs",
+    "metadata",
+    "takeoverMs",
+    "keepWaiting",
+    "priority",
+    "signal",
+  ],
+  retry: ["force", "from", "retryKept", "signal"],
+  serve: ["prefix", "agent", "concurrency", "idleMs", "onTakeover", "result", "summarize", "onEnd", "signal"],
+  handler: [
+    "workMs",
+    "withinMs",
+    "prefix",
+    "agent",
+    "concurrency",
+    "idleMs",
+    "onTakeover",
+    "result",
+    "summarize",
+    "onEnd",
+  ],
+  check: ["agent", "prefix", "max", "summarize", "signal"],
+  result: ["agent", "signal"],
+  tail: ["after", "live", "signal"],
+  follow: ["after", "signal"],
+  connect: ["scope", "signal"],
+  run: ["signal"],
+  transcript: ["scope", "signal"],
+  thread: ["signal"],
+  history: ["turns", "before", "signal"],
+  search: [...filter, "threadPrefix", "threadId", "status", "tool", "limit", "cursor"],
+  stats: [...filter, "threadPrefix", "threadId", "status", "tool"],
+  threads: [...filter, "summary", "children"],
+  runs: [...filter, "threadPrefix", "threadId", "status", "minDurationMs", "summary"],
+  interrupts: ["prefix", "threadId", "agent", "status", "signal"],
+  changes: ["from", "prefix", "threadPrefix", "edits", "signal"],
+  sync: ["from", "prefix", "threadPrefix", "signal"],
+  schedule: ["cron", "zone", "paused", "agent", "limit", "priority", "timeoutMs", "retainMs", "metadata", "signal"],
+  schedules: ["prefix", "signal"],
+  unschedule: ["signal"],
+  patchRun: ["metadata", "retainMs", "signal"],
+  patchThread: ["metadata", "signal"],
+  deleteThread: ["cancel", "children", "signal"],
+  cancel: ["reason", "withinMs", "signal"],
+  ticket: ["expiresInMs", "sub", "signal"],
+  drain: ["withinMs"],
+
+  step,
+  tool: step,
+  inbox: ["waitMs", "signal"],
+  call: ["agent", "limit", "timeoutMs", "metadata"],
+  defer: ["agent", "limit", "on"],
+  interrupt: ["reason", "message", "toolCallId", "expiresAt", "needs", "expects"],
+  usage: [
+    "provider",
+    "model",
+    "inputTokens",
+    "outputTokens",
+    "totalTokens",
+    "reasoningTokens",
+    "cachedInputTokens",
+    "cacheWriteInputTokens",
+  ],
+
+  "the retry of a step": ["attempts", "delayMs", "when"],
+  summarize: ["aboveChars", "keepChars", "write"],
+  limit: ["key", "max"],
+  "a grant": ["may", "thread", "run", "epoch", "stream", "prefix", "runs"],
+
+  "invoke of the AI SDK": [...invoke, "steer", "allowUntrustedEdits"],
+  toModelMessages: ["tools", "allowUntrustedInstructions"],
+  chatResponse: ["answerId", "body", "stopWith", "trusted", "fromTable", "fromPage", "waitMs", ...hiding, ...ask],
+  resumeResponse: ["lacks", "endedWithinMs", "waitMs", "signal", ...hiding],
+  stopChat: ["waitMs", "signal"],
+  answerOf: hiding,
+  watch: ["onError", "onQueue", "turns", "onOlder", "waitMs"],
+  "invoke of TanStack AI": invoke,
+  toChatMessages: ["allowUntrustedInstructions"],
+  tailChunks: ["signal"],
+  runlogPersistence: [...client, "prefix"],
+  durability: ["attach", "offset"],
+  fetchFor: modelCall,
+  createDurableFetch: modelCall,
+  historyFor: ["maxChars", "thinking", "model"],
+});
+
+/** @typedef {keyof typeof optionNames} Taker a function with options, or an option with members */
+
+/**
+ * Further names that are no mistakes. The cluster reads those of `ask`, and `connect` gets the second argument of
+ * `fetch`.
+ * @type {Partial<Record<Taker, string[]>>}
+ */
+const tolerated = { ask: ["grammar"], connect: ["method", "headers", "body", "credentials", "cache", "mode"] };
+
+/**
+ * What other systems and our other packages call an option. A key begins with the option. Case and units do not count.
+ */
+const foreignNames = {
+  key: "idempotencyKey dedupeKey deduplicationKey deduplicationId requestId",
+  agent: "name agentName queue queueName taskQueue workflow workflowName",
+  "repeat: false": "noRepeat once atMostOnce",
+  repeat: "idempotent repeatable",
+  "retry: { attempts, delayMs }":
+    "retries maxRetries attempts maxAttempts maximumAttempts retryPolicy retriesAllowed backoff delay",
+  attempts: "maxAttempts maximumAttempts retries maxRetries limit max",
+  delayMs: "backoff initialInterval initialDelay interval minTimeout",
+  when: "retryIf shouldRetry retryOn",
+  "startAt: Date.now() + delay": "delay startDelay startAfter startIn countdown",
+  startAt: "runAt at notBefore scheduledAt eta",
+  timeoutMs: "deadline maxDuration startToCloseTimeout executionTimeout runTimeout workflowTimeout",
+  toolTimeoutMs: "stepTimeout",
+  storeInstructions: "storePrompt storePrompts recordInstructions recordPrompts",
+  threadId: "conversationId chatId sessionId",
+  runId: "id workflowId jobId",
+  parentRunId: "parent",
+  onBusy: "multitaskStrategy ifBusy",
+  "limit: { key, max }": "concurrency concurrencyKey concurrencyLimit",
+  concurrency: "maxConcurrency maxConcurrent parallelism workers limit max",
+  max: "limit concurrency",
+  metadata: "meta tags labels memo",
+  access: "apiKey accessKey accessToken token key ticket auth",
+  tenant: "namespace",
+  zone: "timezone tz",
+  cron: "schedule every pattern interval",
+  expiresAt: "expires expiresIn ttl timeout deadline",
+  expiresInMs: "expires expiresAt ttl",
+  sub: "subject user",
+  withinMs: "timeout grace gracePeriod",
+  waitMs: "timeout",
+  after: "from offset cursor since lastEventId",
+  from: "after offset cursor since next",
+  since: "from after",
+  until: "to before",
+  signal: "abortSignal",
+  inputTokens: "promptTokens",
+  outputTokens: "completionTokens",
+};
+
+const stepMistakes = {
+  "step.key inside the function": "idempotencyKey key",
+  "step.signal inside the function": "abortSignal",
+};
+const invokeMistakes = { "noRepeat: [names of tools]": "repeat", "toolTimeoutMs for the tools": "timeoutMs" };
+
+/**
+ * What is done in another way, or has another meaning in other functions.
+ * @type {Partial<Record<Taker, Record<string, string>>>}
+ */
+const ownMistakes = {
+  step: stepMistakes,
+  tool: stepMistakes,
+  record: { runId: "key idempotencyKey", "ask and serve": "agent startAt delay delayMs" },
+  chatResponse: { stopWith: "abortSignal" },
+  handler: { workMs: "timeout timeoutMs maxDuration deadline until untilMs durationMs forMs" },
+  result: { "signal: AbortSignal.timeout(ms)": "timeout timeoutMs waitMs" },
+  "invoke of the AI SDK": invokeMistakes,
+  "invoke of TanStack AI": { ...invokeMistakes, "run.inbox, or the AI SDK": "steer" },
+};
+
+/**
+ * Refuses an option that was certainly meant as another one, and warns once about other unknown options.
+ * @template T
+ * @param {Taker} taker
+ * @param {T} options
+ * @returns {NonNullable<T>} `{}` if there are none
+ */
+export function checkOptions(taker, options) {
+  if (options === undefined || options === null) return /** @type {any} */ ({});
+  if (typeof options !== "object" || Array.isArray(options) || options instanceof AbortSignal) {
+    warnOnce(`the options of ${taker} must be an object with ${listOf(optionNames[taker], "or")}`);
+    return options;
+  }
+  refuseMistakes(taker, options);
+  warnOfUnknown(taker, options);
+  warnOfValues(taker, optionNames[taker], options);
+  return options;
+}
+
+/**
+ * warnOfOptions is for a function without options. It leaves alone what `map` or an event emitter passes to a callback.
+ * @param {string} name
+ * @param {unknown[]} extra the arguments after the last parameter
+ * @param {string} [advice]
+ */
+export function warnOfOptions(name, [options], advice = "It ignores them") {
+  if (options?.constructor === Object && Object.keys(options).length > 0) warnOnce(`${name} has no options. ${advice}`);
+}
+
+/**
+ * Leaves the other unknown options alone. It is for functions that pass them on to a framework.
+ * @param {Taker} taker
+ * @param {object} options
+ */
+export function refuseMistakes(taker, options) {
+  for (const name of unknownIn(taker, options)) {
+    const advice = adviceFor(taker, name);
+    // A program that also gives the right option has passed an object with further members.
+    if (advice && /** @type {any} */ (options)[optionIn(advice)] === undefined)
+      throw new TypeError(`runlog: ${complaint(taker, name)}`);
+  }
+}
+
+/**
+ * Refuses every option that is not known.
+ * @param {Taker} taker
+ * @param {object} options
+ */
+export function refuseUnknown(taker, options) {
+  const [name] = unknownIn(taker, options);
+  if (name !== undefined) throw new TypeError(`runlog: ${complaint(taker, name)}`);
+}
+
+/**
+ * warnOfUnknown never throws. It is for functions that are called after an effect.
+ * @param {Taker} taker
+ * @param {object} options
+ */
+export function warnOfUnknown(taker, options) {
+  for (const name of unknownIn(taker, options)) warnOnce(complaint(taker, name));
+}
+
+/**
+ * @param {Taker} taker
+ * @param {any} options
+ */
+function unknownIn(taker, options) {
+  const names = /** @type {readonly string[]} */ (optionNames[taker]);
+  return Object.keys(options).filter(
+    (name) => !names.includes(name) && options[name] !== undefined && !tolerated[taker]?.includes(name),
+  );
+}
+
+/**
+ * @param {Taker} taker
+ * @param {string} name
+ */
+function complaint(taker, name) {
+  const advice = adviceFor(taker, name);
+  return `${taker} has no option ${JSON.stringify(name)}. ${advice ? `Use ${advice}` : `It takes only ${listOf(optionNames[taker])}`}`;
+}
+
+/**
+ * Returns what to write in place of an unknown option, if that is certain.
+ * @param {Taker} taker
+ * @param {string} name
+ */
+function adviceFor(taker, name) {
+  const names = /** @type {readonly string[]} */ (optionNames[taker]);
+  const own = Object.entries(ownMistakes[taker] ?? {}).find(([, wrong]) => wrong.split(" ").includes(name));
+  const foreign = Object.entries(foreignNames).find(
+    ([advice, wrong]) =>
+      names.includes(optionIn(advice)) && wrong.split(" ").some((other) => stem(other) === stem(name)),
+  );
+  return (own ?? foreign)?.[0] ?? nearMiss(name, names);
+}
+
+/** @param {string} advice */
+const optionIn = (advice) => advice.split(/[ :]/)[0];
+
+/**
+ * Returns names as a part of a sentence.
+ * @param {readonly string[]} names
+ */
+export const listOf = (names, last = "and") => names.join(", ").replace(/, (?=\w+$)/, ` ${last} `);

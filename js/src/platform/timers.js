@@ -1,0 +1,99 @@
+import { onAbort } from "./abort-signals.js";
+
+/**
+ * Resolves after some time, or at once when the signal aborts.
+ * @param {number} ms
+ * @param {AbortSignal} [signal]
+ * @returns {Promise<void>}
+ */
+export function pause(ms, signal) {
+  return new Promise((done) => {
+    if (signal?.aborted) return done();
+    const timer = setTimeout(end, ms);
+    function end() {
+      clearTimeout(timer);
+      signal?.removeEventListener("abort", end);
+      done();
+    }
+    signal?.addEventListener("abort", end, { once: true });
+  });
+}
+
+/**
+ * Settles as a promise does, but rejects at once when the signal aborts.
+ * @template T
+ * @param {Promise<T>} promise
+ * @param {AbortSignal} signal
+ * @returns {Promise<T>}
+ */
+export function unlessAborted(promise, signal) {
+  return new Promise((resolve, reject) => {
+    promise.then(resolve, reject).finally(onAbort(signal, reject));
+  });
+}
+
+/** A timer with a longer time fires at once. */
+export const longestTimerMs = 2 ** 31 - 1;
+
+/**
+ * Waits for a promise, but only for some time. It reports whether that was enough.
+ * @param {Promise<unknown>} promise
+ * @param {number} ms
+ */
+export async function settlesWithin(promise, ms) {
+  const settled = new AbortController();
+  const end = () => settled.abort();
+  promise.then(end, end);
+  await pause(Math.min(Math.max(ms, 0), longestTimerMs), settled.signal);
+  return settled.signal.aborted;
+}
+
+const { setImmediate, MessageChannel } = /** @type {any} */ (globalThis);
+
+/** The number of callbacks that wait in `afterTurn`. */
+let waiting = 0;
+
+/**
+ * Calls a function when all reactions to promises have run. It avoids `setTimeout`, which waits 1 to 4 ms.
+ * @param {() => void} callback
+ */
+export function afterTurn(callback) {
+  if (setImmediate) return void (waiting++, setImmediate(() => (waiting--, callback())));
+  if (!MessageChannel) return void setTimeout(callback);
+  const { port1, port2 } = new MessageChannel();
+  port1.onmessage = () => {
+    port1.close();
+    callback();
+  };
+  port2.postMessage(0);
+}
+
+/**
+ * turn is `afterTurn` as a promise.
+ * @returns {Promise<void>}
+ */
+export const turn = () => new Promise(afterTurn);
+
+/** So many turns share one round of the event loop. Then timers and the network have theirs. */
+const turnsInRound = 32;
+
+/**
+ * Returns `afterTurn` for one callback that needs many turns, one after the other. A round of the event loop costs more
+ * than a stored result. Node runs all reactions between two immediates of a round, so this asks for several in advance.
+ * @param {() => void} callback
+ */
+export function quickTurns(callback) {
+  let spare = 0;
+  let isDue = false;
+  const fire = () => {
+    spare--;
+    if (!isDue) return;
+    isDue = false;
+    callback();
+  };
+  return () => {
+    if (!setImmediate || (spare > 0 && waiting > 0)) return afterTurn(callback); // it must overtake no other callback
+    isDue = true;
+    if (spare === 0) for (; spare < turnsInRound; spare++) setImmediate(fire);
+  };
+}

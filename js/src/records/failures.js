@@ -1,0 +1,214 @@
+// What records keep of an exception, and the error that each host makes from that.
+import { hasCode } from "../errors.js";
+import { interruptedResult, timeoutCode } from "../events.js";
+import { StepFailed, StepInterrupted, cut, stackOf, textOf } from "../steps/errors.js";
+import { publicText } from "../steps/public-error.js";
+/** @import { Finished } from "../types.js" */
+
+/**
+ * @typedef {Object} Cause an exception, as all languages store it
+ * @property {string} name
+ * @property {string} message
+ * @property {string | number} [code]
+ * @property {number} [status]
+ * @property {string} [refusal] a text of runlog itself, so readers may see it
+ * @property {{ code: string, message: string }} [public] of the outermost PublicError that it is or wraps
+ * @property {Record<string, unknown>} [members] its other members that are numbers, booleans or short texts
+ * @typedef {Pick<Finished, "error" | "stack" | "cause" | "code" | "runId" | "by">} Failure
+ */
+
+/**
+ * The step that an error stands for.
+ * @type {WeakMap<object, string>}
+ */
+const steps = new WeakMap();
+/**
+ * The `refusal` of the cause that an error stands for.
+ * @type {WeakMap<object, string>}
+ */
+const refusals = new WeakMap();
+
+const maxBlamed = 100;
+const maxWrapped = 10_000;
+const maxMembers = 32;
+const maxMemberChars = 2000;
+const ownMembers = ["name", "message", "stack", "cause", "code", "status"];
+const builtIn = [TypeError, RangeError, SyntaxError, ReferenceError, URIError, EvalError];
+
+/**
+ * Returns the members of the record of a step whose function has thrown. If that is the failure of an inner step,
+ * they repeat it.
+ * @param {unknown} error
+ * @returns {Failure}
+ */
+export function stepFailureOf(error) {
+  const wrappers = new Set();
+  let first = error;
+  for (; first instanceof StepFailed && first.cause !== undefined && !wrappers.has(first); first = first.cause)
+    wrappers.add(first);
+  const { code, runId } = [...wrappers].find((wrapper) => wrapper.code ?? wrapper.runId) ?? {};
+  return {
+    error: textOf(error),
+    stack: stackOf(error),
+    cause: { ...causeOf(first), public: publicIn(error) },
+    code,
+    runId,
+    by: blamedFor(error),
+  };
+}
+
+/**
+ * Returns the record of an agent that has thrown.
+ * @param {unknown} error
+ */
+export function agentFailureOf(error) {
+  const failed = wrappedIn(error).find((link) => link instanceof StepFailed);
+  const shown = { public: publicIn(error) };
+  const cause = failed && { ...stepFailureOf(failed).cause, ...shown }; // a caller gets `cause` if there is one
+  return {
+    failure: /** @type {Cause & { cause?: Cause }} */ ({ ...causeOf(error), ...shown, stack: stackOf(error), cause }),
+    by: blamedFor(error),
+  };
+}
+
+/**
+ * Returns the code and the message of the outermost PublicError in an exception, also in a step or in a child.
+ * @param {unknown} error
+ * @returns {Cause["public"]}
+ */
+export function publicIn(error) {
+  try {
+    const found = wrappedIn(error)
+      .map((link) => link?.[publicText] ?? (link instanceof StepFailed ? Object(link.cause)[publicText] : undefined))
+      .find(Boolean);
+    return found && { code: cut(found.code), message: cut(found.message) };
+  } catch {
+    return undefined; // a getter has thrown
+  }
+}
+
+/**
+ * Returns the text with which runlog itself has made an agent fail, also in a step or in a child.
+ * @param {unknown} error
+ */
+export function refusalIn(error) {
+  const { failure } = agentFailureOf(error);
+  return (failure.cause ?? failure).refusal;
+}
+
+/**
+ * Returns what a step throws that has failed or was interrupted.
+ * @param {Finished} record
+ * @param {{ name: string, call?: unknown }} step
+ */
+export function errorOf(record, { name, call }) {
+  const { interrupted, code, runId } = record;
+  const what = code === timeoutCode ? "has timed out" : "was cut off";
+  const explanation = interrupted ? `the step ${name} ${what}, and must not run again` : String(record.error);
+  const cause = standInFor(
+    record.cause ?? {
+      ...causeIn(explanation),
+      ...(interrupted && code === timeoutCode && { name: "TimeoutError", code }),
+    },
+    record.stack,
+  );
+  const error = new (interrupted ? StepInterrupted : StepFailed)(
+    interrupted && call ? interruptedResult(code) : explanation,
+    { cause, code, runId },
+  );
+  blame(cause, name);
+  return blame(error, name);
+}
+
+/**
+ * Returns an error that is the same on each host. The thrown one is not: no other host could make its class again.
+ * @param {Cause} cause
+ * @param {string} [stack]
+ */
+export function standInFor({ name = "Error", message, code, status, members, refusal, public: shown }, stack) {
+  const error = new (builtIn.find((type) => type.name === name) ?? Error)(message);
+  Object.defineProperty(error, "name", { value: name, writable: true, configurable: true });
+  error.stack = stack ?? String(error);
+  if (refusal) refusals.set(error, refusal);
+  if (shown) Object.defineProperty(error, publicText, { value: shown });
+  return Object.assign(error, members, code !== undefined && { code }, status !== undefined && { status });
+}
+
+/**
+ * Returns the cause of a record that has only a text. Older versions and the cluster write such records.
+ * @param {string} text
+ * @returns {Cause}
+ */
+export function causeIn(text) {
+  const [, name = "Error", message = text] = /^([A-Z][\w.]*): (.*)$/s.exec(text) ?? [];
+  return { name, message };
+}
+
+/**
+ * Says that an error stands for the failure of a step. If it ends the agent, a retry of the run tries that step again.
+ * @template T
+ * @param {T} error
+ * @param {string} name of the step
+ */
+export function blame(error, name) {
+  if (typeof error === "object" && error !== null) steps.set(error, name);
+  return error;
+}
+
+/**
+ * Returns the steps whose failures are in an exception.
+ * @param {unknown} error
+ */
+function blamedFor(error) {
+  const names = new Set(wrappedIn(error).flatMap((link) => steps.get(link) ?? []));
+  return names.size > 0 ? [...names].slice(0, maxBlamed) : undefined;
+}
+
+/**
+ * Returns an exception and all that it wraps, but nothing inside the failure of a step.
+ * @param {any} error
+ */
+function wrappedIn(error) {
+  const links = new Set([error]);
+  try {
+    for (const link of links) {
+      if (steps.has(link)) continue;
+      const wrapped = [
+        link?.cause,
+        link?.error,
+        link?.suppressed,
+        link?.reason,
+        ...(Array.isArray(link?.errors) ? link.errors : []),
+      ];
+      for (const other of wrapped) if (typeof other === "object" && links.size < maxWrapped) links.add(other);
+    }
+  } catch {} // a getter has thrown
+  return [...links];
+}
+
+/**
+ * @param {any} error
+ * @returns {Cause}
+ */
+function causeOf(error) {
+  try {
+    const { name, message, code, status } = error ?? {};
+    const members = Object.entries(typeof error === "object" ? (error ?? {}) : {}).filter(
+      ([member, value]) => !ownMembers.includes(member) && isShort(member) && isShort(value),
+    );
+    return {
+      name: cut(typeof name === "string" ? name : "Error"),
+      message: cut(typeof message === "string" ? message : textOf(error)),
+      code: typeof code === "string" ? cut(code) : Number.isFinite(code) ? code : undefined,
+      status: Number.isSafeInteger(status) ? status : undefined,
+      refusal: hasCode(error, "too_large") ? cut(error.message) : refusals.get(error),
+      members: members.length > 0 ? Object.fromEntries(members.slice(0, maxMembers)) : undefined,
+    };
+  } catch {
+    return { name: "Error", message: "unknown error" };
+  }
+}
+
+/** @param {unknown} value */
+const isShort = (value) =>
+  typeof value === "string" ? value.length <= maxMemberChars : typeof value === "boolean" || Number.isFinite(value);

@@ -1,0 +1,95 @@
+// The step of a model call is named after its request. So a changed prompt is another step, and the old one is never
+// called.
+
+/**
+ * Reports whether a step is a request of the durable fetch.
+ * @param {string} name
+ */
+export const isModelCall = (name) => /(^|\/)model(:[0-9a-f]{8}){3,4}#\d+$/.test(name);
+
+/**
+ * Decides which recorded model calls a scope can do without. The function of a step needs none after which only other
+ * model calls began, because nothing has acted on these replies. They keep their order until this host sends another
+ * request.
+ */
+export class Replies {
+  #prefix;
+  #recorded;
+  /**
+   * The calls that this host has not made, and may drop.
+   * @type {Set<string>}
+   */
+  #spare = new Set();
+  /**
+   * The calls that no host needs to make.
+   * @type {Set<string>}
+   */
+  #dropped;
+  /** Whether the log lacks a change of `dropped`. */
+  #isUnstored = false;
+  #hasAsked = false;
+  /** Whether this host has sent a request that the last host has not. */
+  hasNewRequest = false;
+
+  /**
+   * @param {string} prefix of the scope
+   * @param {import("./replay-order.js").Stored[]} records
+   * @param {Map<string, unknown>} recorded the steps of these records, in the order of their first ones
+   */
+  constructor(prefix, records, recorded) {
+    this.#prefix = prefix;
+    this.#recorded = recorded;
+    const dropped = records.findLast(({ record }) => record.dropped)?.record.dropped ?? [];
+    this.#dropped = new Set(dropped.map((name) => prefix + name));
+    if (prefix) this.#spare = spareAmong(recorded.keys());
+  }
+
+  /**
+   * Notes the call of any step. It returns the member `dropped` of its first `begin`.
+   * @param {string} name
+   */
+  call(name) {
+    const isRecorded = this.#recorded.has(name);
+    if (isModelCall(name)) this.#ask(name, isRecorded);
+    if (isRecorded || !this.#isUnstored) return undefined;
+    this.#isUnstored = false;
+    return [...this.#dropped].map((dropped) => dropped.slice(this.#prefix.length));
+  }
+
+  /** @param {string} name */
+  isDropped(name) {
+    return this.#dropped.has(name);
+  }
+
+  /**
+   * Reports whether the `begin` of a step is what keeps a later host from dropping a reply.
+   * @param {string} name
+   */
+  actsOnReply(name) {
+    return this.#hasAsked && this.#prefix !== "" && !isModelCall(name);
+  }
+
+  /**
+   * @param {string} name
+   * @param {boolean} isRecorded
+   */
+  #ask(name, isRecorded) {
+    const isBack = this.#dropped.delete(name); // as after a rollback
+    this.#hasAsked = true;
+    this.#spare.delete(name);
+    if (isRecorded && !isBack) return;
+    this.hasNewRequest = true;
+    this.#isUnstored ||= isBack || this.#spare.size > 0;
+    for (const spare of this.#spare) this.#dropped.add(spare);
+    this.#spare.clear();
+  }
+}
+
+/**
+ * Returns the model calls after which no other step began.
+ * @param {Iterable<string>} steps of one scope, in the order in which they began
+ */
+export function spareAmong(steps) {
+  const all = [...steps];
+  return new Set(all.slice(all.findLastIndex((name) => !isModelCall(name)) + 1));
+}

@@ -1,0 +1,361 @@
+// The order in which the code of one scope has called steps and got their results. A new host repeats it.
+import { RunlogError } from "../errors.js";
+import { afterTurn, longestTimerMs, quickTurns } from "../platform/timers.js";
+import { EarlyCalls, withoutNumber } from "./same-name-order.js";
+import { OptionalResults } from "./optional-results.js";
+import { Replies, isModelCall } from "./model-calls.js";
+
+/**
+ * @typedef {Object} Stored a step record of the scope
+ * @property {{ begin?: string, step?: string, seen?: number, ms?: number, dropped?: string[] }} record
+ * @property {number} epoch
+ * @property {number} time
+ * @typedef {Object} Recorded a step that an earlier host has called
+ * @property {string} name
+ * @property {number} ms how long that host had been in the scope
+ * @property {boolean} hasResult
+ * @property {boolean} called by this host
+ * @property {boolean} passed the turn of its result has come
+ * @property {boolean} optional that host has called it while it saw the progress of another step
+ * @property {number} at the index of its call among the entries
+ * @typedef {{ isCall: boolean, step: Recorded, seen: number }} Entry a call or a result, after so many results
+ */
+
+/** How much longer than an earlier host this one may need for a call. */
+const graceMs = 10_000;
+/** The same in a test, where somebody waits for the verdict. */
+const testGraceMs = 2000;
+/** A shorter replay would leave most of its quick turns unused. */
+const manyEntries = 32;
+
+/**
+ * Hands over the results of one scope, each in a turn of its own. It holds new work back until the stored results are
+ * used.
+ */
+export class Order {
+  #entries;
+  /** The index of the first entry that the replay has not passed. */
+  #at = 0;
+  #recorded;
+  #path;
+  #scope;
+  #mayOmit;
+  #test;
+  #entered;
+  #onReplayed;
+  /** The number of results that were handed over. */
+  #seen = 0;
+  /** The number of calls that wait for their result. */
+  #open = 0;
+  /**
+   * Who waits for a stored result, or for the last entry.
+   * @type {Map<Recorded | symbol, () => void>}
+   */
+  #waiting = new Map();
+  /**
+   * Resolves when the newest result was handed over.
+   * @type {Promise<void> | undefined}
+   */
+  #line;
+  #replaying;
+  /**
+   * Ends the replay. It is set when the first step waits.
+   * @type {(() => void) | undefined}
+   */
+  #end;
+  /** Whether the next result waits for its turn. */
+  #pausing = false;
+  /**
+   * The time limit for the next call.
+   * @type {ReturnType<typeof setTimeout> | undefined}
+   */
+  #limit;
+  /** @type {(() => void) | undefined} */
+  #quickTurn;
+  /** @type {OptionalResults | undefined} */
+  #optional;
+
+  /**
+   * @param {Stored[]} records
+   * @param {Object} facts
+   * @param {import("../steps/scope.js").Scope} facts.scope
+   * @param {AbortController} facts.path aborts when the host stops, or cannot follow the earlier hosts
+   * @param {number} facts.entered when this host entered the scope, as `performance.now` gives it
+   * @param {(name: string) => boolean} facts.mayOmit whether this host need not call a recorded step
+   * @param {import("../lease/held-run.js").Test} [facts.test]
+   * @param {() => void} [facts.onReplayed] is called when this host has caught up with the earlier ones
+   * @param {(step: string) => void} [facts.onReordered]
+   */
+  constructor(records, { scope, path, entered, mayOmit, test, onReplayed, onReordered }) {
+    this.#scope = scope;
+    [this.#entries, this.#recorded] = entriesOf(records, scope.prefix);
+    this.replies = new Replies(scope.prefix, records, this.#recorded);
+    this.earlyCalls = new EarlyCalls(this.#recorded, onReordered);
+    this.#replaying = this.#entries.length > 0;
+    this.#path = path;
+    this.#entered = entered;
+    this.#mayOmit = mayOmit;
+    this.#test = test;
+    this.#onReplayed = onReplayed;
+  }
+
+  /**
+   * Notes a call. It returns the members of the step's first `begin` that the place and the time of that record do not
+   * tell.
+   * @param {string} name
+   * @param {boolean} [streams] whether code outside the step sees its progress, as the callbacks of a model call do
+   */
+  call(name, streams) {
+    const isAlone = this.#open++ === 0 && !this.#replaying;
+    const step = this.#replaying ? this.#recorded.get(name) : undefined;
+    const dropped = this.replies.call(name);
+    this.earlyCalls.call(name, step !== undefined && !step.optional && this.#seen < this.#entries[step.at].seen);
+    if (step) {
+      step.called = true;
+      if (streams) this.#excuseCallsDuring(step);
+      this.#advance();
+      return {}; // it has its first `begin`
+    }
+    const ms = Math.round(performance.now() - this.#entered);
+    return {
+      seen: isAlone ? undefined : this.#seen,
+      ms: this.#entries.length > 0 && ms >= 1000 ? ms : undefined,
+      dropped,
+    };
+  }
+
+  /** Whether the earlier hosts came further than this one is. */
+  get isBehind() {
+    return this.#next !== undefined;
+  }
+
+  /** Whether no further stored result is handed over before this host has made a recorded call. */
+  get isCallDue() {
+    return this.#next?.isCall === true;
+  }
+
+  /** The first entry that this host has not repeated. */
+  get #next() {
+    return this.#replaying ? this.#find(({ isCall, step }) => !(isCall ? step.called : step.passed)) : undefined;
+  }
+
+  /** The first recorded step that this host must call, and has not called. */
+  get missing() {
+    return this.#find(({ step }) => !step.called)?.step.name;
+  }
+
+  /** Resolves when the results so far were handed over. */
+  get handedOver() {
+    return this.#line;
+  }
+
+  /**
+   * Reports whether the recorded order has the call of a step.
+   * @param {string} name
+   */
+  hasCall(name) {
+    return this.#recorded.has(name);
+  }
+
+  /**
+   * Calls a function when it is the turn of a stored result, or the scope has stopped. A result from before a retry has
+   * no place in the order.
+   * @param {string} name
+   * @param {() => void} handOver
+   * @param {number} [turn] of such a result
+   */
+  stored(name, handOver, turn) {
+    const step = this.#recorded.get(name);
+    const reached = () => {
+      this.#open--;
+      handOver();
+    };
+    if (step?.hasResult && !step.passed && this.#replaying) this.#wait(step, reached);
+    else if (turn === undefined) afterTurn(reached);
+    else (this.#optional ??= new OptionalResults()).add(turn, reached);
+  }
+
+  /** Resolves when this host has made all recorded calls, and has got all stored results. */
+  async replayed() {
+    if (this.#replaying) await new Promise((resolve) => this.#wait(Symbol(), () => resolve(undefined)));
+    this.#scope.throwIfStopped();
+  }
+
+  /** Resolves when it is the turn of a result that was just stored. */
+  live() {
+    const before = this.#line ?? Promise.resolve();
+    return (this.#line = new Promise((resolve) => {
+      const handOver = () => {
+        this.#seen++;
+        this.#open--;
+        resolve();
+      };
+      void before.then(() => afterTurn(handOver));
+    }));
+  }
+
+  /**
+   * Returns the first such entry that lies ahead, and is not optional.
+   * @param {(entry: Entry) => boolean} isWanted
+   */
+  #find(isWanted) {
+    for (let at = this.#at; at < this.#entries.length; at++) {
+      const entry = this.#entries[at];
+      if (isWanted(entry) && !this.#isOptional(entry.step)) return entry;
+    }
+    return undefined;
+  }
+
+  /**
+   * Makes the calls optional that the progress of a step may have caused. A callback that awaits its steps falls
+   * behind the stream. So its names stay optional after the result, until the next step of that kind.
+   * @param {Recorded} streaming
+   */
+  #excuseCallsDuring(streaming) {
+    const names = new Set();
+    let ended = false;
+    for (let at = streaming.at + 1; at < this.#entries.length; at++) {
+      const { isCall, step } = this.#entries[at];
+      ended ||= step === streaming;
+      if (!isCall) continue;
+      const name = withoutNumber(step.name);
+      if (ended && name === withoutNumber(streaming.name)) return;
+      if (!ended) names.add(name);
+      if (names.has(name)) step.optional = true;
+    }
+  }
+
+  /** @param {Recorded} step */
+  #isOptional(step) {
+    return step.optional || this.replies.isDropped(step.name) || this.#mayOmit(step.name);
+  }
+
+  /**
+   * @param {Recorded | symbol} what
+   * @param {() => void} reached
+   */
+  #wait(what, reached) {
+    this.#waiting.set(what, reached);
+    this.#line ??= this.#begin();
+    this.#advance();
+  }
+
+  /** @returns {Promise<void>} the end of the replay */
+  #begin() {
+    const signals = [this.#path.signal, this.#scope.signal];
+    const advance = () => queueMicrotask(() => this.#advance());
+    for (const signal of signals) signal.addEventListener("abort", advance);
+    return new Promise((resolve) => {
+      this.#end = () => {
+        for (const signal of signals) signal.removeEventListener("abort", advance);
+        this.#replaying = false;
+        clearTimeout(this.#limit);
+        if (!this.#scope.isStopped) this.#onReplayed?.();
+        for (const reached of this.#waiting.values()) reached();
+        this.#waiting.clear();
+        resolve();
+      };
+    });
+  }
+
+  /** Passes the calls that this host has made, up to the next result. */
+  #advance() {
+    if (!this.#replaying || !this.#end || this.#pausing) return;
+    if (this.#scope.isStopped) return this.#end();
+    for (; this.#at < this.#entries.length; this.#at++) {
+      const { isCall, step } = this.#entries[this.#at];
+      if (!isCall) {
+        this.#pausing = true;
+        const isAlone = this.#open === 1 && step.called && step.at === this.#at - 1;
+        return isAlone && this.#entries.length > manyEntries
+          ? (this.#quickTurn ??= quickTurns(this.#handOver))()
+          : afterTurn(this.#handOver);
+      }
+      if (!step.called && !this.#isOptional(step)) return this.#expect(step);
+      if (this.#limit) clearTimeout(this.#limit);
+      this.#limit = undefined;
+    }
+    this.#end();
+  }
+
+  #handOver = () => {
+    if (!this.#scope.isStopped) {
+      const { step } = this.#entries[this.#at++];
+      const reached = this.#waiting.get(step);
+      this.#seen++;
+      step.passed = true;
+      this.#waiting.delete(step);
+      reached?.();
+    }
+    this.#pausing = false;
+    this.#advance();
+  };
+
+  /**
+   * Sets a time limit for a call, but only while somebody waits. Otherwise the agent is busy with its own code.
+   * @param {Recorded} step
+   */
+  #expect({ name, ms }) {
+    if (this.#limit || this.#waiting.size === 0) return;
+    const giveUp = () =>
+      this.#path.abort(
+        new RunlogError(
+          "steps_diverged",
+          `An earlier host has called the step ${name}, and this host does not. ${this.#advice}`,
+        ),
+      );
+    this.#limit = setTimeout(
+      giveUp,
+      this.#test ? Math.min(ms, this.#test.earlierMs) + testGraceMs : Math.min(ms + graceMs, longestTimerMs),
+    );
+  }
+
+  get #advice() {
+    const lacksRequest = this.#find(({ step }) => !step.called && isModelCall(step.name));
+    if (!lacksRequest || !this.replies.hasNewRequest) return "If the code has changed, use run.changed.";
+    const why = this.#scope.outer ? "a later step may have used the old reply" : "the request is not inside a step";
+    return `The prompt has changed, and ${why}. Keep the old prompt for open runs with run.changed.`;
+  }
+}
+
+/**
+ * Returns the calls and the results of a scope, in the order in which its code has seen them, and their steps by name.
+ * @param {Stored[]} records
+ * @param {string} prefix
+ * @returns {[Entry[], Map<string, Recorded>]}
+ */
+function entriesOf(records, prefix) {
+  /** @type {Map<string, Recorded>} */
+  const steps = new Map();
+  /** @type {Entry[]} */
+  const entries = [];
+  let results = 0;
+  let isSorted = true;
+  /**
+   * The time of each host's first record. So time without a host does not count.
+   * @type {Map<number, number>}
+   */
+  const starts = new Map();
+  /** A model call that was once dropped has lost its place. A later host can have made it at any time. */
+  const unplaced = new Set(
+    prefix ? records.flatMap(({ record }) => record.dropped ?? []).map((name) => prefix + name) : [],
+  );
+  for (const { record, epoch, time } of records) {
+    if (!starts.has(epoch)) starts.set(epoch, time);
+    const name = /** @type {string} */ (record.step ?? record.begin);
+    let step = steps.get(name);
+    if (!step) {
+      const ms = Math.max(record.ms ?? 0, time - (starts.get(epoch) ?? time));
+      steps.set(name, (step = { name, ms, hasResult: false, called: false, passed: false, optional: false, at: 0 }));
+      const seen = unplaced.has(name) ? records.length : Math.min(record.seen ?? results, results);
+      isSorted &&= seen === results;
+      entries.push({ isCall: true, step, seen });
+    }
+    if (record.step === undefined) continue;
+    step.hasResult = true;
+    entries.push({ isCall: false, step, seen: results++ });
+  }
+  if (!isSorted) entries.sort((a, b) => a.seen - b.seen || Number(b.isCall) - Number(a.isCall));
+  entries.forEach(({ isCall, step }, at) => isCall && (step.at = at));
+  return [entries, steps];
+}

@@ -1,0 +1,162 @@
+// The append that ends a step: the record, and the events that show it.
+import { interruptedResult, resultEvent, stepRecord } from "../events.js";
+import { isRefusedEvent } from "../lease/held-run.js";
+import { write } from "../lease/event-batches.js";
+import { stackOf, textOf } from "../steps/errors.js";
+import { decode, encode, typesKey } from "../value-codec.js";
+import { errorOf, stepFailureOf } from "./failures.js";
+/** @import { Attempt, Finished, Metadata, Outbox } from "../types.js" */
+
+/**
+ * @typedef {{ id: string, metadata?: (value: unknown) => Metadata | undefined, edit?: object[] }} Call
+ * `edit` has the events that give the call the input of its approver. They are stored only together with its result
+ * @typedef {(value: any, events: any[]) => any} Recall completes a stored value from the events that the step has
+ *   emitted
+ * @typedef {{ name: string, call?: Call, recall?: Recall, exact?: boolean } & Pick<Finished, "notes" | "context">}
+ *   Subject the step. A tool has a `call`.
+ * `exact` is the option of `encode`
+ */
+
+/**
+ * Stores the success of a step. It returns the value as a later host reads it.
+ * @param {Outbox} outbox
+ * @param {Subject} subject
+ * @param {Attempt} attempt
+ * @param {unknown} value
+ */
+export async function storeValue(outbox, { name, call, recall, exact, notes, context }, attempt, value) {
+  if (!call) {
+    const { json, types } = encode(value, exact, `the result of the step ${name}`);
+    const emitted = (recall && attempt.emitted) || undefined;
+    const record = { step: name, value: JSON.parse(json), types, emitted, notes, context, ...attempt.cost };
+    await outbox.store(() => [...attempt.kept(), write(stepRecord(record))]);
+    return decode(record.value, types);
+  }
+  const result = resultEvent(call.id, value, call.metadata?.(value), exact);
+  const isText = typeof value === "string";
+  await outbox.store(() => [
+    ...attempt.kept(),
+    ...withEdit(call, result),
+    write(stepRecord({ step: name, result: isText ? "text" : "json", notes, context, ...attempt.cost })),
+  ]);
+  return isText ? value : decode(JSON.parse(result.content), result.metadata?.[typesKey]);
+}
+
+/**
+ * Returns the events that give a call its result.
+ * @param {Call} call
+ * @param {object} result
+ */
+const withEdit = ({ edit = [] }, result) => [...edit, result].map((event) => write(event));
+
+/**
+ * Stores the failure of a step.
+ * @param {Outbox} outbox
+ * @param {Subject} subject
+ * @param {Attempt | undefined} attempt
+ * @param {unknown} error
+ * @param {string} [code] of the record, in place of that of an inner step
+ */
+export function storeError(outbox, { name, call, notes, context }, attempt, error, code) {
+  const text = isRefusedEvent(error) ? `${error.code}: ${error.message}` : textOf(error);
+  const result = call && withEdit(call, resultEvent(call.id, text, { failed: true }));
+  const failure = { step: name, ...stepFailureOf(error), ...(code && { code }), error: text };
+  return storeFailure(outbox, { ...failure, notes, context, ...attempt?.mark, ...attempt?.cost }, result, attempt);
+}
+
+/**
+ * Stores the failure of an attempt that is not the last one.
+ * @param {Outbox} outbox
+ * @param {Attempt} attempt
+ * @param {{ name: string, until: number, clock?: import("../lease/clock.js").Stamp, error: unknown }} failure
+ */
+export function storeRetry(outbox, attempt, { name, until, clock, error }) {
+  return outbox.store(() => [
+    ...attempt.withdrawn(),
+    write(stepRecord({ retry: name, until, clock, error: textOf(error), stack: stackOf(error), ...attempt.cost })),
+  ]);
+}
+
+/**
+ * Stores that a step was cut off or has timed out, and does not run again.
+ * @param {Outbox} outbox
+ * @param {Subject} subject
+ * @param {Attempt} [attempt] that has timed out
+ * @param {string} [code]
+ */
+export function storeInterruption(outbox, { name, call, notes, context }, attempt, code) {
+  const result = call && withEdit(call, resultEvent(call.id, interruptedResult(code), { interrupted: true }));
+  return storeFailure(
+    outbox,
+    { step: name, interrupted: true, code, notes, context, ...attempt?.cost },
+    result,
+    attempt,
+  );
+}
+
+/**
+ * Withdraws the text of an attempt that gets no record, and stores its tokens.
+ * @param {Outbox} outbox
+ * @param {Attempt} attempt
+ */
+export async function storeCutOff(outbox, attempt) {
+  await outbox.drained();
+  const { usage } = attempt.cost;
+  const events = [...attempt.withdrawn(), ...(usage ? [write(stepRecord({ usage }))] : [])];
+  if (events.length > 0) await outbox.store(() => events);
+}
+
+/**
+ * Stores the outcome that a step has had in an earlier run. The conversation has its events already.
+ * @param {Outbox} outbox
+ * @param {object} begin
+ * @param {Finished} earlier
+ * @returns {Promise<Finished>}
+ */
+export async function storeCopy(outbox, begin, { step, value, types, error, cause, code, runId, interrupted, notes }) {
+  const record = {
+    step,
+    value,
+    types,
+    error,
+    cause,
+    code,
+    runId,
+    interrupted,
+    notes: notes?.filter(({ usage }) => !usage),
+  };
+  const events = [outbox.beginEvent(step, begin), write(stepRecord(record))];
+  await outbox.store(() => events);
+  return record;
+}
+
+/**
+ * @param {Outbox} outbox
+ * @param {Finished} record
+ * @param {string[] | undefined} result the events that end the call of a tool
+ * @param {Attempt} [attempt]
+ * @returns {Promise<Finished>}
+ */
+async function storeFailure(outbox, record, result, attempt) {
+  try {
+    await outbox.store(() => [...(attempt?.withdrawn() ?? []), ...(result ?? []), write(stepRecord(record))]);
+    return record;
+  } catch (error) {
+    if (!result || !isRefusedEvent(error)) throw error;
+    return storeFailure(outbox, record, undefined, attempt); // for example, the call has a result already
+  }
+}
+
+/**
+ * Returns the value of a record, or throws its failure.
+ * @param {Finished} record
+ * @param {Subject} subject
+ * @returns {any}
+ */
+export function outcomeOf(record, subject) {
+  if (record.interrupted || typeof record.error === "string") throw errorOf(record, subject);
+  const { value = null, types, events = [] } = record;
+  const { recall } = subject;
+  const decoded = types ? decode(structuredClone(value), types) : value;
+  return recall ? recall(decoded, events) : decoded;
+}

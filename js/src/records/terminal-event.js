@@ -1,0 +1,65 @@
+import { RunlogError } from "../errors.js";
+import { publicIn, refusalIn } from "./failures.js";
+
+/**
+ * @typedef {{ provider?: string, model?: string } & Record<string, string | number | undefined>} Usage
+ * @typedef {{ interrupt?: { id: string } & Record<string, unknown>, usage?: Usage, metadata?: Record<string, unknown>
+ *   }} Note `usage`
+ * comes from the records of older versions, which do not have that member themselves
+ */
+
+/**
+ * Returns the RUN_FINISHED of an agent that uses steps.
+ * @param {{ runId: string, threadId: string }} run
+ * @param {Note[]} notes
+ * @param {Usage[]} usage
+ */
+export function finishedEvent({ runId, threadId }, notes, usage) {
+  const interrupts = [
+    ...new Map(notes.flatMap(({ interrupt }) => (interrupt ? [[interrupt.id, interrupt]] : []))).values(),
+  ];
+  const metadata = Object.assign({}, ...notes.map((note) => note.metadata));
+  return {
+    type: "RUN_FINISHED",
+    threadId,
+    runId,
+    ...(interrupts.length > 0 && { outcome: { type: "interrupt", interrupts } }),
+    ...(usage.length > 0 && { usage }),
+    ...(Object.keys(metadata).length > 0 && { metadata }),
+  };
+}
+
+/**
+ * Returns the RUN_ERROR of an agent that uses steps. Readers do not get the text of an exception, because it
+ * can contain what only the host may know. They do get that of a PublicError.
+ * @param {unknown} error
+ * @param {Usage[]} [usage]
+ */
+export function errorEvent(error, usage = []) {
+  const shown = error instanceof RunlogError ? error : publicIn(error);
+  const { message, code } = shown ?? { message: refusalIn(error) ?? "The agent failed.", code: "agent_failed" };
+  return { type: "RUN_ERROR", message, code, ...(usage.length > 0 && { usage }) };
+}
+
+/**
+ * Returns the sums of the models that have reported tokens.
+ * @param {Usage[]} calls
+ */
+export const counted = (calls) => sums(calls).filter((model) => Object.values(model).some(Number.isFinite));
+
+/**
+ * Adds the tokens up for each provider and model.
+ * @param {Usage[]} calls
+ */
+export function sums(calls) {
+  /** @type {Map<string, Record<string, any>>} */
+  const models = new Map();
+  for (const { provider, model, ...tokens } of calls) {
+    const key = JSON.stringify([provider, model]);
+    const sum = models.get(key) ?? { provider, model };
+    models.set(key, sum);
+    for (const [kind, count] of Object.entries(tokens))
+      if (Number.isFinite(count)) sum[kind] = (sum[kind] ?? 0) + count;
+  }
+  return [...models.values()];
+}

@@ -1,0 +1,59 @@
+import { timeoutCode } from "../events.js";
+import { longestTimerMs } from "../platform/timers.js";
+import { childController } from "../platform/abort-signals.js";
+import { StepFailed } from "../steps/errors.js";
+
+/** Limits one attempt of a step. */
+export class Timeout {
+  #task;
+  #controller;
+  /** @type {ReturnType<typeof setTimeout> | undefined} */
+  #timer;
+  /** @type {number | undefined} */
+  #end;
+  /**
+   * Set when the attempt has timed out.
+   * @type {StepFailed | undefined}
+   */
+  failure;
+
+  /** @param {import("../steps/function-step.js").Task} task */
+  constructor(task) {
+    this.#task = task;
+    this.#controller = childController(task.scope.signal);
+    /** Aborts when the attempt times out, or the work around it stops. */
+    this.signal = this.#controller.signal;
+  }
+
+  /** Begins to watch the time. After a `stop`, it goes on with the same end. */
+  start() {
+    const { timeoutMs, endsWith } = this.#task;
+    if (endsWith?.aborted) return this.#loopEnded();
+    endsWith?.addEventListener("abort", this.#loopEnded);
+    if (timeoutMs !== undefined) this.#waitUntil((this.#end ??= performance.now() + timeoutMs));
+  }
+
+  stop() {
+    clearTimeout(this.#timer);
+    this.#task.endsWith?.removeEventListener("abort", this.#loopEnded);
+  }
+
+  /** @param {number} end */
+  #waitUntil(end) {
+    const leftMs = end - performance.now();
+    if (leftMs <= 0) return this.#expire(`after ${this.#task.timeoutMs} ms`);
+    this.#timer = setTimeout(() => this.#waitUntil(end), Math.min(Math.ceil(leftMs), longestTimerMs));
+  }
+
+  #loopEnded = () => this.#expire("because the loop of its framework has ended");
+
+  /** @param {string} when */
+  #expire(when) {
+    const { name, scope } = this.#task;
+    if (scope.signal.aborted || this.failure) return;
+    const message = `the step ${name} has timed out ${when}`;
+    const cause = Object.assign(new Error(message), { name: "TimeoutError", code: timeoutCode });
+    this.failure = new StepFailed(message, { cause, code: timeoutCode });
+    this.#controller.abort(cause);
+  }
+}

@@ -1,0 +1,106 @@
+// Errors of agents that nobody handles. Node.js would end the process for each of them, and with it all other runs.
+// The async context of an error can mislead, because a shared connection keeps that of its first user. So no run gets
+// its text.
+import { RunlogError, hasCode } from "../errors.js";
+import { StepFailed } from "../steps/errors.js";
+import { currentMarks, scopeAt } from "./async-context.js";
+
+const runtime = /** @type {any} */ (globalThis);
+/**
+ * The promises that the runtime has reported to this module alone.
+ * @type {WeakSet<object>}
+ */
+const hidden = new WeakSet();
+let installed = false;
+
+/**
+ * Keeps the errors of an agent from ending the process. All other errors take their usual way.
+ *
+ * It wraps `process.emit`, because a listener would do too much and too little: it would turn off the default for all
+ * errors, and the program's own listeners would still take a release for a crash.
+ * @param {import("./async-context.js").Remains} run
+ */
+export function containStrays(run) {
+  run.isContained = true;
+  if (installed) return;
+  installed = true;
+  runtime.addEventListener?.(
+    "unhandledrejection",
+    (/** @type {any} */ event) => isOwn(event.reason) && event.preventDefault(),
+  );
+  const { process } = runtime;
+  if (runtime.Bun) return void process.on("unhandledRejection", onRejectionInBun);
+  const emit = process?.emit;
+  if (typeof emit !== "function") return;
+  Reflect.set(process, "emit", function (/** @type {unknown} */ name, /** @type {any[]} */ ...details) {
+    const tell = () => emit.call(process, name, ...details);
+    const [error, origin] = details;
+    if (name === "unhandledRejection") return onRejection(error, origin, tell);
+    if (name === "rejectionHandled") return hidden.has(error) || tell();
+    if (name !== "uncaughtException") return tell();
+    return origin === "unhandledRejection" ? isOwn(error) || tell() : onException(error, tell);
+  });
+}
+
+const containedMark = () => currentMarks().findLast(({ run }) => run.isContained);
+
+/**
+ * Reports whether this package has made an error. It needs no handler, because the log or the outcome of the run has
+ * it.
+ * @param {unknown} error
+ */
+function isOwn(error) {
+  const mark = containedMark();
+  const scope = scopeAt(mark);
+  return (
+    hasCode(error, "released", "cancelled") ||
+    (mark !== undefined && error instanceof StepFailed) ||
+    (scope?.isStopped === true && error === scope.stopReason)
+  );
+}
+
+/**
+ * Fails nothing, because the agent may still await the promise.
+ * @param {unknown} error
+ * @param {object} promise
+ * @param {() => boolean} tell calls the listeners of the program, and reports whether it has any
+ */
+function onRejection(error, promise, tell) {
+  if (!isOwn(error)) {
+    if (tell()) return true;
+    const mark = containedMark();
+    if (!mark) return false;
+    console.error(
+      `runlog: nobody awaits a promise that has failed in the async context of ${scopeAt(mark) ?? `run ${mark.run.runId}`}:`,
+      error,
+    );
+  }
+  hidden.add(promise);
+  return true;
+}
+
+/**
+ * A listener, because Bun calls no `process.emit`. It does not tell from which code a promise stems, either.
+ * @param {unknown} error
+ */
+function onRejectionInBun(error) {
+  if (!isOwn(error) && runtime.process.listenerCount("unhandledRejection") === 1) throw error;
+}
+
+/**
+ * Fails the step or the agent from which a callback stems that has thrown.
+ * @param {unknown} error
+ * @param {() => boolean} tell
+ */
+function onException(error, tell) {
+  const mark = containedMark();
+  const scope = scopeAt(mark);
+  if (scope?.isStopped && error === scope.stopReason) return true;
+  if (tell()) return true;
+  if (!mark) return false;
+  console.error(`runlog: a callback has thrown in the async context of ${scope ?? `run ${mark.run.runId}`}:`, error);
+  scope?.crash(
+    new RunlogError("callback_failed", "A callback has thrown an exception. The console of the host shows it."),
+  );
+  return true;
+}

@@ -1,0 +1,205 @@
+// Checks of what an agent passes to its steps.
+import { agentOf, isDeclared } from "../client/typed-agent.js";
+import { isObject } from "../json.js";
+import { checkCount, checkDuration, checkName, limitOf, timeoutOf, wrong } from "../options/value-checks.js";
+import { checkOptions, listOf, refuseUnknown, warnOfOptions, warnOfUnknown } from "../options/option-names.js";
+import { shared } from "../platform/abort-signals.js";
+import { plainJson } from "../value-codec.js";
+/** @import { Attempt, Clock, Json, StepOptions, Usage } from "../types.js" */
+/** @import { Awaited } from "./wait-steps.js" */
+
+/** A duration of more than 31 years is a time that was meant as a Date. */
+const longestMs = 1e12;
+const endStatuses = ["completed", "waiting", "cancelled", "failed", "lost"];
+
+/**
+ * Returns the function of a step.
+ * @param {string} method
+ * @param {string} what
+ * @param {unknown} name
+ * @param {unknown} fn
+ * @returns {(attempt: Attempt) => any}
+ */
+export function workOf(method, what, name, fn) {
+  if (typeof name !== "string" || name === "" || typeof fn !== "function")
+    throw new TypeError(`${method}: give ${what} and a function`);
+  if (/GeneratorFunction/.test(Object.prototype.toString.call(fn)))
+    throw new TypeError(
+      `${method}: a generator function would never run. Use \`step.text\` and \`step.emit\` instead of \`yield\``,
+    );
+  return (attempt) => fn(attempt.step);
+}
+
+/**
+ * @param {string} method
+ * @param {unknown} name
+ */
+export function nameOf(method, name) {
+  if (typeof name !== "string" || name === "") throw new TypeError(`${method}: give a name`);
+  return name;
+}
+
+/**
+ * @param {"step" | "tool"} method
+ * @param {StepOptions | undefined} options
+ */
+export function stepOptionsOf(method, options) {
+  const repeat = options?.repeat ?? true;
+  if (typeof repeat !== "boolean" || typeof (options ?? {}) !== "object")
+    throw new TypeError("the options of a step must be an object with repeat (true or false), timeoutMs or retry");
+  checkOptions(method, options);
+  const timeoutMs = timeoutOf("timeoutMs", options?.timeoutMs);
+  if ((options?.retry ?? undefined) === undefined) return { repeat, timeoutMs };
+  const { attempts, delayMs, when } = optionsOf("the retry of a step", "retry", options?.retry);
+  if ((when ?? undefined) !== undefined && typeof when !== "function") throw wrong("retry.when", "a function", when);
+  if (attempts !== Infinity) checkCount("retry.attempts", attempts);
+  return { repeat, timeoutMs, retry: { attempts, when, delayMs: durationOf("retry.delayMs", delayMs ?? 1000) } };
+}
+
+/**
+ * @param {unknown} time
+ * @param {Clock} clock
+ * @param {unknown[]} extra
+ * @returns {Awaited}
+ */
+export function sleepOf(time, clock, extra) {
+  warnOfOptions("sleep", extra, "Its time is in milliseconds, and a race ends it early");
+  if (typeof time === "number") return { until: clock.after(timeLeftOf("the duration of sleep", time)) };
+  if (!(time instanceof Date) || Number.isNaN(time.getTime()))
+    throw wrong("the second argument of sleep", "a number of milliseconds or a Date", time);
+  return { until: Math.max(clock.fromWall(time.getTime()), 0) };
+}
+
+/**
+ * @param {unknown} options
+ * @param {Clock} clock
+ * @returns {Awaited}
+ */
+export function inboxOf(options, clock) {
+  const given = optionsOf("inbox", "the second argument of inbox", options ?? {});
+  if (given.signal && typeof given.signal.addEventListener !== "function")
+    throw wrong("signal", "an AbortSignal", given.signal);
+  const signal = shared(given.signal || undefined);
+  const waitMs = given.waitMs ?? (signal ? Infinity : 0);
+  if (waitMs === Infinity) return { inbox: true, signal, until: waitMs };
+  const ms = timeLeftOf("waitMs", waitMs);
+  return { inbox: true, signal, until: ms === 0 ? undefined : clock.after(ms) };
+}
+
+/**
+ * @param {unknown} input
+ * @param {unknown} options
+ * @returns {Awaited}
+ */
+export function callOf(input, options) {
+  const { timeoutMs, ...others } = optionsOf("call", "the third argument of call", options ?? {});
+  return { call: { ...childOf("call", input, others), timeoutMs: timeoutOf("timeoutMs", timeoutMs) } };
+}
+
+/**
+ * @param {unknown} input
+ * @param {unknown} options
+ * @returns {Awaited}
+ */
+export function deferOf(input, options) {
+  const misplaced = options === undefined && /** @type {any} */ (input)?.on;
+  if (Array.isArray(misplaced) && endStatuses.includes(misplaced[0]))
+    throw new TypeError("defer: give the options as the third argument, after the input");
+  const { on: given, ...others } = optionsOf("defer", "the third argument of defer", options ?? {});
+  const on = given ?? undefined;
+  const isList = Array.isArray(on) && on.length > 0 && on.every((status) => endStatuses.includes(status));
+  if (on !== undefined && !isList) throw wrong("on", `a list with one or more of ${listOf(endStatuses)}`, on);
+  return { call: { ...childOf("defer", input, others), defer: { on: on && [...new Set(on)] } } };
+}
+
+/**
+ * Copies the input, because the agent may change it before it is sent.
+ * @param {string} method
+ * @param {unknown} input
+ * @param {Json} options
+ */
+function childOf(method, input, { agent, limit, metadata }) {
+  if (isDeclared(input))
+    throw new TypeError(`${method}: give the agent as an option, as in ${method}(name, input, { agent })`);
+  const what = `the input of ${method}`;
+  if (typeof input === "function")
+    throw new TypeError(`${method}: give an input, and serve the function as the child's agent`);
+  return {
+    input: objectOf(what, plainJson(what, input ?? {})),
+    agent: agentOf(agent),
+    limit: limitOf(limit ?? undefined),
+    metadata: (metadata ?? undefined) === undefined ? undefined : objectOf("metadata", plainJson("metadata", metadata)),
+  };
+}
+
+/**
+ * Refuses unknown options. Otherwise `{ wait: 5000 }` would not wait, and nobody would learn why.
+ * @param {import("../options/option-names.js").Taker} taker
+ * @param {string} what
+ * @param {unknown} value
+ */
+function optionsOf(taker, what, value) {
+  if (value instanceof Date) throw wrong(what, "an object with options", value);
+  const options = objectOf(what, value);
+  refuseUnknown(taker, options);
+  return options;
+}
+
+/**
+ * @param {string} what
+ * @param {unknown} value
+ * @returns {Json}
+ */
+function objectOf(what, value) {
+  if (!isObject(value)) throw wrong(what, "an object", value);
+  return value;
+}
+
+/**
+ * Takes a negative duration as 0. A later host gets one from `deadline - Date.now()`, and must still find its step.
+ * @param {string} what
+ * @param {number} ms
+ */
+const timeLeftOf = (what, ms) => (typeof ms === "number" && ms < 0 ? 0 : durationOf(what, ms));
+
+/**
+ * @param {string} what
+ * @param {number} ms
+ */
+function durationOf(what, ms) {
+  checkDuration(what, ms);
+  if (ms >= longestMs) throw wrong(what, "a finite number of milliseconds from now, and no time since 1970", ms);
+  return ms;
+}
+
+/**
+ * Checks the tokens that a step reports.
+ * @param {any} usage
+ * @returns {Usage}
+ */
+export function usageOf(usage) {
+  if (!isObject(usage)) throw wrong("the argument of usage", "an object with model and inputTokens", usage);
+  const given = Object.entries(usage).filter(([, value]) => value !== undefined && value !== null);
+  for (const [name, value] of given) {
+    if (name === "provider" || name === "model") checkName(`usage.${name}`, value);
+    else if (!Number.isSafeInteger(value) || value < 0)
+      throw wrong(`usage.${name}`, "a whole number that is 0 or more", value);
+  }
+  warnOfUnknown("usage", usage); // the model has answered, so an error would lose its answer
+  return Object.fromEntries(given);
+}
+
+/** `Date` reads "3600" as a year, and "01.02.2030" as the second of January. */
+const misreadDate = /^\s*(?:[\d.]+\s*$|\d{1,2}[.-]\s*\d{1,2}[.-])/;
+
+/**
+ * Returns the end of a question as AG-UI writes it.
+ * @param {unknown} expiresAt
+ */
+export function expiryOf(expiresAt) {
+  if (expiresAt === undefined || expiresAt === null) return undefined;
+  const date = typeof expiresAt === "string" && !misreadDate.test(expiresAt) ? new Date(expiresAt) : expiresAt;
+  if (!(date instanceof Date) || Number.isNaN(date.getTime()))
+    throw wrong("expiresAt", "a Date, or a time in ISO 8601", expiresAt);
+  return date.toISOString();
+}

@@ -1,0 +1,62 @@
+import { lookUpCalls } from "../cluster/rejections.js";
+import { turn } from "../platform/timers.js";
+
+/**
+ * @typedef {{ key: string, ended: boolean, endedAt?: number, value?: unknown, error?: string, runId?: string, code?:
+ *   string, cause?: import("../records/failures.js").Cause }} Child what the cluster says about a call
+ * @typedef {{ key: string, json: string, resolve: (child: Child) => void, reject: (why: unknown) => void }} Unsent
+ */
+
+/** Limits of one request. A character has up to three bytes, and proxies often take at most 1 MB. */
+const maxCalls = 1000;
+const maxChars = 250_000;
+
+/** Creates the children of a run. Calls that begin together share a request. */
+export class Calls {
+  #hold;
+  /** @type {Unsent[]} */
+  #unsent = [];
+  #sending = false;
+
+  /** @param {import("../lease/held-run.js").Hold} hold */
+  constructor(hold) {
+    this.#hold = hold;
+  }
+
+  /**
+   * Creates the child with this key, unless it exists.
+   * @param {string} key
+   * @param {object} call its input and options
+   * @returns {Promise<Child>}
+   */
+  start(key, call) {
+    return new Promise((resolve, reject) => {
+      this.#unsent.push({ key, json: JSON.stringify({ key, ...call }), resolve, reject });
+      if (!this.#sending) void this.#sendAll();
+    });
+  }
+
+  async #sendAll() {
+    this.#sending = true;
+    await turn();
+    while (this.#unsent.length > 0) {
+      let chars = 0;
+      const end = this.#unsent.findIndex(({ json }, i) => (chars += json.length) > maxChars || i === maxCalls);
+      const batch = this.#unsent.splice(0, end < 0 ? maxCalls : Math.max(end, 1));
+      try {
+        const lookUp = lookUpCalls(
+          (init) => this.#hold.request("/calls", init),
+          batch.map(({ key }) => key),
+        );
+        const { calls } = await this.#hold.request("/calls", {
+          body: `{"calls":[${batch.map(({ json }) => json).join(",")}]}`,
+          lookUp,
+        });
+        for (const [i, { resolve }] of batch.entries()) resolve(calls[i]);
+      } catch (error) {
+        for (const { reject } of batch) reject(error);
+      }
+    }
+    this.#sending = false;
+  }
+}

@@ -1,0 +1,52 @@
+import { fallback } from "../errors.js";
+import { pause } from "../platform/timers.js";
+
+/**
+ * What a claimed run counts for: the `concurrency` of its host, and its `limit`. A run gives both up while it only
+ * waits for children, because these may need them.
+ */
+export class Place {
+  #hold;
+  #left = false;
+  /** @type {Promise<void>} */
+  #last = Promise.resolve();
+
+  /** @param {import("../lease/held-run.js").Hold} hold */
+  constructor(hold) {
+    this.#hold = hold;
+  }
+
+  leave() {
+    const { claim } = this.#hold;
+    if (this.#left || !claim) return;
+    this.#left = true;
+    this.#inOrder(async () => {
+      claim.seat.leave();
+      if (claim.limited) await this.#hold.request("/place", { method: "DELETE" });
+    });
+  }
+
+  /**
+   * Resolves when the run has its place. The limit comes first: the run that fills the limit may need a seat of this
+   * host before it can end.
+   */
+  take() {
+    const { claim, signal } = this.#hold;
+    if (!this.#left || !claim) return this.#last;
+    this.#left = false;
+    return this.#inOrder(async () => {
+      for (let ms = 50; claim.limited && !(await this.#takeInLimit()); ms = Math.min(2 * ms, 1000))
+        await pause(ms, signal);
+      await claim.seat.take(signal);
+    });
+  }
+
+  #takeInLimit() {
+    return this.#hold.request("/place").then(() => true, fallback(false, "not_ready"));
+  }
+
+  /** @param {() => Promise<void>} change */
+  #inOrder(change) {
+    return (this.#last = this.#last.then(change).catch((error) => this.#hold.stop(error)));
+  }
+}

@@ -1,0 +1,59 @@
+import { onAbort } from "../platform/abort-signals.js";
+/** @import { Hold, Task } from "../types.js" */
+
+/**
+ * Decides whether a step may begin. During a drain, only a step that a running step waits for may. When the agent
+ * has called another one, the run is given up as soon as no step runs.
+ */
+export class Admission {
+  #hold;
+  #activity;
+  #draining;
+  /**
+   * The steps between their `begin` and their record.
+   * @type {Set<Task>}
+   */
+  #running = new Set();
+  /**
+   * Rejects when the run is given up. It exists when a step was refused.
+   * @type {Promise<never> | undefined}
+   */
+  #refusal;
+
+  /**
+   * @param {Hold} hold
+   * @param {import("./open-steps.js").Activity} activity
+   * @param {AbortSignal} draining
+   */
+  constructor(hold, activity, draining) {
+    this.#hold = hold;
+    this.#activity = activity;
+    this.#draining = draining;
+  }
+
+  /**
+   * Does the work of a step. If the step may not begin, it rejects when the run is given up.
+   * @template T
+   * @param {Task} task
+   * @param {() => Promise<T>} work
+   */
+  async admit(task, work) {
+    if (this.#draining.aborted && !this.#isAwaited(task)) {
+      const { signal } = this.#hold;
+      signal.throwIfAborted();
+      this.#activity.refuse(task);
+      return (this.#refusal ??= new Promise((_, reject) => onAbort(signal, reject)));
+    }
+    this.#running.add(task);
+    try {
+      return await work();
+    } finally {
+      this.#running.delete(task);
+    }
+  }
+
+  /** @param {Task} task */
+  #isAwaited({ name, doubtful }) {
+    return [...this.#running].some((other) => doubtful || other.pulled || name.startsWith(`${other.name}/`));
+  }
+}

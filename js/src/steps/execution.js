@@ -1,0 +1,754 @@
+import { readInput, readQuestion } from "../cluster/history.js";
+import { jobsLevel, lifetimesLevel, retriesLevel } from "../cluster/levels.js";
+import { readRun } from "../cluster/nodes.js";
+import { readPrompt } from "../cluster/prompt.js";
+import { readRejected } from "../conversation/rejected-attachments.js";
+import { EarlierRecords } from "../conversation/earlier-records.js";
+import {
+  decisionsIn,
+  expecting,
+  expectsApproval,
+  isRestricted,
+  needsOf,
+  restricted,
+} from "../conversation/interrupt-options.js";
+import { RunlogError, hasCode } from "../errors.js";
+import { cancelledResult, resultEvent, stepRecord } from "../events.js";
+import { Clock } from "../lease/clock.js";
+import { outlasted } from "../lease/held-run.js";
+import { write } from "../lease/event-batches.js";
+import { checkOptions, warnOfOptions } from "../options/option-names.js";
+import { pause, turn } from "../platform/timers.js";
+import { onAbort, sharedController } from "../platform/abort-signals.js";
+import { Spans } from "../platform/tracing.js";
+import { hasOpenCalls, withResults } from "../records/unfinished-steps.js";
+import { reorderedText, withoutNumber } from "../records/same-name-order.js";
+import { counted, finishedEvent } from "../records/terminal-event.js";
+import { Journal } from "../records/journal.js";
+import { Order } from "../records/replay-order.js";
+import { currentScope, followAgent, followsAwait, isBound, isJob, remainsOf } from "../runtime/async-context.js";
+import { SharedNames, checkQuestions } from "../runtime/determinism-warnings.js";
+import { containStrays } from "../runtime/unhandled-errors.js";
+import { beforeAgents, workingAgents } from "../runtime/running-agents.js";
+import { plainJson } from "../value-codec.js";
+import { warnOnce } from "../warnings.js";
+import { Activity } from "./open-steps.js";
+import { Admission } from "./drain-gate.js";
+import { ApprovedCalls } from "./approved-calls.js";
+import { expiryOf, nameOf } from "./argument-checks.js";
+import { Abandoned } from "./errors.js";
+import { Executions } from "./approved-call-lock.js";
+import { abortedEarlier, endingWith } from "./inbox.js";
+import { Outbox } from "./outbox.js";
+import { Performer } from "./function-step.js";
+import { Place } from "./concurrency-slot.js";
+import { Runner } from "./step-runner.js";
+import { Scope, escaped, markMember, stepsMember } from "./scope.js";
+import { checkReplay } from "./slow-replays.js";
+import { spentSoFar } from "./token-usage.js";
+import { summarize } from "./summary.js";
+import { Waiter } from "./wait-steps.js";
+import { Waits } from "./waits.js";
+/**
+ * @import { Finished, History, Hold, Json, Level, Nodes, PlainRunner, Position, RecordContext, Summarize, Task, Tenant
+ *   } from "../types.js"
+ */
+
+/**
+ * @typedef {{ steps: Steps, hold: Hold, journal: Journal, outbox: Outbox, path: AbortController, admission: Admission,
+ *   place: Place, waits: Waits,
+ *   level: Level, tenant: Tenant }} Parts what the performers of a run's steps share
+ */
+
+/** After this time, the host names the steps that keep the run of an ended agent open. */
+const warnAfterMs = 10_000;
+
+/** The work of one host in a run with steps, from the reading of the journal to the end of the last step. */
+export class Steps {
+  #nodes;
+  #hold;
+  #options;
+  #journal;
+  #outbox;
+  #performer;
+  #runner;
+  #activity;
+  #waits;
+  #sharedNames = new SharedNames();
+  /**
+   * Aborts when the host stops or cannot follow the earlier hosts, or the agent crashes. Then no step begins or returns
+   * a record.
+   */
+  #path = sharedController();
+  #root;
+  /** @type {Promise<void> | undefined} */
+  #ready;
+  /** Whether `ready` has resolved. */
+  #isReady = false;
+  /**
+   * Why no step may begin.
+   * @type {string | undefined}
+   */
+  #closed;
+  /**
+   * The steps that were called and have not ended, with their names.
+   * @type {Map<Promise<unknown>, string | undefined>}
+   */
+  #running = new Map();
+  /** Whether the source of the run is a function. */
+  hasAgent = false;
+  /**
+   * The argument of that function, from its call on.
+   * @type {unknown}
+   */
+  agentContext;
+  /** @type {WeakMap<import("../runtime/async-context.js").Mark, Scope>} */
+  scopes = new WeakMap();
+  /** @type {(() => void) | undefined} */
+  #unfollow;
+  /** @type {Promise<History & { resume: unknown }> | undefined} */
+  #history;
+  /**
+   * What the caller of the run gets in place of the result of a framework.
+   * @type {WeakMap<object, () => unknown>}
+   */
+  answers = new WeakMap();
+  /**
+   * The prefix of the scope in which the tool of a call was called, by the id of the call.
+   * @type {Map<string, string>}
+   */
+  toolPlaces = new Map();
+  /**
+   * The models that the run has made histories for.
+   * @type {Set<string>}
+   */
+  expectedModels = new Set();
+  /**
+   * They run when the agent has returned and its steps have ended.
+   * @type {Array<(pauses: boolean) => void>}
+   */
+  lastChecks = [];
+  /**
+   * The durable fetch sets this. It returns the key of `storeOnce` for a call's result.
+   * @type {(callId: string) => string}
+   */
+  resultKeyOf = () => "";
+
+  /**
+   * @param {Nodes} nodes
+   * @param {Hold} hold
+   * @param {{ input?: Json, maxTakeovers: number, maxCutOffs?: number, globalHooks: boolean, draining: AbortSignal,
+   *   level: Level, tenant: Tenant }} options
+   */
+  constructor(nodes, hold, options) {
+    this.#nodes = nodes;
+    this.#hold = hold;
+    this.approved = new ApprovedCalls(nodes, hold, this.#path);
+    this.executions = new Executions(this);
+    this.#options = options;
+    this.runId = hold.runId;
+    this.remains = remainsOf(this);
+    this.globalHooks = options.globalHooks;
+    this.spans = new Spans(hold);
+    this.earlierRecords = new EarlierRecords(nodes, hold);
+    this.#root = new Scope(this, hold.signal);
+    const { input, draining, level, tenant } = options;
+    const path = this.#path;
+    this.#root.crash = (error) => path.abort(error);
+    /** Aborts when no step of the run may begin. */
+    this.halted = path.signal;
+    this.clock = hold.clock ??= new Clock(); // the hold can be from an older copy of this package
+    const journal = (this.#journal = new Journal(nodes, hold, input?.resume?.length > 0));
+    const outbox = (this.#outbox = new Outbox(hold));
+    const place = new Place(hold);
+    this.#activity = new Activity(hold, outbox, place, draining);
+    const waits = (this.#waits = hold.waits = new Waits(hold, path, this.#activity, place));
+    hold.onDrain = () => this.#activity.review();
+    const admission = new Admission(hold, this.#activity, draining);
+    const parts = { steps: this, hold, journal, outbox, path, admission, place, waits, level, tenant };
+    this.#runner = new Runner(parts);
+    this.#performer = new Performer({ ...parts, runner: this.#runner, waiter: new Waiter(parts) });
+    onAbort(hold.signal, (reason) => {
+      workingAgents.delete(this); // an agent that was stopped need not end
+      path.abort(reason);
+    });
+  }
+
+  /** What the earlier hosts of the run have recorded. */
+  get past() {
+    return this.#journal.past;
+  }
+
+  /** The steps of the earlier runs that have got an answer to the same question. */
+  get earlier() {
+    return this.#journal.earlier;
+  }
+
+  /** The first recorded step of the agent that this host has not reached. It is known when `ready` has resolved. */
+  get missing() {
+    return this.#root.order.missing;
+  }
+
+  /** The first step of the agent that this host has called too early, among those that share a name. */
+  get reordered() {
+    return this.#root.order.earlyCalls.reordered;
+  }
+
+  /** The ids of the run's tool calls without a result. */
+  get unansweredCalls() {
+    return this.#journal.unanswered;
+  }
+
+  /**
+   * takeEarlierTools returns, only once, the records of the tools that earlier runs have finished for the question that
+   * this run answers.
+   */
+  takeEarlierTools() {
+    return this.#journal.answers ? this.#journal.earlier.finishedTools.splice(0) : [];
+  }
+
+  /** Whether the agent uses steps. */
+  get used() {
+    return this.#ready !== undefined;
+  }
+
+  /** Whether the agent and all its steps have ended. */
+  get isClosed() {
+    return this.#closed !== undefined;
+  }
+
+  /**
+   * Reports whether a step of this run has made a tool call.
+   * @param {string} id
+   */
+  hasCall(id) {
+    return this.#journal.calls.has(id);
+  }
+
+  /**
+   * Reports whether the agent has asked a question about a call.
+   * @param {string} id
+   */
+  asksAbout(id) {
+    return this.#root.notes.some(({ interrupt }) => interrupt?.toolCallId === id);
+  }
+
+  /**
+   * Returns the conversation up to the question, in the form of a provider.
+   * @param {import("../cluster/prompt.js").PromptQuery} query
+   * @param {Json[]} conversation the same as AG-UI messages
+   */
+  prompt(query, conversation) {
+    return readPrompt(this.#nodes, this.#hold, query, conversation);
+  }
+
+  /** Returns the messages, the questions and the answers with which the run has begun, as the log has them. */
+  history() {
+    return (this.#history ??= readQuestion(this.#nodes, this.#hold, { forAdapter: true }).then(async (history) => ({
+      ...history,
+      resume:
+        history.interrupts.length > 0 && this.#journal.mayAnswer
+          ? (await readInput(this.#nodes, this.#hold))?.resume
+          : [],
+    })));
+  }
+
+  /**
+   * Returns the present end of the run's log.
+   * @returns {Promise<Position>}
+   */
+  async position() {
+    const { tail } = await readRun(this.#nodes, this.runId, { signal: this.#hold.signal, patienceMs: Infinity });
+    return { runId: this.runId, at: tail };
+  }
+
+  /**
+   * Returns the attachments that a model has rejected in an earlier run.
+   * @param {Json[]} messages
+   * @param {string} [model]
+   */
+  rejected(messages, model) {
+    if (model) this.expectedModels.add(model);
+    return this.keep(() => readRejected(this, messages, model));
+  }
+
+  /** Returns what the run was created with. Call it after `ready`. */
+  input() {
+    return this.keep(() => readInput(this.#nodes, this.#hold));
+  }
+
+  /**
+   * Returns the `resume` of the run. Call it after `ready`.
+   * @returns {Promise<Json[]>}
+   */
+  async decisions() {
+    return decisionsIn(this.#options.input ?? (this.#journal.mayAnswer && (await this.input())));
+  }
+
+  /** Whether the cluster is known to hide step records from readers. An old one would show them. */
+  get hidesRecords() {
+    return this.#hold.served || this.#journal.known;
+  }
+
+  /** The tokens that the run has used so far. */
+  get usage() {
+    const noted = this.#root.notes.flatMap(({ usage }) => (usage ? [usage] : []));
+    return counted([...this.#journal.usage, ...noted]);
+  }
+
+  /** Returns what steps add to the context of an agent. */
+  context() {
+    const runner = () => this.scope().forUsers(!followsAwait && !currentScope(this) && this.#runner.working > 0);
+    return /** @satisfies {PlainRunner & Pick<RecordContext, "interrupt" | "usage" | "isReplaying"> & Record<symbol, object>} */ ({
+      [stepsMember]: this,
+      [markMember]: this.#root.mark,
+      step: (name, fn, options) => runner().step(name, fn, options),
+      tool: (callId, fn, options) => runner().tool(callId, fn, options),
+      changed: (name) => runner().changed(name),
+      isReplaying: () => this.#hold.test?.onlyReads === true || (currentScope(this) ?? this.#root).isReplaying,
+      sleep: (...given) => runner().sleep(...given),
+      inbox: (name, options) => runner().inbox(name, options),
+      call: (name, input, options) => runner().call(name, input, options),
+      defer: (name, input, options) => runner().defer(name, input, options),
+      usage: (name, ...extra) => {
+        if (typeof name === "object")
+          throw new TypeError("run.usage takes the name of a step. To count tokens, call step.usage inside a step");
+        warnOfOptions("run.usage", extra);
+        return runner().step(nameOf("usage", name), async ({ signal }) => {
+          await this.#options.level.need(jobsLevel, "run.usage", signal, Infinity);
+          return spentSoFar(this.#nodes, this.runId, this.usage, signal);
+        });
+      },
+      interrupt: (id, details) => {
+        const {
+          reason = "input_required",
+          message,
+          toolCallId,
+          expiresAt,
+          needs,
+          expects,
+        } = checkOptions("interrupt", details);
+        if (typeof id !== "string" || id === "") throw new TypeError("interrupt: give an id");
+        if (this.#closed && !this.halted.aborted) throw new TypeError(this.#closed);
+        const scope = this.scope();
+        const question = { id, reason, message, toolCallId, expiresAt: this.clock.expiry(expiryOf(expiresAt)) };
+        scope.note({ interrupt: expecting(restricted(question, needsOf("needs", needs)), expects) });
+      },
+    });
+  }
+
+  /**
+   * Calls the agent. If an earlier host has used steps, it first prepares them. So an agent that kills each of its
+   * hosts is not called for ever.
+   * @template Context
+   * @param {(context: Context) => unknown} agent
+   * @param {() => Context | Promise<Context>} contextOf
+   */
+  async call(agent, contextOf) {
+    this.hasAgent = true;
+    if ((this.#hold.takenOver && this.#hold.leases > 1) || this.#hold.retryOf !== undefined) {
+      await this.#journal.peek();
+      if (this.#journal.hasRecords) await this.ready();
+    }
+    const context = await contextOf();
+    this.agentContext = context;
+    if (this.globalHooks) for (const install of beforeAgents) install();
+    this.#unfollow = followAgent();
+    if (!this.halted.aborted) workingAgents.set(this, /** @type {any} */ (context).messages?.slice());
+    try {
+      return await this.#root.enter(() => agent(context));
+    } finally {
+      workingAgents.delete(this);
+    }
+  }
+
+  /**
+   * Returns the short conversation. From then on, histories and prompts have it, too.
+   * @param {Summarize} options
+   * @param {Json[]} [claimed]
+   */
+  async summarize(options, claimed) {
+    const hold = this.#hold;
+    await this.ready();
+    hold.view = { summarized: true };
+    const messages = await this.completed(
+      await summarize({ steps: this, nodes: this.#nodes, hold, answers: this.#journal.answers }, options, claimed),
+    );
+    this.halted.throwIfAborted();
+    workingAgents.set(this, messages.slice());
+    return messages;
+  }
+
+  /**
+   * Returns a conversation with the results of the tools that an earlier run has begun after an answer.
+   * @param {Json[]} messages up to the question of the run
+   */
+  async completed(messages) {
+    if (!this.used && !hasOpenCalls(messages)) return messages;
+    const journal = this.#journal;
+    if (!this.used) await journal.peek();
+    if (!this.#closed && (this.used || journal.earlier.results.length > 0)) await this.ready();
+    const owed = journal.earlier.results.map(({ event, toolCallId }) => ({ ...event, toolCallId }));
+    // Commit 06136c83 has closed such calls by itself. Its model has read that they were interrupted.
+    const closed = [...journal.results.values()].filter(
+      ({ toolCallId, metadata }) =>
+        metadata?.interrupted && this.past.attemptsOf(`tool:${escaped(toolCallId)}#1`) === 0,
+    );
+    return withResults(messages, [...closed, ...owed]);
+  }
+
+  /**
+   * Returns the order of a scope.
+   * @param {Scope} scope
+   * @param {number} entered
+   */
+  orderOf(scope, entered) {
+    const { past, prefix } = scope;
+    // The adapters of commit 06136c83 have closed the calls of earlier runs with these steps.
+    const mayOmit = (/** @type {string} */ name) => {
+      const { answers, results, calls } = this.#journal;
+      if (!answers && results.size === 0) return false;
+      const [, id] = /^(?:result|interrupted):(.*)#1$/.exec(name.slice(prefix.length)) ?? [];
+      return id !== undefined && ![...calls].some((made) => escaped(made) === id);
+    };
+    const { test } = this.#hold;
+    const onReplayed =
+      scope.outer || test
+        ? undefined
+        : () => checkReplay(this.runId, past.size, performance.now() - this.#journal.answeredAt);
+    const warn = (/** @type {string} */ step) =>
+      warnOnce(`run ${this.runId}: ${reorderedText(step)}`, `reordered ${withoutNumber(step.slice(prefix.length))}`);
+    return new Order(past.recordsIn(prefix), {
+      scope,
+      path: this.#path,
+      entered,
+      mayOmit,
+      test,
+      onReplayed,
+      onReordered: test?.onlyReads ? undefined : warn,
+    });
+  }
+
+  /** Returns the scope of the caller. */
+  scope() {
+    if (!this.#closed) void this.ready();
+    return currentScope(this) ?? this.#root;
+  }
+
+  /** Says that the agent uses steps. It resolves when the first one can begin. */
+  ready() {
+    if (this.#closed) throw this.#hold.signal.reason ?? new TypeError(this.#closed);
+    if (!this.#ready) (this.#ready = this.#begin()).catch((error) => this.#path.abort(error));
+    return this.#ready;
+  }
+
+  /**
+   * Returns the answer to a call from a scope in which no step may begin. For other scopes it returns nothing.
+   * @param {Scope} scope
+   */
+  refusal(scope) {
+    if (!scope.isStopped) return this.#closed ? scope.refusals.refuse(new TypeError(this.#closed), isJob()) : undefined;
+    const refusal = scope.refusals.refuse(scope.stopReason, isJob());
+    refusal.catch(() => {}); // the agent need not await it
+    return refusal;
+  }
+
+  /** Says that the agent returns events. */
+  forbid() {
+    if (!this.#closed && !this.used) this.#unfollow?.();
+    this.#closed ??=
+      "an agent that returns events cannot use steps. Make it an async function that calls `step.text` and `step.emit`";
+  }
+
+  /**
+   * Says that the code of a scope has ended. Its open waits never return.
+   * @param {Scope} scope
+   * @param {"returned" | "failed"} how
+   */
+  end(scope, how) {
+    scope.ended = how;
+    if (scope.hasRunning) this.#waits.abandon();
+  }
+
+  /**
+   * Keeps the run on this host while the package works for the agent outside steps.
+   * @template T
+   * @param {() => Promise<T>} work
+   */
+  keep(work) {
+    const scope = currentScope(this) ?? this.#root;
+    return scope.isStopped
+      ? scope.refusals.refuse(scope.stopReason)
+      : this.#activity.during({ name: "", repeat: true }, work);
+  }
+
+  /** Keeps the run on this host while the loop of a framework runs. It returns the function that says the end. */
+  loop() {
+    return this.#activity.loop();
+  }
+
+  /**
+   * Returns the agent's result as JSON, for the run or the client that has asked.
+   * @param {any} result
+   */
+  async answerOf(result) {
+    const value = this.answers.has(result) ? await this.answers.get(result)?.() : result;
+    return value === undefined
+      ? undefined
+      : plainJson(this.#hold.claim?.callerRunId ? "the result of a child" : "the result of the agent", value);
+  }
+
+  /**
+   * Waits for all steps, and returns the RUN_FINISHED.
+   * @param {boolean} returned whether the agent has returned, and has not thrown
+   */
+  async finish(returned) {
+    this.end(this.#root, returned ? "returned" : "failed");
+    try {
+      await this.#ready;
+      if (returned) await this.#root.order.replayed().catch(() => {});
+      await turn(); // the code that has got the last stored result may call the next step
+      if (this.#hasRunning) await this.#stepsEnded();
+      await this.#outbox.drained();
+      this.#path.signal.throwIfAborted(); // also if the agent has caught it
+    } finally {
+      this.#closed = "the run has ended, so no step can begin";
+    }
+    if (this.#hold.probe) await this.#hold.probe.ends();
+    if (returned && !this.#hold.test)
+      await checkQuestions(this.#nodes, this.#hold, this.#root.notes, this.#journal.calls);
+    if (returned && !this.#hold.test?.onlyReads)
+      await this.approved.check((id) => this.toolPlaces.has(id) || (this.asksAbout(id) && !this.hasCall(id)));
+    const asked = returned ? this.#root.notes.map(({ interrupt }) => interrupt) : [];
+    if (returned && !this.#hold.test?.onlyReads) for (const check of this.lastChecks) check(asked.some(Boolean));
+    if (asked.some(expectsApproval))
+      await this.#options.level.need(
+        lifetimesLevel,
+        "a question that expects an approval",
+        this.#hold.signal,
+        Infinity,
+      );
+    if (asked.some(isRestricted))
+      // An older node lets everybody answer.
+      await this.#options.level.need(retriesLevel, "a question that needs write", this.#hold.signal, Infinity);
+    return finishedEvent(this.#hold, this.#root.notes, this.usage);
+  }
+
+  /** Leaves the run to the other hosts if this one cannot follow its records. It reports whether it has done so. */
+  async giveBack() {
+    const hold = this.#hold;
+    const { reason } = this.halted;
+    if (!hasCode(reason, "steps_diverged") || !hold.served || hold.test) return false;
+    if (!(await this.#options.level.has(jobsLevel, hold.signal, Infinity))) return false;
+    await hold.appendWhole([write(stepRecord({ released: true }))]);
+    if (!(await hold.giveBack(reason.message))) return false;
+    hold.stop(new RunlogError("released", "this host cannot follow the records of the run", { cause: reason }));
+    return true;
+  }
+
+  /** Resolves when all that the steps have given to the log so far is written or refused. */
+  drained() {
+    return this.#outbox.drained();
+  }
+
+  /** Resolves when no function of a step runs. */
+  functionsReturned() {
+    return this.#runner.functions.zero();
+  }
+
+  /** Whether a function runs, also one whose step has timed out. */
+  get hasFunctions() {
+    return this.#runner.functions.size > 0;
+  }
+
+  get #hasRunning() {
+    return this.#running.size + this.#activity.replaying.size > 0;
+  }
+
+  /** Waits for the steps that the agent has left behind, and for those that follow from them. */
+  async #stepsEnded() {
+    /** @type {Set<string | undefined>} */
+    const named = new Set([undefined]);
+    const timer = setInterval(() => {
+      const names = [...this.#running.values()].filter((name) => !named.has(name) && named.add(name));
+      if (names.length > 0)
+        console.warn(
+          `runlog: the agent of run ${this.runId} has ended, but the run still waits for the step ${names.join(", ")}. Give it a timeoutMs.`,
+        );
+    }, warnAfterMs);
+    while (this.#hasRunning) {
+      await Promise.all([...this.#running.keys(), this.#activity.replaying.zero()]);
+      await pause(0); // the code that awaits a step may call the next one
+    }
+    clearInterval(timer);
+  }
+
+  /**
+   * Returns the outcome of a step.
+   * @param {Task} task
+   * @returns {Promise<any>}
+   */
+  perform(task) {
+    const { scope, name, streams } = task;
+    const signal = task.awaited?.signal;
+    const refusal = this.refusal(scope);
+    if (refusal) return refusal;
+    const stored = this.#isReady && !this.#hold.test ? scope.past.recordOf(name) : undefined;
+    if (stored && !scope.past.isCancelled(name)) return this.#replay(task, stored);
+    const late = scope.ended === "failed" || undefined;
+    const performed = this.ready().then(() => {
+      const called = { late, ...scope.order.call(name, streams) };
+      const record = scope.past.recordOf(name);
+      if (scope.past.isCancelled(name)) return signal ? abortedEarlier(task) : Promise.reject(new Abandoned());
+      return this.#activity.during(task, () =>
+        record ? this.#recall(task, record) : this.#performer.perform(task, called),
+      );
+    });
+    const outcome = this.#hold.probe?.step(task, performed) ?? performed;
+    this.#sharedNames.watch(task, outcome);
+    const ended = this.track(outcome, task);
+    // An abandoned step never returns, and the end of the run does not wait for it. But a bound job must leave its
+    // queue.
+    const returned = (signal ? endingWith(task, signal, outcome, this.#waits) : outcome).catch((error) => {
+      if (!(error instanceof Abandoned)) throw error;
+      if (scope.ended && isBound()) throw new RunlogError("run_ended", "the agent or the step of this job has ended");
+      return new Promise(() => task.onAbandoned?.());
+    });
+    returned.catch(() => {}); // the log has the failure of a step that nobody awaits
+    void ended.then(scope.races.watch(task, returned));
+    return returned;
+  }
+
+  /**
+   * Returns a stored outcome when it is its turn.
+   * @param {Task} task
+   * @param {Finished} record
+   */
+  #recall(task, record) {
+    return new Promise((resolve, reject) =>
+      this.#performer.replay(task, record, (isFailure, outcome) => (isFailure ? reject : resolve)(outcome)),
+    );
+  }
+
+  /**
+   * replay is `perform` for a stored outcome. Each wake repeats all steps of a run, and promises are most of that cost.
+   * @param {Task} task
+   * @param {Finished} record
+   */
+  #replay(task, record) {
+    task.scope.order.call(task.name, task.streams);
+    task.scope.replaying.up();
+    this.#activity.beginReplay();
+    /** @type {Promise<unknown>} */
+    const outcome = new Promise((resolve, reject) =>
+      this.#performer.replay(task, record, (isFailure, value) => {
+        if (isFailure) outcome.catch(() => {}); // the log has the failure of a step that nobody awaits
+        this.#sharedNames.gotResult();
+        ended();
+        (isFailure ? reject : resolve)(value);
+        task.scope.replaying.down();
+        this.#activity.endReplay();
+      }),
+    );
+    const ended = task.scope.races.watch(task, outcome);
+    return outcome;
+  }
+
+  /**
+   * Makes the end of the run wait for a promise. It resolves when that has settled.
+   * @param {Promise<unknown>} outcome
+   * @param {{ scope?: Scope, name?: string }} [step] whose outcome it is
+   */
+  track(outcome, { scope, name } = {}) {
+    const forget = () => {
+      this.#running.delete(ended);
+      scope?.running.delete(ended);
+    };
+    /** @type {Promise<unknown>} */
+    const ended = outcome.then(forget, forget);
+    this.#running.set(ended, name);
+    scope?.running.add(ended);
+    return ended;
+  }
+
+  /**
+   * Writes an event that belongs to no step. If the log refuses it, it is dropped.
+   * @param {unknown} event
+   */
+  stream(event) {
+    this.#outbox.stream({ event: write(event), speaker: {} });
+  }
+
+  /**
+   * Appends events that belong to no step, unless a host has done that with the same key. If the log refuses them, they
+   * are dropped. It returns `stored` if the run has events with this key, or else the code of the refusal, if any.
+   * @param {string} key
+   * @param {Json[]} events
+   * @returns {Promise<string | undefined>}
+   */
+  async storeOnce(key, events) {
+    const { shown, calls } = this.#journal;
+    if (shown.has(key)) return "stored";
+    if (events.length === 0 || this.#hold.test?.onlyReads) return undefined;
+    shown.add(key);
+    const outcome = await this.#outbox
+      .store(() => [...events, stepRecord({ shown: key })].map(write))
+      .then(
+        () => "stored",
+        (error) => (hasCode(error, "invalid_event", "too_large") ? error.code : Promise.reject(error)),
+      );
+    for (const { type, toolCallId } of events) if (type === "TOOL_CALL_START") calls.add(toolCallId);
+    return outcome;
+  }
+
+  /**
+   * Reports whether a model request has given a call its one result.
+   * @param {string} callId
+   */
+  hasResultOfRequest(callId) {
+    return this.#journal.shown.has(this.resultKeyOf(callId));
+  }
+
+  async #begin() {
+    if (this.globalHooks) containStrays(this.remains);
+    const hold = this.#hold;
+    const { input, maxTakeovers, maxCutOffs = Infinity } = this.#options;
+    hold.onRelease = () => [
+      ...this.#outbox.takeUnsent(),
+      ...[...this.#stoppedUsage(), ...this.#lastEvents()].map(write),
+    ];
+    if (hold.tail === 0)
+      await hold.append([write({ type: "RUN_STARTED", threadId: hold.threadId, runId: hold.runId, input })]);
+    const events = await this.#journal.read();
+    if (events.length > 0) await hold.append(events.map(write));
+    const { takeovers, cutOffs } = this.#journal;
+    if (cutOffs > maxCutOffs) throw outlasted("A step", cutOffs);
+    if (takeovers > maxTakeovers) {
+      throw new RunlogError(
+        "too_many_takeovers",
+        `The run was taken over ${takeovers} times in a row, and no step finished. Its hosts died, or a blocked event loop kept them from renewing the lease.`,
+      );
+    }
+    this.#activity.replayedSteps = this.past.size;
+    this.#isReady = true;
+  }
+
+  /** Returns a record with the tokens of the attempts that get no record of their own. */
+  #stoppedUsage() {
+    const usage = counted([...this.#runner.unrecorded].flatMap((attempt) => attempt.usage));
+    return usage.length > 0 ? [stepRecord({ usage })] : [];
+  }
+
+  /**
+   * Returns what the host stores before it releases the run. After a cancel, the cluster answers only the calls
+   * that this run has made. An approved call is from an earlier run, so the host answers the calls of its tools.
+   */
+  #lastEvents() {
+    const { reason } = this.#hold.signal;
+    if (hasCode(reason, "cancelled"))
+      return [...this.#runner.calls].map((id) => resultEvent(id, cancelledResult, { interrupted: true }));
+    return hasCode(reason, "released") && this.#journal.known
+      ? [stepRecord({ released: true, cutOff: this.#hold.isCutOff || undefined })]
+      : [];
+  }
+}

@@ -1,0 +1,213 @@
+import { RunlogError } from "../errors.js";
+import { turn } from "../platform/timers.js";
+import { warnOnce } from "../warnings.js";
+import { Count } from "./wait-group.js";
+/** @import { Hold, Outbox, Task, Timer } from "../types.js" */
+/** @import { Wait } from "./waits.js" */
+
+/** @typedef {Pick<Task, "name" | "repeat">} Work */
+
+/** A host keeps a run whose next wait ends within this time. */
+const shortMs = 5000;
+/** For this time after a result, the agent may be in code outside steps, or about to return. */
+const afterResultMs = 1000;
+/**
+ * After a replay of more steps, a caller stays on its host. Otherwise each of its children would cost such a replay.
+ */
+const fewSteps = 50;
+/** The cluster takes a time up to 400 days ahead. A run that sleeps for longer wakes in between. */
+const longestMs = 400 * 86_400_000 - 60_000;
+
+/** Knows whether the steps of a run work or only wait. When they only wait, it frees the run or its place. */
+export class Activity {
+  #hold;
+  #outbox;
+  #place;
+  #draining;
+  /**
+   * The steps that were called, have no result, and are not in `waits`.
+   * @type {Set<Work>}
+   */
+  #busy = new Set();
+  /** Those that have a stored result are only counted. */
+  replaying = new Count();
+  /** @type {Map<Task, Wait>} */
+  #waits = new Map();
+  /** Whether a drain has kept a step from starting. */
+  #refused = false;
+  /** The loops of frameworks that run. They do work between their steps. */
+  #loops = 0;
+  /** When the agent got a result, if it has called no step since then. */
+  #resultAt = -Infinity;
+  /** When the agent last got a result, or began to listen. */
+  #progressAt = -Infinity;
+  /** The number of steps that earlier hosts have called. */
+  replayedSteps = 0;
+  #planned = false;
+  /** @type {Timer | undefined} */
+  #timer;
+
+  /**
+   * @param {Hold} hold
+   * @param {Outbox} outbox
+   * @param {import("./concurrency-slot.js").Place} place
+   * @param {AbortSignal} draining
+   */
+  constructor(hold, outbox, place, draining) {
+    this.#hold = hold;
+    this.#outbox = outbox;
+    this.#place = place;
+    this.#draining = draining;
+  }
+
+  /** Whether the run only waits, and the agent has had its turn after the last change. */
+  get rests() {
+    return !this.#planned && !this.#refused && this.#onlyWaits();
+  }
+
+  /**
+   * Counts a step as busy from its call to its result.
+   * @template T
+   * @param {Work} step
+   * @param {() => Promise<T>} work
+   */
+  async during(step, work) {
+    this.#busy.add(step);
+    this.#resultAt = -Infinity;
+    try {
+      return await work();
+    } finally {
+      this.#busy.delete(step);
+      this.#gotResult();
+    }
+  }
+
+  /** Counts a step with a stored result as busy, until `endReplay`. */
+  beginReplay() {
+    this.replaying.up();
+    this.#resultAt = -Infinity;
+  }
+
+  endReplay() {
+    this.replaying.down();
+    this.#gotResult();
+  }
+
+  #gotResult() {
+    this.#resultAt = this.#progressAt = performance.now();
+    this.review();
+  }
+
+  /** Keeps the run on this host until the returned function is called. */
+  loop() {
+    this.#loops++;
+    return () => {
+      this.#loops--;
+      this.#resultAt = performance.now();
+      this.review();
+    };
+  }
+
+  /**
+   * Says that a step only waits from now on.
+   * @param {Task} task
+   * @param {Wait} wait
+   */
+  rest(task, wait) {
+    this.#busy.delete(task);
+    this.#waits.set(task, wait);
+    if (task.awaited?.signal) this.#progressAt = performance.now();
+    this.review();
+  }
+
+  /**
+   * Says that the wait of a step is over.
+   * @param {Task} task
+   */
+  resume(task) {
+    this.#waits.delete(task);
+    this.#busy.add(task);
+  }
+
+  /**
+   * Says that a step must wait for the next host.
+   * @param {Task} task
+   */
+  refuse(task) {
+    this.#busy.delete(task);
+    this.#refused = true;
+    this.review();
+  }
+
+  /** Decides what becomes of the run, after the code of the agent has had its turn. */
+  review() {
+    clearTimeout(this.#timer);
+    if (this.#planned || (this.#waits.size === 0 && !this.#refused)) return;
+    this.#planned = true;
+    void turn()
+      .then(() => this.#outbox.drained())
+      .then(() => {
+        this.#planned = false;
+        if (!this.#hold.signal.aborted && this.#onlyWaits()) this.#decide();
+      });
+  }
+
+  /** Reports whether each function that runs has a wait inside it. */
+  #onlyWaits() {
+    if (this.replaying.size > 0) return false;
+    if (this.#busy.size === 0) return this.#waits.size > 0 || this.#refused;
+    const waiting = new Set();
+    for (const { scope } of this.#waits.keys())
+      for (let { outer } = scope; outer; outer = outer.parent.outer) waiting.add(outer.name);
+    return (this.#waits.size > 0 || this.#refused) && [...this.#busy].every(({ name }) => waiting.has(name));
+  }
+
+  #decide() {
+    const waits = [...this.#waits.values()];
+    const { claim } = this.#hold;
+    const until = waits.reduce((first, wait) => Math.min(first, wait.until ?? Infinity), Infinity);
+    const isLong = until - this.#hold.clock.now() > shortMs;
+    const { aborted: drains } = this.#draining;
+    const hasChildren = waits.some(({ call }) => call);
+    // Code outside steps may be about to abort.
+    const onlyListens = [...this.#waits.keys()].every(({ awaited }) => awaited?.signal);
+    const stayMs = onlyListens
+      ? shortMs
+      : hasChildren && !drains && this.replayedSteps > fewSteps
+        ? (claim?.stayMs ?? 0)
+        : 0;
+    const settlesInMs = Math.max(this.#resultAt + afterResultMs, this.#progressAt + stayMs) - performance.now();
+    const canSleep =
+      claim !== undefined &&
+      this.#busy.size + this.#loops === 0 &&
+      !this.#refused &&
+      !waits.every(({ unheard }) => unheard);
+    if (canSleep && settlesInMs <= 0 && (isLong || drains)) {
+      if (onlyListens)
+        warnOnce(
+          "a run is released because only an inbox with a signal is open. If the agent awaits a timer or a limiter, put that into a step",
+        );
+      const calls = waits.flatMap(({ call }) => call ?? []);
+      return this.#release("the run waits", {
+        until:
+          until === Infinity
+            ? undefined
+            : this.#hold.clock.toLog(Math.ceil(Math.min(until, this.#hold.clock.now() + longestMs))),
+        message: waits.some(({ message }) => message) || undefined,
+        calls: calls.length > 0 ? calls : undefined,
+      });
+    }
+    if (drains && [...this.#busy].every(({ repeat }) => repeat && isLong)) return this.#release("the client drains");
+    if (canSleep && isLong) this.#timer = setTimeout(() => this.review(), settlesInMs);
+    if (hasChildren) this.#place.leave();
+  }
+
+  /**
+   * @param {string} why
+   * @param {import("../lease/held-run.js").Wake} [wake]
+   */
+  #release(why, wake) {
+    this.#hold.wake = wake;
+    this.#hold.stop(new RunlogError("released", why));
+  }
+}

@@ -1,0 +1,286 @@
+import { timeoutCode } from "../events.js";
+import { onAbort } from "../platform/abort-signals.js";
+import { errorOf } from "../records/failures.js";
+import { storeCutOff, storeError, storeInterruption, storeRetry, storeValue } from "../records/step-outcome.js";
+import { Timeout } from "../runtime/step-timeout.js";
+import { Attempt } from "./attempt.js";
+import { Count } from "./wait-group.js";
+import { StepFailed, keepThrown, unstoredCode } from "./errors.js";
+import { delayOf, triesAgain } from "./retry.js";
+import { Scope } from "./scope.js";
+/** @import { Finished, Parts, Task } from "../types.js" */
+
+/**
+ * @typedef {Object} Try one attempt, with all that belongs to it
+ * @property {Task} task
+ * @property {Attempt} attempt
+ * @property {Scope} inner
+ * @property {Timeout} [timeout]
+ * @property {number} failures of the attempts before it
+ * @property {Finished["context"]} [context] what it has changed
+ * @typedef {{ value?: unknown, retry?: { until: number, hasSteps: boolean } }} End
+ */
+
+/** The log may refuse the start record of a step with a longer name. */
+export const longName = 10_000;
+
+/** Calls the functions of steps, and stores how each attempt ends. */
+export class Runner {
+  #parts;
+  #attempts = 0;
+  /** The number of attempts that wait for their function. */
+  working = 0;
+  /** The functions that have not returned, also after their signal has aborted. */
+  functions = new Count();
+  /**
+   * The ids of the calls whose tools run, or ran when the work was stopped.
+   * @type {Set<string>}
+   */
+  calls = new Set();
+  /**
+   * The attempts that run, or ran when the work was stopped.
+   * @type {Set<Attempt>}
+   */
+  unrecorded = new Set();
+
+  /** @param {Parts} parts */
+  constructor(parts) {
+    this.#parts = parts;
+  }
+
+  /**
+   * Calls the function of a step until an attempt stores its outcome.
+   * @param {Task} task
+   * @param {import("./function-step.js").Start} start
+   */
+  async perform(task, { past, origin, begin, key: keyOf }) {
+    const { name, scope, watch } = task;
+    const {
+      admission,
+      hold: { clock },
+      journal,
+      outbox,
+    } = this.#parts;
+    const key = keyOf();
+    let until = past.untilOf(name, clock);
+    for (
+      let attempt = past.attemptsOf(name) + 1, failures = past.failuresOf(name);
+      ;
+      attempt++, failures++, begin = {}
+    ) {
+      if (until !== undefined) await this.#delay(task, until);
+      const end = await admission.admit(task, async () => {
+        const facts = { key: await key, number: attempt, failures };
+        scope.throwIfStopped();
+        if (this.#mustWaitForBegin(task, attempt))
+          await outbox.storeBegin(name, task.repeat ? begin : { ...begin, once: true });
+        else outbox.defer(outbox.beginEvent(name, begin));
+        return this.#attempt(
+          this.#prepare(task, { parent: scope, name, past, origin, watch, isModelCall: task.streams }, facts),
+        );
+      });
+      if (!end.retry) return end.value;
+      until = end.retry.until;
+      if (end.retry.hasSteps) past = past.renewed(await journal.readAgain());
+    }
+  }
+
+  /**
+   * Waits for the time of the next attempt.
+   * @param {Task} task
+   * @param {number} until
+   */
+  async #delay(task, until) {
+    const { waits } = this.#parts;
+    const { hurriesWith } = task;
+    if (hurriesWith?.aborted) await waits.wait(task, { until }, { at: 0 });
+    else await waits.wait(task, { until }).finally(onAbort(hurriesWith, () => waits.wake(task)));
+  }
+
+  /**
+   * Reports whether the start record of a step must be in the log before its function runs.
+   * @param {Task} task
+   * @param {number} attempt
+   */
+  #mustWaitForBegin({ scope, name, repeat, callId }, attempt) {
+    const { hold, journal, outbox } = this.#parts;
+    if (!repeat || !hold.isConfirmed || name.length > longName || scope.order.replies.actsOnReply(name)) return true;
+    // If the question opens again, the next run learns from these records what has begun, and with which keys.
+    if (journal.mayAnswer || (callId !== undefined && !journal.calls.has(callId))) return true;
+    return attempt > 1 || (hold.leases > 1 && !outbox.hasBegun); // so `attempt` grows if a step kills each of its hosts
+  }
+
+  /**
+   * @param {Task} task
+   * @param {import("./scope.js").Outer} outer
+   * @param {{ key: string, number: number, failures: number }} facts
+   * @returns {Try}
+   */
+  #prepare(task, outer, { key, number, failures }) {
+    const {
+      steps,
+      hold: { runId, epoch },
+      journal,
+      outbox,
+    } = this.#parts;
+    task.scope.throwIfStopped();
+    const timeout = task.timeoutMs !== undefined || task.endsWith ? new Timeout(task) : undefined;
+    const { signal } = timeout ?? task.scope;
+    const inner = new Scope(steps, signal, outer);
+    const attempt = new Attempt(outbox, inner, {
+      id: `${runId}-${epoch}-${++this.#attempts}`,
+      name: task.name,
+      calls: journal.calls,
+      told: journal.told,
+      key,
+      attempt: number,
+      signal,
+    });
+    return { task, attempt, inner, timeout, failures };
+  }
+
+  /**
+   * @param {Try} one
+   * @returns {Promise<End>}
+   */
+  async #attempt(one) {
+    let value;
+    try {
+      value = await (this.#parts.hold.probe?.attempt(one.task, one.attempt, () => this.#work(one)) ?? this.#work(one));
+      value = await storeValue(this.#parts.outbox, subjectOf(one), one.attempt, value);
+    } catch (error) {
+      return this.#fail(one, one.timeout?.failure ?? error);
+    }
+    await one.task.scope.order.live();
+    return { value };
+  }
+
+  /**
+   * Calls the function. It does not wait for one whose signal has aborted.
+   * @param {Try} one
+   */
+  async #work(one) {
+    const {
+      task: { name, repeat, call, work, watch },
+      attempt,
+      inner,
+      timeout,
+    } = one;
+    const { steps, hold, journal, place } = this.#parts;
+    watch?.context.begin(name, repeat);
+    this.working++;
+    this.unrecorded.add(attempt);
+    if (call) this.calls.add(call.id);
+    try {
+      timeout?.start();
+      const value = await inner.run(() => steps.spans.inAttempt(name, () => this.#call(() => work?.(attempt))));
+      timeout?.stop();
+      steps.end(inner, "returned");
+      if (inner.hasSteps) await inner.order.replayed();
+      return value;
+    } finally {
+      timeout?.stop();
+      if (!inner.ended) steps.end(inner, "failed");
+      this.working--;
+      if (call && !hold.signal.aborted) this.calls.delete(call.id);
+      if (!hold.signal.aborted) this.unrecorded.delete(attempt);
+      attempt.close();
+      journal.addUsage(attempt.cost.usage);
+      await place.take();
+      one.context = watch?.context.end(name);
+    }
+  }
+
+  /** @param {() => unknown} work */
+  async #call(work) {
+    this.functions.up();
+    try {
+      return await work();
+    } finally {
+      this.functions.down();
+    }
+  }
+
+  /**
+   * Ends an attempt that has stored no value.
+   * @param {Try} one
+   * @param {unknown} error
+   * @returns {Promise<End>}
+   */
+  async #fail(one, error) {
+    const { task, attempt, inner, timeout } = one;
+    const { outbox } = this.#parts;
+    if (task.scope.signal.aborted || (task.scope.isStopped && inner.hasSteps)) return this.#cutOff(one);
+    if (timeout?.failure) await inner.stepsEnded();
+    if (timeout?.failure && !task.repeat)
+      return this.#throw(task, await storeInterruption(outbox, subjectOf(one), attempt, timeoutCode), error);
+    if (await mayRetry(one, error)) return this.#retry(one, error);
+    return this.#throw(
+      task,
+      await storeError(outbox, subjectOf(one), attempt, error, inner.ended === "returned" ? unstoredCode : undefined),
+      error,
+    );
+  }
+
+  /**
+   * Ends an attempt without an outcome, because the work around it has stopped.
+   * @param {Try} one
+   * @returns {Promise<never>}
+   */
+  async #cutOff({ task, attempt }) {
+    const { hold, outbox } = this.#parts;
+    if (!hold.signal.aborted) await storeCutOff(outbox, attempt); // no takeover will withdraw its text
+    throw task.scope.stopReason;
+  }
+
+  /**
+   * @param {Try} one
+   * @param {unknown} error
+   */
+  async #retry({ task, attempt, inner, timeout, failures }, error) {
+    const {
+      hold: { clock },
+      outbox,
+    } = this.#parts;
+    const until = clock.after(delayOf(/** @type {import("./retry.js").Retry} */ (task.retry), failures + 1, error));
+    timeout?.start(); // it also limits the steps that the attempt has left behind
+    await inner.retract().finally(() => timeout?.stop());
+    await storeRetry(outbox, attempt, { name: task.name, until, clock: clock.stamp, error });
+    return { retry: { until, hasSteps: inner.hasSteps } };
+  }
+
+  /**
+   * Throws the failure that was just stored, when it is its turn.
+   * @param {Task} task
+   * @param {Finished} record
+   * @param {unknown} thrown
+   * @returns {Promise<never>}
+   */
+  async #throw(task, record, thrown) {
+    await task.scope.order.live();
+    throw keepThrown(errorOf(record, task), thrown);
+  }
+}
+
+/** @param {Try} one */
+const subjectOf = ({ task: { name, call, recall, exact }, inner: { notes }, context }) => ({
+  name,
+  call,
+  recall,
+  exact,
+  context,
+  notes: notes.length > 0 ? notes : undefined,
+});
+
+/**
+ * mayRetry is false for a function that has returned. It has had its effect, even if its value cannot be stored. The
+ * step around it would only get the same failure again.
+ * @param {Try} one
+ * @param {unknown} error
+ */
+const mayRetry = ({ task: { retry }, inner, failures }, error) =>
+  retry !== undefined &&
+  inner.ended === "failed" &&
+  !(error instanceof StepFailed && error.code === unstoredCode) &&
+  !inner.notes.some(({ interrupt }) => interrupt) &&
+  triesAgain(retry, failures + 1, error);

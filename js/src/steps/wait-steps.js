@@ -1,0 +1,156 @@
+import { endingsLevel, jobsLevel } from "../cluster/levels.js";
+import { hasCode } from "../errors.js";
+import { stepRecord } from "../events.js";
+import { isRefusedEvent } from "../lease/held-run.js";
+import { write } from "../lease/event-batches.js";
+import { storeError } from "../records/step-outcome.js";
+import { Calls } from "./child-calls.js";
+import { Inbox } from "./inbox.js";
+import { longName } from "./step-runner.js";
+import { endOf } from "./waits.js";
+/** @import { Finished, Parts, Task } from "../types.js" */
+
+/**
+ * @typedef {Object} Awaited what a step without a function waits for
+ * @property {number} [until] the end of a sleep, or of the wait for a message
+ * @property {boolean} [inbox]
+ * @property {AbortSignal} [signal] ends an inbox
+ * @property {Child} [call]
+ * @typedef {{ input?: object, agent?: string, limit?: object, metadata?: object, timeoutMs?: number, defer?: { on?:
+ *   string[] } }} Child
+ */
+
+/** Performs `sleep`, `inbox`, `call` and `defer`. */
+export class Waiter {
+  #parts;
+  #calls;
+  #inbox;
+
+  /** @param {Parts} parts */
+  constructor(parts) {
+    this.#parts = parts;
+    this.#calls = new Calls(parts.hold);
+    this.#inbox = new Inbox(parts.hold, parts.outbox);
+  }
+
+  /**
+   * perform waits, and stores the outcome. It returns the record when it is its turn.
+   * @param {Task} task
+   * @param {Awaited} awaited
+   * @param {import("./function-step.js").Start} start
+   * @returns {Promise<Finished>}
+   */
+  async perform(task, { inbox, call, ...awaited }, { begin, key }) {
+    const { name, scope } = task;
+    const {
+      hold: { clock },
+      outbox,
+      waits,
+    } = this.#parts;
+    const stored = scope.past.untilOf(name, clock);
+    const until = stored ?? awaited.until;
+    const time = until === Infinity ? undefined : until;
+    const members = time === undefined ? begin : { ...begin, until: time, clock: clock.stamp };
+    const begun =
+      scope.order.hasCall(name) && time === stored ? undefined : outbox.join(outbox.beginEvent(name, members));
+    try {
+      if (call) return await this.#call(task, call, key(), begun);
+      await begun;
+      if (inbox) return await this.#read(task, until);
+      await waits.wait(task, { until });
+      return await this.#store(task, { value: null });
+    } catch (error) {
+      if (!isRefusedEvent(error) && !(call && hasCode(error, "upgrade_pending"))) throw error;
+      const record = await storeError(outbox, task, undefined, error);
+      await scope.order.live();
+      return record;
+    }
+  }
+
+  /**
+   * Rejects if a node would not know an option of a child.
+   * @param {Child} call
+   */
+  #needLevel({ defer, timeoutMs, metadata }) {
+    const { hold, level } = this.#parts;
+    if (metadata) return level.need(jobsLevel, "the metadata of a child", hold.signal, Infinity);
+    return (
+      (defer || timeoutMs !== undefined) &&
+      level.need(endingsLevel, defer ? "defer" : "timeoutMs of call", hold.signal, Infinity)
+    );
+  }
+
+  /**
+   * @param {Task} task
+   * @param {Child} call
+   * @param {Promise<string>} keyed
+   * @param {Promise<unknown> | undefined} begun resolves when the start record is in the log
+   */
+  async #call(task, call, keyed, begun) {
+    const {
+      hold: { clock },
+      journal,
+      tenant,
+      waits,
+    } = this.#parts;
+    // A deferred child does nothing yet, and a new host has the same key. Only the run after a reopened interrupt takes
+    // it from the record.
+    const needsBegin = !call.defer || journal.mayAnswer || task.name.length > longName;
+    const starting = Promise.all([keyed, needsBegin && begun, this.#needLevel(call)]).then(
+      ([key]) => (task.scope.throwIfStopped(), this.#calls.start(key, call)),
+    );
+    const [started] = await waits.look(Promise.all([starting, begun]));
+    if (call.defer)
+      return this.#store(
+        task,
+        typeof started.error === "string" ? { error: started.error, cause: started.cause } : { value: null },
+      );
+    const { child = started } = await waits.wait(
+      task,
+      { call: started.key },
+      started.ended ? endOf(started, clock) : undefined,
+    );
+    const { value = null, error, cause, code, runId } = child;
+    return this.#store(
+      task,
+      typeof error === "string" ? { error, cause, code, runId: tenant.inProgram(runId) } : { value },
+    );
+  }
+
+  /**
+   * @param {Task} task
+   * @param {number | undefined} until
+   */
+  async #read(task, until) {
+    const { outbox, waits } = this.#parts;
+    const { audience } = task;
+    const signal = task.awaited?.signal;
+    while (!signal?.aborted) {
+      const inputs = await waits.look(this.#inbox.take(task));
+      if (inputs?.length) {
+        await task.scope.order.live();
+        return { step: task.name, value: inputs };
+      }
+      if (until === undefined || signal?.aborted || audience?.hasWon) break;
+      if (!inputs && audience?.hasChanged) continue;
+      if (audience) audience.onChange = () => inputs || waits.wake(task);
+      if (!(await waits.wait(task, inputs ? { until, message: true } : { until, unheard: true })).message) break;
+    }
+    task.isDecided = !signal?.aborted;
+    if (task.isDecided) return this.#store(task, { value: [] });
+    task.scope.throwIfStopped();
+    await outbox.join(write(stepRecord({ cancelled: task.name })));
+    throw signal?.reason;
+  }
+
+  /**
+   * @param {Task} task
+   * @param {Omit<Finished, "step">} outcome
+   */
+  async #store({ name, scope }, outcome) {
+    const record = { step: name, ...outcome };
+    await this.#parts.outbox.join(write(stepRecord(record)));
+    await scope.order.live();
+    return record;
+  }
+}

@@ -1,0 +1,73 @@
+import { Values, nameOf } from "./value-streams.js";
+
+/**
+ * Keeps the interrupts of a thread, and what became of them, in one list. Two more lists say in which
+ * thread an interrupt and the interrupts of a run are.
+ * @param {import("../cluster/nodes.js").Nodes} nodes
+ * @param {string} prefix
+ * @returns {import("../../tanstack.js").RunlogPersistence["stores"]["interrupts"]}
+ */
+export function interruptStore(nodes, prefix) {
+  const list = (/** @type {string[]} */ ...name) => new Values(nodes, nameOf(prefix, ...name));
+  const changesOf = (/** @type {string} */ threadId) => list("interrupts", threadId);
+
+  /**
+   * @param {string} threadId
+   * @returns {Promise<any[]>} ordered by time
+   */
+  async function ofThread(threadId) {
+    const changes = changesOf(threadId);
+    const interrupts = new Map();
+    if ((await changes.length()) === 0) return [];
+    for (const { interruptId, created, ...change } of await changes.from(0)) {
+      const interrupt = interrupts.get(interruptId);
+      if (interrupt) Object.assign(interrupt, change);
+      else if (created) interrupts.set(interruptId, { ...created, interruptId, status: "pending" });
+    }
+    return [...interrupts.values()].sort((a, b) => a.requestedAt - b.requestedAt);
+  }
+
+  /** @param {string} runId */
+  async function ofRun(runId) {
+    const threadId = await list("interrupts-of-run", runId).last();
+    return threadId === undefined ? [] : (await ofThread(threadId)).filter((interrupt) => interrupt.runId === runId);
+  }
+
+  /** @param {string} interruptId */
+  async function get(interruptId) {
+    const threadId = await list("interrupt", interruptId).last();
+    return (
+      (threadId !== undefined &&
+        (await ofThread(threadId)).find((interrupt) => interrupt.interruptId === interruptId)) ||
+      null
+    );
+  }
+
+  /**
+   * @param {string} interruptId
+   * @param {Record<string, unknown>} change
+   */
+  async function settle(interruptId, change) {
+    const threadId = await list("interrupt", interruptId).last();
+    if (threadId !== undefined) await changesOf(threadId).add({ interruptId, ...change, resolvedAt: Date.now() });
+  }
+
+  const pending = (/** @type {any[]} */ interrupts) => interrupts.filter(({ status }) => status === "pending");
+  return {
+    async create({ interruptId, ...created }) {
+      const { runId, threadId } = created;
+      await Promise.all([
+        list("interrupt", interruptId).create([threadId]),
+        list("interrupts-of-run", runId).create([threadId]),
+      ]);
+      await changesOf(threadId).add({ interruptId, created });
+    },
+    resolve: (interruptId, response) => settle(interruptId, { status: "resolved", response }),
+    cancel: (interruptId) => settle(interruptId, { status: "cancelled" }),
+    get,
+    list: ofThread,
+    listPending: async (threadId) => pending(await ofThread(threadId)),
+    listByRun: ofRun,
+    listPendingByRun: async (runId) => pending(await ofRun(runId)),
+  };
+}

@@ -1,0 +1,149 @@
+import { rowsOf } from "../cluster/lists.js";
+import { runPath } from "../cluster/nodes.js";
+import { hasCode } from "../errors.js";
+import { drop, holdOf } from "../lease/leases.js";
+import { write } from "../lease/event-batches.js";
+/** @import { Client, Hold, RunInfo } from "../types.js" */
+
+/**
+ * TanStack's record of a run is in the run's metadata: each field as JSON text, because metadata is merged and a field
+ * must be replaced.
+ * @param {Record<string, unknown>} fields
+ */
+const stored = (fields) =>
+  Object.fromEntries(
+    Object.entries(fields).map(([name, value]) => [name, value === undefined ? null : JSON.stringify(value)]),
+  );
+
+/** What the end of a run in the log means for TanStack. */
+const endings = /** @type {Record<string, string>} */ ({
+  completed: "completed",
+  cancelled: "aborted",
+  failed: "failed",
+  lost: "failed",
+  waiting: "interrupted",
+});
+
+/**
+ * Returns TanStack's record of a run, or null if TanStack has not seen the run.
+ * @param {RunInfo | null} run
+ * @returns {any}
+ */
+function recordOf(run) {
+  const fields = run?.metadata?.tanstack;
+  if (!run || !fields) return null;
+  /** @type {any} */
+  const record = { runId: run.runId, threadId: run.threadId };
+  for (const [name, text] of Object.entries(fields)) record[name] = JSON.parse(text);
+  if (!run.ended || run.metadata?.tanstackEnded) return record;
+  record.status = endings[run.status] ?? record.status;
+  if (record.status === "interrupted") delete record.finishedAt;
+  else record.finishedAt ??= run.endedAt;
+  if (run.status === "lost") record.error = { message: "the host of this run was lost", code: "host_lost" };
+  else if (record.status !== "failed") delete record.error;
+  return record;
+}
+
+/**
+ * Keeps TanStack's records of runs in the runs themselves.
+ * @param {Client} log
+ * @returns {import("../../tanstack.js").RunlogPersistence["stores"]["runs"]}
+ */
+export function runStore(log) {
+  const tenant = log._tenant;
+  /**
+   * @param {string} runId
+   * @param {Record<string, unknown>} metadata
+   * @returns {Promise<RunInfo>}
+   */
+  const patch = async (runId, metadata) =>
+    tenant.received(await log._nodes.json(runPath(tenant.inCluster(runId)), { method: "PATCH", json: { metadata } }));
+
+  /**
+   * @param {Record<string, string>} filter
+   * @returns {Promise<any[]>} TanStack's records, ordered by start
+   */
+  async function list(filter) {
+    const records = [];
+    const own = tenant.prefix && { prefix: tenant.prefix };
+    const query = new URLSearchParams({
+      ...tenant.sent(filter),
+      ...own,
+      order: "asc",
+      limit: "1000",
+      consistency: "linearizable",
+    });
+    for await (const run of rowsOf(log._nodes, "runs", query)) records.push(recordOf(tenant.received(run)));
+    return records.filter(Boolean).sort((a, b) => a.startedAt - b.startedAt);
+  }
+
+  const running = (/** @type {any[]} */ records) => records.filter(({ status }) => status === "running");
+
+  /**
+   * Ends a run in the log that only has a record, so that the cluster does not take its host for lost.
+   * @param {Hold} hold
+   * @param {any} record
+   */
+  async function end(hold, { status, error }) {
+    const { runId, threadId } = hold;
+    const last =
+      status === "failed"
+        ? { type: "RUN_ERROR", message: error?.message ?? "the run failed", code: error?.code }
+        : { type: "RUN_FINISHED", threadId, runId, ...(status === "aborted" && { outcome: { type: "cancelled" } }) };
+    try {
+      await hold.append([...(hold.tail === 0 ? [{ type: "RUN_STARTED", threadId, runId }] : []), last].map(write));
+    } catch {
+      await hold.release().catch(() => {});
+    }
+    drop(hold);
+  }
+
+  return {
+    async createOrResume({ runId, threadId, status = "running", ...fields }) {
+      const tanstack = stored({ status, ...fields });
+      let run = await log.run(runId);
+      if (!run) {
+        try {
+          // this host now has the lease, so the cluster ends the run if the host dies
+          await log._leases.acquire(
+            tenant.sent({ runId, threadId, parentRunId: fields.parentRunId, metadata: { tanstack } }),
+            "idle",
+          );
+        } catch (error) {
+          // Somebody else has just created it.
+          if (!hasCode(error, "run_exists", "lease_held", "run_ended")) throw error;
+        }
+        run = await log.run(runId);
+      }
+      return recordOf(run) ?? recordOf(await patch(runId, { tanstack }));
+    },
+
+    async update(runId, fields) {
+      const run = await log.run(runId);
+      if (!run) return;
+      let changes = fields;
+      let mine;
+      if (fields.status && fields.status !== "running" && !run.ended) {
+        const hold = holdOf(tenant.inCluster(runId), run.lease?.holder);
+        if (hold && (hold.keeper === log._leases || hold.shared)) mine = hold;
+        if (!mine && run.lease?.state === "held") {
+          // a host that has lost the run does not end it for the next one
+          const { status: _status, finishedAt: _finishedAt, error: _error, ...others } = fields;
+          changes = others;
+        }
+      }
+      const ends = mine?.use === "idle" ? mine : undefined;
+      if (Object.keys(changes).length > 0)
+        await patch(runId, { tanstack: stored(changes), ...(ends && { tanstackEnded: true }) });
+      if (ends) await end(ends, fields);
+      if (fields.cancelRequested) await log.cancel(runId);
+    },
+
+    get: async (runId) => recordOf(await log.run(runId)),
+    listByThread: (threadId) => list({ threadId }),
+    listByParentRun: (parentRunId) => list({ parentRunId }),
+    listReclaimable: async ({ now, ttlMs }) =>
+      running(await list({ status: "running" })).filter(({ detachedSince }) => detachedSince <= now - ttlMs),
+    findActiveRun: async (threadId) => running(await list({ threadId, status: "running" })).at(-1) ?? null,
+  };
+}

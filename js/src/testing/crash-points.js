@@ -1,0 +1,146 @@
+import { RunlogError } from "../errors.js";
+import { unlessAborted } from "../platform/timers.js";
+import { StepFailed } from "../steps/errors.js";
+import { Line } from "./call-site.js";
+/** @import { Attempt, Hold, Steps, Task } from "../types.js" */
+
+/**
+ * @typedef {Object} Point where a host can die
+ * @property {"before" | "text" | "after" | "stored" | "waits" | "end"} kind `before` and `after` are about the function
+ *   of a step
+ * @property {string} step the numbered name. It is empty at the end of a run
+ * @property {Line} [line] of the call of the step
+ * @typedef {{ step: string, line: Line, value?: string }} Called `value` is the result as JSON
+ */
+
+/**
+ * Follows the steps of one run on one host. It tells the host each point, and holds the run there when the host is
+ * dead.
+ */
+export class Probe {
+  #hold;
+  #steps;
+  #reached;
+  #crashed = false;
+  /**
+   * The steps that were called and have no outcome.
+   * @type {Map<Task, Line>}
+   */
+  open = new Map();
+  /** Whether two steps of one scope were open at the same time. */
+  sawParallelSteps = false;
+  /**
+   * The steps that the agent itself has called, in that order.
+   * @type {Called[]}
+   */
+  called = [];
+  /**
+   * The keys of the steps whose functions have begun.
+   * @type {string[]}
+   */
+  keys = [];
+
+  /**
+   * @param {Hold} hold
+   * @param {Steps} steps
+   * @param {(point: Point) => void} reached may call `crash`
+   */
+  constructor(hold, steps, reached) {
+    this.#hold = hold;
+    this.#steps = steps;
+    this.#reached = reached;
+    hold.probe = this;
+    // A release for a sleep would repeat the agent's code, and so a run without a crash would have the same mistakes.
+    steps.loop();
+  }
+
+  /**
+   * Stops the run after the events that are on their way. The host releases it, but stores none of the records of a
+   * release.
+   */
+  crash() {
+    const hold = this.#hold;
+    this.#crashed = true;
+    if (hold.over) return;
+    void this.#steps.drained().then(() => {
+      hold.onRelease = undefined;
+      hold.stop(new RunlogError("released", "the crash test has ended this host"));
+    });
+  }
+
+  /**
+   * Follows a step from its call to its outcome.
+   * @param {Task} task
+   * @param {Promise<unknown>} outcome
+   */
+  step(task, outcome) {
+    this.sawParallelSteps ||= [...this.open.keys()].some(({ scope }) => scope === task.scope);
+    const line = new Line();
+    this.open.set(task, line);
+    /** @type {Called} */
+    const called = { step: task.name, line };
+    if (!task.scope.outer) this.called.push(called);
+    const ended = (/** @type {boolean} */ isStored) => (
+      this.open.delete(task),
+      isStored ? this.#pass("stored", task, line) : undefined
+    );
+    return outcome.then(
+      async (value) => {
+        called.value = JSON.stringify(value, (_, member) => (typeof member === "bigint" ? String(member) : member));
+        await ended(true);
+        return value;
+      },
+      async (error) => {
+        await ended(error instanceof StepFailed);
+        throw error;
+      },
+    );
+  }
+
+  /**
+   * Follows one call of the function of a step.
+   * @param {Task} task
+   * @param {Attempt} attempt
+   * @param {() => Promise<unknown>} work
+   */
+  async attempt(task, attempt, work) {
+    this.keys.push(attempt.step.key);
+    const { say } = attempt;
+    attempt.say = (...text) => {
+      attempt.say = say;
+      attempt.say(...text);
+      if (this.open.has(task)) this.#tell("text", task);
+    };
+    await this.#pass("before", task);
+    return work().finally(() => this.#pass("after", task));
+  }
+
+  /** @param {Task} task */
+  waits(task) {
+    this.#tell("waits", task);
+  }
+
+  ends() {
+    return this.#pass("end");
+  }
+
+  /**
+   * Resolves if the host survives a point. Otherwise it rejects when the run has stopped.
+   * @param {Point["kind"]} kind
+   * @param {Task} [task]
+   * @param {Line} [line]
+   */
+  async #pass(kind, task, line) {
+    this.#tell(kind, task, line);
+    if (this.#crashed) await unlessAborted(new Promise(() => {}), this.#hold.signal);
+  }
+
+  /**
+   * @param {Point["kind"]} kind
+   * @param {Task} [task]
+   * @param {Line} [line]
+   */
+  #tell(kind, task, line = task && this.open.get(task)) {
+    if (!this.#crashed && !this.#hold.signal.aborted) this.#reached({ kind, step: task?.name ?? "", line });
+  }
+}

@@ -1,0 +1,63 @@
+import { holdOf } from "../lease/leases.js";
+import { stepsMember } from "../steps/scope.js";
+import { Probe } from "./crash-points.js";
+/** @import { RecordContext, Task } from "../types.js" */
+
+/** @typedef {import("./crash-points.js").Point & { agent?: string }} Point `agent` is the name of a child */
+
+/** Stands for one process that works on runs, until it dies with all of them. */
+export class Host {
+  #diesAt;
+  #since;
+  #death = new AbortController();
+  /**
+   * By the ids of their runs.
+   * @type {Map<string, Probe>}
+   */
+  probes = new Map();
+  /**
+   * The steps with `repeat: false` that were open at the death.
+   * @type {Task[]}
+   */
+  interrupted = [];
+
+  /**
+   * @param {(point: Point) => boolean} diesAt is called for each point that the host reaches
+   * @param {number} since when the first host began, as `performance.now` gives it. The times of records include the
+   *   skips
+   */
+  constructor(diesAt, since) {
+    this.#since = since;
+    this.#diesAt = diesAt;
+  }
+
+  /** Aborts when the host dies. Its code may still run, but nothing that it does from then on counts. */
+  get signal() {
+    return this.#death.signal;
+  }
+
+  /**
+   * Makes a run one of this host. Call it before the agent.
+   * @param {RecordContext} run
+   * @param {string} holder of the client that has the run
+   * @param {string} [agent]
+   */
+  take(run, holder, agent) {
+    const steps = /** @type {any} */ (run)[stepsMember];
+    const hold = holdOf(steps.runId, holder);
+    run.signal.throwIfAborted();
+    if (!hold) throw new TypeError(`${holder} does not have run ${run.runId}`);
+    hold.test = { earlierMs: performance.now() - this.#since };
+    const probe = new Probe(hold, steps, (point) => this.#diesAt({ ...point, agent }) && this.#die());
+    this.probes.set(run.runId, probe);
+    if (this.signal.aborted) probe.crash();
+  }
+
+  #die() {
+    this.interrupted = [...this.probes.values()]
+      .flatMap(({ open }) => [...open.keys()])
+      .filter(({ repeat }) => !repeat);
+    for (const probe of this.probes.values()) probe.crash();
+    this.#death.abort();
+  }
+}

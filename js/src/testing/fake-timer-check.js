@@ -1,0 +1,58 @@
+// Hosts share their timers with the test. If those stand still, a test would hang without a word.
+import { Socket } from "node:net";
+import { MessageChannel } from "node:worker_threads";
+import { pause, turn } from "../platform/timers.js";
+
+/** Fake timers that advance by themselves have this time for their next tick. */
+const tickMs = 500;
+
+const advice =
+  "the test kit needs real timers, but fake timers have stopped setTimeout, setImmediate or performance.now. " +
+  "Use real timers in this test, or fake only Date. The time of runs moves with skip, and crashTest skips sleeps by itself.";
+
+/**
+ * Uses the timeout of a socket without a connection, which no tool replaces. It does not keep the process alive.
+ * @param {() => void} callback
+ */
+function realTimer(callback) {
+  const socket = new Socket().setTimeout(tickMs, callback);
+  return () => void socket.setTimeout(0);
+}
+
+/** Rejects if the timers stand still. Real ones fire in the order of their times, so a slow machine passes, too. */
+export async function needRealTimers() {
+  const { port1: keepAlive } = new MessageChannel();
+  const began = performance.now();
+  const over = new AbortController();
+  keepAlive.ref();
+  let cancel = () => {};
+  const fired = await new Promise((resolve) => {
+    void Promise.all([pause(1, over.signal), turn()]).then(() => resolve(true));
+    // After a blocked event loop, the turn comes between these two.
+    cancel = realTimer(() => (cancel = realTimer(() => resolve(false))));
+  });
+  cancel();
+  over.abort();
+  keepAlive.close();
+  if (!fired || performance.now() === began) throw new Error(advice);
+}
+
+/**
+ * Calls a function once if a test stops the timers later. It returns a function that ends the watch.
+ * @param {(error: Error) => void} onStopped
+ */
+export function watchTimers(onStopped) {
+  let known = setTimeout;
+  let isOver = false;
+  const look = async () => {
+    try {
+      if (!isOver && known !== setTimeout) await needRealTimers();
+      known = setTimeout;
+      if (!isOver) realTimer(look);
+    } catch (error) {
+      if (!isOver) onStopped(/** @type {Error} */ (error));
+    }
+  };
+  realTimer(look);
+  return () => void (isOver = true);
+}

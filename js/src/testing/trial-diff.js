@@ -1,0 +1,187 @@
+// The first difference between two trials, in plain words.
+import { isDeepStrictEqual } from "node:util";
+/** @import { Report, RunReport } from "./trial-report.js" */
+
+/** @typedef {{ text: string, advice?: string }} Difference */
+
+/** A longer value is cut in a message. */
+const maxChars = 300;
+
+/**
+ * @param {Report} got
+ * @param {Report} wanted
+ * @param {string} there says where `wanted` is from
+ * @param {(name: string) => boolean} hasFixedKeys whether each run without a crash gives an effect the same keys
+ * @returns {Difference | undefined}
+ */
+export function differenceOf(got, wanted, there, hasFixedKeys) {
+  if (got.interrupted) {
+    const name = got.effects.ofInterruptedSteps.find(
+      (name) => got.effects.keysOf(name).length > wanted.effects.keysOf(name).length,
+    );
+    const advice =
+      "The crash has interrupted a step with repeat: false, and the agent has done its work again. Nobody knows whether such a step had its effect.";
+    return name === undefined ? undefined : { text: counts(name, got, wanted, there), advice };
+  }
+  const text = inRuns(got.runs, wanted.runs, there);
+  const difference = text ? { text } : inEffects(got, wanted, there, hasFixedKeys);
+  if (!difference || difference.advice) return difference;
+  const parting = wanted.runs
+    .map((run) => partingOf(got.runs.find(({ who }) => who === run.who) ?? run, run, there))
+    .find(Boolean);
+  return parting ? { text: `${difference.text}\n${parting}` } : difference;
+}
+
+/**
+ * Names the first step at which two runs take different ways. The mistake is in that step, or in the code before it.
+ * @param {RunReport} got
+ * @param {RunReport} wanted
+ * @param {string} there
+ */
+function partingOf(got, wanted, there) {
+  const isOrdered = !got.hasParallelSteps && !wanted.hasParallelSteps;
+  const lacks = (/** @type {RunReport} */ { steps }, /** @type {string} */ name) =>
+    !steps.some(({ step }) => step === name);
+  const left = [...wanted.steps];
+  let result; // it may be a time or an id, so it only counts if the calls are the same
+  for (const { step, line, value } of got.steps) {
+    const at = left.findIndex((other) => other.step === step);
+    if (at < 0 || (at > 0 && isOrdered)) {
+      const other = isOrdered ? left[0] : left.find((other) => lacks(got, other.step));
+      return `The agent calls the step ${step}${line}, but ${other ? `the step ${other.step}${other.line}` : "not"} ${there}.`;
+    }
+    const [other] = left.splice(at, 1);
+    // The steps of an adapter have no line, and their results contain times.
+    if (line && value !== other.value)
+      result ??= `The step ${step}${line} returns ${cut(value ?? "nothing")}, but ${cut(other.value ?? "nothing")} ${there}.`;
+  }
+  return left.length > 0
+    ? `The agent does not call the step ${left[0].step}${left[0].line}, but it does ${there}.`
+    : result;
+}
+
+/**
+ * Returns the keys of an effect in a form that two trials can share.
+ * @param {Report} report
+ * @param {string} name
+ */
+export const keysIn = ({ effects, withoutIds }, name) => withoutIds(effects.keysOf(name)).sort();
+
+/**
+ * @param {RunReport[]} got
+ * @param {RunReport[]} wanted
+ * @param {string} there
+ */
+function inRuns(got, wanted, there) {
+  const left = [...got];
+  for (const run of wanted) {
+    const at = left.findIndex(({ who }) => who === run.who);
+    if (at < 0) return `The test lacks ${cut(run.who)}, which exists ${there}.`;
+    const text = inRun(left.splice(at, 1)[0], run, there);
+    if (text) return run.who ? `In ${cut(run.who)}: ${text}` : text;
+  }
+  return left.length > 0 ? `The test has ${cut(left[0].who)}, which does not exist ${there}.` : undefined;
+}
+
+/**
+ * @param {RunReport} got
+ * @param {RunReport} wanted
+ * @param {string} there
+ */
+function inRun(got, wanted, there) {
+  const statusOf = (/** @type {RunReport} */ { status, error }) => (error ? `${status} (${cut(error)})` : status);
+  if (got.status !== wanted.status || got.code !== wanted.code)
+    return `The status is ${statusOf(got)}, but ${statusOf(wanted)} ${there}.`;
+  const [path, value, other] = firstChange(got.result, wanted.result) ?? [];
+  if (path !== undefined) return `The result${path && ` at ${path}`} is ${shown(value)}, but ${shown(other)} ${there}.`;
+
+  const [lacking, additional] = [
+    without(wanted.transcript, got.transcript),
+    without(got.transcript, wanted.transcript),
+  ];
+  const changed = (/** @type {number} */ at, /** @type {unknown} */ message) =>
+    `Message ${at + 1} of the transcript is ${shown(got.transcript[at])}, but ${shown(message)} ${there}.`;
+  if (lacking.length > 0 && additional.length > 0) return changed(got.transcript.indexOf(additional[0]), lacking[0]);
+  if (lacking.length > 0) return `The transcript lacks the message ${shown(lacking[0])}.`;
+  if (additional.length > 0) return `The transcript has the additional message ${shown(additional[0])}.`;
+  const moved = got.transcript.findIndex((message, at) => !isDeepStrictEqual(message, wanted.transcript[at]));
+  if (moved >= 0 && !got.hasParallelSteps && !wanted.hasParallelSteps) return changed(moved, wanted.transcript[moved]);
+
+  const asksTheSame =
+    got.questions.length === wanted.questions.length && without(got.questions, wanted.questions).length === 0;
+  return asksTheSame
+    ? undefined
+    : `The questions are ${shown(got.questions)}, but ${shown(wanted.questions)} ${there}.`;
+}
+
+/** @type {typeof differenceOf} */
+function inEffects(got, wanted, there, hasFixedKeys) {
+  for (const name of new Set([...wanted.effects.names, ...got.effects.names])) {
+    const [keys, others] = [keysIn(got, name), keysIn(wanted, name)];
+    const repetition = keys.length > others.length ? got.effects.repetitionOf(name) : undefined;
+    if (keys.length !== others.length)
+      return { text: counts(name, got, wanted, there, repetition?.line), advice: repetition?.advice };
+    const [key] = without(keys, others);
+    const [other] = without(others, keys);
+    if (key !== undefined && hasFixedKeys(name))
+      return {
+        text: `The effect "${name}"${got.effects.lineOf(name)} has the key ${shown(key)}, but ${shown(other)} ${there}.`,
+      };
+  }
+}
+
+/**
+ * @param {string} name of an effect
+ * @param {Report} got
+ * @param {Report} wanted
+ * @param {string} there
+ */
+function counts(name, got, wanted, there, line = got.effects.lineOf(name) ?? wanted.effects.lineOf(name)) {
+  const [times, others] = [got, wanted]
+    .map(({ effects }) => effects.keysOf(name).length)
+    .map((count) => `${count} time${count === 1 ? "" : "s"}`);
+  return `The effect "${name}"${line} happens ${times}, but ${others} ${there}.`;
+}
+
+/**
+ * Returns the path of the first member in which two JSON values differ, and both its values.
+ * @param {any} got
+ * @param {any} wanted
+ * @returns {[string, unknown, unknown] | undefined}
+ */
+function firstChange(got, wanted, path = "") {
+  if (isDeepStrictEqual(got, wanted)) return undefined;
+  const areAlike =
+    [got, wanted].every((value) => typeof value === "object" && value !== null) &&
+    Array.isArray(got) === Array.isArray(wanted);
+  const name = areAlike
+    ? Object.keys({ ...wanted, ...got }).find((name) => !isDeepStrictEqual(got[name], wanted[name]))
+    : undefined;
+  return name === undefined
+    ? [path, got, wanted]
+    : firstChange(got[name], wanted[name], path + (Array.isArray(got) ? `[${name}]` : `.${name}`));
+}
+
+/**
+ * Removes one equal value for each of the others.
+ * @template T
+ * @param {T[]} values
+ * @param {T[]} others
+ */
+function without(values, others) {
+  const left = [...others];
+  return values.filter((value) => {
+    const at = left.findIndex((other) => isDeepStrictEqual(value, other));
+    if (at >= 0) left.splice(at, 1);
+    return at < 0;
+  });
+}
+
+/**
+ * Keeps both ends of a text, because texts often differ at their end.
+ * @param {string} text
+ */
+const cut = (text) => (text.length > maxChars ? `${text.slice(0, maxChars / 2)}…${text.slice(-maxChars / 2)}` : text);
+
+/** @param {unknown} value */
+const shown = (value) => cut(JSON.stringify(value) ?? "undefined");

@@ -1,0 +1,137 @@
+import { pause } from "../platform/timers.js";
+import { jump, longestSkipMs } from "./test-cluster.js";
+import { reportOf } from "./trial-report.js";
+/** @import { Trial } from "./trial.js" */
+
+/**
+ * @typedef {{ report: import("./trial-report.js").Report, obstacle?: undefined } | { obstacle: string }} Ending
+ *   `obstacle`
+ *   says why the run does not end
+ * @typedef {{ leftMs: number, resolve: (ending: Ending | Promise<Ending>) => void }} Running
+ */
+
+/** The time between two looks at the trials. It grows while nothing happens. */
+const shortestLookMs = 3;
+const longestLookMs = 50;
+/** A run that waits for its caller or for a limit becomes ready a moment after its cause. */
+const settleMs = 250;
+
+/**
+ * Runs trials side by side on one cluster. It skips time only while all of them rest, and never beyond the first of
+ * several times of one trial. So each trial sees its waits end in their real order.
+ */
+export class Bench {
+  #url;
+  #timeoutMs;
+  /** @type {Map<Trial, Running>} */
+  #running = new Map();
+  /** The number of trials that start or stop. */
+  #moving = 0;
+  /** How far the time of the log is ahead of `performance.now`. A test can have set `Date` to any time. */
+  #aheadMs;
+  /** @type {Promise<unknown>} */
+  #skip = Promise.resolve();
+  #isDriving = false;
+  #lookMs = shortestLookMs;
+
+  /**
+   * @param {string} url of the node
+   * @param {number} now the time of its log
+   * @param {number} timeoutMs how long a trial may work
+   */
+  constructor(url, now, timeoutMs) {
+    this.#url = url;
+    this.#aheadMs = now - performance.now();
+    this.#timeoutMs = timeoutMs;
+  }
+
+  /**
+   * Runs a trial until nothing more can happen in it.
+   * @param {Trial} trial
+   * @returns {Promise<Ending>}
+   */
+  async run(trial) {
+    try {
+      await this.#move(() => trial.start());
+      return await new Promise((resolve) => {
+        this.#running.set(trial, { leftMs: this.#timeoutMs, resolve });
+        if (!this.#isDriving) void this.#drive();
+      });
+    } finally {
+      await this.#move(() => trial.stop());
+    }
+  }
+
+  /**
+   * Does work between two skips.
+   * @param {() => Promise<void>} work
+   */
+  async #move(work) {
+    this.#moving++;
+    await this.#skip.then(work, work).finally(() => this.#moving--);
+  }
+
+  async #drive() {
+    this.#isDriving = true;
+    try {
+      while (this.#running.size > 0) await this.#round();
+    } catch (error) {
+      for (const trial of this.#running.keys()) this.#end(trial, Promise.reject(error));
+    }
+    this.#isDriving = false;
+  }
+
+  async #round() {
+    const began = performance.now();
+    const trials = [...this.#running];
+    const changes = () => trials.reduce((sum, [trial]) => sum + trial.changes, this.#running.size);
+    const before = changes();
+    const dues = await Promise.all(trials.map(([trial]) => this.#look(trial)));
+    const rests = dues.flatMap((rest) => rest ?? []);
+    const dueAt = Math.min(
+      Math.max(...rests.map(({ dueAt }) => dueAt)),
+      ...rests.flatMap(({ hasRace, dueAt }) => (hasRace ? dueAt : [])),
+    );
+    const skips =
+      this.#moving === 0 &&
+      rests.length === trials.length &&
+      trials.length === this.#running.size &&
+      trials.every(([trial]) => trial.stillRests);
+    await (skips ? (this.#skip = this.#skipTo(dueAt)) : pause(this.#lookMs));
+    this.#lookMs = changes() === before ? Math.min(1.2 * this.#lookMs, longestLookMs) : shortestLookMs;
+    for (const [at, [trial, running]] of trials.entries()) {
+      if (skips || dues[at] === undefined) running.leftMs -= performance.now() - began;
+      if (running.leftMs > 0 || !this.#running.has(trial)) continue;
+      const steps = trial.openSteps.length > 0 ? `in the step ${trial.openSteps.join(", ")}` : "outside steps";
+      this.#end(trial, { obstacle: `It still works after ${this.#timeoutMs / 1000} s, ${steps}.` });
+    }
+  }
+
+  /**
+   * Ends a trial that is over. For one that rests until a time, it returns that rest.
+   * @param {Trial} trial
+   */
+  async #look(trial) {
+    const rest = await trial.rest(this.#aheadMs);
+    if (!rest || rest.dueAt < Infinity) return rest;
+    if (rest.runs.some(({ ended }) => !ended) && performance.now() < rest.since + settleMs) return undefined;
+    const obstacle = trial.obstacle(rest.runs);
+    this.#end(trial, obstacle ? { obstacle } : reportOf(trial, rest.runs).then((report) => ({ report })));
+  }
+
+  /** @param {number} dueAt */
+  async #skipTo(dueAt) {
+    const ms = Math.min(Math.max(Math.ceil(dueAt - performance.now()), 0), longestSkipMs);
+    this.#aheadMs = (await jump(this.#url, ms)) - performance.now();
+    for (const trial of this.#running.keys()) trial.skipped();
+  }
+
+  /**
+   * @param {Trial} trial
+   * @param {Ending | Promise<Ending>} ending
+   */
+  #end(trial, ending) {
+    this.#running.get(trial)?.resolve(ending);
+    this.#running.delete(trial);
+  }
+}

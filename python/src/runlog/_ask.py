@@ -1,0 +1,103 @@
+"""Creates runs that wait for a host."""
+
+import uuid
+from datetime import datetime
+from typing import Literal, TypedDict, get_args
+
+from ._clock import wall_time
+from ._cluster._levels import CANCEL_CAUSES, DAILY_WORK, ENDINGS, JOBS, LIFETIMES, QUEUES, Levels
+from ._cluster._lists import time_of_date
+from ._cluster._nodes import Nodes, milliseconds, run_path
+from ._errors import RunlogError
+from ._events import Json, without_none
+from ._input_attachments import naming_attachments
+from ._option_names import check_names
+
+OnBusy = Literal["reject", "allow", "enqueue", "interrupt"]
+Priority = Literal["high", "normal", "low"]
+
+
+class Limit(TypedDict):
+    """A run waits while `max` runs with this `key` have a host."""
+
+    key: str
+    max: int
+
+
+class Asking:
+    """The requests that create a run without a lease."""
+
+    def __init__(self, nodes: Nodes, levels: Levels) -> None:
+        self._nodes, self._levels = nodes, levels
+        self._is_open: bool | None = None
+
+    async def ask(self, members: Json, key: str | None) -> str:
+        """Creates a run with the members that are not None, and returns its id."""
+        body = without_none(members)
+        new: list[str] = [name for name in ("agent", "startAt", "limit") if name in body]
+        new += [f"onBusy: {body['onBusy']}"] if body.get("onBusy") in ("enqueue", "interrupt") else []
+        if of_jobs := [name for name in ("keepWaiting", "priority") if name in body]:
+            await self._levels.require(JOBS, ", ".join(of_jobs))
+        if new:
+            await self._levels.require(QUEUES, ", ".join(new))
+        if "timeoutMs" in body:
+            await self._levels.require(ENDINGS, "the timeout of a run")
+        headers: Json = {"Idempotency-Key": uuid.uuid4() if key in (None, "") else key}
+        if "startAt" in body:  # the node converts the time to its own clock
+            headers["Runlog-Now"] = lambda: round(wall_time())
+        try:
+            return await self._create({"onBusy": "reject"} | body, headers)
+        except RunlogError as error:
+            if error.code != "forbidden" or "onBusy" in body:
+                raise
+        return await self._create(body, headers)  # the credential can have another value than this package's default
+
+    async def retry(self, run_id: str, *, force: bool, from_step: str | None, retry_kept: bool) -> Json:
+        """Creates the retry of a run, unless it exists. Returns the response."""
+        await self._levels.require(DAILY_WORK, "a retry")
+        if force:
+            await self._levels.require(ENDINGS, "force")
+        if from_step is not None:
+            await self._levels.require(LIFETIMES, "a retry from a step")
+        if retry_kept:
+            await self._levels.require(CANCEL_CAUSES, "retry_kept")
+        body = {"force": force, "from": from_step, "retryKept": retry_kept or None}
+        return await self._nodes.send("POST", run_path(run_id, "/retry"), body)
+
+    async def is_open(self) -> bool:
+        """Returns whether the cluster has no access control."""
+        if self._is_open is None:
+            self._is_open = bool((await self._nodes.send("GET", "/v1/access")).get("open"))
+        return self._is_open
+
+    async def _create(self, body: Json, headers: Json) -> str:
+        with naming_attachments(body.get("input")):
+            run = await self._nodes.send("POST", "/v1/runs", body, headers=headers, final=["queue_full"])
+        return str(run["runId"])
+
+
+def checked_priority(priority: Priority | None) -> Priority | None:
+    """Returns a priority, or raises ValueError."""
+    if priority is not None and priority not in get_args(Priority):
+        raise ValueError(f'priority must be "high", "normal" or "low", not {priority!r}')
+    return priority
+
+
+def checked_limit(limit: Limit | None) -> Limit | None:
+    """Returns a limit, or raises TypeError."""
+    if limit is not None:
+        if not isinstance(limit, dict):
+            raise TypeError(f"limit must be a dict with `key` and `max`, not {limit!r}")
+        check_names("limit", limit, ("key", "max"))
+    return limit
+
+
+def start_time(start_at: datetime | float | None) -> int | None:
+    """Converts a datetime, or seconds since 1970, to a time of the HTTP API."""
+    if start_at is None:
+        return None
+    if not isinstance(start_at, datetime | int | float):
+        raise TypeError(f"start_at must be a datetime or seconds since 1970, not {type(start_at).__name__}")
+    if not isinstance(start_at, datetime) and 1 < start_at < 1e9:  # the run would start at once
+        raise ValueError(f"start_at must be a time such as time.time() + delay, not {start_at}")
+    return time_of_date(start_at) if isinstance(start_at, datetime) else milliseconds(start_at)

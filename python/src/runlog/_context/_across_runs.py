@@ -1,0 +1,143 @@
+"""A context that lasts from run to run of a branch.
+
+An invocation begins with the step `%context`. Its value has all that tools have changed on the branch, as one list of
+changes. So the next run reads only that value and the records of the tools after it.
+"""
+
+import asyncio
+from collections.abc import Iterator
+from typing import Any, NamedTuple
+
+from .._cluster._nodes import logger
+from .._cluster._run_reads import read_step_records
+from .._errors import RunlogError
+from .._events import Json, object_in
+from .._records._scope_history import name_of
+from .._step import Step
+from .._steps._execution import Execution
+from .._steps._function_step import Options, perform
+from ._change_tracker import check_size, context_lost, keeper_of
+from ._snapshot import snapshot
+from ._snapshot_diff import carry_changes, changes_between, mark_as_changed
+from ._values import Unstorable
+
+_STEP = "%context"
+_STEPS_OF_INVOKE = ("model#", "tool:", "%guardrail:")
+
+
+class _Change(NamedTuple):
+    """What one step has stored about the context."""
+
+    run_id: str
+    stored: Json
+    is_required: bool = True
+    """False in a run without a lasting context. Its records do not say which object its tools have changed."""
+
+    @property
+    def writer(self) -> str:
+        return f"tool {self.stored['tool']} of run {self.run_id}" if "tool" in self.stored else "chat"
+
+
+class LastingContexts:
+    """The context objects of one run that begin as the branch has left them."""
+
+    def __init__(self, execution: Execution) -> None:
+        self._execution, self._lock = execution, asyncio.Lock()
+        self._loaded: set[int] = set()  # the keepers hold these objects, so their ids stay in use
+
+    async def load(self, context: object) -> bool:
+        """Applies the changes of the branch to an object, once. Returns False if the run has begun without them."""
+        keeper = keeper_of(self._execution, context)
+        async with self._lock:
+            if id(context) not in self._loaded and not self._has_begun_without():
+                if keeper.has_changed:
+                    raise ValueError("a tool has changed this context. Give start_with_last_context to each invoke")
+                await self._perform(context)
+                keeper.lasts = True
+            self._loaded.add(id(context))
+        return keeper.lasts
+
+    def _has_begun_without(self) -> bool:
+        """A deploy can turn the option on while a run is open."""
+        scopes = self._execution.scopes
+        names = (name.rpartition("/")[2] for name in scopes.order().recorded)
+        return not scopes.is_next(_STEP) and any(name.startswith(_STEPS_OF_INVOKE) for name in names)
+
+    async def _perform(self, context: object) -> None:
+        async def merge(_: Step) -> Json:
+            return {"changes": self._merge(context, await self._read())}
+
+        def restore(record: Json) -> None:
+            if "value" in record:
+                self._apply(context, _Change(self._execution.hold.run_id, record["value"]))
+
+        await perform(self._execution, _STEP, merge, Options(recall=restore))
+
+    def _merge(self, context: object, changes: list[_Change]) -> list[Any]:
+        """Applies the changes, and returns one list that has the same effect."""
+        fresh = snapshot(context)
+        for change in changes:
+            if self._apply(context, change):
+                mark_as_changed(fresh, change.stored["changes"])
+        try:
+            return check_size(changes_between([fresh], snapshot(context), whole_lists=True))
+        except Unstorable as error:
+            raise self._execution.fail(context_lost("chat", error)) from error
+
+    def _apply(self, context: object, change: _Change) -> bool:
+        run_id = self._execution.hold.run_id
+        try:
+            if "changes" not in change.stored:
+                raise Unstorable(change.stored.get("lost", "it has an unknown form"))
+            if not carry_changes(context, change.stored["changes"]):
+                logger.warning("run %s: the context lacks an object that a tool has used. That change ends", run_id)
+        except Exception as error:
+            lost = context_lost(change.writer, error)
+            if change.is_required:
+                raise self._execution.fail(lost) from error
+            logger.warning("run %s: %s", run_id, lost.detail)
+            return False
+        return True
+
+    async def _read(self) -> list[_Change]:
+        """Returns the changes since the newest run with the step, the oldest first."""
+        changes: list[_Change] = []
+        for run_id in reversed(await self._run_ids()):
+            records = await self._records_of(run_id)
+            start = next((one["value"] for one in records if _is_step(name_of(one)) and "value" in one), None)
+            changes[:0] = _changes_in(run_id, records, has_step=start is not None)
+            if start is not None:
+                return [_Change(run_id, start), *changes]
+        return changes
+
+    async def _run_ids(self) -> list[str]:
+        """Returns the earlier runs, and this one if it has had another object. A retry stands for its failed runs."""
+        execution, hold = self._execution, self._execution.hold
+        await execution.read_branch_runs()
+        run_ids: list[str] = execution.branch["runIds"]
+        earlier = run_ids[: run_ids.index(hold.first_run_id)] if hold.first_run_id in run_ids else run_ids
+        return [*earlier, hold.run_id] if sum(map(_is_step, execution.journal.begun)) > 1 else earlier
+
+    async def _records_of(self, run_id: str) -> list[Json]:
+        nodes, hold = self._execution.nodes, self._execution.hold
+        try:
+            read = await read_step_records(nodes, run_id, hold.thread_id, answers=False, patience=hold.patience)
+        except RunlogError as error:
+            if error.code in ("run_not_found", "run_deleted"):
+                return []
+            raise
+        return [*(stored["event"] for stored in read.retried), *(row[3] for row in read.own)]
+
+
+def _is_step(name: str) -> bool:
+    return name.rpartition("/")[2].startswith(f"{_STEP}#")
+
+
+def _changes_in(run_id: str, records: list[Json], *, has_step: bool) -> Iterator[_Change]:
+    """An inner agent can have a context of its own. So its tools count only if their records say that they last."""
+    for record in records:
+        stored = object_in(record, "context")
+        if stored.get("lasts"):
+            yield _Change(run_id, stored)
+        elif stored and not has_step and "%agent:" not in name_of(record):
+            yield _Change(run_id, stored, is_required=False)

@@ -1,0 +1,105 @@
+"""Stores the changes of a context object with the records of tools, and restores them."""
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Any
+
+from .._errors import RunlogError
+from .._events import Json, to_bytes
+from .._step import Attempt
+from .._steps._execution import Execution
+from ._snapshot import Node, snapshot
+from ._snapshot_diff import apply_changes, changes_between
+from ._values import Unstorable
+
+_MAX_BYTES = 900_000  # beside a large result, an append has room for 1 MiB
+
+
+class Keeper:
+    """Keeps one context object. Its methods run in the event loop of the run.
+
+    The record of a tool that has changed the object gets the member `context`. It has the name of the `tool`, and
+    either the reason why the change is `lost`, or the `changes` and the attempts of the tools that still ran `beside`.
+    It also says if the change `lasts`.
+    """
+
+    def __init__(self, execution: Execution, context: object) -> None:
+        self._execution, self._context = execution, context
+        self._running: dict[Attempt, list[Node]] = {}  # the states from which a host may apply the tool's changes
+        self._restored: dict[str, Json] = {}
+        self.lasts = False
+        """Whether later runs of the branch begin with the changes."""
+        self.has_changed = False
+
+    @contextmanager
+    def watching(self, attempt: Attempt, tool: str) -> Iterator[None]:
+        """Adds what changes meanwhile to `attempt.members`, also after an exception. Store that record next."""
+        self._running[attempt] = [snapshot(self._context)]
+        try:
+            yield
+        finally:
+            olds, now = self._running.pop(attempt), snapshot(self._context)
+            if stored := self._describe(attempt, olds, now):
+                attempt.members["context"] = {"tool": tool, **stored} | ({"lasts": True} if self.lasts else {})
+                self.has_changed = True
+                for states in self._running.values():
+                    states.append(now)
+
+    def restore(self, record: Json) -> None:
+        """Applies the changes in the record of a skipped tool. If that is impossible, the run fails."""
+        if not (stored := record.get("context")):
+            return
+        try:
+            self._apply(stored)
+        except Exception as error:
+            raise self._execution.fail(context_lost(f"tool {stored.get('tool')}", error)) from error
+        self._restored[record.get("step", "")], self.has_changed = stored, True
+        for states in self._running.values() if self.lasts else ():  # a later run applies this record, too
+            states.append(snapshot(self._context))
+
+    def _describe(self, attempt: Attempt, olds: list[Node], now: Node) -> Json:
+        others = {other: states for other, states in self._running.items() if not attempt.is_inside(other)}
+        try:
+            if not (changes := changes_between(olds, now, whole_lists=self.lasts)):
+                return {}
+            if others:  # the change can build on what they had done before this tool began. No record has that yet
+                states = dict.fromkeys(state for states in (olds, *others.values()) for state in states)
+                changes = changes_between([*states], now, whole_lists=self.lasts)
+            check_size(changes)
+        except Unstorable as error:  # the tool has had its effect, so this host goes on
+            return {"lost": str(error)}
+        except Exception as error:
+            return {"lost": f"storing it raised {type(error).__name__}"}
+        beside = {other.name: other.step.attempt for other in others}
+        return {"changes": changes} | ({"beside": beside} if beside else {})
+
+    def _apply(self, stored: Json) -> None:
+        if "changes" not in stored:
+            raise Unstorable(stored.get("lost", "it has an unknown form"))
+        beside: dict[str, int] = stored.get("beside", {})
+        if not all(self._execution.journal.has_ended(name, attempt) for name, attempt in beside.items()):
+            raise Unstorable("a tool that ran at the same time was cut off, and may have made a part of it")
+        # Those tools have ended later. Only the steps of one scope in one run return in the order of their records.
+        later = [self._restored[name] for name in beside if name in self._restored]
+        for one in (stored, *sorted(later, key=lambda one: -len(one.get("beside", ())))):
+            apply_changes(self._context, one["changes"])
+
+
+def keeper_of(execution: Execution, context: object) -> Keeper:
+    """Returns the keeper that all tools of a run share for an object."""
+    keepers: dict[int, Keeper] = execution.integrations.setdefault(Keeper, {})
+    return keepers.setdefault(id(context), Keeper(execution, context))
+
+
+def check_size(changes: list[Any]) -> list[Any]:
+    """Returns changes that fit into a step record, or raises Unstorable."""
+    if len(to_bytes(changes)) > _MAX_BYTES:
+        raise Unstorable(f"it has more than {_MAX_BYTES} bytes")
+    return changes
+
+
+def context_lost(writer: object, error: Exception) -> RunlogError:
+    """Returns the error for a stored change that cannot be applied."""
+    reason = str(error) if isinstance(error, Unstorable) else "it does not fit the context of this host"
+    detail = f"The {writer} has changed the context, and this host cannot restore the change: {reason}."
+    return RunlogError("context_lost", detail)

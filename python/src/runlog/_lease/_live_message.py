@@ -1,0 +1,80 @@
+"""A message that readers see while it is written."""
+
+import threading
+from collections.abc import Callable
+from typing import Literal
+
+from .._events import WITHDRAWN, Json, of_subagent, with_metadata
+from ._run_writer import Writer, delta_head
+
+_MAX_DELTA_CHARACTERS = 100_000  # with JSON escapes, this is still far below the size of an append
+
+
+class LiveMessage:
+    """A text or reasoning message. It starts with its first delta. Any thread may write to it.
+
+    Its END event is stored together with a step record. So the message of a dead host is still open, and the next host
+    withdraws it.
+    """
+
+    def __init__(
+        self,
+        writer: Writer,
+        id: str,
+        role: Literal["assistant", "reasoning"],
+        speaker: str = "",
+        *,
+        subagent: str | None = None,
+    ) -> None:
+        """The deltas of all messages with the same `speaker` keep their order. `subagent` is a `subagentRunId`."""
+        self.id = id
+        self.subagent = subagent
+        self.started = False
+        self._writer, self._role, self._speaker = writer, role, speaker or id
+        self._type = "TEXT_MESSAGE" if role == "assistant" else "REASONING_MESSAGE"
+        self._head = b""  # of its CONTENT events. Most steps say nothing
+        self._lock = threading.Lock()
+        self._over = False
+
+    def write(self, delta: str) -> None:
+        """Streams more text. Text that comes after the end is dropped."""
+        if not isinstance(delta, str):
+            raise TypeError(f"text must be a str, not {type(delta).__name__}")
+        with self._lock:
+            for first in range(0, 0 if self._over else len(delta), _MAX_DELTA_CHARACTERS):
+                self._start(self._writer.stream)
+                self._writer.say(self._speaker, self._head, delta[first : first + _MAX_DELTA_CHARACTERS])
+                self._writer.hold.probe.wrote(self.id)
+
+    def write_whole(self, text: str) -> None:
+        """Writes a text that is complete. Its events wait for the append with its END, so they cost no request."""
+        with self._lock:
+            for first in range(0, len(text), _MAX_DELTA_CHARACTERS):
+                self._start(self._writer.defer)
+                delta = text[first : first + _MAX_DELTA_CHARACTERS]
+                self._writer.defer({"type": f"{self._type}_CONTENT", "messageId": self.id, "delta": delta})
+                self._writer.hold.probe.wrote(self.id)
+
+    def start(self) -> None:
+        """Gives the message its place in the transcript, also if no text follows."""
+        with self._lock:
+            if not self._over:
+                self._start(self._writer.stream)
+
+    def end(self, metadata: Json | None = None) -> list[Json]:
+        """Returns the END event for the caller to store, if the message has started."""
+        with self._lock:
+            self._over = True
+        return [with_metadata({"type": f"{self._type}_END", "messageId": self.id}, metadata)] if self.started else []
+
+    def withdraw(self) -> None:
+        """Removes the message from the transcript, without waiting for a step record."""
+        for event in self.end(WITHDRAWN):
+            self._writer.stream(event)
+
+    def _start(self, append: Callable[[Json], None]) -> None:
+        if not self.started:
+            self.started = True
+            self._head = delta_head(f"{self._type}_CONTENT", self.id)
+            start = {"type": f"{self._type}_START", "messageId": self.id, "role": self._role}
+            append(of_subagent(start, self.subagent))

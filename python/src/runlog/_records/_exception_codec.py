@@ -1,0 +1,128 @@
+"""An exception as JSON, and the exception that another host makes of that.
+
+All languages know `name`, `message`, `code`, `status`, and `refusal`: a text of runlog itself, which readers may see.
+`public` has the `code` and the `message` of a PublicError.
+Python adds `class`, `bases`, `args`, `attributes`, and the `exceptions` of a group.
+
+A host calls no constructor of a class that a record names, only that of its built-in base.
+"""
+
+import contextlib
+import enum
+import json
+from typing import Any
+
+from .._errors import RunlogError, members_of, message_of, original_of
+from .._events import Json, as_text, to_bytes, without_none
+from ._class_names import class_name, loaded_class
+
+MAX_TEXT_BYTES = 32 << 10
+
+_MAX_VALUE_CHARACTERS = 2000  # of the `args`, and of each attribute: of a text, or else of the JSON
+_MAX_ATTRIBUTES = 32
+_MAX_EXCEPTIONS = 10  # in a group and the groups inside it
+_GROUP_MODULES = ("builtins", "exceptiongroup")
+
+
+def cause_of(error: BaseException, room: int = _MAX_EXCEPTIONS) -> Json:
+    """Returns what a record keeps of an exception. A group of one has the `code` and `status` of its member."""
+    error = original_of(error)
+    cls, inside = type(error), members_of(error)[: room - 1]
+    members = [cause_of(one, (room - 1) // len(inside)) for one in inside]
+    only = members[0] if len(members) == 1 else {}
+    bases = [base for base in cls.__mro__[1:] if issubclass(base, BaseException)]
+    cause = {
+        "name": cut(cls.__name__),
+        "message": cut(message_of(error)),
+        "code": only.get("code", _code_of(error)),
+        "status": only.get("status", _status_of(error)),
+        "refusal": cut(error.detail) if isinstance(error, RunlogError) and error.code == "too_large" else None,
+        "class": class_name(cls),
+        "bases": None if cls.__module__ == "builtins" else [class_name(base) for base in bases],
+        "args": _args_of(error),
+        "attributes": _attributes_of(error) or None,
+        "exceptions": members or None,
+    }
+    return without_none(cause)
+
+
+def exception_of(cause: Json) -> BaseException:
+    """Makes an exception again. For a class that this process lacks, it makes a subclass of the nearest base."""
+    names = [cause.get("class") or f"builtins:{cause['name']}", *(cause.get("bases") or ()), "builtins:Exception"]
+    for name in names:
+        with contextlib.suppress(Exception):  # for example, the class belongs to a C extension
+            if cls := loaded_class(name, BaseException):
+                return _made(cls, cause, is_base=name is not names[0])
+    return Exception(cause["message"])
+
+
+def cut(text: str) -> str:
+    """Returns as much of a text as a record takes."""
+    return text.encode(errors="backslashreplace")[:MAX_TEXT_BYTES].decode(errors="ignore")
+
+
+def _made(cls: Any, cause: Json, *, is_base: bool) -> BaseException:
+    message = cause["message"]
+    if cause.get("exceptions") and cls.__module__ in _GROUP_MODULES and cls.__name__.endswith("ExceptionGroup"):
+        group: BaseException = cls(cause.get("args", [message])[0], [exception_of(one) for one in cause["exceptions"]])
+        return group
+    if not is_base and cut(message_of(error := _instance(cls, cause))) == message:
+        return error
+    return _instance(type(cause["name"], (cls,), {"__str__": lambda _: message, "__module__": __name__}), cause)
+
+
+def _instance(cls: Any, cause: Json) -> BaseException:
+    base: Any = next(one for one in cls.__mro__ if one.__module__ == "builtins" and issubclass(one, BaseException))
+    args = cause.get("args", [cause["message"]])
+    error: BaseException = base.__new__(cls, *args)
+    with contextlib.suppress(TypeError):  # its arguments were not JSON
+        base.__init__(error, *args)
+    known = {} if "class" in cause else {name: cause[name] for name in ("code", "status") if name in cause}
+    vars(error).update({name: value for name, value in cause.get("attributes", known).items() if name[0] != "_"})
+    return error
+
+
+def _args_of(error: BaseException) -> list[Any] | None:
+    """The `args` of an OSError lack the name of its file."""
+    args = [*(OSError.__reduce__(error)[1] if isinstance(error, OSError) else error.args)]
+    args = args[:1] if members_of(error) else args
+    return args if _is_small_json(args) else None
+
+
+def _attributes_of(error: BaseException) -> Json:
+    public = [item for item in vars(error).items() if not item[0].startswith("_") and _is_small_json(item[1])]
+    return dict(public[:_MAX_ATTRIBUTES])
+
+
+def _is_small_json(value: object) -> bool:
+    try:
+        return len(as_text(value)) <= _MAX_VALUE_CHARACTERS and bool(json.loads(to_bytes(value)) == value)
+    except Exception:
+        return False
+
+
+def _code_of(error: BaseException) -> str | float | None:
+    code = _attribute(error, "code")
+    if isinstance(code, str):
+        return cut(code)
+    return code if _is_number(code) else None
+
+
+def _status_of(error: BaseException) -> int | None:
+    for owner in (error, _attribute(error, "response")):
+        for name in ("status", "status_code"):
+            if isinstance(status := _attribute(owner, name), int) and _is_number(status):
+                return status
+    return None
+
+
+def _is_number(value: Any) -> bool:
+    return type(value) in (int, float) and abs(value) < 2**63  # NaN fails that test, too
+
+
+def _attribute(owner: object, name: str) -> Any:
+    try:
+        value = getattr(owner, name, None)
+    except Exception:  # it is a property
+        return None
+    return value.value if isinstance(value, enum.Enum) else value

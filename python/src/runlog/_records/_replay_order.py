@@ -1,0 +1,344 @@
+"""The order in which the code of one scope calls steps, cancels them and gets their results."""
+
+import asyncio
+import time
+from collections import deque
+from collections.abc import Callable, Sequence
+
+from .._errors import RunlogError
+from .._events import Json
+from ._model_calls import Replies, is_model_call
+from ._optional_results import OptionalResults
+from ._same_name_order import EarlyCalls
+from ._scope_history import Entry, scope_of
+
+GRACE = 10.0
+"""How many seconds more than an earlier host the code may need for a recorded call or cancel."""
+
+_HURRIED_GRACE = 2.0
+_TURNS = 20  # asyncio cannot tell when code has reacted to a result. Each task, gather or wait between adds up to 3
+_RESULTS_IN_TURN = 32  # a task that is alone gets so many stored results. Then timers and the network have a turn
+_MAX_DUE = 32  # so many callbacks of an event loop are worth a look
+
+
+class Verdict:
+    """Why a run must fail, whatever its agent does. Then no step begins or returns."""
+
+    def __init__(self) -> None:
+        self.error: RunlogError | None = None
+        self.late_calls = 0
+        """The number of steps that the agent has called after the error."""
+        self.waiting: set[asyncio.Future[None]] = set()
+        """The futures that get their result when the run must fail."""
+        self.is_hurried = False
+        """Whether a test or a check waits only briefly for a missing call."""
+        self.on_divergence: Callable[[RunlogError], None] = lambda _: None
+        """Gets the error `steps_diverged` before the agent does."""
+
+    def fail(self, error: RunlogError) -> RunlogError:
+        """Makes the run fail. The first error counts, and is returned."""
+        self.error = self.error or error
+        if self.error.code == "steps_diverged":
+            self.on_divergence(self.error)
+        for future in self.waiting:
+            _resolve(future)
+        return self.error
+
+    def check(self) -> None:
+        """Raises the error, if there is one."""
+        if self.error:
+            raise self.error
+
+
+class ByName:
+    """A scope inside a framework that skips and retries parts of the agent. Its steps have no order."""
+
+    def __init__(self, entries: Sequence[Entry]) -> None:
+        self.recorded = {entry.name for entry in entries}
+        """The steps that earlier hosts have called."""
+        self.replies = Replies()
+        self.changes: dict[str, bool] = {}
+        """The answers of `Run.changed`."""
+        self.deciding = 0
+        """The number of races that are choosing their winner. No result may overtake them."""
+        self.last_outcome = ""
+        """The step whose result or failure the code has got last."""
+        self._unused: dict[str, set[str]] = {"call": {*self.recorded}, "cancel": set(), "result": set()}
+
+    @property
+    def behind(self) -> bool:
+        """Whether an earlier host has got further in this scope than this host has now."""
+        return any(self._unused.values())
+
+    @property
+    def owes_calls(self) -> bool:
+        """Whether an earlier host has called or cancelled a step, and this host has not done so yet."""
+        return bool(self._unused["call"] or self._unused["cancel"])
+
+    @property
+    def is_call_due(self) -> bool:
+        """Whether such a call or cancel comes before the next stored result."""
+        return self.owes_calls
+
+    def call(self, name: str) -> Json:
+        """Notes a call, which `stored_result` must follow at once. It returns what a first `begin` says about it."""
+        self._unused["call"].discard(name)
+        return {}
+
+    def cancel(self, name: str) -> Json | None:
+        """Notes that the code has cancelled a step. It returns the record for that, if one is needed."""
+        return None
+
+    def forget(self, name: str) -> None:
+        """Takes a step out of the order, because a framework performs it, or its outcome is optional."""
+        for names in self._unused.values():
+            names.discard(name)
+
+    async def stored_result(self, name: str, *, finished: bool) -> None:
+        """Returns when a step may hand over its stored result, or may run if it has none."""
+
+    async def optional_result(self, turn: float) -> None:
+        """Returns when a step may hand over a result that has no place in the order."""
+
+    async def new_result(self, name: str) -> None:
+        """Returns when a step may hand over the result that it has just stored."""
+
+    async def handed_over(self) -> None:
+        """Returns when the code has reacted to the results that are stored."""
+        await let_code_run()
+
+    async def caught_up(self) -> None:
+        """Returns when the code has done everything that earlier hosts have recorded."""
+
+
+class Order(ByName):
+    """Hands over results one by one in the order of their records, and repeats what earlier hosts have recorded."""
+
+    def __init__(
+        self, entries: Sequence[Entry], replies: Replies, verdict: Verdict, on_reordered: Callable[[str], None]
+    ) -> None:
+        super().__init__(entries)
+        self.replies, self.early_calls = replies, EarlyCalls(self.recorded, on_reordered)
+        self._result_before: dict[str, str] = {}  # the last result before the call of each step
+        result = ""
+        for entry in entries:
+            if entry.kind == "call":
+                self._result_before[entry.name] = result
+            else:
+                self._unused[entry.kind].add(entry.name)
+                result = entry.name if entry.kind == "result" else result
+        self._ended = self._unused["cancel"] | self._unused["result"]
+        self._drop(replies.dropped)
+        self._entries, self._verdict = deque(entries), verdict
+        self._entered = time.monotonic()
+        self._seen = 0  # the number of results that were handed over
+        self._open: dict[str, int] = {}  # `_seen` at the call of each step that has not ended
+        self._line, self._optional = asyncio.Lock(), OptionalResults(_after_reactions)
+        self._replaying, self._pausing = bool(entries), False
+        self._waiting: dict[object, asyncio.Future[None]] = {}
+        self._limit: asyncio.TimerHandle | None = None
+        self._taker: object = None  # the task that has last waited in `_take_next`
+        self.on_replayed: Callable[[], None] = lambda: None
+        """Is called when this host has caught up with the earlier ones."""
+
+    @property
+    def missing(self) -> Entry | None:
+        """The first recorded call or cancel that the code has not repeated."""
+        return next((one for one in self._entries if one.kind != "result" and self._is_unused(one)), None)
+
+    @property
+    def is_call_due(self) -> bool:
+        return next((one.kind != "result" for one in self._entries if self._is_unused(one)), False)
+
+    def call(self, name: str) -> Json:
+        self._unused["call"].discard(name)
+        self.early_calls.call(name, is_early=self._result_before.get(name) in self._unused["result"])
+        if is_model_call(name):
+            self._drop(self.replies.ask(name, is_recorded=name in self.recorded))
+            if name not in self._unused["result"] and name not in self._unused["cancel"]:
+                self._ended.discard(name)  # the turn of a dropped call can be over
+        alone = not self._open and not self._replaying  # then the position of the record says what the code has seen
+        self._open[name] = self._seen
+        if name in self.recorded:
+            return {}
+        return ({} if alone else {"seen": self._seen}) | self._time() | self.replies.take_members()
+
+    def cancel(self, name: str) -> Json | None:
+        self._open.pop(name, None)
+        self._unused["cancel"].discard(name)
+        self._advance()
+        return None if name in self._ended else {"cancelled": name, "seen": self._seen} | self._time()
+
+    def forget(self, name: str) -> None:
+        super().forget(name)
+        self._advance()
+
+    async def stored_result(self, name: str, *, finished: bool) -> None:
+        if name not in self._ended:
+            self._advance()
+            if not finished:
+                return await self.caught_up()
+        elif not (self._is_next(name) and await self._take_next()):
+            await self._wait(name)  # a step that was cancelled waits until that happens again
+        del self._open[name]
+
+    async def optional_result(self, turn: float) -> None:
+        await self._optional.wait(turn)
+
+    async def new_result(self, name: str) -> None:
+        async with self._line:
+            if self._open[name] != self._seen or self.deciding:  # the code may still be busy with another result
+                await let_code_run()
+        del self._open[name]
+        self._seen += 1
+
+    async def handed_over(self) -> None:
+        await let_code_run()  # a step whose record has just been stored gets into the line
+        async with self._line:
+            await let_code_run()
+
+    async def caught_up(self) -> None:
+        if self._replaying:
+            await self._wait(object())
+
+    def _drop(self, names: set[str]) -> None:
+        """Nothing waits for these calls. Their results still have a turn, because `seen` counts them."""
+        self._unused["call"] -= names
+        self._unused["cancel"] -= names
+
+    def _time(self) -> Json:
+        """A later host needs time for the earlier records before it writes its first. No time in the log shows that."""
+        milliseconds = round((time.monotonic() - self._entered) * 1000)
+        return {"ms": milliseconds} if self.recorded and milliseconds >= 1000 else {}
+
+    def _is_next(self, name: str) -> bool:
+        """Returns whether no result and no call comes before the stored result of a step."""
+        if self._pausing:
+            return False
+        self._pass_repeated()
+        return bool(self._entries) and self._entries[0].kind == "result" and self._entries[0].name == name
+
+    async def _take_next(self) -> bool:
+        """Gives the next result to the caller after at most one turn, unless other code still has something to do."""
+        loop, task = asyncio.get_running_loop(), asyncio.current_task()
+        self._pausing = True
+        try:
+            # Another task can be an eager one, whose creator goes on at its first turn.
+            if task is not self._taker or self._seen % _RESULTS_IN_TURN == 0 or _has_work(loop):
+                self._taker = task
+                await asyncio.sleep(0)
+            if self._verdict.error or _has_work(loop):
+                return False
+            self._pass_result()
+            return True
+        finally:
+            self._pausing = False
+            self._advance()
+
+    async def _wait(self, key: object) -> None:
+        self._verdict.check()
+        future = self._waiting[key] = asyncio.get_running_loop().create_future()
+        self._verdict.waiting.add(future)
+        self._advance()
+        try:
+            await future
+        finally:
+            self._verdict.waiting.remove(future)
+            self._waiting.pop(key, None)
+            self._advance()
+        self._verdict.check()
+
+    def _advance(self) -> None:
+        """Passes the entries that the code has repeated, up to the next result."""
+        if not self._replaying or self._pausing:
+            return
+        self._pass_repeated()
+        if not self._entries or self._entries[0].kind == "result":
+            self._pausing = True
+            _after_reactions(self._hand_over)
+        elif not self._waiting:  # the code is busy with something else than steps
+            self._stop_limit()
+        elif not self._limit:
+            entry = self._entries[0]
+            hurried = self._verdict.is_hurried and entry.kind == "call"
+            seconds = min(entry.seconds, GRACE) + _HURRIED_GRACE if hurried else entry.seconds + GRACE
+            self._limit = asyncio.get_running_loop().call_later(seconds, self._expire, entry)
+
+    def _is_unused(self, entry: Entry) -> bool:
+        return entry.name in self._unused[entry.kind]
+
+    def _pass_repeated(self) -> None:
+        while self._entries and not self._is_unused(self._entries[0]):
+            self._entries.popleft()
+            self._stop_limit()
+
+    def _pass_result(self) -> str:
+        name = self._entries.popleft().name
+        self._unused["result"].discard(name)
+        self._seen += 1
+        return name
+
+    def _hand_over(self) -> None:
+        self._pausing = False
+        if self._entries:
+            _resolve(self._waiting.pop(self._pass_result(), None))
+            self._advance()
+        else:
+            self._replaying = False
+            self.on_replayed()
+            for future in self._waiting.values():
+                _resolve(future)
+
+    def _stop_limit(self) -> None:
+        if self._limit:
+            self._limit.cancel()
+            self._limit = None
+
+    def _expire(self, entry: Entry) -> None:
+        def diverge() -> None:
+            if self._waiting and self._is_unused(entry):
+                done = "cancelled" if entry.kind == "cancel" else "called"
+                detail = f"An earlier host has {done} the step {entry.name}, and this host does not."
+                self._verdict.fail(RunlogError("steps_diverged", f"{detail} {self._advice_for(entry.name)}"))
+
+        _after_turns(diverge)  # something may have blocked the event loop, and with it the call
+
+    def _advice_for(self, missing: str) -> str:
+        if not (self.replies.has_new_request and any(map(is_model_call, self._unused["call"]))):
+            return "If the code has changed, use run.changed."
+        why = "a later step may have used the old reply" if scope_of(missing) else "the request is not inside a step"
+        return f"The prompt has changed, and {why}. Keep the old prompt for open runs with run.changed."
+
+
+async def let_code_run() -> None:
+    """Returns when the agent's code has done what it can do without waiting."""
+    for _ in range(_TURNS):
+        await asyncio.sleep(0)
+
+
+def _resolve(future: asyncio.Future[None] | None) -> None:
+    if future and not future.done():
+        future.set_result(None)
+
+
+def _after_turns(callback: Callable[[], None], turns: int = _TURNS) -> None:
+    if turns:
+        asyncio.get_running_loop().call_soon(_after_turns, callback, turns - 1)
+    else:
+        callback()
+
+
+def _after_reactions(callback: Callable[[], None], turns: int = _TURNS) -> None:
+    """Like `_after_turns`, but it leaves out the turns in which no code would run."""
+    loop = asyncio.get_running_loop()
+    if turns == _TURNS or (turns and _has_work(loop)):
+        loop.call_soon(_after_reactions, callback, turns - 1)
+    else:
+        callback()
+
+
+def _has_work(loop: asyncio.AbstractEventLoop) -> bool:
+    """asyncio has no public list of the callbacks that are due. Another event loop, such as uvloop, always has work."""
+    if (due := getattr(loop, "_ready", None)) is None or len(due) > _MAX_DUE:
+        return True
+    return bool(due) and any(handle._callback is not _after_reactions for handle in [*due])  # threads can add some

@@ -1,0 +1,121 @@
+"""The steps of earlier runs that answered the same questions as this run, and then did not complete.
+
+An answer and its effect belong to the call, not to the run. The node selects and prepares these steps.
+"""
+
+import json
+from collections.abc import Sequence
+
+from .._events import Json
+from ._scope_history import name_of, scope_of
+from ._shared_texts import with_texts
+
+_OUTCOME = ("value", "error", "interrupted", "notes", "context", "shape", "code")
+
+
+class EarlierStep:
+    """One item of the member `earlier` in a page of step records."""
+
+    def __init__(self, item: Json) -> None:
+        self.run_id: str = item["runId"]
+        self.name: str = item["name"]
+        """The step's name in the run in which it first began. Its key comes from these two."""
+        self.call_id: str | None = item.get("toolCallId")
+        """The id of a tool's call, as the transcript has it."""
+        self.original_id: str | None = item.get("originalId")
+        self.answered = bool(item.get("answered"))
+        """Whether the branch before this run has a result for the call."""
+        self.result: Json | None = item.get("result")
+        """The TOOL_CALL_RESULT that the branch lacks."""
+        self.records = _without_last_cancels([with_content(stored) for stored in item.get("records") or ()])
+        """Its records, and for a tool those of the steps inside it. One with `result` also has the `content`."""
+
+    @property
+    def outcome(self) -> Json | None:
+        """The record with which the step has ended, or None if it was cut off."""
+        return next((record for record in reversed(self.records) if record.get("step") == self.name), None)
+
+    @property
+    def is_of_graph(self) -> bool:
+        """Whether the integration with LangGraph has stored the step."""
+        return any("call" in record or "graph" in record for record in self.records)
+
+    def copy_of_outcome(self, name: str) -> Json | None:
+        """Returns a record with the step's outcome that refers to no other event."""
+        if (outcome := self.outcome) is None:
+            return None
+        copied = {"step": name} | {member: outcome[member] for member in _OUTCOME if member in outcome}
+        if "result" in outcome:
+            copied["value"] = value_of(outcome)
+        return copied
+
+    def records_under(self, name: str) -> list[Json]:
+        """Returns the records as if the step had another name."""
+        names = ("begin", "step", "cancelled", "retry")
+        return [
+            record | {member: name + record[member][len(self.name) :] for member in names if member in record}
+            for record in self.records
+        ]
+
+
+class Earlier:
+    """The earlier steps of one run."""
+
+    def __init__(self, items: Sequence[Json] = ()) -> None:
+        steps = [EarlierStep(item) for item in items]
+        self.tools = [step for step in steps if step.call_id is not None]
+        self.others = {step.name: step for step in steps if step.call_id is None}
+        """The steps outside tools, by their names."""
+        self.taken: dict[str, EarlierStep] = {}
+        """The tools that steps of this run continue, by the names of these steps."""
+
+    def tool(self, call_id: str) -> EarlierStep | None:
+        """Returns the earlier tool of a call, unless a step has taken it."""
+        free = [step for step in self.tools if step not in self.taken.values()]
+        by_id = (step for step in free if step.call_id == call_id)
+        return next(by_id, None) or next((step for step in free if step.original_id == call_id), None)
+
+    def origin_of(self, name: str) -> tuple[str, str] | None:
+        """Returns the run and the name with which a step of this run first began, if that was an earlier run."""
+        for taken in sorted(self.taken, key=len, reverse=True):
+            if f"{name}/".startswith(f"{taken}/"):
+                return self.taken[taken].run_id, self.taken[taken].name + name[len(taken) :]
+        return (self.others[name].run_id, name) if name in self.others else None
+
+    def add_results(self, messages: list[Json]) -> None:
+        """Inserts the results that a conversation lacks, each behind its call."""
+        for step in self.tools:
+            if not step.result:
+                continue
+            calls = ((n, call) for n, message in enumerate(messages) for call in message.get("toolCalls") or ())
+            asking = (n for n, call in calls if call["id"] == step.call_id)
+            at = max(asking, default=len(messages) - 1) + 1
+            while at < len(messages) and messages[at]["role"] == "tool":
+                at += 1
+            message = {"id": step.result["messageId"], "role": "tool", "toolCallId": step.call_id}
+            messages.insert(
+                at, message | {name: step.result[name] for name in ("content", "metadata") if name in step.result}
+            )
+
+
+def value_of(record: Json) -> object:
+    """Returns what a tool has returned. Its record has the `content` of the result."""
+    return json.loads(record["content"]) if record["result"] == "json" else record["content"]
+
+
+def with_content(stored: Json) -> Json:
+    """Returns a record that a node has brought from another run. It gets what it has left to its events."""
+    record: Json = stored["event"]
+    if "emitted" in record:
+        return record | {"value": with_texts(record["value"], stored["events"])}
+    return record | {"content": stored["events"][-1]["content"]} if "result" in record else record
+
+
+def _without_last_cancels(records: list[Json]) -> list[Json]:
+    """The cancel of a tool also cancels the steps inside it. They count as cut off, unless their scope went on."""
+    last_begins = {scope_of(record["begin"]): n for n, record in enumerate(records) if "begin" in record}
+    return [
+        record
+        for n, record in enumerate(records)
+        if "cancelled" not in record or n < last_begins.get(scope_of(name_of(record)), 0)
+    ]

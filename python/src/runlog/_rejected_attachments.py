@@ -1,0 +1,210 @@
+"""A provider can reject an attachment. The conversation keeps it, and the runs after it must not fail, too."""
+
+import base64
+import hashlib
+import re
+from collections.abc import Collection, Sequence
+from typing import Any
+
+from ._attachment_verdicts import MAX_NAMES, REFUSALS, Call, File, Verdicts, call_of
+from ._cluster._nodes import logger
+from ._conversation import LEFT_OUT
+from ._earlier_records import EarlierRecords, writer_of
+from ._events import Json, has_summary
+from ._steps._execution import Execution
+
+_MODEL_STEP = re.compile("(^|/)model[#:][^/]*$")
+# The export has a text file as this line and its text.
+_TEXT_FILE_HEAD = re.compile(r"^\[\w+ (?:text/|application/json).{0,999}\]\n(?!\[left out)", re.MULTILINE)
+# The members that lead to the data, the URL or the id of an attachment, in the forms of all libraries.
+_HOLDERS = (
+    *("source", "image_url", "image", "file", "input_audio", "inlineData", "inline_data", "fileData", "file_data"),
+    *("value", "data", "base64", "url", "file_url", "fileUri", "file_uri", "file_id", "reference"),
+)
+
+
+class RejectedMessages(set[str]):
+    """The ids of the messages with attachments that a provider has rejected."""
+
+    def __init__(self, conversation: Sequence[Json] = (), files: Collection[File] = ()) -> None:
+        super().__init__(conversation[file.at]["id"] for file in files if file.rejection)
+        self.conversation, self.files = conversation, files
+
+    def with_notes(self, prompt: list[Any], note: Json = LEFT_OUT) -> list[Any]:
+        """Returns a prompt with notes in their place."""
+        if not self:
+            return prompt
+        unwanted = self._find(prompt)
+
+        def noted(part: Any) -> Any:
+            if isinstance(part, list):
+                return [*map(noted, part)]
+            return {**note} if id(part) in unwanted else part
+
+        return [one | {"content": noted(one["content"])} if _parts_of(one) else one for one in prompt]
+
+    def _find(self, prompt: list[Any]) -> set[int]:
+        """Returns the `id` of each rejected part. It finds them by their content, and equal ones by their order.
+
+        A host can have resized or uploaded a file. Then it is among the unknown parts of the same message.
+        """
+        missing, originals = [*self.files], dict[int, File]()
+        for part in reversed([part for one in prompt for part in attachments_of(one)]):
+            name = name_of(part)
+            if file := next((one for one in reversed(missing) if one.name == name), None):
+                originals[id(part)] = file
+                missing.remove(file)
+        for bad in (file for file in missing if file.rejection):
+            copy = _copy_of(self.conversation[bad.at], self.conversation, prompt)
+            converted = [id(part) for part in attachments_of(copy) if id(part) not in originals]
+            files = [file for file in missing if file.at == bad.at]
+            originals |= {part: files[at] if len(files) == len(converted) else bad for at, part in enumerate(converted)}
+        return {part for part, file in originals.items() if file.rejection}
+
+
+def _copy_of(message: Json, conversation: Sequence[Json], prompt: list[Any]) -> object:
+    """Finds an earlier message in a host's prompt by its text, or else by its place."""
+    known, asked = ([*filter(_parts_of, messages)] for messages in (conversation, prompt))
+    text = "".join(map(_text_of, _parts_of(message)))
+    alike, copies = ([one for one in some if "".join(map(_text_of, _parts_of(one))) == text] for some in (known, asked))
+    pairs = [*zip(reversed(alike), reversed(copies), strict=False)]
+    if len(known) == len(asked):
+        pairs += zip(known, asked, strict=True)
+    return next((copy for one, copy in pairs if one is message and copy is not asked[-1]), None)
+
+
+def _parts_of(message: object) -> list[Any]:
+    if not isinstance(message, dict) or message.get("role", "user") != "user" or message.get("type") == "reasoning":
+        return []
+    content = message.get("content", message.get("parts"))
+    return content if isinstance(content, list) else [content] if isinstance(content, str) else []
+
+
+def _text_of(part: object) -> str:
+    text = part.get("text") if isinstance(part, dict) else part
+    return text if isinstance(text, str) else ""
+
+
+def attachments_of(message: object) -> list[Json]:
+    """Returns those of a user's message."""
+    return [*filter(is_attachment, _parts_of(message))]
+
+
+def is_attachment(part: object) -> bool:
+    """Reports whether a part of a message is one. The parts of Gemini have no type."""
+    if not isinstance(part, dict):
+        return False
+    return not re.search("text$|^tool_", str(part["type"])) if part.get("type") else bool(_content_of(part))
+
+
+def name_of(part: Json) -> str:
+    """Returns a digest that is the same for all spellings of base64. Of a large file it takes only samples."""
+    text = _content_of(part) or str(part.get("id", ""))
+    if "\n" in text or " " in text:
+        text = "".join(text.split())
+    start = text.find(",") + 1 if text.startswith("data:") else 0  # a slice would copy the file
+    if not re.match(r"\w{2,5}:|file", text[start : start + 6]):
+        end = padding if (padding := text.find("=", start)) >= 0 else len(text)
+        if (end - start) % 4:
+            end -= 1  # the export clears the unused bits of that character
+        head, tail = text[start : min(start + 1024, end)], text[max(start, end - 1024) : end]
+        text = re.sub("[-_+]", "/", f"{end - start}{head}{tail}{text[start : end : ((end - start) >> 10) + 1]}")
+    else:
+        text = text[start:]
+    return hashlib.sha256(text.encode(errors="replace")).hexdigest()[:8]
+
+
+def _content_of(part: object) -> str | None:
+    if isinstance(part, dict):
+        return next((_content_of(part[name]) for name in _HOLDERS if part.get(name)), None)
+    if isinstance(part, bytes):
+        return base64.b64encode(part).decode()
+    return part if isinstance(part, str) else None
+
+
+def files_in(prompt: object) -> list[Json]:
+    """Returns the attachments of a prompt, with the text files of an export."""
+    parts: list[Json] = []
+    for part in (part for one in (prompt if isinstance(prompt, list) else [prompt]) for part in _parts_of(one)):
+        parts += [part] if is_attachment(part) else [{"data": head} for head in _TEXT_FILE_HEAD.findall(_text_of(part))]
+    return parts
+
+
+def mark_of(execution: Execution, prompt: object, model: str | None) -> Json:
+    """Names the attachments of a prompt for its record. An unexpected model gets the notes of the expected ones."""
+    if parts := files_in(prompt):
+        others = () if model in execution.expected_models else sorted(execution.expected_models)
+        return {"attachments": [*map(name_of, parts[-MAX_NAMES:])], "promptFor": [model, *others] if model else []}
+    return {"textOnly": True} if any(map(attachments_of, execution.branch["messages"])) else {}
+
+
+async def read_rejected(execution: Execution, messages: list[Json], model: str | None) -> RejectedMessages:
+    """Returns the earlier messages with attachments that a model has rejected. Without a name, all models count."""
+    if model:
+        execution.expected_models.add(model)
+    newest = max((at for at, one in enumerate(messages) if one["role"] == "user"), default=0)
+    files = [File(at, part, name_of(part)) for at, one in enumerate(messages) for part in attachments_of(one)]
+    if files and files[0].at < newest:
+        await _follow(execution.shared(EarlierRecords), messages, newest, Verdicts(messages, files), model)
+    if any(file.rejection and file.rejection.answers == 0 for file in files):
+        run_id = execution.hold.run_id
+        logger.warning("run %s leaves out attachments, because a provider has rejected a prompt with them", run_id)
+    return RejectedMessages(messages, files)
+
+
+async def read_ahead(execution: Execution, messages: list[Json]) -> None:
+    """Reads the last run before this one. Usually `read_rejected` then needs no request."""
+    earlier = execution.shared(EarlierRecords)
+    if any(map(attachments_of, messages[:-1])) and (run_ids := await earlier.run_ids()):
+        await earlier.once(_calls_of, run_ids[-1])
+
+
+async def _follow(
+    earlier: EarlierRecords, messages: list[Json], newest: int, verdicts: Verdicts, model: str | None
+) -> None:
+    """Reads the earlier runs, back to one that got answers with all attachments.
+
+    The status of a run does not tell how its model calls have ended, because an agent can catch the error.
+    """
+    run_ids = await earlier.run_ids()
+    known, places, runs = {*run_ids}, {one["id"]: at for at, one in enumerate(messages)}, []
+    spoken = {writer_of(one["id"], known): at for at, one in enumerate(messages) if one["role"] == "assistant"}
+    for run_id in reversed(run_ids):
+        made = [Call(*call) for call in await earlier.once(_calls_of, run_id)]
+        calls = [call for call in made if not model or not call.models or model in call.models]
+        end, works = spoken.get(run_id, -1), all(call.is_answered for call in calls)
+        if end < 0 or not works:  # an attachment can have come by steering, after the last reply
+            end = max(end, places.get(await earlier.once(_last_id_of, run_id), -1))
+        if end < 0 and has_summary(messages):
+            break  # it covers this run and the older ones
+        if not 0 <= end < newest:
+            continue  # a retry gets the prompt of the run that has failed
+        runs.append((made, calls, end))
+        names = [file.name for file in verdicts.files if file.at <= end]
+        if not names or (works and any(call.names == names for call in calls)):
+            break
+    for run in reversed(runs):
+        verdicts.judge(*run)
+
+
+async def _calls_of(earlier: EarlierRecords, run_id: str) -> list[Call]:
+    """Returns the model calls of a run that were answered or refused."""
+    calls, others, has_failed = list[Call](), list[Call](), False
+    async for record in earlier.of(run_id):
+        has_failed |= "failure" in record
+        if _MODEL_STEP.search(str(record.get("step"))):
+            calls.append(call_of(record))
+        elif cause := record.get("failure") or record.get("cause"):
+            others.append(call_of({"error": "", "cause": cause})._replace(is_other=True))
+    # A model that has answered keeps its attachments, unless another one has failed the run with them.
+    served = {call.models[0] for call in calls if call.models and call.is_answered and not has_failed}
+    for call in calls:
+        call.models[1:] = [model for model in call.models[1:] if model not in served]
+    if all(call.is_answered for call in calls):
+        calls += [call for call in others if call.status in REFUSALS and call.blames == "attachment"]
+    return [call for call in calls if call.is_answered or call.blames]
+
+
+async def _last_id_of(earlier: EarlierRecords, run_id: str) -> str:
+    last = (await earlier.read(run_id, "/transcript", scope="branch", messages=1)).get("messages")
+    return str(last[-1]["id"]) if last else ""

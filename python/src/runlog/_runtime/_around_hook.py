@@ -1,0 +1,82 @@
+"""The program's hook around its agents and steps. Whatever the hook does at its exit, their outcomes stay."""
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from contextlib import AbstractAsyncContextManager, AbstractContextManager, AsyncExitStack
+from typing import Any, TypeVar
+
+from .._cluster._nodes import logger
+from .._lease._leases import Hold
+from .._step import Attempt
+from ._agent_tasks import cancels
+from ._process_exit import is_accident
+
+T = TypeVar("T")
+
+
+def hooked_in_thread(hold: Hold | None, attempt: Attempt | None, work: Callable[[], T], *, is_job: bool = False) -> T:
+    """Calls a function inside the hook of a run.
+
+    A job of the loop's executor runs without a hook that is only async, because asyncio resolves host names there.
+    """
+    if not hold or not hold.hook:
+        return work()
+    manager = hold.hook(attempt, True)
+    if not isinstance(manager, AbstractContextManager):
+        if is_job and isinstance(manager, AbstractAsyncContextManager):
+            return work()
+        wanted = "a synchronous context manager if scope.in_thread is true"
+        raise TypeError(f"around must return {wanted}, not {type(manager).__name__}")
+    manager.__enter__()
+    raised = None
+    try:
+        return work()
+    except BaseException as error:
+        raised = error
+        raise
+    finally:
+        try:
+            manager.__exit__(*_details_of(raised))
+        except BaseException as error:  # signals reach only the main thread
+            _report(hold, error, raised)
+
+
+async def hooked_in_task(hold: Hold, attempt: Attempt | None, work: Callable[[], Awaitable[T]]) -> T:
+    """Awaits some work inside the hook of a run."""
+    if not hold.hook:
+        return await work()
+    manager, stack = hold.hook(attempt, False), AsyncExitStack()
+    if isinstance(manager, AbstractAsyncContextManager):
+        await stack.enter_async_context(manager)
+    elif isinstance(manager, AbstractContextManager):
+        stack.enter_context(manager)
+    else:
+        raise TypeError(f"around must return a context manager, not {type(manager).__name__}")
+    raised = None
+    try:
+        value = await work()
+    except BaseException as error:
+        raised = error
+        raise
+    else:
+        if attempt:
+            attempt.is_in_hook_exit = True
+        return value
+    finally:
+        before = cancels()
+        try:
+            await stack.__aexit__(*_details_of(raised))
+        except BaseException as error:
+            is_own_cancel = isinstance(error, asyncio.CancelledError) and before is not None and before == cancels()
+            if not (is_accident(error) or is_own_cancel):
+                raise
+            _report(hold, error, raised)
+
+
+def _details_of(error: BaseException | None) -> tuple[Any, Any, Any]:
+    return (None, None, None) if error is None else (type(error), error, error.__traceback__)
+
+
+def _report(hold: Hold, error: BaseException, raised: BaseException | None) -> None:
+    if error is not raised:
+        logger.error("the exit of the hook `around` has raised in run %s", hold.run_id, exc_info=error)

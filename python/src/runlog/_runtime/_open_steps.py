@@ -1,0 +1,121 @@
+"""The tasks that are inside the steps of one run, and the calls that come too late."""
+
+import asyncio
+import contextlib
+import time
+import weakref
+from collections.abc import Callable, Iterator
+from contextvars import ContextVar
+from typing import Any, NoReturn
+
+from .._cluster._nodes import logger
+from .._errors import RunlogError
+from .._lease._leases import Hold
+from .._step import Attempt
+from ._agent_tasks import freeze, this_task
+from ._process_exit import disown
+
+WARNING_TIME = 10.0
+"""After so many seconds, the host logs which steps keep a run open whose agent has ended."""
+
+_MAX_ERRORS = 3  # a task that has got so many errors gets CancelledError, which `except Exception` does not catch
+_MAX_REFUSALS = 8  # a task that has caught so many is in a loop
+_PROMPT_REFUSALS = 32  # of all tasks together
+_JOB_PAUSE = 0.02  # the longest for a bound job. Other runs wait for its place in a queue
+
+bound_to: ContextVar[object] = ContextVar("runlog_bound_to", default=None)
+"""The run or the step to which the program has bound the caller."""
+
+
+class Progress:
+    """The end of a run waits for these tasks, and the stop of a run cancels them."""
+
+    def __init__(self, hold: Hold) -> None:
+        self._hold = hold
+        self._tasks: dict[object, tuple[asyncio.Task[Any], Attempt | None, str]] = {}
+        self._step_ended = asyncio.Event()
+        self._is_over = False
+        self._refusals: weakref.WeakKeyDictionary[asyncio.Task[Any], int] = weakref.WeakKeyDictionary()
+        self._all_refusals, self._first_refusal = 0, 0.0
+
+    @property
+    def tasks(self) -> set[asyncio.Task[Any]]:
+        """The tasks that are inside a step."""
+        return {task for task, _, _ in self._tasks.values()}
+
+    def refusal(self, outer: Attempt | None) -> BaseException | None:
+        """Returns what a call raises if no step may begin any more. `outer` is the step around the caller."""
+        if outer and (outer.retired or outer.is_cut_off):
+            return asyncio.CancelledError()
+        if self._is_over:
+            return RunlogError("run_ended", f"the agent of run {self._hold.run_id} has returned, so no step can begin")
+        return asyncio.CancelledError() if self._hold.has_stopped else None
+
+    async def refuse(self, error: BaseException) -> NoReturn:
+        """Raises a refusal, so that `finally` blocks run. But a loop that catches all exceptions cannot spin."""
+        refusals = await self.count_refusal()
+        self._all_refusals += 1
+        self._first_refusal = self._first_refusal or time.monotonic()
+        # A loop with `gather` has new tasks in each round. Its pauses double.
+        pause = 0 if self._all_refusals <= _PROMPT_REFUSALS else time.monotonic() - self._first_refusal
+        await asyncio.sleep(min(pause, _JOB_PAUSE) if bound_to.get() else pause)
+        raise error if refusals <= _MAX_ERRORS else asyncio.CancelledError
+
+    async def count_refusal(self) -> int:
+        """Returns how often the current task has been refused. It never returns to a task that is in a loop."""
+        task = this_task()
+        refusals = self._refusals[task] = self._refusals.get(task, 0) + 1
+        if refusals > _MAX_REFUSALS:
+            logger.warning("a task of run %s keeps catching CancelledError. It stays in memory", self._hold.run_id)
+            await freeze()
+        return refusals
+
+    @contextlib.contextmanager
+    def running(self, name: str, outer: Attempt | None, task: asyncio.Task[Any] | None = None) -> Iterator[None]:
+        """Calls `begin_step` and `end` around a block."""
+        key = self.begin_step(name, outer, task)
+        try:
+            yield
+        finally:
+            self.end(key)
+
+    def begin_step(self, name: str, outer: Attempt | None, task: asyncio.Task[Any] | None = None) -> object:
+        """Notes that a task, by default the current one, is in a step. It returns the argument for `end`."""
+        self._tasks[key := object()] = task or this_task(), outer, name
+        return key
+
+    def end(self, key: object) -> None:
+        """Notes that a task has left a step."""
+        del self._tasks[key]
+        self._step_ended.set()
+
+    def cut_off(self, attempt: Attempt) -> None:
+        """Cancels the function of an attempt and the steps inside it. They get no records, as if the host had died."""
+        attempt.cut_off()
+        for task in {task for task, around, _ in self._tasks.values() if around and around.is_inside(attempt)}:
+            disown(task)
+            task.cancel()
+
+    async def wait_until(self, condition: Callable[[], bool]) -> None:
+        """Returns when a condition holds. It looks after the end of each step."""
+        while not condition():
+            self._step_ended.clear()
+            await self._step_ended.wait()
+
+    async def finish(self) -> None:
+        """Waits for all steps, and then allows no more."""
+        await asyncio.sleep(0)  # tasks that the agent has just created begin their steps
+        if self._tasks:
+            warning = self._hold.later(WARNING_TIME, self._warn)
+            try:
+                while self._tasks:
+                    await self.wait_until(lambda: not self._tasks)
+                    await asyncio.sleep(0)
+            finally:
+                warning.cancel()
+        self._is_over = True
+
+    def _warn(self) -> None:
+        names = ", ".join([*dict.fromkeys(name for _, _, name in self._tasks.values())][:10])
+        advice = "To limit the time of a step, give it a `timeout`"
+        logger.warning("the agent of run %s has ended, and the run waits for %s. %s", self._hold.run_id, names, advice)

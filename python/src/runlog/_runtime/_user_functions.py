@@ -1,0 +1,150 @@
+"""Calls of the user's functions, which may block, hang or exit."""
+
+import asyncio
+import inspect
+from collections.abc import Awaitable, Callable, Coroutine
+from typing import Any, TypeVar
+
+from .._lease._leases import Hold
+from .._records._failures import timeout_error
+from .._records._replay_order import let_code_run
+from .._step import Attempt, Step
+from ._agent_tasks import cancels
+from ._around_hook import hooked_in_task
+from ._open_steps import Progress
+from ._process_exit import contained
+from ._threads import context_of_caller, in_thread
+
+T = TypeVar("T")
+
+
+async def call(fn: Callable[[Step], Any], step: Step) -> Any:
+    """Awaits a coroutine function, and runs any other function in a thread. An awaitable result is awaited.
+
+    The hook runs around the part in the thread, and around the part in the task.
+    """
+    attempt = step._work
+    if inspect.iscoroutinefunction(fn):
+        return await hooked_in_task(attempt.writer.hold, attempt, lambda: _value_of(fn(step)))
+
+    def call_in_thread() -> Any:
+        value = fn(step)
+        attempt.is_in_hook_exit = attempt.writer.hold.hook is not None and not inspect.isawaitable(value)
+        return value
+
+    value = await in_thread(call_in_thread)
+    if not inspect.isawaitable(value):
+        return value
+    try:
+        return await hooked_in_task(attempt.writer.hold, attempt, lambda: _value_of(value))
+    finally:
+        if inspect.iscoroutine(value) and inspect.getcoroutinestate(value) == inspect.CORO_CREATED:
+            value.close()  # the hook has raised at its entry
+
+
+async def attached(attempt: Attempt, work: Callable[[], Awaitable[T]]) -> T:
+    """Does the work of an attempt in the caller's task. Each failure of the work is an Exception."""
+    hold = attempt.writer.hold
+    hold.check()
+    before = cancels()
+    try:
+        with attempt.as_current(), hold.probe.attempt(attempt.name, attempt.step.key), hold.functions.running():
+            return await contained(work())
+    except asyncio.CancelledError as error:
+        if before is None or before != cancels() or hold.has_stopped or attempt.is_cut_off:
+            raise
+        raise _nobody_has_cancelled() from error
+
+
+async def detached(
+    progress: Progress, hold: Hold, attempt: Attempt, work: Callable[[], Awaitable[T]], timeout: float | None
+) -> T:
+    """Like `attached`, but in a task of its own. So the attempt can end although its work does not.
+
+    After `timeout`, it cuts the attempt off and raises the attempt's `timeout`. After a cancel, the work has a moment
+    for its cleanup.
+    """
+    attempt.is_detached = True
+    task = asyncio.create_task(attached(attempt, work))
+    task.add_done_callback(lambda _: task.cancelled() or task.exception())  # nobody may ask for it
+    with progress.running(attempt.name, attempt, task):
+        cancel = await _wait(hold, attempt, task, timeout)
+        if not task.done() and not attempt.is_cut_off:
+            progress.cut_off(attempt)
+            if not cancel and timeout is not None:
+                attempt.timeout = timeout_error(attempt.name, timeout)
+                await let_code_run()  # its `finally` blocks can count tokens
+                raise attempt.timeout
+    if cancel or attempt.is_cut_off or hold.has_stopped:
+        raise cancel or asyncio.CancelledError
+    if task.cancelled():
+        raise _nobody_has_cancelled()
+    return task.result()
+
+
+async def in_loop(loop: asyncio.AbstractEventLoop, work: Coroutine[Any, Any, T]) -> T:
+    """Awaits a coroutine in an event loop, which can be that of another thread. It gets the caller's context."""
+    if asyncio.get_running_loop() is loop:
+        return await work
+    return await asyncio.wrap_future(context_of_caller().run(asyncio.run_coroutine_threadsafe, work, loop))
+
+
+async def awaited(result: Any) -> Any:
+    """Takes the result of a function that may be async."""
+    return await result if inspect.isawaitable(result) else result
+
+
+async def cancel_during(wait: Awaitable[object]) -> asyncio.CancelledError | None:
+    """Returns the cancel that ends a wait, for a caller that must finish something first."""
+    try:
+        await wait
+    except asyncio.CancelledError as cancel:
+        return cancel
+    return None
+
+
+async def uninterrupted(work: Coroutine[Any, Any, T], hurry: Callable[[], None] = lambda: None) -> T:
+    """Finishes work even if the caller is cancelled again, as it is when asyncio.run and `serve` both end."""
+    task, cancel = asyncio.create_task(work), None
+    while not task.done():
+        if cancel := await cancel_during(asyncio.wait([task])) or cancel:
+            hurry()
+    if cancel:
+        raise cancel
+    return task.result()
+
+
+async def _value_of(value: Any) -> Any:
+    while inspect.isawaitable(value):
+        value = await value
+    return value
+
+
+async def _wait(
+    hold: Hold, attempt: Attempt, task: asyncio.Task[Any], timeout: float | None
+) -> asyncio.CancelledError | None:
+    """Waits until the task is done or its time is over. It passes a cancel on, and returns it."""
+    time_is_over: asyncio.Future[None] = hold.loop.create_future()
+
+    def time_out() -> None:
+        if not attempt.is_in_hook_exit:
+            time_is_over.cancel()
+
+    timers = [] if timeout is None else [hold.later(timeout, time_out)]
+    cancel = None
+    while not (task.done() or time_is_over.done() or attempt.is_cut_off):
+        if error := await cancel_during(asyncio.wait([task, time_is_over], return_when=asyncio.FIRST_COMPLETED)):
+            if not cancel:
+                attempt.is_cancelled = True
+                timers.append(hold.later(hold.cleanup_time, time_is_over.cancel))
+                if not hold.has_stopped and not attempt.is_cut_off:  # otherwise the task gets its own cancel
+                    task.cancel()
+            cancel = error
+    for timer in timers:
+        timer.cancel()
+    return cancel
+
+
+def _nobody_has_cancelled() -> RuntimeError:
+    """It is a failure. If it counted as a cancel, a new host would wait until the agent cancels the step again."""
+    return RuntimeError("the function of the step raised CancelledError")

@@ -1,0 +1,150 @@
+"""Where in the agent a caller is, and so which name and which order its next step has.
+
+A scope is the agent, or the function of one step.
+"""
+
+import weakref
+from collections import Counter
+from collections.abc import Callable, Iterator
+from contextvars import ContextVar
+from dataclasses import dataclass
+
+from .._lease._leases import Hold
+from .._lease._run_writer import Writer
+from .._records._journal import Journal
+from .._records._model_calls import Replies
+from .._records._replay_order import ByName, Order, Verdict
+from .._records._same_name_order import REORDERED
+from .._records._scope_history import entries_of
+from .._runtime._determinism_warnings import check_name
+from .._step import Attempt, current_attempt
+from .._warnings import warn_once
+from ._race_inboxes import Inboxes
+
+
+@dataclass(frozen=True)
+class Framework:
+    """How steps behave inside a framework that does not run the agent again from its start."""
+
+    place: Callable[[], str] = str
+    """Returns the part of the agent in which the caller runs. Names count only inside that part."""
+    pauses: tuple[type[BaseException], ...] = ()
+    """The exceptions with which the framework pauses. They are not the result of a step."""
+    cut_off: Callable[[], bool] = lambda: True
+    """Gives up the caller's part of the agent for a drain. It returns False if that part must finish."""
+    encloses: Callable[[object], bool] = lambda _: True
+    """Returns whether a part that the gate knows is around the caller."""
+    can_release: Callable[[], bool] = lambda: False
+    """Returns whether the host may forget the caller's part while it waits. The next host then runs it again."""
+
+
+_NO_FRAMEWORK = Framework(encloses=lambda _: False, can_release=lambda: True)
+current_framework: ContextVar[Framework] = ContextVar("runlog_framework", default=_NO_FRAMEWORK)
+
+
+def escape(name: str) -> str:
+    """Returns a name without the characters that structure the names of step records."""
+    if not isinstance(name, str):
+        raise TypeError(f"a name or an id must be a str, not {type(name).__name__}")
+    return name.replace("%", "%25").replace("/", "%2F").replace("#", "%23")
+
+
+class Scopes:
+    """The scopes of one run on one host."""
+
+    def __init__(self, hold: Hold, writer: Writer, journal: Journal, verdict: Verdict) -> None:
+        self._hold, self._writer, self._journal, self._verdict = hold, writer, journal, verdict
+        self.agent = self.new_order("")
+        """The order of the steps outside other steps."""
+        self.agent_has_raised = False
+        self._frameworks: dict[str, ByName] = {}
+        self._uses: Counter[str] = Counter()
+        self._inboxes = weakref.WeakKeyDictionary[ByName, Inboxes]()
+        self._branches: dict[str, object] = {}
+
+    def attempt(self) -> Attempt | None:
+        """Returns the step in whose function the caller is."""
+        attempt = current_attempt.get()
+        return attempt if attempt and attempt.writer is self._writer else None  # it can belong to another run
+
+    def is_in_agent(self) -> bool:
+        """Returns whether the caller is outside all steps and frameworks."""
+        return current_framework.get() is _NO_FRAMEWORK and self.attempt() is None
+
+    def enclosing(self) -> Iterator[Attempt]:
+        """Yields the steps around the caller, the innermost first."""
+        attempt = self.attempt()
+        while attempt:
+            yield attempt
+            attempt = attempt.outer
+
+    def has_raised(self) -> bool:
+        """Returns whether the function of the caller's scope has raised. Its other tasks can go on."""
+        return outer.raised if (outer := self.attempt()) else self.agent_has_raised
+
+    def next_name(self, escaped: str) -> str:
+        """Returns the name of the next step record with this name, such as `outer#1/inner#2`."""
+        outer, name = self.attempt(), self._prefix() + escaped
+        uses = outer.uses if outer else self._uses
+        uses[name] += 1
+        check_name(name, self._branches)
+        return f"{name}#{uses[name]}"
+
+    def count_of(self, escaped: str) -> int:
+        """Returns how often this host has used a name in the caller's scope."""
+        return (outer.uses if (outer := self.attempt()) else self._uses)[self._prefix() + escaped]
+
+    def is_next(self, escaped: str) -> bool:
+        """Returns whether a further step with a name agrees with what earlier hosts have done in the caller's scope."""
+        return not self.order().behind or self.is_recorded(escaped)
+
+    def is_recorded(self, escaped: str) -> bool:
+        """Returns whether an earlier host has called the next step with a name in the caller's scope."""
+        numbered = f"{self._prefix()}{escaped}#{self.count_of(escaped) + 1}"
+        return numbered in self.order().recorded or self._journal.is_optional(numbered)
+
+    def order(self) -> ByName:
+        """Returns the order of the caller's scope."""
+        outer = self.attempt()
+        if current_framework.get() is _NO_FRAMEWORK and (order := outer.order if outer else self.agent):
+            return order
+        prefix = self._prefix()
+        if prefix not in self._frameworks:
+            self._frameworks[prefix] = ByName(entries_of(self._journal.scopes.get(prefix, ())))
+        return self._frameworks[prefix]
+
+    def is_replaying(self) -> bool:
+        """Returns whether an earlier host has got further in the caller's scope. Any thread may call this."""
+        if self._hold.only_reads:
+            return True
+        outer = self.attempt()
+        if current_framework.get() is _NO_FRAMEWORK and (order := outer.order if outer else self.agent):
+            return order.behind
+        if not (prefix := self._prefix()):  # a graph goes on from its checkpoint
+            return False
+        known = self._frameworks.get(prefix)
+        return known.behind if known else bool(self._journal.scopes.get(prefix))
+
+    def inboxes(self) -> Inboxes:
+        """Returns those of the caller's scope."""
+        return self._inboxes.setdefault(self.order(), Inboxes())
+
+    def new_order(self, prefix: str) -> Order:
+        """Returns the order for a scope that this host enters."""
+        records = self._journal.scopes.get(prefix, ())
+        return Order(entries_of(records), Replies(prefix, records), self._verdict, self._warn_of_order)
+
+    def leave_to_framework(self, name: str) -> None:
+        """Takes a framework's step out of the agent's order. A host can die before the first record of a graph."""
+        if current_framework.get() is not _NO_FRAMEWORK:
+            self.agent.forget(name)
+
+    def _warn_of_order(self, step: str) -> None:
+        if not self._hold.only_reads:
+            name = step.rpartition("/")[2].rpartition("#")[0]
+            warn_once(f"run %s: {REORDERED}", self._hold.run_id, step, about=name)
+
+    def _prefix(self) -> str:
+        outer, place = self.attempt(), current_framework.get().place()
+        prefix = f"{outer.name}/" if outer else ""
+        return f"{prefix}{escape(place)}#1/" if place and not (outer and outer.place == place) else prefix

@@ -1,0 +1,167 @@
+"""One call of a step, from the call to its result."""
+
+import asyncio
+import math
+from abc import ABC, abstractmethod
+from collections.abc import Callable
+from typing import Any
+
+from .._errors import RunlogError
+from .._events import Json, step_record
+from .._records._failures import error_of, failed_result
+from .._records._replay_order import Order
+from .._records._unfinished_steps import EarlierStep, value_of
+from .._runtime._agent_tasks import this_task
+from ._execution import Execution
+from ._race_inboxes import racers_around
+from ._wait import Abandoned
+
+_MAX_LATE_CALLS = 100  # an agent that calls so many steps after the verdict catches it in a loop
+
+
+class Task(ABC):
+    """Returns the outcome that another host has stored, or gets a new one."""
+
+    def __init__(
+        self,
+        execution: Execution,
+        escaped: str,
+        recall: Callable[[Json], None] = lambda _: None,
+        *,
+        repeat: bool = True,
+        call_id: str | None = None,
+    ) -> None:
+        """`recall` gets the record with which the step has ended elsewhere. Only a tool has a `call_id`."""
+        scopes = execution.scopes
+        self.execution, self.name, self.order = execution, scopes.next_name(escaped), scopes.order()
+        self._outer, self._recall, self._repeat, self._call_id = scopes.attempt(), recall, repeat, call_id
+        self._members: Json = {}  # what an integration adds to the record of a cancel
+
+    async def run(self) -> Any:
+        """Returns the step's result when it is its turn."""
+        execution, progress, verdict = self.execution, self.execution.progress, self.execution.verdict
+        if verdict.error:
+            verdict.late_calls += 1
+            if verdict.late_calls > _MAX_LATE_CALLS:
+                execution.hold.stop(verdict.error)
+        if refusal := progress.refusal(self._outer):
+            await progress.refuse(refusal)
+        running = progress.begin_step(self.name, self._outer)
+        execution.waits.begin_step(self.name, of_agent=not self._outer)
+        execution.callers[self.name] = (*racers_around.get(), this_task())
+        try:
+            with execution.hold.probe.step(self.name, repeat=self._repeat, ordered=isinstance(self.order, Order)):
+                return await self._finish_or_note()
+        except Abandoned:
+            pass
+        finally:
+            execution.callers.pop(self.name, None)
+            execution.waits.end_step(self.name, of_agent=not self._outer)
+            progress.end(running)
+        await progress.count_refusal()
+        raise asyncio.CancelledError
+
+    async def finish(self) -> Any:
+        """Chooses what the call does."""
+        journal, earlier = self.execution.journal, self._earlier_step()
+        if journal.is_optional(self.name):
+            self.order.forget(self.name)
+            if journal.has_turns:
+                await self.order.optional_result(journal.finished[self.name].get("turn", 0))
+            return self._recalled(journal.finished[self.name])
+
+        begin, stored = self._begin(), journal.finished.get(self.name)
+        await self.order.stored_result(self.name, finished=stored is not None)
+        if not stored and journal.has_turns and journal.begun[self.name]:
+            await self.order.optional_result(math.inf)  # the code may cancel the step again after such a result
+        self.execution.verdict.check()
+        if stored:
+            return self._recalled(stored)
+        if earlier and (outcome := earlier.copy_of_outcome(self.name)):
+            return await self._adopt(begin, outcome)
+        if not self._repeat and (journal.is_cut_off(self.name) or (earlier and not journal.failures[self.name])):
+            return await self._interrupt(begin, earlier)
+        return await self._produce(begin)
+
+    @abstractmethod
+    async def _produce(self, begin: Json) -> Any:
+        """Stores the outcome of a step that has none, and returns its result when it is its turn."""
+
+    async def _finish_or_note(self) -> Any:
+        """Notes why a step gets no outcome, if a later host or the steps around it must know that."""
+        execution = self.execution
+        try:
+            return await self.finish()
+        except RunlogError as error:
+            if error is execution.verdict.error:
+                execution.fail(error)
+            raise
+        except asyncio.CancelledError as error:
+            if not (isinstance(error, Abandoned) or execution.hold.has_stopped or self._is_cut_off()):
+                self._note_cancel()
+            raise
+
+    def _note_cancel(self) -> None:
+        """The agent has cancelled the step."""
+        journal = self.execution.journal
+        if not journal.is_optional(self.name) and (cancel := self.order.cancel(self.name)):
+            self.execution.writer.stream(step_record(cancel | self._members))
+        elif record := journal.cancelled.get(self.name) or journal.finished.get(self.name):
+            self._recall(record)
+
+    def _is_cut_off(self) -> bool:
+        return self._outer is not None and self._outer.is_cut_off
+
+    def _earlier_step(self) -> EarlierStep | None:
+        """Returns the step of an earlier run whose outcome also counts for this one."""
+        journal = self.execution.journal
+        if self._call_id is not None:
+            return journal.take_earlier(self._call_id, self.name)
+        return None if self._repeat else journal.earlier.others.get(self.name)
+
+    def _begin(self) -> Json:
+        """Notes the call, and returns the record with which the step would begin."""
+        begin = {"begin": self.name, **self.order.call(self.name)}
+        return begin | {"late": True} if self.execution.scopes.has_raised() else begin
+
+    async def _adopt(self, begin: Json, outcome: Json) -> Any:
+        """Stores the outcome that the step has had in an earlier run."""
+        await self.execution.commit([step_record(self.execution.with_host(begin))], outcome)
+        await self.order.new_result(self.name)
+        return self._recalled(outcome)
+
+    async def _interrupt(self, begin: Json, earlier: EarlierStep | None) -> Any:
+        """Stores that the step was cut off and must not run again."""
+        record = {"step": self.name, "interrupted": True}
+        begins = [step_record(self.execution.with_host(begin))] if earlier else []
+        await self.execution.store_failure(begins, record, None if earlier and earlier.answered else self._call_id)
+        return await self._hand_over(record)
+
+    async def _hand_over(self, record: Json, raised: Exception | None = None) -> Any:
+        """Returns the result of a record that this host has just stored."""
+        if self._outer:  # a retry or a framework can run the outer step again on this host
+            self.execution.journal.note_inner_outcome(record)
+        await self.order.new_result(self.name)
+        self.execution.verdict.check()
+        return self._result_of(record, raised)
+
+    def _recalled(self, record: Json) -> Any:
+        for note in record.get("notes") or ():
+            self.execution.note(note)
+        self._recall(record)
+        return self._result_of(record)
+
+    def _result_of(self, record: Json, raised: Exception | None = None) -> Any:
+        self.order.last_outcome = self.name
+        if record.get("interrupted") and self._call_id is not None:
+            return failed_result(record)
+        if record.get("interrupted") or "error" in record:
+            raise error_of(record, self.execution.hold.run_id, raised)
+        return value_of(record) if "result" in record else _copy_of(record.get("value"))
+
+
+def _copy_of(value: Any) -> Any:
+    """Copies JSON, several times as fast as `copy.deepcopy`."""
+    if isinstance(value, dict):
+        return {name: _copy_of(member) for name, member in value.items()}
+    return [*map(_copy_of, value)] if isinstance(value, list) else value

@@ -1,0 +1,182 @@
+"""The steps without a function: sleep, inbox, call and defer."""
+
+import asyncio
+import json
+import math
+from abc import abstractmethod
+from collections.abc import Callable
+from typing import Any
+
+from .._cluster._levels import ENDINGS, JOBS, UNSET_FIELDS
+from .._errors import RunlogError, describe
+from .._events import UNSET, Json, step_record, to_text, without_none
+from .._records._exception_codec import cause_of
+from .._runtime._agent_tasks import cancel_again
+from .._runtime._race_detection import race_of_caller
+from .._step import key_of
+from .._typed import ALL_SET
+from .._warnings import warn_once
+from ._execution import Execution
+from ._race_inboxes import Listener
+from ._step_call import Task
+from ._wait import Abandoned, Wait, warn_of_held_message
+
+_MAX_YIELDS = 10  # an inbox lets other results go first, but it must not starve
+
+
+async def take_inbox(execution: Execution, escaped: str, wait: float = 0.0, *, listens: bool = False) -> list[Json]:
+    """Returns the inputs that the next inbox step with an escaped name takes."""
+    until = execution.hold.clock.after(wait) if wait else None
+    inputs: list[Json] = await _InboxTask(execution, escaped, until, listens).run()
+    return inputs
+
+
+class _WaitTask(Task):
+    """Has one `begin`, however many hosts continue the wait."""
+
+    def __init__(self, execution: Execution, escaped: str, until: int | None = None) -> None:
+        super().__init__(execution, escaped)
+        self._until, self._around = until, execution.surroundings()
+
+    @abstractmethod
+    async def _wait(self) -> Json:
+        """Waits, and returns the step's record when it is stored."""
+
+    async def _produce(self, begin: Json) -> Any:
+        execution = self.execution
+        await execution.admit()
+        execution.scopes.leave_to_framework(self.name)
+        if stored := execution.journal.begins.get(self.name):
+            self._until = stored.get("until", self._until)
+        else:
+            begin |= {} if self._until is None else execution.hold.clock.members(self._until)
+            execution.journal.note_record(begin)
+            await execution.writer.commit_shared(step_record(execution.with_host(begin)))
+        try:
+            record = await self._wait()
+        except (RunlogError, ValueError) as error:  # for example, the log does not take the value
+            record = await self._store(error=describe(error), cause=cause_of(error))
+        return await self._hand_over(record)
+
+    async def _store(self, **outcome: Any) -> Json:
+        record = {"step": self.name, **outcome}
+        await self.execution.writer.commit_shared(step_record(record))
+        return record
+
+
+class SleepTask(_WaitTask):
+    """Ends at the time that the first host has stored."""
+
+    async def _wait(self) -> Json:
+        await self.execution.waits.wait(Wait(self.name, self._around, self._until))
+        return await self._store(value=None)
+
+
+class CallTask(_WaitTask):
+    """Creates a child run. It ends with the result and its unset fields, or at once for a deferred child."""
+
+    def __init__(self, execution: Execution, escaped: str, members: Json) -> None:
+        self._call = json.loads(to_text(members))  # a copy, because the caller may change the input later
+        super().__init__(execution, escaped)
+
+    async def _wait(self) -> Json:
+        execution = self.execution
+        call = {"key": key_of(execution.origin_of(self.name)), **self._call}
+        needed = UNSET_FIELDS if "defer" in call else JOBS
+        if [*call.get("metadata", ())] == [UNSET] and not await execution.levels.has(needed, math.inf):
+            warn_once(ALL_SET, call.get("agent"), f"the cluster is below level {needed}")
+            del call["metadata"]
+        if "defer" in call:
+            await execution.requests.require(ENDINGS, "a deferred child")
+            [state] = await execution.requests.create_children([call])
+            return await self._store_outcome(state | {"value": None})
+        if "metadata" in call:
+            await execution.requests.require(JOBS, "the metadata of a call")
+        if "timeoutMs" in call:
+            await execution.requests.require(ENDINGS, "the timeout of a call")
+        await execution.waits.wait(wait := Wait(self.name, self._around, call=call))
+        return await self._store_outcome(wait.ending)
+
+    async def _store_outcome(self, state: Json) -> Json:
+        if state.get("error") is None:
+            return await self._store(value=state.get("value"), **without_none({"unset": state.get("unset")}))
+        details = {name: state[name] for name in ("cause", "code", "runId") if state.get(name)}
+        return await self._store(error=state["error"], **details)
+
+    def _result_of(self, record: Json, raised: Exception | None = None) -> Any:
+        return super()._result_of(record, raised), record.get("unset")
+
+
+class _InboxTask(_WaitTask):
+    """Takes the runs that are queued behind this one. With a time, it waits until then for the first one.
+
+    It takes nothing while it has lost a race, because the agent would never hear that message. For the same reason,
+    it returns the messages that it has begun to take when a cancel arrives.
+    """
+
+    def __init__(self, execution: Execution, escaped: str, until: int | None, listens: bool) -> None:
+        super().__init__(execution, escaped, until)
+        self._has_lost: Callable[[], bool] = (lambda: False) if listens else race_of_caller()
+        self._cancel: asyncio.CancelledError | None = None
+        journal = execution.journal
+        self._listener = Listener(is_taking=self.name in journal.finished and self.name not in journal.cancelled)
+
+    async def finish(self) -> Any:
+        inboxes = self.execution.scopes.inboxes()
+        with inboxes.opened(self._listener):
+            if inputs := await super().finish():
+                inboxes.with_messages.update(self._listener.owners)
+        if self._cancel:
+            cancel_again(self._cancel)
+        return inputs
+
+    async def _wait(self) -> Json:
+        execution = self.execution
+        while True:
+            if self._until is not None:
+                await execution.waits.wait(Wait(self.name, self._around, self._until, self._has_lost))
+            async with execution.inbox_lock:
+                is_over = self._until is None or self._until <= execution.hold.clock.now()
+                if record := await self._take(may_be_empty=is_over):
+                    return record
+
+    async def _take(self, *, may_be_empty: bool) -> Json | None:
+        execution, rejected = self.execution, None
+        while True:
+            inbox = await execution.requests.read_inbox()
+            if inbox["inputs"]:
+                await self._yield_to_results()
+            if inbox["inputs"] and self._has_lost():
+                warn_of_held_message(self.name)
+                inbox = {"inputs": [], "events": []}
+            if not inbox["inputs"] and not may_be_empty:
+                return None
+            if execution.waits.has_returned(self._around):
+                raise Abandoned
+            record = {"step": self.name, "value": inbox["inputs"]}
+            events = [*(text.encode() for text in inbox["events"]), step_record(record)]
+            try:
+                if inbox["events"]:
+                    self._listener.is_taking = True
+                    self._cancel = await execution.writer.take(events)
+                else:
+                    await execution.writer.commit(events)
+            except RunlogError as error:
+                self._listener.is_taking = False
+                if self._listener.is_dismissed:
+                    raise asyncio.CancelledError from None
+                if error.code != "invalid_event" or inbox == rejected:
+                    raise
+                rejected = inbox  # somebody has cancelled one of the runs
+            else:
+                return record
+
+    async def _yield_to_results(self) -> None:
+        """An agent often leaves the inbox when another step ends. It must not have taken a message by then."""
+        writer = self.execution.writer
+        for _ in range(_MAX_YIELDS):
+            before = writer.commits
+            await writer.commits_stored()
+            await self.order.handed_over()
+            if writer.commits == before:
+                return

@@ -1,0 +1,151 @@
+"""Whether the other side of a TypedAgent gets the value that was sent.
+
+It does not with a date or a tuple in `Any`, a SecretStr, a subclass that the annotation lacks, or a validator that
+changes a value each time. `inf` raises ValueError, and so do bytes in a model that are not UTF-8.
+"""
+
+import dataclasses
+import sys
+from collections import defaultdict
+from collections.abc import Mapping
+from typing import Any
+
+from .._events import Json, to_text
+from .._warnings import warn_once
+from ._annotations import classes_in, field_annotations, from_json
+from ._paths import Part, Place, parts_of
+from ._scalars import is_model, scalar_of
+from ._shapes import LOST_FACTORY, to_json
+
+_ITEMS = (list, tuple, set, frozenset)
+
+
+def check_arrival(value: Any, data: Any, annotation: Any, place: Place, *, must_fit: bool) -> None:
+    """Raises TypeError if the JSON of a value becomes another value.
+
+    With `must_fit`, it must also be readable. Otherwise, the members of an unreadable value are checked one by one.
+    """
+    try:
+        got = from_json(data, annotation, place)
+    except Exception:  # a validator can raise anything
+        if must_fit:
+            raise
+        if isinstance(data, dict):
+            for cls in classes_in(annotation):
+                _check_members(value, data, cls, place)
+    else:
+        _compare(value, got, classes_in(annotation), place)
+        _warn_of_factories(value, got, place, set())
+
+
+def _check_members(sent: Any, data: Json, cls: type, place: Place) -> None:
+    fields = field_annotations(cls)
+    names = {field.alias: name for name, field in _model_fields(cls).items()}
+    keys = {name: field.serialization_alias for name, field in _model_fields(type(sent)).items()}
+    is_for_constructor = isinstance(sent, Mapping) and not issubclass(cls, Mapping)
+    for member, part in (_members_of(sent) or {}).items():
+        key = keys.get(member) or member
+        name = names.get(key, key)
+        if name not in fields or key not in data or (is_for_constructor and not _has_objects(part)):
+            continue
+        try:
+            got = _read_field(data[key], cls, name)
+        except Exception:  # whoever reads the whole value gets the error
+            continue
+        _compare(part, got, classes_in(fields[name]), Part(place, f".{name}"))
+
+
+def _read_field(data: Any, cls: type, name: str) -> Any:
+    if not is_model(cls):
+        return from_json(data, field_annotations(cls)[name], name)
+    adapter = sys.modules["pydantic"].TypeAdapter(_model_fields(cls)[name].rebuild_annotation())
+    return adapter.validate_json(to_text(data))
+
+
+def _model_fields(cls: Any) -> dict[str, Any]:
+    return cls.model_fields if is_model(cls) else {}
+
+
+def _warn_of_factories(sent: Any, got: Any, place: Place, seen: set[int]) -> None:
+    """Two defaultdicts are equal whatever their factories are."""
+    if isinstance(sent, defaultdict) and isinstance(got, defaultdict) and sent.default_factory != got.default_factory:
+        warn_once(LOST_FACTORY, str(place))
+    seen.add(id(sent))  # an excluded field can lead back to its owner
+    arrived = parts_of(got)
+    for path, part in parts_of(sent).items():
+        if path in arrived and id(part) not in seen and not isinstance(part, str | int | float):
+            _warn_of_factories(part, arrived[path], Part(place, path), seen)
+
+
+def _compare(sent: Any, got: Any, named: list[type], place: Place) -> None:
+    """`named` are the classes in the annotation of the nearest field."""
+    has_equality = any("__eq__" in vars(cls) for cls in type(sent).__mro__[:-1])
+    try:
+        if sent == got:
+            return
+    except ValueError:  # an array compares each of its items
+        has_equality = False
+    is_converted = type(sent) is not type(got)
+    if isinstance(got, str) and hasattr(sent, "get_secret_value") and got == str(sent) != sent.get_secret_value():
+        raise _changed(place)
+    if is_converted and not _stands_for(sent, got, named):
+        why = f"its class would change from {type(sent).__name__} to {type(got).__name__}"
+        raise TypeError(f"{place} cannot travel as JSON: {why}. Give it an annotation that allows only its class")
+    if _members_of(sent) is not None and _members_of(got) is not None:
+        _compare_members(sent, got, named, place)
+    elif isinstance(sent, list | tuple) and isinstance(got, list | tuple) and len(sent) == len(got):
+        named = [*named, *(cls for field in field_annotations(type(got)).values() for cls in classes_in(field))]
+        for at, (one, other) in enumerate(zip(sent, got, strict=True)):
+            _compare(one, other, named, Part(place, f"[{at}]"))
+    elif has_equality and not is_converted and not (scalar_of(type(sent)) and to_json(sent) == to_json(got)):
+        raise _changed(place)
+
+
+def _compare_members(sent: Any, got: Any, named: list[type], place: Place) -> None:
+    arrived = _members_of(got) or {}
+    owners = [cls for cls in named if hasattr(cls, "__required_keys__")] if isinstance(got, dict) else [type(got)]
+    fields = {name: field for cls in owners for name, field in field_annotations(cls).items()}
+    is_for_constructor = isinstance(sent, Mapping) and not isinstance(got, Mapping)
+    model_fields = _model_fields(type(got)) if is_for_constructor else {}
+    aliases = {field.alias: name for name, field in model_fields.items()}
+    for key, part in (_members_of(sent) or {}).items():
+        name = aliases.get(key, key)
+        if is_for_constructor and (name not in arrived or not _has_objects(part)):
+            continue  # the class may rename, drop or change it, because it sees it for the first time
+        if name not in arrived:
+            raise _changed(f"a member of {place}")
+        _compare(part, arrived[name], classes_in(fields[name]) if name in fields else named, Part(place, f".{name}"))
+    if type(sent) is type(got) and len(arrived) != len(_members_of(sent) or {}):
+        raise _changed(place)
+
+
+def _stands_for(sent: Any, got: Any, named: list[type]) -> bool:
+    """Returns whether the annotation asks for the other class: a list for a tuple, or a dataclass for a dict."""
+    if isinstance(sent, dict) and isinstance(got, dict):
+        return True
+    classes = [dict if hasattr(cls, "__required_keys__") else cls for cls in named]
+    is_allowed = type(sent) not in (dict, *_ITEMS) and any(cls in type(sent).__mro__ for cls in classes)
+    is_wanted = type(got) in classes or any(
+        cls.__module__ == "collections.abc" and isinstance(got, cls) for cls in classes
+    )
+    return is_wanted and not is_allowed
+
+
+def _members_of(value: Any) -> Mapping[Any, Any] | None:
+    cls = type(value)
+    if dataclasses.is_dataclass(cls):
+        return {field.name: getattr(value, field.name, None) for field in dataclasses.fields(cls) if field.compare}
+    if is_model(cls):
+        return {name: vars(value).get(name) for name in cls.model_fields} | (value.model_extra or {})
+    return value if isinstance(value, Mapping) else None
+
+
+def _has_objects(value: Any) -> bool:
+    if isinstance(value, Mapping):
+        return any(map(_has_objects, value.values()))
+    return any(map(_has_objects, value)) if isinstance(value, _ITEMS) else _members_of(value) is not None
+
+
+def _changed(place: Place) -> TypeError:
+    causes = "a secret, an excluded field, or a validator or `__post_init__` that changes it again"
+    return TypeError(f"{place} cannot travel as JSON: it would arrive with another value. The cause can be {causes}")

@@ -1,0 +1,133 @@
+"""The result of a step's function on its way into a record, and back.
+
+A Counter, an OrderedDict and a defaultdict keep their class. A defaultdict loses a factory that is not a class like
+`list`, and the host warns.
+"""
+
+import functools
+import inspect
+import json
+import types
+import typing
+from collections.abc import Awaitable, Callable, Coroutine
+from contextlib import suppress
+from typing import Any, get_args, get_origin
+
+from .._events import Json, as_text, to_text
+from .._warnings import warn_once
+from ._annotations import classes_in, field_annotations, from_json
+from ._paths import with_place
+from ._shapes import Shapes
+from ._signatures import signature_of
+
+_FORMS_OF_JSON = (
+    "the function of a step returns %s, but the agent gets lists for tuples, and texts as keys. To keep them, return "
+    "a dataclass, or declare a TypedAgent"
+)
+_LOST = "the result of the step %s loses these attributes, because only fields are stored: %s. Make them fields"
+
+
+class Results:
+    """Gives each host what one function has returned, with its types."""
+
+    def __init__(self, fn: Callable[..., Any], *, exact: bool = False) -> None:
+        """Unless `exact` is set, a value that JSON takes has lists for its tuples, and texts for its keys."""
+        self._fn, self._exact, self._shapes = fn, exact, Shapes(self._is_annotated)
+
+    def write(self, value: Any) -> tuple[str, Json]:
+        """Returns the JSON text and the shape of a value. It raises an exception unless `read` can read them."""
+        try:
+            return self._write(value)
+        except (TypeError, ValueError) as error:
+            raise with_place(error, value, "the result", lambda part: self._shapes.split(part)[0]) from None
+
+    def _write(self, value: Any) -> tuple[str, Json]:
+        try:
+            text = to_text(value)
+        except TypeError:
+            data, shape = self._shapes.split(value)
+            text = to_text(data)
+        else:
+            if _is_plain(value):
+                return text, {}
+            shape = self._shapes.split(value)[1] if self._exact else self._shape_within_json(value, text)
+        if shape:
+            self._shapes.join(json.loads(text), shape)
+        return text, shape
+
+    def warn_of_losses(self, step: str) -> None:
+        """Names the attributes that `write` has left out."""
+        if lost := ", ".join(sorted(self._shapes.lost)):
+            warn_once(_LOST, step, lost, about=lost)
+
+    def read(self, step: str, data: Any, shape: Json) -> Any:
+        """Returns a stored value. If its class has moved or has another name now, the annotation takes its place."""
+        for cls in classes_in(annotation := self._annotation):
+            self._shapes.prefer(cls)
+        try:
+            return self._shapes.join(data, shape)
+        except LookupError as error:
+            if annotation is Any:
+                advice = "Import it, or annotate what the function returns"
+                raise TypeError(f"cannot read the result of the step {step}: {error}. {advice}") from None
+        return from_json(data, annotation, f"the result of the step {step}")
+
+    def _shape_within_json(self, value: Any, text: str) -> Json:
+        """Programs rely on the forms that JSON gives. So an enum keeps its class only if the annotation names it.
+
+        A Counter, another subclass or an annotated NamedTuple also keeps it if those forms change nothing else.
+        """
+        with suppress(ValueError):  # two keys are the same in JSON
+            shape, subclasses = self._shapes.split(value)[1], self._shapes.subclasses
+            if subclasses and (json.loads(text) == value or any(map(self._is_annotated, subclasses))):
+                return shape
+            if _with_forms_of_json(value, keeps=self._is_annotated) == value != json.loads(text):
+                return shape
+        with suppress(Exception):  # an annotation that does not fit must not fail a step
+            if (annotated := from_json(json.loads(text), self._annotation, "the result")) == value:
+                if (given := _with_forms_of_json(annotated)) != annotated:
+                    warn_once(_FORMS_OF_JSON, self._annotation)
+                return self._shapes.split(given)[1]
+        return {}
+
+    def _is_annotated(self, cls: type) -> bool:
+        return cls in self._annotated_classes
+
+    @functools.cached_property
+    def _annotated_classes(self) -> list[type]:
+        found = classes_in(self._annotation)
+        for cls in found:
+            found += {inner for field in field_annotations(cls).values() for inner in classes_in(field)} - {*found}
+        return found
+
+    @functools.cached_property
+    def _annotation(self) -> Any:
+        fn: Any = self._fn
+        while isinstance(fn := inspect.unwrap(fn), functools.partial):
+            fn = fn.func
+        if not inspect.isroutine(fn):
+            fn = type(fn).__call__
+        try:  # the annotations of the parameters need not be readable
+            alone = types.SimpleNamespace(__annotations__={"return": signature_of(fn).return_annotation})
+            annotation = typing.get_type_hints(alone, fn.__globals__)["return"]
+        except Exception:  # it names something that only type checkers import, or the function is built in
+            return Any
+        if annotation is inspect.Signature.empty:
+            return Any
+        return get_args(annotation)[-1] if get_origin(annotation) in (Awaitable, Coroutine) else annotation
+
+
+def _is_plain(value: Any) -> bool:
+    cls = type(value)
+    if cls is dict:
+        return all(type(key) is str and _is_plain(part) for key, part in value.items())
+    return all(map(_is_plain, value)) if cls is list else cls in (str, int, float, bool, type(None))
+
+
+def _with_forms_of_json(value: Any, keeps: Callable[[type], bool] = lambda _: False) -> Any:
+    """`keeps` says which named tuples stay as they are."""
+    if isinstance(value, dict):
+        return {as_text(key): _with_forms_of_json(part, keeps) for key, part in value.items()}
+    if not isinstance(value, list | tuple) or (hasattr(value, "_fields") and keeps(type(value))):
+        return value
+    return [_with_forms_of_json(part, keeps) for part in value]

@@ -1,0 +1,209 @@
+"""Copies the state of a chat from the checkpointer that the app has used before runlog."""
+
+import asyncio
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
+from contextlib import suppress
+from pickle import UnpicklingError
+from typing import Any, ParamSpec, TypeVar, cast
+
+from langchain_core.runnables import RunnableConfig
+from langchain_core.runnables.config import merge_configs
+from langgraph.checkpoint.base import BaseCheckpointSaver, Checkpoint, CheckpointMetadata, CheckpointTuple, PendingWrite
+from langgraph.constants import START
+from langgraph.pregel import Pregel
+
+from .._cluster._history import has_deleted_runs, read_first_messages
+from .._errors import RunlogError
+from .._events import Json
+from ._checkpoint_import_messages import read_turns, said_in
+from ._checkpoint_import_overlap import overlap_of
+from ._checkpointer import Saver
+from ._private_api import ERROR, INTERRUPT, PREVIOUS, RESUME, is_transcript_pointer
+from ._record_format import Operation
+
+P = ParamSpec("P")
+T = TypeVar("T")
+
+_FIRST_CHECKPOINTS = {"step": -1}  # each namespace has one
+_COVERED = "runlog_covered"  # in the metadata of the copy
+_DELTAS = "00000000-0000-0000-0000-000000000000"  # the id of a checkpoint before the copy
+_UNDECODABLE = (AttributeError, ImportError, TypeError, UnpicklingError, ValueError)  # an outage must fail the run
+
+
+class OldChat:
+    """A thread in the graph's own checkpointer. Nothing here writes to that checkpointer."""
+
+    def __init__(self, graph: Pregel[Any, Any, Any, Any], config: RunnableConfig | None, thread_id: str) -> None:
+        """`thread_id` counts only if the config has none."""
+        if not isinstance(graph.checkpointer, BaseCheckpointSaver):
+            raise ValueError("from_checkpointer needs a graph that was compiled with its old checkpointer")
+        self._graph, self._checkpointer = graph, graph.checkpointer
+        settings = merge_configs(graph.config, config).get("configurable", {})
+        named = settings.get("thread_id")
+        self._settings = settings | {"thread_id": thread_id if named is None else str(named)}
+        subgraphs = graph.get_subgraphs(recurse=True)
+        self._declared = {name for name, one in subgraphs if getattr(one, "checkpointer", None) is True}
+
+    async def copy_to(self, saver: Saver, conversation: list[Json]) -> None:
+        """Gives a branch without a checkpoint the chat's state, unless that could bring deleted content back.
+
+        The copy is one step record, so a new host has all of it or reads the chat again.
+        """
+        store, hold = saver.store, saver.store.execution.hold
+        if store.state.newest_checkpoint(hold.thread_id) or hold.thread_id in store.state.deleted_threads:
+            return
+        if await has_deleted_runs(store.execution.nodes, hold.thread_id, hold.patience):
+            return
+        if not (newest := await self._newest("")):
+            return
+        first_input = await read_first_messages(store.execution.nodes, hold.thread_id, hold.patience)
+        old = await read_turns(self._history(newest, conversation))
+        kept = await asyncio.to_thread(overlap_of, old, conversation, first_input)
+        if not kept.turns:
+            return
+        root = newest if kept.turns == len(old.ends) else await self._at(old.ends[kept.turns - 1])
+        if not root:  # the app has just deleted the chat
+            return
+        if root is newest and any(channel == INTERRUPT for _, channel, _ in root.pending_writes or ()):
+            raise RunlogError(
+                "interrupt_in_checkpointer",
+                "The chat has an open interrupt in the graph's own checkpointer. "
+                "Resume it without runlog, with graph.ainvoke(Command(resume=...), config). Then retry this run.",
+            )
+        metadata = cast(CheckpointMetadata, {**root.metadata, _COVERED: kept.covered})
+        operations = await self._operations(saver, "", root._replace(metadata=metadata))
+        for namespace in await self._subgraphs():
+            saved = await self._newest(namespace)
+            while saved and root is not newest and saved.metadata["parents"].get("", "") > root.checkpoint["id"]:
+                saved = await self._parent(saved)  # it belongs to a replaced turn
+            if saved:
+                operations += await self._operations(saver, namespace, saved)
+        await store.commit(operations)
+
+    async def _history(
+        self, saved: CheckpointTuple, conversation: list[Json]
+    ) -> AsyncIterator[tuple[CheckpointTuple, Any]]:
+        """Yields a checkpoint with its messages. Its ancestors follow, unless an id shows that nothing was edited."""
+        messages = await self._messages(saved)
+        yield saved, messages
+        stored, shown = said_in(messages), said_in(conversation[:-1])
+        if stored and shown and stored[-1].id == shown[-1].id:
+            return
+        with suppress(*_UNDECODABLE):  # the history ends there, as if it were pruned
+            while parent := await self._parent(saved):
+                yield parent, await self._messages(parent)
+                await asyncio.sleep(0)  # a checkpointer in memory never waits, and the lease needs its renewals
+                saved = parent
+
+    async def _messages(self, saved: CheckpointTuple) -> Any:
+        values = saved.checkpoint["channel_values"]
+        if "messages" in saved.checkpoint["channel_versions"] and not isinstance(values.get("messages"), list):
+            values = await self._state(saved)
+        return values.get("messages", values.get(PREVIOUS))
+
+    async def _at(self, place: RunnableConfig) -> CheckpointTuple | None:
+        return await _read(self._checkpointer.aget_tuple, self._checkpointer.get_tuple, self._config_of(place))
+
+    async def _parent(self, saved: CheckpointTuple) -> CheckpointTuple | None:
+        parent = await self._at(saved.parent_config) if saved.parent_config else None
+        # A shallow checkpointer returns its only checkpoint for each id.
+        return parent if parent and parent.checkpoint["id"] != saved.checkpoint["id"] else None
+
+    async def _newest(self, namespace: str) -> CheckpointTuple | None:
+        return await self._at({"configurable": {"checkpoint_ns": namespace}})
+
+    async def _subgraphs(self) -> list[str]:
+        """Returns the namespaces of the subgraphs with `checkpointer=True`. The others have the id of a task.
+
+        The graph does not know a subgraph that a node chooses at run time, so this also asks the checkpointer.
+        """
+
+        async def awaiting(config: RunnableConfig) -> list[RunnableConfig]:
+            return [one.config async for one in self._checkpointer.alist(config, filter=_FIRST_CHECKPOINTS)]
+
+        def blocking(config: RunnableConfig) -> list[RunnableConfig]:
+            return [one.config for one in self._checkpointer.list(config, filter=_FIRST_CHECKPOINTS)]
+
+        namespaces = {*self._declared}
+        with suppress(NotImplementedError):  # a graph runs without these methods
+            listed = await _read(awaiting, blocking, {"configurable": self._settings})
+            namespaces.update(one["configurable"].get("checkpoint_ns", "") for one in listed)
+        return sorted(namespace for namespace in namespaces if namespace and ":" not in namespace)
+
+    async def _operations(self, saver: Saver, namespace: str, saved: CheckpointTuple) -> list[Operation]:
+        place, id = [saver.store.execution.hold.thread_id, namespace], saved.checkpoint["id"]
+
+        def copy(id: str, parent_id: str | None, values: Json, writes: Sequence[PendingWrite]) -> Iterator[Operation]:
+            body = [{**saved.checkpoint, **_numbered(saved.checkpoint), "id": id, "channel_values": {}}, saved.metadata]
+            dumped = {channel: saver.dump(value) for channel, value in values.items()}
+            yield ["checkpoint", *place, id, parent_id, saver.dump(body), dumped]
+            for index, (task_id, channel, value) in enumerate(writes):
+                if channel not in (ERROR, INTERRUPT, RESUME):
+                    yield ["writes", *place, id, task_id, [[index, channel, saver.dump(value)]]]
+
+        values = await self._with_transcripts(saved, saved.checkpoint["channel_values"])
+        pending = saved.pending_writes or []
+        if not namespace:
+            return [*copy(id, None, await self._state(saved) | values, pending)]
+        # The channels of a subgraph can be unknown until it runs. It then computes a DeltaChannel from this parent.
+        seeds, deltas = await self._deltas(saved)
+        parent = [*copy(_DELTAS, None, await self._with_transcripts(saved, seeds), deltas)] if seeds or deltas else []
+        return [*parent, *copy(id, _DELTAS if parent else None, values, pending)]
+
+    async def _state(self, saved: CheckpointTuple) -> Json:
+        """Reads a checkpoint of the outer graph through its channels, which compute the values that it lacks."""
+        state = (await _read(self._graph.aget_state, self._graph.get_state, self._config_of(saved.config))).values
+        written = saved.checkpoint["channel_versions"]
+        return {name: value for name, value in state.items() if name in written} if isinstance(state, dict) else {}
+
+    async def _deltas(self, saved: CheckpointTuple) -> tuple[Json, list[PendingWrite]]:
+        """Returns the last stored values of the state's keys that a checkpoint lacks, and the writes since then."""
+        missing = saved.checkpoint["channel_versions"].keys() - saved.checkpoint["channel_values"].keys()
+        channels = sorted(name for name in missing if ":" not in name and name != START)
+        old = self._checkpointer
+        if not channels or not hasattr(old, "get_delta_channel_history"):  # it came with LangGraph 1.2
+            return {}, []
+        config = self._config_of(saved.config)
+        read = await _read(
+            old.aget_delta_channel_history, old.get_delta_channel_history, config=config, channels=channels
+        )
+        seeds = {channel: history["seed"] for channel, history in read.items() if "seed" in history}
+        return seeds, [write for history in read.values() for write in history["writes"]]
+
+    async def _with_transcripts(self, saved: CheckpointTuple, values: Json) -> Json:
+        """Returns values with the messages in place of each pointer to them."""
+        whole, old, config = {**values}, self._checkpointer, self._config_of(saved.config)
+        for channel, value in values.items():
+            if is_transcript_pointer(value):
+                transcript = await _read(old.aget_transcript, old.get_transcript, config=config, ref=value)
+                whole[channel] = [entry.value for entry in transcript.entries]
+        return whole
+
+    def _config_of(self, place: RunnableConfig) -> RunnableConfig:
+        return {"configurable": self._settings | place["configurable"]}
+
+
+async def covered_by_copy(saver: Saver) -> set[str]:
+    """Returns the ids of the imported messages that the newest checkpoint stands for, if it is a copy."""
+    saved = await saver.aget_tuple({"configurable": {"thread_id": saver.store.execution.hold.thread_id}})
+    return {*cast(Json, saved.metadata).get(_COVERED, ())} if saved else set()
+
+
+async def _read(
+    awaiting: Callable[P, Awaitable[T]], blocking: Callable[P, T], *arguments: P.args, **options: P.kwargs
+) -> T:
+    """Some checkpointers, such as SqliteSaver, have only synchronous methods."""
+    with suppress(NotImplementedError):
+        return await awaiting(*arguments, **options)
+    return await asyncio.to_thread(blocking, *arguments, **options)
+
+
+def _numbered(checkpoint: Checkpoint) -> dict[str, Any]:
+    """Returns the versions of a checkpoint as whole numbers with the same order. Most checkpointers use texts."""
+    current, seen = checkpoint["channel_versions"], checkpoint["versions_seen"]
+    versions = {version for some in (current, *seen.values()) for version in some.values()}
+    numbers = {version: number for number, version in enumerate(sorted(versions), 1)}
+    return {
+        "channel_versions": {channel: numbers[version] for channel, version in current.items()},
+        "versions_seen": {node: {name: numbers[one] for name, one in some.items()} for node, some in seen.items()},
+    }

@@ -1,0 +1,314 @@
+"""The checkpointer."""
+
+import itertools
+from collections.abc import AsyncIterator, Collection, Iterator, Sequence
+from typing import Any
+
+from langchain_core.runnables import RunnableConfig
+from langgraph.checkpoint.base import (
+    WRITES_IDX_MAP,
+    BaseCheckpointSaver,
+    ChannelVersions,
+    Checkpoint,
+    CheckpointMetadata,
+    CheckpointTuple,
+    PendingWrite,
+    get_checkpoint_id,
+    get_checkpoint_metadata,
+)
+from langgraph.checkpoint.serde.base import SerializerProtocol
+from langgraph.constants import START
+
+from .._runtime._threads import running_loop
+from ._drain import Draining
+from ._live_events import Display, Output
+from ._private_api import (
+    ERROR,
+    INTERRUPT,
+    RESUME,
+    context_of,
+    continue_at_checkpoints,
+    plain_value,
+    waits_for_checkpoints,
+)
+from ._record_format import Operation, Stored, Value
+from ._rejected_attachments import Rejected
+from ._removed_nodes import divergence
+from ._runtime_context import Contexts
+from ._side_effect_notes import insert_untold, told_by
+from ._state_store import Store
+from ._steering import LateMessages
+from ._threads import wait_for
+from ._untracked_values import Limits, without_shell
+from ._write_order import WriteOrder
+
+
+class Saver(BaseCheckpointSaver[int]):
+    """A checkpointer whose checkpoints are step records of one run. It reads those of the run's branch from memory."""
+
+    def __init__(self, store: Store, display: Display | None = None, serde: SerializerProtocol | None = None) -> None:
+        super().__init__(serde=serde)
+        self.store, self._display = store, display
+        self.contexts: Contexts | None = None
+        self.draining: Draining | None = None
+        self.limits: Limits | None = None
+        self.late: LateMessages | None = None
+        self.invocation: list[Any] = []
+        """The operation `invoke`, without the ids of messages."""
+        self.rejected = Rejected()
+        self.write_order = WriteOrder()
+        self.has_cache = False
+        self.opened: set[str] = set()
+        """The namespaces of the graphs that have begun or continued with this checkpointer."""
+        self._edited: set[str] = set()  # the namespaces whose messages have changed without a new version
+
+    def __deepcopy__(self, _: object) -> "Saver":
+        """The copy of a graph or a config must write to the same run."""
+        return self
+
+    def with_allowlist(self, extra_allowlist: Collection[tuple[str, ...]]) -> "Saver":
+        """Allows more classes in this very object. A copy would leave the results of tools without them."""
+        self.serde = super().with_allowlist(extra_allowlist).serde
+        return self
+
+    def dump(self, value: Any) -> Value:
+        """Serializes a value for an operation."""
+        try:
+            return Value(*self.serde.dumps_typed(value))
+        except TypeError:
+            return Value(*self.serde.dumps_typed(without_shell(value)))
+
+    def load(self, stored: Stored) -> Any:
+        """Returns a new copy of a stored value."""
+        return self.rejected.leave_out(plain_value(self.serde.loads_typed(self.store.format.join(stored))))
+
+    def first_step(self, namespace: str) -> int | None:
+        """Returns the step at which an earlier host of this run has begun or resumed a graph of `invoke`."""
+        hold, step = self.store.execution.hold, None
+        continues = hold.lease_number > 1 or hold.is_retry
+        for change in reversed(self.store.history) if self._display and continues else ():
+            for operation in reversed(change.operations) if change.run_id == hold.run_id else ():
+                if operation[:3] == ["checkpoint", hold.thread_id, namespace]:
+                    metadata = self.load(operation[5])[1]
+                    step = int(metadata["step"])
+                    if metadata.get("source") == "input":
+                        return step
+        return step
+
+    def is_new_call(self, config: RunnableConfig, newest: CheckpointMetadata) -> bool:
+        """Reports whether an outer graph has made a step since a subgraph's newest checkpoint. An update is no step."""
+        thread, _ = _place_of(config)
+        for namespace, id in config["configurable"].get("checkpoint_map", {}).items():
+            if newest.get("parents", {}).get(namespace, id) != id:
+                outer = self.store.state.checkpoints[thread, namespace].get(id)
+                if not outer or self.load(outer.body)[1]["source"] in ("input", "loop"):
+                    return True
+        return False
+
+    def unfinished(self) -> Iterator[tuple[str, CheckpointTuple]]:
+        """Yields the newest checkpoint of the outer graph, and those of the subgraphs that have begun since then."""
+        state, thread = self.store.state, self.store.execution.hold.thread_id
+        newest: dict[str, str] = {}
+        for its_thread, namespace in sorted(state.checkpoints, key=lambda key: len(key[1])):  # outer graphs first
+            if its_thread != thread or not (id := state.newest_checkpoint(thread, namespace)):
+                continue
+            parents = self.load(state.checkpoints[thread, namespace][id].body)[1].get("parents") or {}
+            if parents.items() <= newest.items():
+                newest[namespace] = id
+                yield namespace, self._tuple(thread, namespace, id)
+
+    def check_nodes(self, saved: CheckpointTuple, nodes: Collection[str], channels: Collection[str]) -> None:
+        """Makes the run diverge if a graph cannot go on from a checkpoint. Any thread may call this."""
+        execution = self.store.execution
+        if not (error := divergence(saved, nodes, channels)):
+            return
+        if running_loop() is execution.hold.loop:
+            execution.fail(error)
+        else:
+            execution.hold.loop.call_soon_threadsafe(execution.fail, error)
+        raise error
+
+    async def aget_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
+        if not self._display:  # without `invoke`, nothing else keeps a check from running the nodes
+            await self.store.execution.end_check()
+        thread, namespace = _place_of(config)
+        self.opened.add(namespace)
+        if self.contexts:
+            self.contexts.restore(namespace, context_of(config))
+        id = get_checkpoint_id(config) or self.store.state.newest_checkpoint(thread, namespace)
+        if id is None or id not in self.store.state.checkpoints[thread, namespace]:
+            return None
+        found = self._tuple(thread, namespace, id)
+        if self._display and id == self.store.state.newest_checkpoint(thread, namespace):
+            writes = [*self._without_new_answers(id, found.pending_writes or [])]
+            self._display.note(namespace, found.checkpoint["channel_values"])
+            for _, channel, value in writes:
+                self._display.note_writes(namespace, [(channel, value)])
+            found = found._replace(pending_writes=writes + (self.limits.writes(namespace) if self.limits else []))
+        return found
+
+    async def alist(
+        self,
+        config: RunnableConfig | None,
+        *,
+        filter: dict[str, Any] | None = None,
+        before: RunnableConfig | None = None,
+        limit: int | None = None,
+    ) -> AsyncIterator[CheckpointTuple]:
+        places = self._places(config["configurable"] if config else {}, get_checkpoint_id(before) if before else None)
+        found = (self._tuple(*place) for place in places)
+        wanted = (filter or {}).items()
+        matching = (one for one in found if all(one.metadata.get(name) == value for name, value in wanted))
+        for one in itertools.islice(matching, None if limit is None else max(limit, 0)):
+            yield one
+
+    async def aput(
+        self,
+        config: RunnableConfig,
+        checkpoint: Checkpoint,
+        metadata: CheckpointMetadata,
+        new_versions: ChannelVersions,
+    ) -> RunnableConfig:
+        thread, namespace = _place_of(config)
+        checkpoint = checkpoint.copy()
+        checkpoint["channel_values"] = {name: plain_value(one) for name, one in checkpoint["channel_values"].items()}
+        parent_id = get_checkpoint_id(config)
+        parent = self.store.state.checkpoints[thread, namespace].get(parent_id or "")
+        told = self._tell(namespace, checkpoint) if self._display else []
+        late = await self.late.add(namespace, parent_id, checkpoint) if self.late and parent_id else []
+        unversioned = ["messages"] if late or namespace in self._edited else []
+        self._edited.discard(namespace)
+        kept = parent.values.keys() - {*new_versions, *told, *unversioned} if parent else set()
+        changed = {channel: value for channel, value in checkpoint["channel_values"].items() if channel not in kept}
+        output = self._output_of(namespace, changed, may_be_cached=metadata.get("source") == "loop" and not told)
+        values = {
+            channel: parent.values[channel] if parent and channel in kept else self.dump(value)
+            for channel, value in checkpoint["channel_values"].items()
+        }
+        body = self.dump([{**checkpoint, "channel_values": {}}, get_checkpoint_metadata(config, metadata)])
+        operations: list[Operation] = [["checkpoint", thread, namespace, checkpoint["id"], parent_id, body, values]]
+        operations += [["told", namespace, channel] for channel in told]
+        operations += [[*self.invocation, late]] if late else []
+        await self.store.commit(operations, output.events, corrections=output.corrections)
+        return _config(thread, namespace, checkpoint["id"])
+
+    async def aput_writes(
+        self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str = ""
+    ) -> None:
+        namespace = _place_of(config)[1]
+        ends_step = task_path.endswith(START) or self.write_order.ends_step(namespace, task_id)
+        self.write_order.written(task_id)
+        writes = self._with_edits(namespace, writes, task_id)
+        output = self._display.of_writes(namespace, writes, task_id, task_path) if self._display else Output()
+        dumped = [
+            [WRITES_IDX_MAP.get(channel, index), channel, self.dump(value)]
+            for index, (channel, value) in enumerate(writes)
+        ]
+        operations: list[Operation] = [["writes", *_place_of(config), get_checkpoint_id(config), task_id, dumped]]
+        for channel, value in writes:
+            if channel == INTERRUPT and isinstance(value, list | tuple):
+                operations.append(["ask", [interrupt.id for interrupt in value if hasattr(interrupt, "id")]])
+        operations += told_by(writes, self.store.state.effects)
+        operations += self.contexts.end_node(task_id, writes) if self.contexts else []
+        corrections = [one._replace(begun=frozenset(self.store.state.effects)) for one in output.corrections]
+        counters = self.limits.take(namespace, task_id) if self.limits else []
+        await self.store.commit(
+            operations, output.events, corrections=corrections, counters=counters, expects_checkpoint=ends_step
+        )
+        if self.draining:
+            self.draining.stored(task_id)
+
+    async def adelete_thread(self, thread_id: str) -> None:
+        """Makes the branch forget its checkpoints. The records stay in the log until their runs are deleted."""
+        await self.store.commit([["delete_thread", str(thread_id)]])
+
+    # A synchronous node that invokes a subgraph uses these, from its thread.
+
+    def get_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
+        return wait_for(self.store.execution.hold.loop, lambda: self.aget_tuple(config))
+
+    def put(
+        self,
+        config: RunnableConfig,
+        checkpoint: Checkpoint,
+        metadata: CheckpointMetadata,
+        new_versions: ChannelVersions,
+    ) -> RunnableConfig:
+        if waits_for_checkpoints(config):  # with another durability, the writes can come later or never
+            self.write_order.wait(_place_of(config)[1], metadata["step"])
+        return wait_for(self.store.execution.hold.loop, lambda: self.aput(config, checkpoint, metadata, new_versions))
+
+    def put_writes(
+        self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str = ""
+    ) -> None:
+        try:
+            wait_for(self.store.execution.hold.loop, lambda: self.aput_writes(config, writes, task_id, task_path))
+        finally:  # the loop can have ended
+            self.write_order.written(task_id)
+
+    def _with_edits(self, namespace: str, writes: Sequence[tuple[str, Any]], task_id: str) -> Sequence[tuple[str, Any]]:
+        """A guardrail can change a message in place and return nothing. LangGraph's result has that edit."""
+        edited = self._display.edited_in_place(task_id) if self._display else []
+        if not edited or any(channel in ("messages", ERROR, INTERRUPT) for channel, _ in writes):
+            return writes
+        self._edited.add(namespace)
+        return [*writes, ("messages", edited)]
+
+    def _output_of(self, namespace: str, values: dict[str, Any], *, may_be_cached: bool) -> Output:
+        if self._display and self.has_cache and may_be_cached:
+            return self._display.of_cached(namespace, values)
+        if self._display:
+            self._display.note(namespace, values)
+        return Output()
+
+    def _without_new_answers(self, checkpoint_id: str, writes: list[PendingWrite]) -> Iterator[PendingWrite]:
+        """A node that fails keeps its newest answer. It gets that answer again, and would use it for two questions."""
+        answers = self.store.state.node_answers
+        for task_id, channel, value in writes:
+            if channel != RESUME or (checkpoint_id, task_id) not in answers:
+                yield task_id, channel, value
+            elif stored := answers[checkpoint_id, task_id]:
+                yield task_id, channel, self.load(stored)
+
+    def _tell(self, namespace: str, checkpoint: Checkpoint) -> list[str]:
+        """Adds the messages that were taken back, and returns the changed channels. They use the checkpoint's lists."""
+        return [
+            channel
+            for (place, channel), (last_id, untold) in self.store.state.untold.items()
+            if place == namespace
+            and isinstance(messages := checkpoint["channel_values"].get(channel), list)
+            and insert_untold(messages, last_id, self.load(untold))
+        ]
+
+    def _places(self, wanted: dict[str, Any], before: str | None) -> Iterator[tuple[str, str, str]]:
+        for (thread, namespace), checkpoints in [*self.store.state.checkpoints.items()]:
+            if str(wanted.get("thread_id", thread)) != thread or wanted.get("checkpoint_ns") not in (None, namespace):
+                continue
+            ids = [*checkpoints]
+            if before:
+                ids = ids[: ids.index(before)] if before in checkpoints else [id for id in ids if id < before]
+            yield from ((thread, namespace, id) for id in reversed(ids) if wanted.get("checkpoint_id") in (None, id))
+
+    def _tuple(self, thread: str, namespace: str, id: str) -> CheckpointTuple:
+        saved = self.store.state.checkpoints[thread, namespace][id]
+        checkpoint, metadata = self.load(saved.body)
+        checkpoint["channel_values"] = {channel: self.load(value) for channel, value in saved.values.items()}
+        writes = self.store.state.writes.get((thread, namespace, id), {})
+        return CheckpointTuple(
+            config=_config(thread, namespace, id),
+            checkpoint=checkpoint,
+            metadata=metadata,
+            parent_config=_config(thread, namespace, saved.parent_id) if saved.parent_id else None,
+            pending_writes=[(task_id, channel, self.load(value)) for (task_id, _), (channel, value) in writes.items()],
+        )
+
+
+def _place_of(config: RunnableConfig) -> tuple[str, str]:
+    return str(config["configurable"]["thread_id"]), config["configurable"].get("checkpoint_ns", "")
+
+
+def _config(thread: str, namespace: str, id: str) -> RunnableConfig:
+    return {"configurable": {"thread_id": thread, "checkpoint_ns": namespace, "checkpoint_id": id}}
+
+
+continue_at_checkpoints(Saver, Saver.first_step, Saver.is_new_call, Saver.check_nodes)

@@ -1,0 +1,97 @@
+"""Lets a drain stop a graph where a new host loses nothing."""
+
+import asyncio
+import re
+import uuid
+from typing import Any
+
+from langchain_core.callbacks import BaseCallbackHandler
+
+from .._steps._execution import Execution
+from ._live_events import node_namespace
+from ._runtime_context import Contexts
+
+
+class Draining(BaseCallbackHandler):
+    """For a drain, a node is a step: a running node finishes and is stored, and no new node begins.
+
+    A node can contain a whole agent, as a subgraph or as steps. The drain stops inside such a node, unless the node
+    itself has called a model or a tool: a new host runs the node again from its start.
+    """
+
+    run_inline = True
+
+    def __init__(self, execution: Execution, contexts: Contexts, stored_graphs: set[str]) -> None:
+        """`stored_graphs` has the namespaces of the graphs that use the run's checkpointer."""
+        self._execution, self._contexts, self._stored_graphs = execution, contexts, stored_graphs
+        self._must_finish: dict[str, bool] = {}  # for the namespace of each running node
+        self._namespaces: dict[uuid.UUID, str] = {}
+
+    async def on_chain_start(self, serialized: Any, inputs: Any, *, run_id: uuid.UUID, **details: Any) -> None:
+        """A graph without checkpoints, or in a thread, is only a part of the node around it."""
+        namespace = node_namespace(details)
+        if not namespace or asyncio.get_running_loop() is not self._execution.hold.loop:
+            return
+        is_task = details["metadata"].get("langgraph_path", [None])[-1] is True  # of the functional API
+        if is_task or namespace.rpartition("|")[0] in self._stored_graphs:
+            await self._execution.admit(lambda: self.cut_off(namespace.rpartition("|")[0]))
+            self._must_finish[namespace], self._namespaces[run_id] = False, namespace
+            self._execution.gate.begin(namespace)
+            self._execution.hold.probe.node("before", namespace)
+
+    def on_chain_end(self, outputs: Any, *, run_id: uuid.UUID, **_: Any) -> None:
+        if namespace := self._namespaces.pop(run_id, None):  # the node goes on until its writes are stored
+            self._execution.hold.probe.node("after", namespace)
+
+    async def on_chain_error(self, error: BaseException, *, run_id: uuid.UUID, **_: Any) -> None:
+        if namespace := self._namespaces.pop(run_id, None):
+            self._end(namespace)
+
+    def on_chat_model_start(self, serialized: Any, messages: Any, **details: Any) -> None:
+        self.let_finish((details.get("metadata") or {}).get("langgraph_checkpoint_ns", ""))
+
+    on_llm_start = on_chat_model_start  # type: ignore[assignment]
+
+    def let_finish(self, namespace: str) -> None:
+        """Makes a drain wait for the end of the innermost node at a place. Any thread may call this."""
+        if around := self._around(namespace):
+            self._must_finish[max(around, key=len)] = True
+
+    def cut_off(self, namespace: str) -> bool:
+        """Gives up the nodes around a place, so that a drain does not wait for them. It returns False if it cannot."""
+        if not self.can_cut_off(namespace):
+            return False
+        for node in self._around(namespace):
+            self._execution.gate.end(node)
+        return True
+
+    def can_cut_off(self, namespace: str) -> bool:
+        """Reports whether a new host can run the nodes around a place again without repeating their work."""
+        around = self._around(namespace)
+        if namespace and not around:  # the place is unknown, as in Python 3.10
+            return not self._must_finish
+        return not any(self._must_finish.get(node) for node in around) and self._contexts.can_cut_off(around)
+
+    def encloses(self, node: object, namespace: str) -> bool:
+        """Reports whether a running node is around a place. Each node can be around an unknown place."""
+        return node in (self._around(namespace) or self._must_finish)
+
+    def stored(self, task_id: str) -> None:
+        """Notes that the writes of a node are stored. With an empty id, it ends all nodes."""
+        for namespace in [*self._must_finish]:
+            if namespace.endswith(task_id):
+                self._end(namespace)
+                if task_id:
+                    self._execution.hold.probe.node("stored", namespace)
+
+    def _end(self, namespace: str) -> None:
+        self._must_finish.pop(namespace, None)
+        self._execution.gate.end(namespace)
+
+    def _around(self, namespace: str) -> list[str]:
+        """The namespace of a subgraph with `checkpointer=True` lacks the ids of the tasks around it."""
+        return [
+            node
+            for node in [*self._must_finish]
+            if f"{namespace}|".startswith((f"{node}|", re.sub(r":[^|]*", "", node) + "|"))
+        ]

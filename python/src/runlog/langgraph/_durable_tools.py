@@ -1,0 +1,443 @@
+"""Tool calls as steps.
+
+A checkpoint alone is not enough: if one of two parallel calls is cut off or pauses, their node runs again as a whole.
+After a pause this happens in the next run, so results are part of the graph's state.
+"""
+
+import asyncio
+import functools
+import itertools
+import json
+import uuid
+import zlib
+from collections import Counter, defaultdict
+from collections.abc import Awaitable, Callable, Collection, Iterator, Sequence
+from contextlib import contextmanager
+from contextvars import ContextVar
+from dataclasses import dataclass, field
+from typing import Any
+
+from langchain_core.callbacks import BaseCallbackHandler
+from langchain_core.messages import ToolCall, ToolMessage
+from langchain_core.runnables import RunnableConfig
+from langchain_core.runnables.config import var_child_runnable_config
+from langgraph.config import get_config
+from langgraph.errors import GraphBubbleUp, GraphInterrupt
+from langgraph.prebuilt.tool_node import ToolCallRequest
+from langgraph.types import Command, Interrupt
+
+from .._call_ids import logged_id
+from .._events import INTERRUPTED, Json
+from .._records._failures import (
+    error_members,
+    failed_result,
+    has_failed_a_step,
+    note_failed,
+    timeout_members,
+    unstored_members,
+)
+from .._runtime._agent_tasks import this_task
+from .._runtime._around_hook import hooked_in_task
+from .._runtime._determinism_warnings import check_pause
+from .._runtime._user_functions import detached
+from .._step import Attempt
+from .._steps._scope import Framework, current_framework, escape
+from ._checkpointer import Saver
+from ._direct_writes import Writes, replay, watch_writes, with_writes
+from ._drain import Draining
+from ._handler_group import handlers_in
+from ._human_in_the_loop import edit_of
+from ._interrupt_isolation import interrupt_id, own_interrupt
+from ._live_events import Display, node_namespace
+from ._message_lookup import results_in
+from ._private_api import checkpointer_of, renumber
+from ._record_format import Operation
+from ._resume_values import Answers
+from ._runtime_context import Contexts
+from ._tool_call_recovery import EarlierCalls
+
+Result = ToolMessage | Command[Any]
+Execute = Callable[[ToolCallRequest], Awaitable[Result]]
+
+
+@dataclass
+class _Call:
+    """One call of a tool."""
+
+    request: ToolCallRequest
+    execute: Execute
+    repeat: bool
+    no_repeat: Collection[str]
+    """The tools that its `durable_tools` protects."""
+    edit: Json | None
+    """The `name` and `args` from a reviewer."""
+    namespace: str
+    id: str
+    """Its id in the log. Only the messages of the graph have that of the provider."""
+    key: str
+    """What it is known by in all runs."""
+    task: asyncio.Task[Any]
+    is_withheld: bool
+    """Whether it is part of a private reply. Readers then get neither the call nor its outcome."""
+    writes: Writes = field(default_factory=list)
+
+    @property
+    def shown_id(self) -> str | None:
+        return None if self.is_withheld else self.id
+
+    async def run(self) -> Result:
+        """Needs a task of its own. Later middleware gets the call's config, and so its answers."""
+        var_child_runnable_config.set(self.request.runtime.config)
+        return await self.execute(self.request)
+
+    def replay(self, stored: Any) -> Result:
+        result: Result = replay(stored, self.request.runtime.config)
+        return result
+
+    def error(self, content: str) -> ToolMessage:
+        asked = self.request.tool_call
+        return ToolMessage(content, tool_call_id=asked["id"] or "", name=asked["name"], status="error")
+
+
+class ToolCalls(BaseCallbackHandler):
+    """The tool calls of one invocation."""
+
+    run_inline = True
+    raise_error = True
+
+    def __init__(
+        self,
+        saver: Saver,
+        display: Display,
+        contexts: Contexts,
+        draining: Draining,
+        earlier: EarlierCalls,
+        answers: Answers,
+        timeout: float | None,
+    ) -> None:
+        self.asking: dict[str, str | None] = {}
+        """The id of the tool call for each interrupt."""
+        self._saver, self._display, self._answers, self._timeout = saver, display, answers, timeout
+        self._store, self._execution = saver.store, saver.store.execution
+        self._contexts, self._draining, self._earlier = contexts, draining, earlier
+        self.loop = self._execution.hold.loop
+        self._framework = Framework(
+            self._place,
+            pauses=(GraphBubbleUp,),
+            cut_off=lambda: draining.cut_off(self._place()),
+            encloses=lambda node: draining.encloses(node, self._place()),
+            can_release=lambda: draining.can_cut_off(self._place()),
+        )
+        self._fatal: Exception | None = None
+        self._locks: defaultdict[str, defaultdict[str, asyncio.Lock]] = defaultdict(lambda: defaultdict(asyncio.Lock))
+        self._interrupts: defaultdict[str, dict[str, Interrupt]] = defaultdict(dict)
+        self._uses: defaultdict[str, Counter[str]] = defaultdict(Counter)
+        self._failures: dict[str, tuple[str | None, Json]] = {}
+        self._unfinished: dict[str, tuple[_Call, Attempt]] = {}  # their tools run, or were cancelled
+        self._nodes: dict[uuid.UUID, str] = {}
+
+    @contextmanager
+    def as_current(self) -> Iterator[None]:
+        """Makes tools and steps belong to this invocation."""
+        calls_before, framework_before = _current_calls.set(self), current_framework.set(self._framework)
+        try:
+            yield
+        finally:
+            current_framework.reset(framework_before)
+            _current_calls.reset(calls_before)
+
+    @contextmanager
+    def fatal(self) -> Iterator[None]:
+        """Makes an exception end the invocation, also if a ToolNode or a tool catches it."""
+        self.check()
+        try:
+            yield
+        except Exception as error:
+            self._fatal = error
+            raise
+
+    def check(self) -> None:
+        """Raises the exception that ends the invocation, if there is one."""
+        self._execution.verdict.check()
+        if self._fatal:
+            raise self._fatal
+
+    def questions(self, namespace: str) -> GraphInterrupt | None:
+        """Returns the interrupts of all calls of a node. A person gets them together."""
+        interrupts = self._interrupts.get(namespace)
+        return GraphInterrupt(tuple(interrupts.values())) if interrupts else None
+
+    async def perform(self, request: ToolCallRequest, execute: Execute, no_repeat: Collection[str]) -> Result:
+        """Returns the stored result of a call, or performs the call."""
+        namespace = request.runtime.config["configurable"]["checkpoint_ns"]
+        call_id = logged_id(request.tool_call["id"] or "")
+        edit = edit_of(request, self._store.resume_values())
+        name = (edit or request.tool_call)["name"]
+        repeat = name not in no_repeat and not _is_protected_outside(name)
+        with self.fatal():
+            if not repeat and _may_run_again() and not self._has_checkpoints(request.runtime.config):
+                raise ValueError(
+                    f"no_repeat cannot protect the tool {name}, because its graph does not use "
+                    "the run's checkpointer. Remove checkpointer=False, and give the graph no `configurable` of its own"
+                )
+        progress, outer = self._execution.progress, self._execution.scopes.attempt()
+        if refusal := progress.refusal(outer):
+            await progress.refuse(refusal)
+        key = self._identify(request.tool_call, edit, namespace)
+        graph = namespace.rpartition("|")[0]
+        is_withheld = self._display.is_call_withheld(graph, call_id)
+        call = _Call(request, execute, repeat, no_repeat, edit, namespace, call_id, key, this_task(), is_withheld)
+        try:
+            with progress.running(self._step_name(call_id), outer), self.as_current():
+                async with self._locks[namespace][call_id]:  # a retry of the node waits for a call that still runs
+                    result = await self._result(call)
+        except GraphInterrupt as own:
+            await self._wait(namespace)
+            raise self.questions(namespace) or own from None
+        except Exception:
+            self._uses[namespace][call.key.rpartition(" ")[0]] -= 1  # middleware that tries again makes the same call
+            raise
+        self._display.note_results(graph, results_in(result))
+        return result
+
+    async def finish(self) -> None:
+        """Waits for all calls. A call whose exception was not retried gets its result now."""
+        for namespace in [*self._locks]:
+            await self._wait(namespace)
+        for call_id, record in self._failures.values():
+            await self._execution.store_failure([], record, call_id)
+
+    def is_timeout_of_graph(self, error: Exception) -> bool:
+        """Returns whether the graph's `step_timeout` has raised an exception, or since LangGraph 1.2 that of a node."""
+        is_timeout = any(cls.__name__ in ("TimeoutError", "NodeTimeoutError") for cls in type(error).__mro__)
+        return is_timeout and not has_failed_a_step(error)
+
+    async def time_out(self) -> None:
+        """Like `finish`, after a timeout has ended the graph. The calls that it has left without a result time out."""
+        self._fatal = self._fatal or TimeoutError("the graph has timed out")  # a node in a thread can go on
+        for call, attempt in self._unfinished.values():
+            if not attempt.is_given_up and not attempt.returned:
+                call.task.cancel()
+        await self.finish()
+        while self._unfinished:
+            _, (call, attempt) = self._unfinished.popitem()
+            await self._execution.store_timeout(attempt, call.shown_id, repeat=call.repeat)
+
+    def on_chain_start(self, serialized: Any, inputs: Any, *, run_id: uuid.UUID, **details: Any) -> None:
+        if namespace := node_namespace(details):
+            self.check()
+            self._nodes[run_id] = namespace
+            self._interrupts.pop(namespace, None)
+            self._uses.pop(namespace, None)
+
+    def on_chain_end(self, outputs: Any, *, run_id: uuid.UUID, **_: Any) -> None:
+        """With `handle_tool_errors=True`, a ToolNode takes an interrupt from its wrapper for an error of the tool."""
+        if namespace := self._nodes.pop(run_id, None):
+            self.check()
+            if questions := self.questions(namespace):
+                raise questions
+            self._earlier.replace_refusals(outputs)
+            self._earlier.remove_edit_notices(outputs)
+
+    def on_chain_error(self, error: BaseException, *, run_id: uuid.UUID, **_: Any) -> None:
+        if (namespace := self._nodes.pop(run_id, None)) and isinstance(error, GraphInterrupt):
+            check_pause(f"{escape(namespace)}#1", self._execution.journal.begun)
+
+    def on_tool_start(self, serialized: Json, input_str: str, **details: Any) -> None:
+        """An agent inside a tool can have the tools of the outer agent without its middleware, as in Deep Agents."""
+        name, around = serialized.get("name", ""), _calls_around.get()
+        if not _may_run_again() or not _is_protected_outside(name):
+            return
+        namespace = (details.get("metadata") or {}).get("langgraph_checkpoint_ns", around[-1].namespace)
+        if details.get("tool_call_id") and namespace != around[-1].namespace:
+            with self.fatal():
+                raise ValueError(
+                    f"no_repeat cannot protect the tool {name} in the agent inside the tool "
+                    f"{around[-1].request.tool_call['name']}. Give that agent durable_tools, too"
+                )
+
+    def _place(self) -> str:
+        """A new host skips finished nodes, so the names of steps count only inside their node."""
+        try:
+            return str(get_config()["configurable"]["checkpoint_ns"])
+        except KeyError:  # a log filter asks between two nodes, and a chain has called the graph
+            return ""
+        except RuntimeError:  # in Python 3.10, LangGraph does not know in which async node it is
+            return self._store.state.newest_checkpoint(self._execution.hold.thread_id) or ""
+
+    def _has_checkpoints(self, config: RunnableConfig) -> bool:
+        """Without checkpoints, a new host would ask the model again, and would get a call with another id."""
+        is_task = config.get("metadata", {}).get("langgraph_path", [None])[-1] is True  # of the functional API
+        graph = config["configurable"]["checkpoint_ns"].rpartition("|")[0]
+        return isinstance(checkpointer_of(config), Saver) and (is_task or graph in self._saver.opened)
+
+    def _identify(self, asked: ToolCall, edit: Json | None, namespace: str) -> str:
+        """Returns the key of a call. A node can use an id twice, or for other arguments next time."""
+        state, place = self._store.state, f"{namespace} {asked['id'] and logged_id(asked['id'])}"
+        call = f"{place} {_checksum(asked)}"
+        # An older package can have begun the call without knowing of its edit.
+        if edit and f"{call} 1" not in {*state.tools_in_progress, *state.tool_results, *state.tool_answers}:
+            call = f"{place} {_checksum(edit)}"
+        self._uses[namespace][call] += 1
+        return f"{call} {self._uses[namespace][call]}"
+
+    async def _wait(self, namespace: str) -> None:
+        for lock in [*self._locks[namespace].values()]:
+            async with lock:
+                pass
+
+    async def _result(self, call: _Call) -> Result:
+        state = self._store.state
+        if call.key in state.tool_results:
+            return call.replay(self._saver.load(state.tool_results[call.key]))
+        graph_id = call.request.tool_call["id"] or ""
+        result: Result | None = self._earlier.outcome(graph_id, call.key, repeat=call.repeat, is_edited=bool(call.edit))
+        if result is not None:
+            await self._store_result(call, result, self._result_events(call, result), None)
+            return call.replay(result)
+        name = self._step_name(call.id)
+        raised_here = self._failures.pop(call.key, None)
+        self._unfinished.pop(call.key, None)
+        if not call.repeat and call.key in state.tools_in_progress and not raised_here:
+            result = call.error(INTERRUPTED)
+            self._earlier.forget(call.id)
+            record = {"step": name, "interrupted": True}
+            await self._store_result(call, result, self._result_events(call, result), record)
+            return result
+
+        await self._execution.admit(lambda: self._draining.cut_off(call.namespace))
+        self._draining.let_finish(call.namespace)
+        self._earlier.continue_as(name, call.id)
+        attempt = self._execution.new_attempt(name)
+        gate, probe = self._execution.gate, self._execution.hold.probe
+        with gate.running(attempt), probe.step(name, repeat=call.repeat, ordered=False):
+            await self._begin(name, call)
+            return await self._attempt(attempt, call)
+
+    async def _attempt(self, attempt: Attempt, call: _Call) -> Result:
+        changes: list[Operation] = []
+        around_before = _calls_around.set((*_calls_around.get(), call))
+        try:
+            with self._contexts.tool(call.request.tool_call["name"], call.id, call.namespace) as changes:
+                result = await self._execute(attempt, call)
+        except Exception:
+            if changes:
+                await self._store.commit(changes)
+            raise
+        finally:
+            _calls_around.reset(around_before)
+        try:
+            await self._store_outcome(attempt, call, result, changes)
+        except Exception as error:  # a retry of the node or of the run would repeat the effect
+            record = {"step": attempt.name, **unstored_members(error), **attempt.measures()}
+            content = f"The tool has run, but its result could not be stored: {record['error']}"
+            result, call.writes = call.error(content), []
+            events = [*attempt.failure_events(), *self._result_events(call, result)]
+            await self._store_result(call, result, events, record, changes)
+        return result
+
+    async def _store_outcome(self, attempt: Attempt, call: _Call, result: Result, changes: list[Operation]) -> None:
+        shown = self._result_events(call, result)
+        outcome: Json = {"result": "text"} if shown else {"value": None}
+        if self._earlier.is_refused(call.key, repeat=call.repeat):  # the node takes a success for final
+            outcome = {"error": "a person has refused the call"}
+        if attempt.timeout:
+            outcome = timeout_members(attempt.timeout, repeat=call.repeat)
+        ends = attempt.failure_events() if attempt.timeout else attempt.success_events()
+        record = {"step": attempt.name, **outcome, **attempt.measures()}
+        await self._store_result(call, result, [*ends, *shown], record, changes)
+
+    async def _begin(self, name: str, call: _Call) -> None:
+        if not call.is_withheld:
+            self._execution.begun_calls.add(call.id)
+        if self._store.answers():
+            has_asked = call.key in self._store.state.tool_questions
+            if corrections := self._display.of_earlier_call(call.id, call.edit, has_asked=has_asked):
+                await self._store.commit([], corrections=corrections)
+        record, hold = {"begin": name}, self._execution.hold
+        if self._store.answers():  # a run with another answer needs the call and its key
+            record |= {"call": call.key} | ({"firstRunId": hold.first_run_id} if hold.is_retry else {})
+        operations = [] if call.repeat else [["tool_begin", call.key]]
+        operations += [["settle", call.id]] if call.id in self._store.state.effects else []
+        if operations:
+            await self._store.commit(operations, record=self._execution.with_host(record))
+        else:
+            await self._execution.begin(record, call.shown_id, may_defer=call.repeat)
+
+    def _result_events(self, call: _Call, result: Result) -> list[Json]:
+        own = [message for message in results_in(result) if logged_id(message.tool_call_id) == call.id]
+        return self._display.result_events(call.namespace.rpartition("|")[0], own[0]) if own else []
+
+    async def _execute(self, attempt: Attempt, call: _Call) -> Result:
+        earlier = self._store.state.tool_answers.get(call.key)
+        answers = self._saver.load(earlier) if earlier else []
+        if (own_id := interrupt_id(call.key)) in self._answers:
+            answers.append(self._answers[own_id])
+        number = renumber(call.request.runtime.config, answers, first_subgraph=int(own_id[:12], 16))
+        call.writes = watch_writes(call.request.runtime.config)
+        hold, progress = self._execution.hold, self._execution.progress
+        try:
+            self._unfinished[call.key] = call, attempt
+            work = functools.partial(hooked_in_task, hold, attempt, call.run)
+            result = await detached(progress, hold, attempt, work, self._timeout)
+        except BaseException as error:
+            if isinstance(error, Exception):  # after a cancel, the call stays unfinished
+                del self._unfinished[call.key]
+            if attempt.timeout and error is attempt.timeout:
+                return call.error(failed_result(timeout_members(attempt.timeout, repeat=call.repeat)))
+            attempt.abandon()
+            if isinstance(error, GraphInterrupt):
+                check_pause(attempt.name, self._execution.journal.begun)
+                asked = [own_interrupt(interrupt, call.namespace, number, call.key) for interrupt in error.args[0]]
+                ids = [interrupt.id for interrupt in asked]
+                await self._store.commit([["tool_pause", call.key, self._saver.dump(answers)], ["ask", ids]])
+                self._answers.pop(own_id, None)
+                self._interrupts[call.namespace].update(zip(ids, asked, strict=True))
+                self.asking.update(dict.fromkeys(ids, call.shown_id))
+            elif isinstance(error, Exception) and not isinstance(error, GraphBubbleUp):
+                # A call has only one result, and the node's retry policy may still run this one again.
+                members = error_members(error, hold.run_id)
+                self._failures[call.key] = call.shown_id, {"step": attempt.name, **members, **attempt.measures()}
+                note_failed(error, hold.run_id, attempt.name)
+            raise
+        del self._unfinished[call.key]
+        return result
+
+    async def _store_result(
+        self, call: _Call, result: Result, events: list[Json], record: Json | None, changes: Sequence[Operation] = ()
+    ) -> None:
+        for message in results_in(result):
+            message.id = message.id or str(uuid.uuid4())
+        stored = self._saver.dump(with_writes(result, call.writes))
+        await self._store.commit([["tool_result", call.key, stored], *changes], events, record)
+        if record:
+            self._execution.journal.finished[record["step"]] = record
+
+    def _step_name(self, call_id: str) -> str:
+        """A new host does not pass through finished nodes, so it cannot count how often they have used this id."""
+        names = (f"tool:{escape(call_id)}#{number}" for number in itertools.count(1))
+        return next(name for name in names if name not in self._execution.journal.finished)
+
+
+_current_calls: ContextVar[ToolCalls | None] = ContextVar("runlog_tool_calls", default=None)
+_calls_around: ContextVar[tuple[_Call, ...]] = ContextVar("runlog_calls_around", default=())
+
+
+def _checksum(call: ToolCall | Json) -> str:
+    content = json.dumps([call["name"], call["args"]], default=lambda value: type(value).__name__)
+    return f"{zlib.crc32(content.encode()):x}"
+
+
+def _is_protected_outside(name: str) -> bool:
+    """Reports whether an outer agent has a tool in its `no_repeat`. That also holds for the agents in its tools."""
+    return any(name in call.no_repeat for call in _calls_around.get())
+
+
+def _may_run_again() -> bool:
+    """Reports whether the caller is outside all tools of `no_repeat`."""
+    return all(call.repeat for call in _calls_around.get())
+
+
+def calls_of(config: RunnableConfig) -> ToolCalls | None:
+    """Returns the invocation to which a node belongs. A thread of the user has the config, but not the context."""
+    return _current_calls.get() or next(iter(handlers_in(config.get("callbacks"), ToolCalls)), None)

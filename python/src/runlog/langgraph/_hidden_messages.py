@@ -1,0 +1,44 @@
+"""Remembers the messages that wait outside the chat, such as drafts and the replies of calls with the tag `nostream`.
+
+Readers get such a message when a node puts it into the chat. That can happen on another host or in a later run, so the
+graph's records have digests of these messages. An id would not do: a node can write a message without one.
+"""
+
+import hashlib
+import json
+from collections.abc import Iterable
+
+from ._message_conversion import Shown
+
+
+class Withheld:
+    """The withheld messages of a branch. Any thread may add to them."""
+
+    def __init__(self) -> None:
+        self._digests: set[str] = set()
+        self._unstored: list[str] = []
+
+    def __bool__(self) -> bool:
+        return bool(self._digests)
+
+    def __contains__(self, message: Shown) -> bool:
+        return bool(self) and not self._digests.isdisjoint(_digests_of(message))
+
+    def add(self, message: Shown) -> None:
+        """Withholds a message."""
+        new = [digest for digest in _digests_of(message) if digest not in self._digests]
+        self._digests.update(new)
+        self._unstored += new
+
+    def read(self, digests: Iterable[str]) -> None:
+        """Adds the digests of a stored record."""
+        self._digests.update(digests)
+
+    def take_unstored(self) -> list[str]:
+        """Returns the digests that the next record must have."""
+        return [self._unstored.pop(0) for _ in range(len(self._unstored))]
+
+
+def _digests_of(message: Shown) -> list[str]:
+    """A call stays private if a node copies it into another message."""
+    return [hashlib.sha256(json.dumps(part).encode()).hexdigest()[:16] for part in message.calls or [message]]

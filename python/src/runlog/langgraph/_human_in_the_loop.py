@@ -1,0 +1,135 @@
+"""What this package must know about LangChain's HumanInTheLoopMiddleware.
+
+Older versions write a reviewer's edit into the model's message. Newer ones keep that message, and change the call on
+its way to the tool. Deep Agents put the middleware last, so that happens only inside the tool's step.
+"""
+
+import json
+from typing import Any
+
+from langgraph.prebuilt.tool_node import ToolCallRequest
+
+from .._errors import RunlogError
+from .._events import Json, parse_object
+from ._message_lookup import member_of
+from ._resume_values import Answers, are_equal, consent_in
+
+EDITS = "hitl_edited_tool_calls"
+"""The channel with the `name` and `args` of each edited call, by its id."""
+
+
+def edit_of(request: ToolCallRequest, answers: Answers) -> Json | None:
+    """Returns the `name` and `args` that a reviewer has given a call. What other middleware changes can be secret."""
+    call = request.tool_call
+    edits: dict[str | None, Json] = member_of(request.state, EDITS) or {}
+    action = {"name": call["name"], "args": call["args"]}
+    is_edited_per_call = any(member_of(answer, "edited_action") == action for answer in answers.values())
+    return action if is_edited_per_call else edits.get(call["id"])
+
+
+def review_in(interrupt: Json) -> Json | None:
+    """Returns the request if the middleware has raised an interrupt. Its calls are in `message`."""
+    question = parse_object(str(interrupt.get("message"))) or {}
+    return question if _is_about_all_calls(question) or _is_about_one_call(question) else None
+
+
+def approval_for(interrupt_id: str, review: Json, payload: Any) -> Any:
+    """Returns `{"approved": true}` in the middleware's form, and any other payload as it is.
+
+    `review` comes from the stored interrupt, so the approval covers the calls that the approver was shown. It raises
+    RunlogError if a call does not allow the decision, or if the middleware would ignore an edit.
+    """
+    if not isinstance(payload, dict) or consent_in(payload) is False:
+        return payload
+    _check_edit_spelling(interrupt_id, payload)
+    edited = payload.get("editedArgs")
+    if payload.get("approved") is not True or _has_form_of_langchain(payload):
+        if edited is not None and not _has_edit(payload, edited):
+            raise _edit_not_supported(interrupt_id, 'but neither the same edit nor only {"approved": true}')
+        return payload
+    if _is_about_one_call(review):  # LangGraph checks it against the allowed decisions, which the request lacks
+        return payload | _decision(interrupt_id, review, edited)
+
+    calls = review["action_requests"]
+    try:
+        allowed = {config["action_name"]: config["allowed_decisions"] for config in review["review_configs"]}
+    except (KeyError, TypeError):
+        return payload  # a node of the program has raised it, and only its two fields are those of the middleware
+    if edited is not None and len(calls) != 1:
+        raise _edit_not_supported(interrupt_id, f"but the interrupt has {len(calls)} calls")
+    decisions = [_decision(interrupt_id, call, edited) for call in calls]
+    for call, decision in zip(calls, decisions, strict=True):
+        if decision["type"] in allowed.get(call["name"], ()):
+            continue
+        if decision["type"] == "edit":
+            raise _edit_not_supported(interrupt_id, f"but the tool {call['name']} allows no edit")
+        cause = f"The tool {call['name']} allows no approval, so no call of the interrupt {interrupt_id} has run."
+        raise RunlogError("approval_not_allowed", f"{cause} Send LangChain's decisions, or deny the calls.")
+    return payload | {"decisions": decisions}  # a node with the same form of request can read `approved`
+
+
+def refusal_for(question: Any, answer: Any) -> Any:
+    """Returns what a question gets after a cancel or a refusal. The middleware reads only its own forms."""
+    if not isinstance(question, dict):
+        return answer
+    if _is_about_all_calls(question):
+        if consent_in({"decisions": member_of(answer, "decisions")}) is False:
+            return answer  # its rejections can have messages
+        return {"decisions": [{"type": "reject"} for _ in question["action_requests"]]}
+    if _is_about_one_call(question):
+        return answer if member_of(answer, "type") == "reject" else {"type": "reject"}
+    return answer
+
+
+def _has_form_of_langchain(payload: Json) -> bool:
+    return "decisions" in payload or "type" in payload
+
+
+def _has_edit(payload: Json, edited: Any) -> bool:
+    """Returns whether the only decision in a payload of LangChain is an edit with these arguments."""
+    match payload.get("decisions", [payload]):
+        case [{"type": "edit", "edited_action": {"args": args}}]:
+            return _are_same_arguments(args, edited)
+    return False
+
+
+def _are_same_arguments(first: Any, second: Any) -> bool:
+    """A frontend in JavaScript returns 900.0 as 900."""
+
+    def by_value(digits: str) -> int | float:
+        number = float(digits)
+        return int(number) if number.is_integer() else number
+
+    return are_equal(*(json.loads(json.dumps(one), parse_float=by_value) for one in (first, second)))
+
+
+def _check_edit_spelling(interrupt_id: str, payload: Json) -> None:
+    """Raises RunlogError for an edit that nothing reads. The tool would run with the original arguments."""
+    unread = ("edited_args",) if _has_form_of_langchain(payload) else ("edited_args", "edited_action")
+    for field in unread:
+        if payload.get(field) is not None:
+            cause = f"The decision about the interrupt {interrupt_id} has {field}, which the middleware would ignore."
+            remedy = 'Send the arguments as editedArgs, beside {"approved": true}.'
+            raise RunlogError("edit_not_supported", f"{cause} {remedy}")
+
+
+def _decision(interrupt_id: str, call: Json, edited: Any) -> Json:
+    if edited is None or _are_same_arguments(edited, call.get("args")):
+        return {"type": "approve"}
+    if not isinstance(edited, dict):
+        raise _edit_not_supported(interrupt_id, "which are no object")
+    return {"type": "edit", "edited_action": {"name": call["name"], "args": edited}}
+
+
+def _edit_not_supported(interrupt_id: str, why: str) -> RunlogError:
+    cause = f"The decision about the interrupt {interrupt_id} has editedArgs, {why}."
+    return RunlogError("edit_not_supported", f"{cause} Approve without them, or send LangChain's decisions.")
+
+
+def _is_about_all_calls(question: Json) -> bool:
+    return question.keys() >= {"action_requests", "review_configs"}
+
+
+def _is_about_one_call(question: Json) -> bool:
+    has_fields = question.keys() >= {"tool_call_id", "name", "args", "description"}
+    return has_fields and question.get("type") == "tool_approval"

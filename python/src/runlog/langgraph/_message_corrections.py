@@ -1,0 +1,146 @@
+"""Changes messages that readers have got already.
+
+The graph and the transcript have different ids for an answer, so a message is found by its old content. Withdrawals and
+calls that start again can change only the newest things. Every other change needs a MESSAGES_SNAPSHOT.
+"""
+
+from collections.abc import Sequence
+from typing import Any, NamedTuple
+
+from .._events import WITHDRAWN, Json, call_events, text_start, to_bytes, withdrawal_events
+from ._graph_input import is_call, is_subagents, parts_of, writer_of
+from ._message_conversion import Call, Shown
+
+_MAX_SNAPSHOT_BYTES = 8 << 20
+_MAX_DELTA_CHARACTERS = 100_000
+
+
+class Correction(NamedTuple):
+    """A message that a node has edited, or has taken back."""
+
+    id: str
+    """Its id in the graph."""
+    before: Shown
+    later: int
+    """The number of equal messages after it."""
+    after: Shown | None
+    content: Any = None
+    """The new content, in LangChain's form."""
+    begun: frozenset[str] = frozenset()
+    """The calls that a failed run has begun. They keep the arguments that their tools got."""
+    is_of_subagent: bool = False
+    """Whether it concerns only a subagent's message in this run. That of an earlier run is not worth a snapshot."""
+
+
+def correction_events(corrections: Sequence[Correction], transcript: list[Json], run_id: str) -> list[Json]:
+    """Returns the events that bring the corrections into the current transcript of a run's branch."""
+    edit = _Edit(transcript, run_id)
+    for correction, message in [(one, _find(one, transcript, run_id)) for one in corrections]:
+        if message:
+            edit.apply(correction, message)
+    return edit.events()
+
+
+def _find(correction: Correction, transcript: list[Json], run_id: str) -> Json | None:
+    before = correction.before
+    if before.role == "user":
+        return next((one for one in transcript if one["role"] == "user" and one["id"] == correction.id), None)
+    found = [one for one in reversed(transcript) if one["role"] == before.role and _is_same(one, before)]
+    if correction.is_of_subagent:
+        found = [one for one in found if is_subagents(one) and writer_of(one, [run_id])]
+    return found[correction.later] if correction.later < len(found) else None
+
+
+def _is_same(message: Json, shown: Shown) -> bool:
+    if (message.get("content") or "") != shown.text:
+        return False
+    if shown.role == "tool":
+        return is_call(message["toolCallId"], shown.call_id)
+    calls = message.get("toolCalls") or ()
+    return any(is_call(one["id"], call.id) for one in calls for call in shown.calls) or not (calls or shown.calls)
+
+
+class _Edit:
+    """Changes a transcript, and collects the events with the same effect."""
+
+    def __init__(self, transcript: list[Json], run_id: str) -> None:
+        self._transcript, self._run_id = [*transcript], run_id
+        self._events: list[Json] = []
+        self._new_calls: list[Json] = []
+        self._changed: set[str] = set()
+        self._needs_snapshot = False
+
+    def apply(self, correction: Correction, message: Json) -> None:
+        self._changed.add(message["id"])
+        after = correction.after
+        if message["role"] == "assistant":
+            self._set_calls(message, correction)
+            self._set_text(message, after.text if after else "")
+            if not (message.get("content") or message.get("toolCalls")):
+                self._remove(message)
+        elif after is None:
+            self._needs_snapshot |= self._remove(message)
+        else:
+            is_user = message["role"] == "user"
+            content = parts_of(correction.content, message.get("content")) if is_user else after.text
+            self._needs_snapshot |= content != message.get("content")
+            message["content"] = content
+
+    def events(self) -> list[Json]:
+        if not self._needs_snapshot:
+            return self._events + self._new_calls
+        messages = self._transcript
+        if len(to_bytes(messages)) > _MAX_SNAPSHOT_BYTES:  # runlog keeps a message that has the mark of an envelope
+            mark = {"role": "user", "content": "", "metadata": {"runlog.envelope": 1}}
+            messages = [one if one["id"] in self._changed else {"id": one["id"], **mark} for one in messages]
+        return [*self._events, {"type": "MESSAGES_SNAPSHOT", "messages": messages}, *self._new_calls]
+
+    def _set_calls(self, message: Json, correction: Correction) -> None:
+        after = correction.after.calls if correction.after else ()
+        old, new = [call.id for call in correction.before.calls], {call.id: call for call in after}
+        for id in (id for id in old if id not in correction.begun):
+            if found := next((one for one in message.get("toolCalls") or () if is_call(one["id"], id)), None):
+                self._set_call(message, found, id, new.get(id))
+        for call in after:
+            if call.id not in old:
+                self._new_calls += call.events(message["id"])
+        if not message.get("toolCalls"):
+            message.pop("toolCalls", None)
+
+    def _set_call(self, message: Json, found: Json, id: str, call: Call | None) -> None:
+        function = call and {"name": call.name, "arguments": call.arguments}
+        if function == found["function"]:
+            return
+        results = [one for one in self._transcript if one.get("toolCallId") == found["id"]]
+        if results:  # a START would begin another call
+            self._needs_snapshot = True
+        elif call:
+            self._events += call.events(message["id"])
+        else:
+            start, _, end = call_events(message["id"], id, found["function"]["name"], "", None)
+            self._events += [start, {**end, "metadata": WITHDRAWN}]
+        if function:
+            found["function"] = function
+        else:
+            message["toolCalls"].remove(found)
+            for result in results:
+                self._remove(result)
+
+    def _set_text(self, message: Json, text: str) -> None:
+        if text == (message.get("content") or ""):
+            return
+        had_text, message["content"] = bool(message.get("content")), text
+        keeps_place = not text or message.get("toolCalls") or message is self._transcript[-1]
+        if not message["id"].startswith(f"{self._run_id}-") or not keeps_place or len(text) > _MAX_DELTA_CHARACTERS:
+            self._needs_snapshot = True
+            return
+        id = {"messageId": message["id"]}
+        self._events += withdrawal_events(message["id"]) if had_text else []
+        if text:
+            content = {"type": "TEXT_MESSAGE_CONTENT", **id, "delta": text}
+            self._events += [text_start(message["id"]), content, {"type": "TEXT_MESSAGE_END", **id}]
+
+    def _remove(self, message: Json) -> bool:
+        count = len(self._transcript)
+        self._transcript = [one for one in self._transcript if one is not message]
+        return len(self._transcript) < count

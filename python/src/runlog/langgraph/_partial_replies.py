@@ -1,0 +1,54 @@
+"""Finds what the user has read of a reply that a Stop or the loss of its host has kept out of the graph's state."""
+
+from collections.abc import Sequence
+from typing import Any
+
+from langchain_core.messages import BaseMessage
+
+from .._cluster._run_reads import find_run, read_other_events
+from .._events import WITHDRAWN, Json
+from ._graph_input import is_answer, writer_of
+from ._state_store import Store
+from ._subagents import is_workers
+from ._unsaved_replies import is_aside
+
+
+async def stopped_replies(store: Store, conversation: Sequence[Json], state: Sequence[Any]) -> list[Json]:
+    """Returns the last replies of cancelled or lost runs that belong to the chat, and that its state lacks."""
+    execution = store.execution
+    replies = [one for one in state if isinstance(one, BaseMessage) and one.type == "ai"]
+    found: list[Json] = []
+    parallel: dict[str, set[str]] = {}  # by run
+    for message in reversed(conversation):
+        if message["id"] in store.state.given_messages:
+            break
+        if message["role"] != "assistant" or is_aside(message):
+            continue
+        if replies and is_answer(message, replies[-1]):
+            break
+        if is_workers(message) or not (run_id := writer_of(message, store.run_ids)):
+            continue
+        if run_id not in parallel:
+            run = await find_run(execution.nodes, run_id, patience=execution.hold.patience)
+            if not run or run["status"] not in ("cancelled", "lost"):
+                break
+            parallel[run_id] = await _parallel_texts(store, run_id)
+        if message["id"] not in parallel[run_id]:
+            found.append(message)
+    return found
+
+
+async def _parallel_texts(store: Store, run_id: str) -> set[str]:
+    """Returns the ids of the texts that the cluster has closed, if there are several. None of them is the reply then.
+
+    A living host withdraws such texts. The END of a finished text has a step record behind it.
+    """
+    envelopes, offset = await read_other_events(store.execution.nodes, run_id)
+    closed = set()
+    for stored in reversed(envelopes):
+        event, offset = stored["event"], offset - 1
+        if stored["offset"] != offset or event["type"] == "RAW":
+            break
+        if event["type"] == "TEXT_MESSAGE_END" and event.get("metadata") != WITHDRAWN and "subagentRunId" not in event:
+            closed.add(event["messageId"])
+    return closed if len(closed) > 1 else set()

@@ -1,0 +1,67 @@
+"""Keeps what finished tools have written to the state, if a new turn begins before their step of the graph has ended.
+
+LangGraph drops all writes of such a step. But the model gets these tools' results, and one can say that a file exists.
+"""
+
+import copy
+from collections import defaultdict
+from collections.abc import Collection, Iterator, Mapping
+from typing import Any
+
+from langgraph.channels import BaseChannel
+from langgraph.checkpoint.base import CheckpointTuple
+
+from ._checkpointer import Saver
+from ._direct_writes import Writes, writes_in
+from ._message_lookup import results_in
+from ._private_api import MISSING, NO_TASK
+
+
+async def keep_writes(saver: Saver, channels: Mapping[str, Any], call_ids: Collection[str]) -> None:
+    """Lets the outer graph apply the writes of some calls before its next input. A second call changes nothing."""
+    thread_id = saver.store.execution.hold.thread_id
+    if not call_ids or not (saved := await saver.aget_tuple({"configurable": {"thread_id": thread_id}})):
+        return
+    updates: defaultdict[str, list[Any]] = defaultdict(list)
+    for writes in _finished(saver, saved):
+        if any(result.tool_call_id in call_ids for result in results_in(writes)):
+            for name, value in writes:
+                updates[name].append(value)
+    state = saved.checkpoint["channel_values"]
+    kept = [
+        (name, saver.dump(value))
+        for name, values in updates.items()
+        if _is_data(name) and _accepts(channels.get(name), state.get(name, MISSING), values)
+        for value in values
+    ]
+    if kept:
+        numbered = [[index, *write] for index, write in enumerate(kept)]
+        await saver.store.commit([["writes", thread_id, "", saved.checkpoint["id"], NO_TASK, numbered]])
+
+
+def _finished(saver: Saver, saved: CheckpointTuple) -> Iterator[Writes]:
+    """Yields the writes of each node that has ended with results, and of each finished call in the other nodes."""
+    tasks: defaultdict[str, Writes] = defaultdict(list)
+    for task_id, name, value in saved.pending_writes or ():
+        tasks[task_id].append((name, value))
+    ended = {task_id: writes for task_id, writes in tasks.items() if results_in(writes)}
+    yield from ended.values()
+    for node, stored in saver.store.state.results_of_step:
+        if not any(task_id in node for task_id in ended):
+            yield writes_in(saver.load(stored))
+
+
+def _is_data(name: str) -> bool:
+    """The input brings the results. The other names are those of LangGraph's edges and tasks."""
+    return name != "messages" and ":" not in name and not name.startswith("__")
+
+
+def _accepts(channel: object, value: Any, updates: list[Any]) -> bool:
+    """These very updates can have failed the step, and would then fail each later turn."""
+    if not isinstance(channel, BaseChannel):
+        return False
+    try:
+        channel.from_checkpoint(value).update(copy.deepcopy(updates))  # a reducer can change them
+    except Exception:
+        return False
+    return True

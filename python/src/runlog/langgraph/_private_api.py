@@ -1,0 +1,232 @@
+"""All private names of LangGraph and LangChain that this package uses. The import fails if one of them is missing."""
+
+import copy
+import dataclasses
+import functools
+import itertools
+from collections.abc import Callable, Collection
+from typing import Any
+
+from langchain_core.callbacks import BaseCallbackHandler
+from langchain_core.language_models import BaseChatModel
+from langchain_core.runnables import RunnableConfig
+from langgraph.channels import LastValue
+from langgraph.checkpoint.base import CheckpointMetadata, CheckpointTuple
+from langgraph.checkpoint.serde import types as stored_types
+from langgraph.prebuilt import ToolNode
+from langgraph.pregel import Pregel
+from langgraph.types import Command
+
+from .._framework_versions import Framework
+from ._channels import with_whole_values
+
+LANGGRAPH = Framework("langgraph", oldest="1.1", newest="1.3")
+LANGGRAPH.warn_if_untested()
+
+_names = LANGGRAPH.require(
+    "langgraph._internal._constants",
+    "CONFIG_KEY_CHECKPOINTER",
+    "CONFIG_KEY_DURABILITY",
+    "CONFIG_KEY_RESUMING",
+    "CONFIG_KEY_RUNTIME",
+    "CONFIG_KEY_SCRATCHPAD",
+    "CONFIG_KEY_SEND",
+    "ERROR",
+    "INTERRUPT",
+    "NULL_TASK_ID",
+    "PREVIOUS",
+    "RESUME",
+    "TASKS",
+)
+# The channels to which LangGraph writes a node's exception, its questions and their answers.
+ERROR: str = _names.ERROR
+INTERRUPT: str = _names.INTERRUPT
+RESUME: str = _names.RESUME
+# The channel with each `Send` that has not run yet.
+TASKS: str = _names.TASKS
+# The channel with the value that an entrypoint has saved.
+PREVIOUS: str = _names.PREVIOUS
+# LangGraph applies the writes of this task before it continues.
+NO_TASK: str = _names.NULL_TASK_ID
+# The checkpoint of a channel without a value.
+MISSING: object = LastValue(object).checkpoint()
+
+LANGGRAPH.require(
+    "langgraph._internal._scratchpad",
+    "PregelScratchpad.interrupt_counter",
+    "PregelScratchpad.resume",
+    "PregelScratchpad.subgraph_counter",
+)
+LANGGRAPH.require_in(ToolNode([]), "ToolNode", "_awrap_tool_call", "_wrap_tool_call", "func")
+LANGGRAPH.require_in(BaseChatModel, "BaseChatModel", "_agenerate_with_cache", "_generate_with_cache", "_should_stream")
+_Loop = LANGGRAPH.require("langgraph.pregel._loop", "PregelLoop._first").PregelLoop
+_Handler = LANGGRAPH.require("langgraph.pregel._messages", "StreamMessagesHandler").StreamMessagesHandler
+_handlers = LANGGRAPH.require("langchain_core.tracers._streaming", "_StreamingCallbackHandler")
+_serde = LANGGRAPH.require("langgraph._internal._serde", "STRICT_MSGPACK_ENABLED", "build_serde_allowlist")
+
+
+def allowed_classes(graph: Pregel[Any, Any, Any, Any]) -> set[tuple[str, ...]]:
+    """Returns the classes that a graph may load with LANGGRAPH_STRICT_MSGPACK. Without that, it returns none.
+
+    LangGraph tells them to the checkpointer of `compile`. A copy of the graph, as `with_config` makes it, forgets them.
+    """
+    if not _serde.STRICT_MSGPACK_ENABLED:
+        return set()
+    schemas = [graph.context_schema, *getattr(getattr(graph, "builder", None), "schemas", ())]
+    return {*(graph._serde_allowlist or _serde.build_serde_allowlist(schemas=schemas, channels=graph.channels))}
+
+
+def plain_value(value: Any) -> Any:
+    """Returns the value in a snapshot of a DeltaChannel, or in a first `update_state` of a TranscriptChannel."""
+    if _is_a(value, "_TranscriptWrite"):
+        return [entry.value for entry in value.entries]
+    return value.value if _is_a(value, "_DeltaSnapshot") else value
+
+
+def is_transcript_pointer(value: Any) -> bool:
+    """Reports whether another checkpointer keeps the messages of a TranscriptChannel beside the checkpoint."""
+    return _is_a(value, "_TranscriptRef")
+
+
+def _is_a(value: Any, name: str) -> bool:
+    return isinstance(value, getattr(stored_types, name, ()))  # older versions lack these classes
+
+
+def waits_for_checkpoints(config: RunnableConfig) -> bool:
+    """Reports whether a graph runs with `durability="sync"`."""
+    return config["configurable"].get(_names.CONFIG_KEY_DURABILITY) == "sync"
+
+
+def checkpointer_of(config: RunnableConfig) -> object:
+    """Returns the checkpointer of the graph in which a node runs, or of the graphs around it."""
+    return config.get("configurable", {}).get(_names.CONFIG_KEY_CHECKPOINTER)
+
+
+def context_of(config: RunnableConfig) -> object:
+    """Returns the runtime context of the graph that reads its checkpoint with a config."""
+    return getattr(config["configurable"].get(_names.CONFIG_KEY_RUNTIME), "context", None)
+
+
+def renumber(config: RunnableConfig, answers: list[Any], first_subgraph: int) -> int:
+    """Changes a config, so that the next interrupts get these answers, and subgraphs count from a number.
+
+    It returns the number of the first interrupt without an answer.
+    """
+    node = config["configurable"][_names.CONFIG_KEY_SCRATCHPAD]
+    own = dataclasses.replace(
+        node,
+        resume=[*node.resume, *answers],
+        interrupt_counter=itertools.count(len(node.resume)).__next__,
+        subgraph_counter=itertools.count(first_subgraph).__next__,
+    )
+    config["configurable"] = {**config["configurable"], _names.CONFIG_KEY_SCRATCHPAD: own}
+    return len(own.resume)
+
+
+def writer_in(config: RunnableConfig) -> Any:
+    """Returns the function that adds pairs of a channel and a value to the writes of a node."""
+    return config["configurable"][_names.CONFIG_KEY_SEND]
+
+
+def set_writer(config: RunnableConfig, writer: Any) -> None:
+    """Replaces that function for the code that gets a config."""
+    config["configurable"] = {**config["configurable"], _names.CONFIG_KEY_SEND: writer}
+
+
+def wrappers_of(node: ToolNode) -> tuple[Any, Any]:
+    """Returns the `wrap_tool_call` and the `awrap_tool_call` of a node."""
+    return node._wrap_tool_call, node._awrap_tool_call
+
+
+def set_blocking_wrapper(node: ToolNode, wrapper: Any) -> None:
+    """Replaces the `wrap_tool_call` of a node."""
+    node._wrap_tool_call = wrapper
+
+
+class _SilentHandler(_Handler):  # type: ignore[valid-type,misc]
+    """Only its class matters, so it needs no events."""
+
+    ignore_chain = ignore_chat_model = ignore_llm = True
+
+
+def streaming_handler() -> BaseCallbackHandler:
+    """Returns a handler that makes models stream, and does not change how nodes run.
+
+    The stream mode `messages` does the same. But with it, LangGraph 1.2 raises errors that an `error_handler` has
+    handled.
+    """
+    handler: BaseCallbackHandler = _SilentHandler(lambda _: None, subgraphs=True)
+    return handler
+
+
+def without_stream(model: BaseChatModel, options: dict[str, Any], *, is_async: bool) -> dict[str, Any] | None:
+    """Returns the options with which a call does not stream, if it streams only because of its handlers."""
+    plain = options | {"run_manager": (manager := copy.copy(options["run_manager"]))}
+    manager.handlers = [one for one in manager.handlers if not isinstance(one, _handlers._StreamingCallbackHandler)]
+    before, after = (model._should_stream(async_api=is_async, **one) for one in (options, plain))
+    return plain if before and not after else None
+
+
+def extend_model_calls(blocking: Callable[[Any], Any], awaiting: Callable[[Any], Any]) -> None:
+    """Decorates the methods that make one request of a chat model. They take its callbacks as `run_manager`."""
+    for name, decorate in (("_generate_with_cache", blocking), ("_agenerate_with_cache", awaiting)):
+        method = getattr(BaseChatModel, name)
+        setattr(BaseChatModel, name, functools.wraps(method)(decorate(method)))
+
+
+def continue_at_checkpoints(
+    saver: type,
+    first_step: Callable[[Any, str], int | None],
+    is_new_call: Callable[[Any, RunnableConfig, CheckpointMetadata], bool],
+    check_nodes: Callable[[Any, CheckpointTuple, Collection[str], Collection[str]], None],
+) -> None:
+    """Makes the graphs with a class of checkpointers go on at their checkpoints as if the host had not changed.
+
+    LangGraph would run the finished nodes of a subgraph and a finished `error_handler` again, and readers would get
+    their messages twice. It would also begin to count `recursion_limit` again. It has no hook for any of this.
+    `first_step` gets the checkpointer and a namespace, and returns the step at which that count has begun.
+
+    A subgraph with `checkpointer=True` that has not begun would resume its previous call, and so ignore its input.
+    `is_new_call` gets the checkpointer, the subgraph's config and the metadata of its newest checkpoint.
+
+    `check_nodes` gets the checkpointer, the checkpoint at which a subgraph goes on, and its nodes and channels.
+    """
+
+    def begin(loop: Any, call: Callable[[], Any]) -> Any:
+        loop.channels = with_whole_values(loop.channels)
+        settings, place = loop.config["configurable"], loop.checkpoint_config["configurable"]
+        if settings.get(_names.CONFIG_KEY_RESUMING):
+            is_new = is_new_call(loop.checkpointer, loop.config, loop.checkpoint_metadata)
+            settings[_names.CONFIG_KEY_RESUMING] = not is_new
+        if settings.get(_names.CONFIG_KEY_RESUMING, loop.input is None or isinstance(loop.input, Command)):
+            is_time_travel = settings.get("checkpoint_ns") in settings.get("checkpoint_map", ())
+            if loop.is_nested and not settings.get("checkpoint_id") and not is_time_travel:
+                # Each subgraph gets `checkpoint_id=None`, and LangGraph 1.1 only looks for the key.
+                loop.is_replaying = False
+            if loop.is_nested:
+                saved = CheckpointTuple(loop.config, loop.checkpoint, {}, None, loop.checkpoint_pending_writes)
+                check_nodes(loop.checkpointer, saved, loop.nodes, loop.channels)
+            if (first := first_step(loop.checkpointer, place["checkpoint_ns"])) is not None:
+                loop.stop -= loop.step - first
+        return call()
+
+    def add_error_handlers(loop: Any, call: Callable[[], None]) -> None:
+        before = {*loop.tasks}
+        call()
+        loop._reapply_writes_to_succeeded_nodes({id: task for id, task in loop.tasks.items() if id not in before})
+
+    _extend_loop(saver, "_first", begin)
+    if hasattr(_Loop, "_resume_error_handlers_if_applicable"):  # since LangGraph 1.2
+        LANGGRAPH.require_in(_Loop, "PregelLoop", "_reapply_writes_to_succeeded_nodes")
+        _extend_loop(saver, "_resume_error_handlers_if_applicable", add_error_handlers)
+
+
+def _extend_loop(saver: type, name: str, around: Callable[[Any, Callable[[], Any]], Any]) -> None:
+    method = getattr(_Loop, name)
+
+    @functools.wraps(method)
+    def extended(loop: Any, *arguments: Any, **options: Any) -> Any:
+        call = functools.partial(method, loop, *arguments, **options)
+        return around(loop, call) if isinstance(loop.checkpointer, saver) else call()
+
+    setattr(_Loop, name, extended)

@@ -1,0 +1,108 @@
+"""How operations on a graph's state are written into step records.
+
+The text in a record is the Base64 of a raw DEFLATE stream. Its preset dictionary is the last 32 KiB of the inflated
+texts before it, because checkpoints differ little. So the texts of a branch can only be read in their order.
+
+The inflated text is a line of JSON, `[pieces, operations]`, and then the bytes of the new pieces. In `pieces`, a number
+is the length of a piece of bytes, and an array is a group. In `operations`, a value is `[type, number of its piece]`.
+"""
+
+import base64
+import json
+import zlib
+from dataclasses import dataclass
+from typing import Any, NamedTuple
+
+from ._deduplication import Pieces
+
+Operation = list[Any]
+"""A name and its arguments. `GraphState.apply` has the list."""
+
+Stored = list[Any]
+"""A value in an operation that was read: its type for LangGraph's serializer, and the number of its piece."""
+
+_WINDOW = 1 << 15
+_LAST_BLOCK = b"\x03\x00"  # an empty block that ends a DEFLATE stream
+_MEMORY_LEVEL = 5  # a deflater then has 150 KB
+_PIECE_BYTES_PER_RECORD = 1 << 19  # an append has room for a record of this size beside a large tool result
+
+
+@dataclass(frozen=True)
+class Value:
+    """A value in an operation that will be written: the result of LangGraph's serializer."""
+
+    type: str
+    data: bytes
+
+
+class _Encoded(NamedTuple):
+    text: str
+    plain: bytes
+    deflater: "zlib._Compress"  # it has read `plain`
+
+
+class Format:
+    """Encodes and decodes the texts of one branch. A text that was encoded counts only after it was decoded, too."""
+
+    def __init__(self) -> None:
+        self._pieces = Pieces()
+        self._stored_pieces = 0
+        self._window = b""
+        self._deflater: zlib._Compress | None = None  # it has read the window
+        self._encoded: _Encoded | None = None  # the last text, until it is decoded
+        self._splitter = json.JSONEncoder(separators=(",", ":"), default=self._split_value)
+
+    def split(self, operations: list[Operation]) -> str:
+        """Returns the JSON of operations, with `Stored` in place of each `Value`."""
+        return self._splitter.encode(operations)
+
+    def join(self, stored: Stored) -> tuple[str, bytes]:
+        """Returns a value in the form that LangGraph's serializer reads."""
+        return stored[0], self._pieces.join(stored[1])
+
+    def fits(self) -> bool:
+        """Reports whether one text has room for all pieces that are not stored yet."""
+        return self._next_pieces() == len(self._pieces.all)
+
+    def encode(self, operations: str) -> str:
+        """Returns the text of operations that were split, and of as many new pieces as fit."""
+        pieces = self._pieces.all[self._stored_pieces : self._next_pieces()]
+        shapes = self._splitter.encode([len(piece) if isinstance(piece, bytes) else piece for piece in pieces])
+        plain = b"".join([f"[{shapes},{operations}]\n".encode(), *(one for one in pieces if isinstance(one, bytes))])
+        # To read a dictionary costs far more than to compress a text. So one deflater goes on from text to text.
+        deflater = self._deflater or zlib.compressobj(wbits=-15, memLevel=_MEMORY_LEVEL, zdict=self._window)
+        deflated = deflater.compress(plain) + deflater.flush(zlib.Z_SYNC_FLUSH) + _LAST_BLOCK
+        self._deflater, self._encoded = None, _Encoded(base64.b64encode(deflated).decode(), plain, deflater)
+        return self._encoded.text
+
+    def decode(self, text: str) -> list[Operation]:
+        """Reads the next text of the branch."""
+        encoded, self._encoded = self._encoded, None
+        if encoded and encoded.text == text:
+            plain, self._deflater = encoded.plain, encoded.deflater
+        else:
+            inflater = zlib.decompressobj(wbits=-15, zdict=self._window)
+            plain, self._deflater = inflater.decompress(base64.b64decode(text)), None
+        self._window = (self._window + plain)[-_WINDOW:]
+        at = plain.index(b"\n") + 1
+        shapes, operations = json.loads(plain[:at])
+        for shape in shapes:
+            if isinstance(shape, int):
+                self._pieces.add(plain[at : at + shape])
+                at += shape
+            else:
+                self._pieces.add(tuple(shape))
+        self._stored_pieces += len(shapes)
+        return list(operations)
+
+    def _split_value(self, value: Value) -> Stored:
+        return [value.type, self._pieces.split(value.data)]
+
+    def _next_pieces(self) -> int:
+        pieces, size = self._pieces.all, 0
+        for number in range(self._stored_pieces, len(pieces)):
+            piece = pieces[number]
+            size += len(piece) if isinstance(piece, bytes) else 8 * len(piece)
+            if size > _PIECE_BYTES_PER_RECORD:
+                return number
+        return len(pieces)

@@ -1,0 +1,64 @@
+"""Keeps the attachments that a provider has rejected out of a graph."""
+
+import copy
+from functools import cached_property
+from typing import Any
+
+from .._conversation import LEFT_OUT, with_notes
+from .._rejected_attachments import RejectedMessages, is_attachment, name_of
+from ._graph_input import human_message
+from ._message_lookup import member_of, messages_in
+
+
+class Rejected:
+    """Puts notes in their place when a value is loaded. An update would not do: a reducer may only append."""
+
+    def __init__(self, rejected: RejectedMessages | None = None) -> None:
+        self._ids = RejectedMessages() if rejected is None else rejected
+        conversation, files = self._ids.conversation, self._ids.files
+        self._messages = {conversation[file.at]["id"]: conversation[file.at] for file in files}
+        self._suspected = {conversation[file.at]["id"] for file in files if file.was_rejected}
+        kept = [file for file in files if not file.rejection]
+        self._kept = {(conversation[file.at]["id"], name) for file in kept for name in (file.name, file.sent_as)}
+        # A host or a reducer can make its own messages, with other ids. A file that the user has sent again stays.
+        self._names = {name for file in files for name in (file.name, file.sent_as)} - {name for _, name in self._kept}
+        self._sent_again = {file.sent_as for file in files if any(one.name == file.name for one in kept)}
+
+    def leave_out(self, value: Any) -> Any:
+        """Changes the user's messages in a value, and returns it. A model's call can name the same URL."""
+        for message in messages_in(value) if self._messages else ():
+            role = member_of(message, "role") or member_of(message, "type")
+            if role in ("user", "human") and isinstance(blocks := member_of(message, "content"), list):
+                self._put_back(member_of(message, "id"), blocks)
+                for at, block in enumerate(blocks if self._ids else ()):
+                    if is_attachment(block) and self._has(member_of(message, "id"), name_of(block)):
+                        blocks[at] = {**LEFT_OUT}
+        return value
+
+    def without(self, messages: list[Any]) -> list[Any]:
+        """Like `leave_out`, for messages that belong to the host."""
+        if self._ids and messages and isinstance(blocks := member_of(messages[-1], "content"), list):
+            self._names -= self._sent_again & {name_of(block) for block in blocks if is_attachment(block)}
+        return [*self.leave_out(copy.deepcopy(messages))] if self._ids else messages
+
+    @cached_property
+    def _originals(self) -> dict[str, Any]:
+        return {id: human_message(with_notes(one)).content for id, one in self._messages.items()}
+
+    def _put_back(self, id: str, blocks: list[Any]) -> None:
+        """A checkpoint keeps the notes of its run. A message with another id is found by its texts."""
+        if LEFT_OUT not in blocks:
+            return
+        alike = [key for key, original in self._originals.items() if _texts_of(original) == _texts_of(blocks)]
+        alike = [key for key in alike if key in self._suspected] or alike
+        original = self._originals.get(id) or (self._originals[alike[0]] if len(alike) == 1 else [])
+        for at, block in enumerate(original if len(original) == len(blocks) else ()):
+            if blocks[at] == LEFT_OUT and not self._has(id if id in self._originals else alike[0], name_of(block)):
+                blocks[at] = copy.deepcopy(block)
+
+    def _has(self, id: str, name: str) -> bool:
+        return (id, name) not in self._kept if id in self._ids else name in self._names
+
+
+def _texts_of(blocks: list[Any]) -> list[Any]:
+    return [LEFT_OUT if is_attachment(block) else block for block in blocks]

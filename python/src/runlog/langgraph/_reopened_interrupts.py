@@ -1,0 +1,191 @@
+"""A question that is open again, because the run with its answer has failed, was cancelled or was lost.
+
+With the same answers, the graph continues where that run has stopped. With other answers, it goes back to the question.
+What tools have done since then cannot be taken back. The state keeps it as `effects` until the model has been told.
+
+A tool that has called `interrupt()` runs again after a denial. A denial is a cancelled answer, `"reject"`, `{"type":
+"reject"}`, or an `approved` that is `false`, `null`, `0` or `""`. For a tool that is not in `no_repeat`, `false`,
+`"no"` and `{"approved": "false"}` count, too.
+"""
+
+from collections.abc import Iterator
+from dataclasses import asdict
+from typing import Any
+
+from langchain_core.messages import BaseMessage, ToolMessage
+
+from .._events import INTERRUPTED, Json
+from ._checkpointer import Saver
+from ._graph_input import result_for
+from ._graph_state import GraphState
+from ._live_events import Display, Output
+from ._message_lookup import calls_in, results_in
+from ._record_format import Operation
+from ._resume_values import Answers, are_equal
+from ._unfinished_tool_calls import BegunCall, BegunCalls
+
+
+class Reopening:
+    """Compares the answers of this run with those of the failed runs before it."""
+
+    def __init__(self, saver: Saver, failed: dict[str, Answers]) -> None:
+        self._saver, self._store, self._failed = saver, saver.store, failed
+        self._execution = saver.store.execution
+        self._answers = {**failed, self._execution.hold.run_id: self._store.answers()}
+        self.run_ids = [*self._answers]
+        """The runs since the question, up to this one."""
+        history = self._store.history
+        self._start = next((n for n, change in enumerate(history) if change.run_id in self._answers), len(history))
+        self._asked = self._store.state_before(self._start)
+        self.checkpoint_id = self._asked.newest_checkpoint(self._execution.hold.thread_id)
+        """That of the outer graph at the question."""
+
+    @classmethod
+    async def read(cls, saver: Saver) -> "Reopening":
+        """Asks the node for the failed runs since the last question. Usually there are none."""
+        store = saver.store
+        assert store.chains is not None
+        run_ids = dict.fromkeys(change.run_id for change in store.history)
+        return cls(saver, await store.chains.failed_at_end(run_ids, store.state.asked_in))
+
+    async def prepare(self, display: Display) -> "Reopening":
+        """Stores what the state and the readers need before the graph continues. It returns the new comparison."""
+        store = self._store
+        if self._is_changed() and (run_id := await self._earlier_try()):
+            await store.commit([["bring_back", run_id]])
+            return await (await Reopening.read(self._saver))._continue_or_take_back(display)
+        return await self._continue_or_take_back(display)
+
+    def calls(self) -> BegunCalls:
+        """Returns the calls that have begun since the question."""
+        calls = BegunCalls(self._asked.effects, self._known(), self._saver.load)
+        hold = self._execution.hold
+        for change in self._store.history[self._start :]:
+            answers, own = self._answers[change.run_id], change.run_id == hold.run_id
+            calls.read(change._replace(run_id=hold.first_run_id) if own else change, answers, own=own)
+        return calls
+
+    def is_overtaken(self, interrupt_id: str) -> bool:
+        """Returns whether the graph has had a turn without an answer since it raised an interrupt."""
+        is_about_call = interrupt_id in self._store.about_calls
+        if is_about_call and not self._asked.waits_for(self._execution.hold.thread_id, interrupt_id):
+            return True  # the run that asked can have invoked the graph again
+        last_turn = self._store.history[self._start - 1].run_id
+        return self._store.state.asked_in[interrupt_id] not in (last_turn, *self.run_ids)
+
+    def _is_changed(self) -> bool:
+        return not all(are_equal(answers, self._store.answers()) for answers in self._failed.values())
+
+    async def _earlier_try(self) -> str | None:
+        """Returns a run with the answers of this one that was taken back, unless a tool has begun since then.
+
+        Nodes get new ids after the graph has gone back. Only in that run's state do their steps have the same names.
+        """
+        store = self._store
+        assert store.chains is not None
+        later, question = store.history, store.history[self._start - 1]
+        for run_id, history in reversed([*store.taken_back.items()]):
+            has_tools = any("begin" in change.record for change in later[self._start :])
+            if has_tools or len(history) <= self._start or history[self._start - 1] is not question:
+                break
+            if are_equal(await store.chains.failed_answers(run_id, store.state.asked_in), store.answers()):
+                return run_id
+            later = history
+        return None
+
+    async def _continue_or_take_back(self, display: Display) -> "Reopening":
+        store = self._store
+        is_new = not store.state.invocations.get(self._execution.hold.run_id)
+        unrecorded = dict(self._unrecorded()) if is_new else {}
+        if self._is_changed():
+            effects = unrecorded | {call_id: asdict(begun) for call_id, begun in self.calls().asked.items()}
+            asker = store.history[self._start - 1].run_id
+            await store.commit([["take_back", asker], ["effects", effects], *self._untold()])
+            return Reopening(self._saver, {})
+        if unrecorded:
+            await store.commit([["effects", unrecorded | store.state.effects]])
+        await self._show_changes_beside(display)
+        return self
+
+    def _paused(self, state: GraphState) -> Iterator[tuple[str, Json]]:
+        """Yields the namespace and the values of each graph that waits for an answer."""
+        thread = self._execution.hold.thread_id
+        for namespace, newest in state.paused(thread):
+            yield namespace, state.checkpoints[thread, namespace][newest].values
+
+    def _known(self) -> Iterator[Any]:
+        """Yields values with all messages from before the question.
+
+        A checkpoint lacks them if an older package has stored a DeltaChannel, or if a channel has a format of its own.
+        """
+        load, thread = self._saver.load, self._execution.hold.thread_id
+        for namespace, stored in self._paused(self._asked):
+            yield (values := {channel: load(value) for channel, value in stored.items()})
+            if not isinstance(values.get("messages"), list):
+                yield from map(load, self._asked.written(thread, namespace, "messages"))
+
+    def _unrecorded(self) -> Iterator[tuple[str, Json]]:
+        """Yields the effects of runs that are not part of the state. Older versions have left such runs."""
+        for step in self._execution.journal.earlier.tools:
+            if step.run_id not in self._store.run_ids and (outcome := step.outcome):
+                call_id, effect = step.original_id or step.call_id or "", asdict(BegunCall(step.run_id, step.name))
+                if "content" in outcome:
+                    effect["result"] = self._saver.dump(ToolMessage(outcome["content"], tool_call_id=call_id))
+                yield call_id, effect | {"error": outcome.get("error")}
+
+    def _untold(self) -> Iterator[Operation]:
+        """Keeps the messages that readers have got since the question. They can tell of further effects."""
+        state, thread = self._store.state, self._execution.hold.thread_id
+        if [*self._failed][-1] not in self._execution.branch["runIds"]:
+            return
+        for namespace, values in self._paused(self._asked):
+            newest = state.checkpoints[thread, namespace].get(state.newest_checkpoint(thread, namespace) or "")
+            for channel in values.keys() & (newest.values if newest else {}):
+                before = self._saver.load(values[channel])
+                if newest and _is_conversation(before) and before[-1].id:
+                    waiting = state.untold.get((namespace, channel))
+                    messages = [*(self._saver.load(waiting[1]) if waiting else ())]
+                    messages += self._added(before, self._saver.load(newest.values[channel]))
+                    if messages:
+                        yield ["untold", namespace, channel, before[-1].id, self._saver.dump(messages)]
+
+    def _added(self, before: list[BaseMessage], after: Any) -> list[BaseMessage]:
+        """Returns the model's new messages, each with the results of its calls."""
+        known, added = {message.id for message in before}, list[BaseMessage]()
+        for index, message in enumerate(after if _is_conversation(after) else ()):
+            if message.type == "ai" and message.id not in known:
+                results = {result.tool_call_id: result for result in reversed(results_in(after[index:]))}
+                conversation = self._execution.branch["messages"]
+                added.append(message)
+                added += [results.get(id) or result_for(id, conversation, INTERRUPTED) for id in calls_in(message)]
+        return added
+
+    async def _show_changes_beside(self, display: Display) -> None:
+        """Shows the messages that the state has from runs beside the branch."""
+        branch, shown = set(self._execution.branch["runIds"]), self._store.state.shown_in
+        if branch.issuperset(self._failed):
+            return
+        for namespace, values in self._paused(self._asked):
+            display.note(namespace, {channel: self._saver.load(value) for channel, value in values.items()})
+        for index, change in [*enumerate(self._store.history)][self._start :]:
+            is_shown, whole = not branch.isdisjoint({change.run_id, *shown.get(index, ())}), Output()
+            for operation in change.operations:
+                match operation:
+                    case ["writes", _, namespace, _, task_id, writes]:
+                        written = [(channel, self._saver.load(value)) for _, channel, value in writes]
+                    case ["tool_result", call, result]:
+                        namespace, task_id = call.partition(" ")[0].rpartition("|")[0], ""
+                        written = [("messages", results_in(self._saver.load(result)))]
+                    case _:
+                        continue
+                if is_shown:
+                    display.note_writes(namespace, written)
+                else:
+                    output = display.of_writes(namespace, written, task_id)
+                    whole = Output(whole.events + output.events, whole.corrections + output.corrections)
+            if whole.events or whole.corrections:
+                await self._store.commit([["shown", index]], whole.events, corrections=whole.corrections)
+
+
+def _is_conversation(value: Any) -> bool:
+    return isinstance(value, list) and bool(value) and all(isinstance(item, BaseMessage) for item in value)

@@ -1,0 +1,196 @@
+"""Keeps what nodes and tools write into the runtime context, because a new host skips those that have finished.
+
+The changes are operations of the graph's state, and a new host applies them in their order. If several nodes or tools
+run at the same time, nobody knows which one has written. A stored change is then incomplete until all have ended,
+because the one that runs again would make its part twice.
+"""
+
+import json
+import threading
+import uuid
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from contextvars import ContextVar
+from dataclasses import dataclass, field
+from typing import Any, Protocol
+
+from langchain_core.callbacks import BaseCallbackHandler
+from langgraph.errors import GraphInterrupt
+
+from .._context._change_tracker import context_lost
+from .._context._snapshot import snapshot
+from .._context._snapshot_diff import apply_changes, changes_between
+from .._context._values import Unstorable
+from .._events import Json
+from ._live_events import node_namespace
+from ._private_api import ERROR, INTERRUPT
+from ._record_format import Operation, Stored, Value
+from ._state_store import Store
+
+
+class _Saver(Protocol):
+    store: Store
+
+    def dump(self, value: Any) -> Value: ...
+
+    def load(self, stored: Stored) -> Any: ...
+
+
+@dataclass(eq=False)
+class _Work:
+    """One execution of a node or of a tool."""
+
+    title: str
+    outer: "list[_Work]"
+    call_id: str | None = None
+
+
+@dataclass
+class _Watch:
+    """One context object."""
+
+    context: object
+    outer: list[_Work]
+    """The nodes and tools around the graph that has got the object."""
+    writers: set[_Work] = field(default_factory=set)
+    """Those that may have written, and have not ended."""
+
+    def __post_init__(self) -> None:
+        self._stored = self._seen = snapshot(self.context)
+
+    def look(self, running: set[_Work]) -> None:
+        """Notes who may have made the changes since the last look."""
+        before, self._seen = self._seen, snapshot(self.context)
+        try:
+            changed = bool(changes_between([before], self._seen))
+        except Exception:
+            changed = True
+        if changed:
+            self.writers |= running
+
+    def take_changes(self) -> Json:
+        """Returns the changes that are not stored yet."""
+        before, self._stored = self._stored, self._seen
+        try:
+            return {"changes": changes_between([before], self._seen)}
+        except Exception as error:  # the effects have happened, so this host goes on
+            return {"lost": str(error) if isinstance(error, Unstorable) else f"it raised {type(error).__name__}"}
+
+
+class Contexts(BaseCallbackHandler):
+    """The context objects of one invocation. A graph inside a node can have its own. Any thread may call this."""
+
+    run_inline = True
+
+    def __init__(self, saver: _Saver, invocation: str) -> None:
+        self.run_ids = [saver.store.execution.hold.run_id]
+        """The runs whose changes count. A context lasts for one run, and for those that continue it after a failure."""
+        self._saver, self._invocation = saver, invocation
+        self._lock = threading.RLock()
+        self._watches: dict[str, _Watch] = {}  # by the namespace of the graph
+        self._nodes: dict[str, _Work] = {}  # by namespace
+        self._running: set[_Work] = set()
+
+    def restore(self, namespace: str, context: object) -> None:
+        """Applies the stored changes of the context of a graph, and begins to watch it."""
+        with self._lock:
+            if context is None or any(watch.context is context for watch in self._watches.values()):
+                return
+            changes = self._saver.store.state.context_changes
+            stored = [one for run_id in self.run_ids for one in changes.get((run_id, self._invocation, namespace), ())]
+            self._apply(context, stored)
+            self._watches[namespace] = _Watch(context, self._around(f"{namespace}|"))
+
+    def apply_to_root(self, stored: Sequence[Any]) -> None:
+        """Applies the changes of a tool that was taken back. They count as changes of the caller."""
+        with self._lock:
+            if watch := self._watches.get(""):
+                self._apply(watch.context, stored)
+
+    def on_chain_start(self, serialized: Any, inputs: Any, *, run_id: uuid.UUID, **details: Any) -> None:
+        if namespace := node_namespace(details):
+            with self._lock:
+                work = _Work(f"node {details['name']}", self._around(namespace))
+                self._begin(self._nodes.setdefault(namespace, work))
+
+    def end_node(self, task_id: str, writes: Sequence[tuple[str, Any]]) -> list[Operation]:
+        """Returns the operations that belong to the writes of a node."""
+        with self._lock:
+            namespace = next((namespace for namespace in self._nodes if namespace.endswith(task_id)), None)
+            if namespace is None:
+                return []
+            cut_off = any(
+                channel == INTERRUPT or (channel == ERROR and not isinstance(value, Exception))
+                for channel, value in writes
+            )
+            return self._end(self._nodes.pop(namespace), cut_off=cut_off)
+
+    def can_cut_off(self, namespaces: Sequence[str]) -> bool:
+        """Returns whether a new host can restore the contexts if some nodes never end."""
+        with self._lock:
+            nodes = {self._nodes[namespace] for namespace in namespaces if namespace in self._nodes}
+            if not nodes or not self._watches:
+                return True
+            self._look()
+            return self._running <= nodes and all(nodes.isdisjoint(one.writers) for one in self._watches.values())
+
+    @contextmanager
+    def tool(self, name: str, call_id: str, namespace: str) -> Iterator[list[Operation]]:
+        """Watches a tool. After its end, the list has operations that must be stored next, also after an exception."""
+        operations: list[Operation] = []
+        with self._lock:
+            self._begin(work := _Work(f"tool {name}", self._around(f"{namespace}|"), call_id))
+        token, cut_off = _tools.set((*_tools.get(), work)), False
+        try:
+            yield operations
+        except BaseException as error:
+            cut_off = isinstance(error, GraphInterrupt) or not isinstance(error, Exception)
+            raise
+        finally:
+            _tools.reset(token)
+            with self._lock:
+                operations += self._end(work, cut_off=cut_off)
+
+    def _apply(self, context: object, stored: Sequence[Any]) -> None:
+        """Applies stored changes. If that is impossible, the run fails."""
+        entry: Json = {}
+        try:
+            for value in stored:
+                following = json.loads(self._saver.load(value))
+                entry = following if following.get("changes") != [] else entry | {"beside": following["beside"]}
+                if "lost" in following:
+                    raise Unstorable(following["lost"])
+                apply_changes(context, following["changes"])
+            if beside := entry.get("beside"):
+                raise Unstorable(f"the {beside[0]} ran at the same time, was cut off, and may have made a part of it")
+        except Exception as error:
+            raise self._saver.store.execution.fail(context_lost(entry.get("by"), error)) from error
+
+    def _around(self, namespace: str) -> list[_Work]:
+        return [*_tools.get(), *(work for outer, work in self._nodes.items() if namespace.startswith(f"{outer}|"))]
+
+    def _begin(self, work: _Work) -> None:
+        self._look()
+        self._running.add(work)
+
+    def _look(self) -> None:
+        waiting = {outer for work in self._running for outer in work.outer}
+        for watch in self._watches.values():
+            watch.look(self._running - waiting)
+
+    def _end(self, work: _Work, *, cut_off: bool) -> list[Operation]:
+        self._look()
+        self._running = {other for other in self._running if other is not work and work not in other.outer}
+        self._watches = {namespace: watch for namespace, watch in self._watches.items() if work not in watch.outer}
+        operations: list[Operation] = []
+        for namespace, watch in self._watches.items():
+            others = {other for other in watch.writers if other is not work and work not in other.outer}
+            if others != watch.writers and not cut_off:
+                watch.writers = others
+                entry = {"by": work.title, "beside": sorted(other.title for other in others), **watch.take_changes()}
+                stored = self._saver.dump(json.dumps(entry))
+                operations.append(["context", self._invocation, namespace, work.call_id, stored])
+        return operations
+
+
+_tools: ContextVar[tuple[_Work, ...]] = ContextVar("runlog_context_tools", default=())

@@ -1,0 +1,69 @@
+"""Tells the model what tools have done before an answer was changed."""
+
+from collections.abc import Iterable
+from typing import Any
+
+from langchain_core.messages import BaseMessage, ToolMessage
+
+from .._call_ids import logged_id
+from .._events import CANCELLED, INTERRUPTED, Json
+from ._graph_input import result_for
+from ._message_lookup import calls_in, member_of, messages_in, results_in
+from ._record_format import Operation
+
+
+def message_id_of(call_id: str, effect: Json) -> str:
+    """Returns the id of the message with an effect. When a node has written that message, the effect is told."""
+    return f"{effect['run_id']}-{logged_id(call_id)}-effect"
+
+
+def result_of(call_id: str, effect: Json, stored: Any, conversation: list[Json]) -> Any:
+    """Returns the result of a call that does not run again. `stored` is what its tool has returned, or None."""
+    if stored is None:
+        cancelled = result_for(call_id, conversation, INTERRUPTED).content == CANCELLED
+        content = effect["error"] or (CANCELLED if cancelled else INTERRUPTED)
+        stored = ToolMessage(content, tool_call_id=call_id, status="error")
+    for message in results_in(stored):
+        if message.tool_call_id in (call_id, logged_id(call_id)):
+            message.id, message.tool_call_id = message_id_of(call_id, effect), call_id
+    return stored
+
+
+def overwrite(refusal: BaseMessage | Json, truth: ToolMessage) -> None:
+    """Changes a message in place, because its node has given it to the graph already."""
+    for name in ("id", "content", "status", "artifact"):
+        if isinstance(refusal, dict):
+            refusal[name] = getattr(truth, name)
+        else:
+            setattr(refusal, name, getattr(truth, name))
+
+
+def told_by(written: Iterable[Any], effects: dict[str, Json]) -> list[Operation]:
+    """Returns the operations for the effects that the writes of a node tell. LangGraph has them in a deque."""
+    ids = {member_of(message, "id") for message in messages_in([*written])} if effects else set()
+    return [["settle", call_id] for call_id, effect in effects.items() if message_id_of(call_id, effect) in ids]
+
+
+def insert_untold(messages: list[Any], last_id: str, untold: list[BaseMessage]) -> bool:
+    """Inserts messages in place, behind the last message before the question and its results, if it is time for that.
+
+    Until the graph has added a message, a node may still take the last one for the subject of the question.
+    """
+    ids = [member_of(message, "id") for message in messages]
+    if last_id not in ids[:-1]:
+        return False
+    at = ids.index(last_id) + 1
+    while at < len(messages) and member_of(messages[at], "tool_call_id"):
+        at += 1
+    unanswered: set[str] = set()
+    for message in messages[:at]:
+        if not (call_id := member_of(message, "tool_call_id")):
+            unanswered = set(calls_in(message))
+        unanswered.discard(call_id)
+    if unanswered:
+        return False
+    new = [message for message in untold if message.id is None or message.id not in ids]
+    while at == len(messages) and new and new[-1].type == "ai":  # a model must not get its own text as the last one
+        new.pop()
+    messages[at:at] = new
+    return True

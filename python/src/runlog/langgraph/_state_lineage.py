@@ -1,0 +1,104 @@
+"""Finds the runs on which the graph's state of a run builds."""
+
+from collections import defaultdict
+from collections.abc import Collection
+from typing import Any
+
+from .._cluster._run_reads import find_run, members_of, read_events, read_thread_step_records
+from .._errors import RunlogError
+from .._events import Json
+from .._steps._execution import Execution
+from ._resume_values import Answers, answers_in
+
+NAME = "%graph"  # no name of a user's step begins like this, because `%` is escaped
+
+Chain = dict[str, list[Json]]
+"""The records of graphs and of tools by run, the oldest run first."""
+
+
+def text_of(record: Json) -> str:
+    """Returns the text of `Format` in a record, or an empty string."""
+    return str(record["value"] if record.get("step", "").startswith(f"{NAME}#") else record.get("graph", ""))
+
+
+class Chains:
+    """The runs of a thread that have a graph's state.
+
+    The first text of a run has `after`: the run on which it builds, and the number of texts of that run. So a missing
+    run is noticed, and has a name.
+    """
+
+    def __init__(self, execution: Execution, runs: Chain) -> None:
+        self._execution, self._runs = execution, runs
+        hold, branch = execution.hold, execution.branch["runIds"]
+        retried = branch[branch.index(hold.first_run_id) :] if hold.is_retry and hold.first_run_id in branch else []
+        self.own_runs: set[str] = {*retried, hold.run_id}
+        """The run, and the failed runs that it retries."""
+
+    @classmethod
+    async def read(cls, execution: Execution) -> "Chains":
+        """Reads the step records of the thread."""
+        await execution.read_branch_runs()
+        runs: defaultdict[str, list[Json]] = defaultdict(list)
+        for stored in await read_thread_step_records(
+            execution.nodes, execution.hold.thread_id, execution.hold.patience
+        ):
+            record = members_of(stored)
+            if text_of(record) or str(record.get("step", record.get("begin"))).startswith("tool:"):
+                runs[stored["runId"]].append(record)
+        return cls(execution, {run_id: records for run_id, records in runs.items() if any(map(text_of, records))})
+
+    def of_branch(self) -> Chain:
+        """Returns the chain of the newest run of the branch that has a state."""
+        branch = self._execution.branch
+        newest = next((run_id for run_id in reversed(branch["runIds"]) if run_id in self._runs), None)
+        if newest is None and (missing := branch.get("missingRunId")):
+            raise _missing(missing)
+        return self._ending_with(newest) if newest else {}
+
+    async def beside(self, chain: Chain, questions: Collection[str]) -> Chain | None:
+        """Returns the chain of the newest run beside the branch that has answered a question of `chain` and failed."""
+        newer = [*self._runs][[*self._runs].index([*chain][-1]) + 1 :]
+        asker = [*chain][: len(chain) - len(await self.failed_at_end(chain, questions))][-1:]
+        for run_id in reversed(newer):
+            if await self.failed_answers(run_id, questions):
+                other = self._ending_with(run_id)
+                if [*other][: -len(await self.failed_at_end(other, questions))][-1:] == asker:
+                    return other
+        return None
+
+    async def failed_at_end(self, run_ids: Collection[str], questions: Collection[str]) -> dict[str, Answers]:
+        """Returns the answers of the last runs in a row that failed, were cancelled or were lost after an answer."""
+        failed: dict[str, Answers] = {}
+        for run_id in reversed([*run_ids][1:]):
+            if run_id not in self.own_runs:
+                if not (answers := await self.failed_answers(run_id, questions)):
+                    break
+                failed = {run_id: answers, **failed}
+        return failed
+
+    async def failed_answers(self, run_id: str, questions: Collection[str]) -> Answers:
+        """Returns the answers of a run to some questions, or none unless it has failed, was cancelled or was lost."""
+        nodes, patience = self._execution.nodes, self._execution.hold.patience
+        run = await find_run(nodes, run_id, patience=patience)
+        if run and run["status"] in ("failed", "cancelled", "lost"):
+            async for _, started in read_events(nodes, run_id, 0, live=False, patience=patience):
+                return {id: answer for id, answer in answers_in(started.get("input")).items() if id in questions}
+        return {}
+
+    def _ending_with(self, newest: str) -> Chain:
+        chain: Chain = {}
+        link: list[Any] | None = [newest, None]
+        while link:
+            run_id, count = link
+            records = [] if run_id in chain else self._runs.get(run_id, [])
+            texts = [index for index, record in enumerate(records) if text_of(record)]
+            if len(texts) < (count or 1):
+                raise _missing(run_id)
+            chain[run_id] = records[: texts[count]] if count and count < len(texts) else records
+            link = records[texts[0]].get("after")
+        return dict(reversed(chain.items()))
+
+
+def _missing(run_id: str) -> RunlogError:
+    return RunlogError("run_deleted", f"the graph's state needs run {run_id}, which was deleted or purged")

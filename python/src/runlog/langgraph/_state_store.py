@@ -1,0 +1,250 @@
+"""Reads the state of a graph from the step records of a branch, and adds to it."""
+
+import asyncio
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple
+
+from .._cluster._nodes import run_path
+from .._decisions import read_decisions
+from .._errors import RunlogError
+from .._events import Json, step_record, to_bytes
+from .._steps._execution import Execution
+from ._graph_state import GraphState
+from ._hidden_messages import Withheld
+from ._human_in_the_loop import approval_for, review_in
+from ._message_corrections import Correction, correction_events
+from ._record_format import Format, Operation
+from ._resume_values import Answers, answers_in
+from ._state_lineage import NAME, Chain, Chains, text_of
+
+_JOINED_EVENTS, _JOINED_BYTES = 500, 1 << 17  # an append has room for these beside the largest record
+_MODEL_CALLS = 200  # and for so many outcomes of model calls
+# Between the last writes of a step and its checkpoint, LangGraph waits for no I/O. It needs fewer turns of the event
+# loop than these. The wait must have a limit, because LangGraph does not say when it makes no checkpoint.
+_TURNS_TO_CHECKPOINT = 12
+
+
+class Change(NamedTuple):
+    """A record of a graph or of a tool, and the operations in it."""
+
+    run_id: str
+    record: Json
+    operations: list[Operation]
+
+
+@dataclass
+class _Commit:
+    """The content of one append."""
+
+    operations: list[Operation]
+    events: list[Json]
+    record: Json | None
+    corrections: Sequence[Correction]
+    counters: list[Any]
+    expects_checkpoint: bool = False
+    stored: "asyncio.Task[None]" = field(init=False)
+
+    def __post_init__(self) -> None:
+        self._size = sum(len(to_bytes(event)) for event in self.events)
+
+    def join(self, other: "_Commit") -> bool:
+        """Adds the next commit if that is possible. A tool has its own record, and a correction reads the run."""
+        is_full = len(self.events) + len(other.events) > _JOINED_EVENTS or self._size + other._size > _JOINED_BYTES
+        if is_full or self.record or other.record or other.corrections:
+            return False
+        self.operations += other.operations
+        self.events += other.events
+        self.counters += other.counters
+        self.expects_checkpoint &= other.expects_checkpoint
+        self._size += other._size
+        return True
+
+
+class Store:
+    """The graph's state in one run.
+
+    A text of `Format` is the `value` of a step record of its own, or the member `graph` of a tool's record.
+    """
+
+    def __init__(self, execution: Execution) -> None:
+        self.execution = execution
+        self.state = GraphState()
+        self.history: list[Change] = []
+        """What the state is made of. The operation `take_back` removes the changes after a run."""
+        self.taken_back: dict[str, list[Change]] = {}
+        """Each history before a `take_back`, by its last run. The operation `bring_back` returns to it."""
+        self.format = Format()
+        self.with_next: list[Operation] = []
+        """Operations that are stored together with the next ones."""
+        self.model_calls: list[Json] = []
+        """The outcomes of model calls that are stored with the next record. Any thread may add to the list."""
+        self.withheld = Withheld()
+        self.own_runs = {execution.hold.run_id}
+        """This run, and the failed runs that it retries. The history and the state have them all as this run."""
+        self.about_calls: set[str] = set()
+        """The interrupts in the run's `resume` that are about tool calls."""
+        self.replaced: Answers = {}
+        """The answers to those that another branch has raised. The graph does not get them."""
+        self.invoking = False
+        self.run_ids: list[str] = []
+        """The runs on which the state builds."""
+        self.chains: Chains | None = None
+        self._reviews: dict[str, Json] = {}  # the requests of HumanInTheLoopMiddleware, by the ids of their interrupts
+        self._lock = asyncio.Lock()
+        self._waiting: _Commit | None = None  # the newest commit, until its append begins
+        self._after: list[Any] | None = None
+        self._count = 0  # of the texts in this run
+
+    async def load(self) -> None:
+        """Reads the branch, if this has not happened yet.
+
+        A run that answers a question again builds on the run with the last answer, also if that is beside its branch.
+        """
+        async with self._lock:
+            if self.chains:
+                return
+            chains = await Chains.read(self.execution)
+            if self.execution.journal.has_answers:
+                await self._read_decisions()
+            self.own_runs = chains.own_runs
+            self._build(chain := chains.of_branch())
+            may_answer_again = self.own_runs.isdisjoint(chain) and self.answers()
+            if may_answer_again and (other := await chains.beside(chain, self.state.asked_in)):
+                self._build(other)
+            self.chains = chains
+
+    def answers(self) -> Answers:
+        """Returns the answers that this run brings for the graph."""
+        answers = answers_in((self.execution.journal.started or {}).get("input"))
+        return {id: answer for id, answer in answers.items() if id in self.state.asked_in and id not in self.replaced}
+
+    def resume_values(self) -> Answers:
+        """Returns `answers` with approvals in the form that the graph reads. The run fails if one has no such form."""
+        try:
+            return {
+                id: approval_for(id, self._reviews[id], answer) if id in self._reviews else answer
+                for id, answer in self.answers().items()
+            }
+        except RunlogError as error:
+            raise self.execution.fail(error) from None
+
+    def state_before(self, index: int) -> GraphState:
+        """Returns the state before a change of the history."""
+        state = GraphState()
+        for change in self.history[:index]:
+            for operation in change.operations:
+                state.apply(operation, change.run_id)
+        return state
+
+    async def commit(
+        self,
+        operations: list[Operation],
+        events: Sequence[Json] = (),
+        record: Json | None = None,
+        *,
+        corrections: Sequence[Correction] = (),
+        counters: Sequence[Any] = (),
+        expects_checkpoint: bool = False,
+    ) -> None:
+        """Stores operations in one append with events, and applies them. They become part of `record` if it is given.
+
+        Nodes that finish during an append share the next one. With `expects_checkpoint`, so does a checkpoint that
+        follows at once. The append goes on if the caller is cancelled, because the next text can only be read after
+        this one.
+        """
+        commit = _Commit(
+            [*self.with_next, *operations], [*events], record, corrections, [*counters], expects_checkpoint
+        )
+        self.with_next = []
+        if not (self._waiting and self._waiting.join(commit)):
+            self._waiting, commit.stored = commit, asyncio.create_task(self._commit(commit))
+        await asyncio.shield(self._waiting.stored)
+
+    async def flush(self) -> None:
+        """Returns when the earlier commits have ended."""
+        await asyncio.sleep(0)  # their tasks ask for the lock
+        async with self._lock:
+            pass
+
+    async def _read_decisions(self) -> None:
+        decisions, _ = await read_decisions(self.execution)
+        self._reviews = {one.id: review for one in decisions if (review := review_in(one.interrupt))}
+        about_calls = [one for one in decisions if one.call_id or not one.asked or one.id in self._reviews]
+        self.about_calls = {one.id for one in about_calls}
+        self.replaced = {one.id: one.payload for one in about_calls if not one.is_in_branch}
+
+    async def _commit(self, commit: _Commit) -> None:
+        async with self._lock:
+            for _ in range(_TURNS_TO_CHECKPOINT):
+                if self._waiting is not commit or not commit.expects_checkpoint:
+                    break
+                await asyncio.sleep(0)
+            if self._waiting is commit:
+                self._waiting = None
+            operations = self.format.split(commit.operations)
+            while not self.format.fits():
+                await self._append(_Commit([], [], None, (), []), self.format.split([]))
+            await self._append(commit, operations)
+
+    async def _append(self, commit: _Commit, operations: str) -> None:
+        text, run_id = self.format.encode(operations), self.execution.hold.run_id
+        record = (
+            {**commit.record, "graph": text} if commit.record else {"step": f"{NAME}#{self._count + 1}", "value": text}
+        )
+        members = {
+            "after": self._count == 0 and self._after,
+            "counters": commit.counters,
+            "withheld": self.withheld.take_unstored(),
+        }
+        record |= {name: value for name, value in members.items() if value}
+
+        async def corrections() -> list[Json]:
+            branch = await self.execution.nodes.read(
+                run_path(run_id, "/transcript"), scope="branch", patience=self.execution.hold.patience
+            )
+            events = correction_events(commit.corrections, branch["messages"], run_id)
+            self.execution.journal.note_events(events)
+            return events
+
+        events = [*self._take_model_calls(), *commit.events]
+        await self.execution.commit(events, record, corrections if commit.corrections else None)
+        self._count += 1
+        self._apply(record, run_id)
+
+    def _take_model_calls(self) -> list[Json]:
+        events: list[Json] = []
+        size = 0
+        while self.model_calls and len(events) < _MODEL_CALLS and size < _JOINED_BYTES:
+            events.append(step_record(self.model_calls.pop(0)))
+            size += len(to_bytes(events[-1]))
+        return events
+
+    def _build(self, chain: Chain) -> None:
+        self.state, self.format, self.run_ids = GraphState(), Format(), [*chain]
+        self.history, self.taken_back = [], {}
+        for run_id, records in chain.items():
+            for record in records:
+                self._apply(record, self.execution.hold.run_id if run_id in self.own_runs else run_id)
+            count = sum(1 for record in records if text_of(record))
+            if run_id == self.execution.hold.run_id:
+                self._count = count
+            else:
+                self._after = [run_id, count]
+
+    def _apply(self, record: Json, run_id: str) -> None:
+        operations = self.format.decode(text) if (text := text_of(record)) else []
+        match operations:
+            case [["take_back", last_run], *operations]:
+                end = max(index for index, change in enumerate(self.history) if change.run_id == last_run) + 1
+                self._replace_history(self.history[:end])
+            case [["bring_back", last_run], *operations]:
+                self._replace_history(self.taken_back.pop(last_run))
+        self.history.append(Change(run_id, record, operations))
+        self.withheld.read(record.get("withheld", ()))
+        for operation in operations:
+            self.state.apply(operation, run_id)
+
+    def _replace_history(self, history: list[Change]) -> None:
+        self.taken_back[self.history[-1].run_id], self.history = self.history, history
+        self.state = self.state_before(len(history))

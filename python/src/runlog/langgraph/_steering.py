@@ -1,0 +1,71 @@
+"""Messages of the user that come while the graph is on its way: with the answer to a question, or through the inbox."""
+
+from typing import Any
+
+from langchain_core.messages import BaseMessage
+from langgraph.checkpoint.base import Checkpoint
+
+from .._conversation import new_messages
+from .._events import Json
+from .._step import current_step
+from .._steps._wait_steps import take_inbox
+from ._graph_input import human_message
+from ._message_lookup import calls_in, member_of
+from ._state_store import Store
+
+
+class LateMessages:
+    """Adds such messages to a checkpoint after which it is the model's turn."""
+
+    def __init__(self, store: Store, *, steer: bool) -> None:
+        self.waiting: list[Json] = []
+        """The messages that came with an answer. The graph has not got them yet."""
+        self._store, self._steer = store, steer
+        self._outer_step = current_step()
+        self._read_after: set[str] = set()  # the ids of the messages after which the inbox was read
+
+    async def add(self, namespace: str, parent_id: str, checkpoint: Checkpoint) -> list[str]:
+        """Changes the checkpoint's list in place, so the next node gets it. It returns the ids of the new messages."""
+        messages = checkpoint["channel_values"].get("messages", [])
+        if not (self.waiting or self._steer) or not _is_models_turn(messages) or not _goes_on(checkpoint):
+            return []
+        if namespace and not self._is_in_conversation(messages):
+            return []
+        added, self.waiting = self.waiting, []
+        # Middleware before the model checks the messages only once. So the inbox is read before its first node.
+        if self._steer and (last := member_of(messages[-1], "id") or parent_id) not in self._read_after:
+            self._read_after.add(last)
+            added += await self._take(parent_id)
+        messages += [human_message(message) for message in added]
+        self._read_after.update(message["id"] for message in added)
+        return [message["id"] for message in added]
+
+    def _is_in_conversation(self, messages: list[Any]) -> bool:
+        """An agent inside a tool, or with a task of its own, does not talk to the user."""
+        given = self._store.state.given_messages
+        return current_step() is self._outer_step and any(member_of(one, "id") in given for one in messages)
+
+    async def _take(self, parent_id: str) -> list[Json]:
+        await self._store.flush()  # readers get the results of tools first
+        inputs = await take_inbox(self._store.execution, f"%steer:{parent_id}")
+        old = self._store.state.given_messages | {one["id"] for one in self._store.execution.branch["messages"]}
+        return [*new_messages(inputs, old).values()]
+
+
+def _is_models_turn(messages: Any) -> bool:
+    """Reports whether a conversation ends with a message of the user, or with the results of all calls."""
+    answered = set()
+    for message in reversed(messages) if isinstance(messages, list) else ():
+        if call_id := member_of(message, "tool_call_id"):
+            answered.add(call_id)
+        elif answered:
+            return answered.issuperset(calls_in(message))
+        else:
+            return message.type == "human" if isinstance(message, BaseMessage) else member_of(message, "role") == "user"
+    return False
+
+
+def _goes_on(checkpoint: Checkpoint) -> bool:
+    """Reports whether a node follows that reads the state. A `Send` has its own input."""
+    triggers = (name for name in checkpoint.get("updated_channels") or () if name.startswith(("branch:to:", "join:")))
+    return any(not name.endswith(".after_agent") for name in triggers)

@@ -1,0 +1,106 @@
+"""Tells the chat from the work beside it. The chat is the key `messages` of the outermost graph.
+
+A subgraph that is a node, and has `messages` in its output, shares that key. Each other subgraph is a worker. Readers
+see its messages, but the graph's next input gets none of them:
+
+- If a node calls a worker with the user's message, it often returns the worker's reply. So these messages look like
+  those of the chat, and have only a mark.
+- Each other worker is a subagent of AG-UI.
+"""
+
+import hashlib
+from collections.abc import Callable, Sequence
+from typing import Any
+
+from langchain_core.messages import BaseMessage
+from langgraph.pregel import Pregel
+
+from .._events import Json, dicts_in, object_in
+from ._graph_input import is_answer, is_subagents
+
+Graph = Pregel[Any, Any, Any, Any]
+
+_MARK = "langgraph.worker"
+WORKERS_METADATA = {_MARK: True}
+"""The metadata of a text or a call outside the chat. A subagent's message needs none."""
+
+_NAME_CHARACTERS = 50  # an id has at most 256 bytes
+
+
+class Workers:
+    """The subgraphs of one invocation. `namespace` is always that of a graph."""
+
+    def __init__(self, graph: Graph) -> None:
+        self.has_chat = "messages" in graph.channels
+        """Without a chat, there are no workers, and each message can be the graph's reply."""
+        self._graph = graph
+        self._with_users_message: set[str] = set()
+        self._in_tools: set[str] = set()
+
+    def is_chat(self, namespace: str, channel: str) -> bool:
+        """Reports whether a key of a graph's state is the chat."""
+        return not self.has_chat or (channel == "messages" and self._shares_chat(namespace))
+
+    def subagent_at(self, namespace: str) -> str | None:
+        """Returns the `subagentRunId` of a graph, if it is a subagent. All hosts get the same id."""
+        if self.is_chat(namespace, "messages") or self._may_write_reply(namespace):
+            return None
+        name = "".join(node_names(namespace)[-1:])[:_NAME_CHARACTERS]
+        return f"{name}-{hashlib.sha256(namespace.encode()).hexdigest()[:12]}"
+
+    def note_users_message(self, namespace: str) -> None:
+        """Notes that the `messages` of a graph have a message that the user has written in the chat."""
+        self._with_users_message.add(namespace)
+
+    def note_in_tool(self, namespace: str) -> None:
+        """Notes that a tool has called a graph."""
+        self._in_tools.add(namespace)
+
+    def _may_write_reply(self, namespace: str) -> bool:
+        is_called_by_node = namespace not in self._in_tools and graphs_down_to(self._graph, namespace) is None
+        return is_called_by_node and namespace in self._with_users_message
+
+    def _shares_chat(self, namespace: str) -> bool:
+        graphs = graphs_down_to(self._graph, namespace)
+        return graphs is not None and all("messages" in graph.output_channels for graph in graphs)
+
+
+def node_names(namespace: str) -> list[str]:
+    """Returns the names of the nodes in a namespace, the outermost first. A part without a name counts subgraphs."""
+    return [part.partition(":")[0] for part in namespace.split("|") if part and not part.isdigit()]
+
+
+def graphs_down_to(outermost: Graph, namespace: str) -> list[Graph] | None:
+    """Returns the subgraphs on the way to a namespace, or None unless each is itself a node of the one before it."""
+    graphs = [outermost]
+    for part in namespace.split("|") if namespace else ():
+        node = graphs[-1].nodes.get(part.partition(":")[0])
+        if not node or not isinstance(node.bound, Pregel):
+            return None
+        graphs.append(node.bound)
+    return graphs[1:]
+
+
+def is_workers(message: Json) -> bool:
+    """Reports whether a message of the transcript was written outside the chat."""
+    parts = dicts_in([message], message.get("toolCalls"))
+    return is_subagents(message) or any(_MARK in object_in(part, "metadata") for part in parts)
+
+
+def without_workers(input: Sequence[Any], state: Sequence[Any], is_work: Callable[[Json], bool]) -> list[Any]:
+    """Drops some replies and their results from a host's copy of `run.messages`, unless the state has them."""
+    replies = [one for one in state if isinstance(one, BaseMessage)]
+    ids = {one.get("id") for one in dicts_in(state)}
+
+    def is_in_state(message: Json) -> bool:
+        return message.get("id") in ids or any(is_answer(message, one) for one in replies)
+
+    kept: list[Any] = []
+    dropped_calls: set[str] = set()
+    for message in input:
+        role = message.get("role") if isinstance(message, dict) else None
+        if role == "assistant" and is_work(message) and not is_in_state(message):
+            dropped_calls.update(call["id"] for call in message.get("toolCalls") or ())
+        elif role != "tool" or message.get("toolCallId") not in dropped_calls:
+            kept.append(message)
+    return kept

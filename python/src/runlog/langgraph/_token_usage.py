@@ -1,0 +1,131 @@
+"""Records each model call with its tokens, also those that readers do not see."""
+
+import itertools
+import json
+import time
+import uuid
+from typing import Any, NamedTuple
+
+from langchain_core.callbacks import BaseCallbackHandler
+from langchain_core.messages import AIMessage, BaseMessage
+from langchain_core.outputs import LLMResult
+
+from .._events import Json, step_record, without_none
+from .._records._exception_codec import cause_of
+from .._records._failures import attempt_members
+from .._rejected_attachments import mark_of
+from .._steps._scope import escape
+from ._state_lineage import NAME
+from ._state_store import Store
+from ._subagents import node_names
+
+# The calls have a scope of their own. Beside a tool, a node would take them for steps that have built on its failure.
+_SCOPE = f"{NAME}:models#1/"
+_NODE_CHARS = 200
+_SHOWN_CHARS = 2001  # one more than a node shows, so that it marks the cut
+_SHOWN_CALLS = 20
+
+
+class _Call(NamedTuple):
+    name: str
+    settings: Json
+    began: float
+    mark: Json
+
+
+class Usage(BaseCallbackHandler):
+    """The model calls of one invocation. No host gets a result from their records: that is in the graph's state.
+
+    An outcome is stored with the graph's next record. By itself it would count as progress, and a node that kills each
+    host after its model call would run for ever.
+    """
+
+    run_inline = True
+
+    def __init__(self, store: Store, *, stores_instructions: bool) -> None:
+        self._store, self._execution, self._stores_instructions = store, store.execution, stores_instructions
+        self._calls: dict[uuid.UUID, _Call] = {}
+        known = sum(name.startswith(_SCOPE) for name in self._execution.journal.begun)
+        self._numbers = self._execution.integrations.setdefault(Usage, itertools.count(known + 1))
+
+    def on_chat_model_start(self, serialized: Any, messages: Any, *, run_id: uuid.UUID, **details: Any) -> None:
+        settings = details.get("metadata") or {}
+        nodes = "|".join(node_names(settings.get("langgraph_checkpoint_ns", "")))
+        name = f"{_SCOPE}{escape(nodes[-_NODE_CHARS:])}#1/model#{next(self._numbers)}"
+        asked = [{"content": one.content} for one in messages[0] if one.type in ("human", "chat")]
+        mark = mark_of(self._execution, asked, settings.get("ls_model_name"))
+        self._calls[run_id] = _Call(name, settings, time.monotonic(), mark)
+        self._execution.writer.defer(step_record(self._execution.with_host({"begin": name})))
+        if self._stores_instructions:
+            system = [one.content for one in messages[0] if _is_instruction(one)]
+            request = {"model": settings.get("ls_model_name")}
+            request |= {**(details.get("invocation_params") or {}), "system": system}
+            self._execution.store_instructions(name, request)
+
+    def on_llm_error(self, error: BaseException, *, run_id: uuid.UUID, **details: Any) -> None:
+        if isinstance(error, Exception) or not self._execution.hold.has_stopped:  # otherwise it is cut off
+            self._end(run_id, details.get("response"), attempt_members(error) | {"cause": _cause_of(error)})
+
+    def on_llm_end(self, response: LLMResult, *, run_id: uuid.UUID, **_: Any) -> None:
+        self._end(run_id, response, {"value": None})
+
+    def store_rest(self) -> None:
+        """Stores the outcomes that no record of the graph has followed, also if somebody has cancelled the run."""
+        writer, outcomes = self._execution.writer, self._store.model_calls
+        while outcomes:
+            (writer.add_after_stop if writer.hold.has_stopped else writer.stream)(step_record(outcomes.pop(0)))
+
+    def _end(self, run_id: uuid.UUID, response: LLMResult | None, outcome: Json) -> None:
+        if not (call := self._calls.pop(run_id, None)):
+            return
+        first = next((one for choices in (response.generations if response else ()) for one in choices), None)
+        message = getattr(first, "message", None)  # each choice has the tokens of the whole call
+        record = {"step": call.name, **outcome, "tookMs": round((time.monotonic() - call.began) * 1000)}
+        if self._stores_instructions and "value" in outcome and isinstance(message, AIMessage):
+            record["value"] = {"message": _beginning_of(message)}
+        if call.mark and "value" in outcome:
+            record["value"] = (record["value"] or {}) | call.mark
+        else:
+            record |= call.mark
+        if tokens := _tokens_of(message if isinstance(message, AIMessage) else AIMessage(""), call.settings):
+            record["usage"] = [tokens]
+            self._execution.journal.usage.append(tokens)
+        self._store.model_calls.append(record)
+
+
+def _cause_of(error: BaseException) -> Json:
+    """Later runs find a rejected attachment by the status. Some models wrap the error of the provider's client."""
+    status = cause_of(error.__cause__).get("status") if error.__cause__ else None
+    return ({"status": status} if status else {}) | cause_of(error)
+
+
+def _is_instruction(message: BaseMessage) -> bool:
+    return message.type == "system" or getattr(message, "role", None) in ("system", "developer")
+
+
+def _beginning_of(answer: AIMessage) -> Json:
+    """Returns as much of an answer as the tree of steps shows. It shares an append with the graph's record."""
+    calls = [
+        {"function": {"name": call["name"], "arguments": json.dumps(call["args"], default=str)[:_SHOWN_CHARS]}}
+        for call in answer.tool_calls[:_SHOWN_CALLS]
+    ]
+    return {"content": answer.text[:_SHOWN_CHARS], "tool_calls": calls}
+
+
+def _tokens_of(message: AIMessage, settings: Json) -> Json:
+    """Returns what the provider has reported, with the names of AG-UI."""
+    usage: Json = {**(message.usage_metadata or {})}
+    if usage.get("total_cost") == 0:  # the mark of an answer from LangChain's cache
+        usage = {}
+    input, output = usage.get("input_token_details") or {}, usage.get("output_token_details") or {}
+    tokens = {
+        "provider": settings.get("ls_provider"),
+        "model": message.response_metadata.get("model_name") or settings.get("ls_model_name"),
+        "inputTokens": usage.get("input_tokens"),
+        "outputTokens": usage.get("output_tokens"),
+        "totalTokens": usage.get("total_tokens"),
+        "reasoningTokens": output.get("reasoning"),
+        "cachedInputTokens": input.get("cache_read"),
+        "cacheWriteInputTokens": input.get("cache_creation"),
+    }
+    return without_none(tokens)

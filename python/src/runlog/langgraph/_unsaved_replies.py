@@ -1,0 +1,126 @@
+"""The texts of models that their nodes have put into no message, such as the verdict of a guard.
+
+Such a text stays only if the graph finishes without another answer, because it can then be the graph's result.
+
+It also stays if its node returns nothing, or if the run ends without a host. A stopped node keeps its newest text.
+"""
+
+from collections import defaultdict
+from collections.abc import Collection
+from itertools import takewhile
+
+from .._cluster._nodes import run_path
+from .._cluster._run_reads import read_other_events
+from .._events import WITHDRAWN, Json, withdrawal_events
+from .._lease._live_message import LiveMessage
+from .._steps._execution import Execution
+from ._graph_input import writer_of
+from ._message_conversion import Shown
+from ._message_corrections import Correction
+
+_MARK = "langgraph.aside"
+_WITHDRAWALS_PER_RECORD = 100  # an append has room for these beside an answer
+
+
+def is_aside(message: Json) -> bool:
+    """Reports whether a message of the transcript, or its END event, has the mark of an aside."""
+    return _MARK in (message.get("metadata") or {})
+
+
+class Asides:
+    """The asides of one invocation."""
+
+    def __init__(self, execution: Execution, own_runs: Collection[str]) -> None:
+        """`own_runs` has the run, and the failed runs that it retries."""
+        self._execution, self._own_runs = execution, own_runs
+        self._shown: list[str] = []  # the ids of those that this run has not withdrawn yet
+        self._has_any = False
+
+    async def take_over(self) -> None:
+        """Continues with the asides of earlier hosts. A retry shows again those that the failure has withdrawn."""
+        hold = self._execution.hold
+        if hold.lease_number == 1 and not hold.is_retry:
+            return
+        cut_off = {end.get("messageId") for end in self._execution.journal.withdrawals.values()}
+        texts = [one for one in self._own_texts(await self._read_transcript()) if one["id"] not in cut_off]
+        for aside in filter(is_aside, texts):
+            self._has_any = True
+            if writer_of(aside, [hold.run_id]):
+                self._add(aside["id"])
+        if hold.is_retry and all(map(is_aside, texts)):
+            await self._show_again({aside["content"] for aside in texts})
+
+    def end(self, message: LiveMessage, *, has_answer: bool) -> list[Json]:
+        """Returns the event that ends an aside. It withdraws the text if there is an answer."""
+        if message.started and has_answer:
+            self._execution.provisional.ids.add(message.id)  # a cancel can come before the event is stored
+        elif message.started:
+            self._add(message.id)
+        return message.end(WITHDRAWN if has_answer else {_MARK: True})
+
+    def has_stayed(self, text: str) -> bool:
+        """Reports whether an earlier run of this turn has left a text, such as a draft that waited for an approval."""
+        turn = takewhile(lambda message: message["role"] != "user", reversed(self._execution.branch["messages"]))
+        return any(is_aside(one) and one.get("content") == text and not writer_of(one, self._own_runs) for one in turn)
+
+    def withdrawals(self) -> list[Json]:
+        """Returns the events to store with an answer."""
+        ids, self._shown = self._shown[:_WITHDRAWALS_PER_RECORD], self._shown[_WITHDRAWALS_PER_RECORD:]
+        return [event for id in ids for event in withdrawal_events(id)]
+
+    async def finish(self) -> list[Correction]:
+        """Withdraws the rest if the graph has an answer. It returns the corrections for those of earlier runs."""
+        execution, corrections = self._execution, []
+        transcript = await self._read_transcript() if self._has_any else []
+        texts = self._own_texts(transcript)
+        for aside in () if all(map(is_aside, texts)) else filter(is_aside, texts):
+            if writer_of(aside, [execution.hold.run_id]):
+                await execution.commit(withdrawal_events(aside["id"]))
+            else:
+                corrections.append(_removal(aside, transcript))
+        execution.provisional.ids -= {*self._shown}
+        return corrections
+
+    def _add(self, message_id: str) -> None:
+        self._has_any = True
+        self._shown.append(message_id)
+        self._execution.provisional.ids.add(message_id)
+
+    async def _show_again(self, shown: set[str]) -> None:
+        """A retry skips the nodes that have finished, so it would lose a text that is the graph's result."""
+        execution = self._execution
+        for run_id in execution.branch["runIds"]:
+            if run_id not in self._own_runs or run_id == execution.hold.run_id:
+                continue
+            texts = [text for text in await self._read_asides(run_id) if text not in shown]
+            shown.update(texts)
+            for text in texts:
+                message = LiveMessage(execution.writer, execution.next_message_id(), "assistant")
+                message.write_whole(text)
+                await execution.commit(self.end(message, has_answer=False))
+
+    async def _read_asides(self, run_id: str) -> list[str]:
+        deltas: defaultdict[str, list[str]] = defaultdict(list)
+        texts = []
+        stored, _ = await read_other_events(self._execution.nodes, run_id)
+        for event in (one["event"] for one in stored):
+            if event["type"] == "TEXT_MESSAGE_CONTENT":
+                deltas[event["messageId"]].append(event["delta"])
+            elif event["type"] == "TEXT_MESSAGE_END" and is_aside(event):
+                texts.append("".join(deltas[event["messageId"]]))
+        return texts
+
+    async def _read_transcript(self) -> list[Json]:
+        hold = self._execution.hold
+        path, scope = run_path(hold.run_id, "/transcript"), "branch" if hold.is_retry else None
+        return [*(await self._execution.nodes.read(path, scope=scope, patience=hold.patience))["messages"]]
+
+    def _own_texts(self, transcript: list[Json]) -> list[Json]:
+        texts = (one for one in transcript if one["role"] == "assistant" and one.get("content"))
+        return [one for one in texts if writer_of(one, self._own_runs)]
+
+
+def _removal(aside: Json, transcript: list[Json]) -> Correction:
+    equal = [one for one in transcript[transcript.index(aside) + 1 :] if one.get("content") == aside["content"]]
+    later = sum(one["role"] == "assistant" and not one.get("toolCalls") for one in equal)
+    return Correction("", Shown("assistant", aside["content"]), later, None)

@@ -1,0 +1,65 @@
+"""The values that LangChain's middleware keeps in an UntrackedValue, which LangGraph does not store.
+
+A new host needs the counters of ModelCallLimitMiddleware and ToolCallLimitMiddleware. Otherwise `run_limit` would begin
+again. Other untracked values are not stored here either: they can be secrets or connections.
+"""
+
+import copy
+import uuid
+from typing import Any
+
+from langchain_core.callbacks import BaseCallbackHandler
+from langgraph.checkpoint.base import PendingWrite
+from langgraph.types import Send
+
+from .._events import Json
+from ._live_events import node_namespace
+from ._private_api import NO_TASK
+from ._state_store import Store
+
+_COUNTERS = ("run_model_call_count", "run_tool_call_count")
+_SHELL = "shell_session_resources"
+
+
+class Limits(BaseCallbackHandler):
+    """The counters of one invocation, by the namespace of their graph."""
+
+    run_inline = True
+
+    def __init__(self, store: Store, invocation: str) -> None:
+        self._invocation = invocation
+        self._nodes: dict[uuid.UUID, str] = {}
+        self._unstored: dict[str, Json] = {}  # by the id of the task
+        self._earlier: dict[str, Json] = {}
+        for change in store.history:
+            for name, namespace, counters in change.record.get("counters", ()):
+                if name == invocation and change.run_id == store.execution.hold.run_id:
+                    self._earlier[namespace] = self._earlier.get(namespace, {}) | counters
+
+    def on_chain_start(self, serialized: Any, inputs: Any, *, run_id: uuid.UUID, **details: Any) -> None:
+        if namespace := node_namespace(details):
+            self._nodes[run_id] = namespace
+
+    def on_chain_end(self, outputs: Any, *, run_id: uuid.UUID, **_: Any) -> None:
+        namespace = self._nodes.pop(run_id, None)
+        if namespace and isinstance(outputs, dict) and (names := outputs.keys() & _COUNTERS):
+            self._unstored[namespace.rpartition(":")[2]] = {name: outputs[name] for name in names}
+
+    def take(self, namespace: str, task_id: str) -> list[Any]:
+        """Returns what must be stored with the writes of a node."""
+        self._earlier.pop(namespace, None)  # the graph has continued
+        return [[self._invocation, namespace, counters]] if (counters := self._unstored.pop(task_id, None)) else []
+
+    def writes(self, namespace: str) -> list[PendingWrite]:
+        """Returns the writes that restore the counters of an earlier host."""
+        return [(NO_TASK, name, value) for name, value in self._earlier.get(namespace, {}).items()]
+
+
+def without_shell(value: Any) -> Any:
+    """Removes the process of ShellToolMiddleware from the state in a `Send`. LangGraph overlooks it there."""
+    if isinstance(value, list):
+        return [without_shell(item) for item in value]
+    if isinstance(value, Send) and isinstance(value.arg, dict) and isinstance(state := value.arg.get("state"), dict):
+        value = copy.copy(value)
+        value.arg = value.arg | {"state": {name: one for name, one in state.items() if name != _SHELL}}
+    return value

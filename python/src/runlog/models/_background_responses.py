@@ -1,0 +1,21 @@
+"""With `background: true`, OpenAI first answers "queued". The program then retrieves the response until it has ended.
+
+Each retrieval is a step, and the first one with the end puts the answer into the conversation.
+"""
+
+from .._events import Json
+from .._steps._execution import Execution
+from ._step_names import earlier_answers
+
+
+class Backgrounds:
+    """The responses that a run has begun in the background. Each has `id`, `model`, `isSilent` and `hasEnded`."""
+
+    def __init__(self, execution: Execution) -> None:
+        known = [answer["background"] for answer in earlier_answers(execution.journal) if "background" in answer]
+        self.by_id: dict[str, Json] = {one["id"]: {**one} for one in known}
+
+
+def is_unfinished(request: Json, body: Json) -> bool:
+    """Returns whether an answer without a stream only says that the provider still works."""
+    return bool(request.get("background")) and body.get("status") in ("queued", "in_progress")

@@ -1,0 +1,110 @@
+"""How the extras of an answer get into the log.
+
+An append has room for only one large event, and that is the record. So pictures and other large extras follow it, each
+in its own append. The next host stores those that are missing.
+"""
+
+import re
+from typing import Any
+
+from .._errors import RunlogError
+from .._events import Json, as_text, call_events, result_event, to_text
+from .._step import Attempt
+from .._steps._execution import Execution
+from ._built_in_tools import Extra, extras_of
+from ._live_events import Display
+from ._pending_tool_calls import EarlierCalls
+from ._reply_record import calls_in, wire_of
+from ._request import ModelRequest
+from ._scopes import Scopes
+from ._step_names import earlier_answers
+from ._wire import objects_in
+
+_ROOM_CHARACTERS, _ROOM_EVENTS = 100_000, 300  # what the append of a record takes of the extras
+_RESULT_TYPE = re.compile("(?<!function_call)(?<!custom_tool_call)_(output|response)$")
+_BUILT_IN = {"providerTool": True}
+
+
+class ExtraEvents:
+    """The extras of one run. A place has the number of an extra, and its ids in the conversation."""
+
+    def __init__(self, execution: Execution) -> None:
+        self._execution = execution
+        pairs = [pair for answer in earlier_answers(execution.journal) for pair in answer.get("openCalls", ())]
+        self._open_calls = {str(sent_id): id for sent_id, id in pairs}
+        """The ids of the calls without a result, by those of the provider."""
+
+    def emit(self, attempt: Attempt, display: Display, request: ModelRequest, stored: Json) -> None:
+        """Adds the extras of an answer to its attempt. The answer gets what `finish` needs."""
+        taken, characters, count = self._execution.shared(Scopes).call_ids, 0, 0
+        for at, extra in enumerate(extras_of(wire_of(request, stored))):
+            place: Json = {"at": at}
+            if extra.activity:
+                place["messageId"] = display.next_id()
+            elif extra.name:
+                if not (isinstance(id := extra.id, str) and re.fullmatch("[!-~]{1,200}", id)) or id in taken:
+                    id = f"call_{attempt.step.key[:16]}_{len(calls_in(request, stored)) + at}"
+                taken.add(id)
+                place |= {"callId": id, "messageId": display.parents.pop(0) if display.parents else attempt.text.id}
+                if extra.result is None:
+                    stored.setdefault("openCalls", []).append([extra.id, id])
+            else:
+                place["callId"] = self._open_calls.get(str(extra.id), str(extra.id))
+            events = _events_of(extra, place)
+            characters, count = characters + len(to_text(events)), count + len(events)
+            # The log can refuse a result without its call. That must not cost the answer.
+            if characters > _ROOM_CHARACTERS or count > _ROOM_EVENTS or "messageId" not in place:
+                stored.setdefault("late", {"runId": self._execution.hold.run_id, "places": []})["places"].append(place)
+            else:
+                attempt.events += events
+
+    async def finish(self, request: ModelRequest, stored: Json) -> None:
+        """Stores the extras that follow the record of an answer. Each host calls it before the SDK gets that answer."""
+        self._open_calls |= {str(sent_id): id for sent_id, id in stored.get("openCalls", ())}
+        hold, shown = self._execution.hold, self._execution.journal.shown
+        if stored.get("late", {}).get("runId") != hold.run_id or hold.only_reads:
+            return
+        extras = extras_of(wire_of(request, stored))
+        for place in stored["late"]["places"]:
+            if (key := f"{stored['messageId']} {place['at']}") not in shown:
+                shown.add(key)
+                try:
+                    await self._execution.commit(_events_of(extras[place["at"]], place), {"shown": key})
+                except RunlogError as error:
+                    if error.code not in ("invalid_event", "too_large"):
+                        raise
+
+    async def results_in(self, request: Json) -> list[Json]:
+        """Returns the events for the results that a request of Responses gives to built-in tools, such as a shell.
+
+        A call of an earlier run counts only if the provider keeps the conversation. A history has a made-up result.
+        """
+        items = [one for one in objects_in(request.get("input")) if _RESULT_TYPE.search(str(one.get("type")))]
+        newest = {str(item.get("call_id") or item.get("approval_request_id")): item for item in items}
+        if items and (request.get("previous_response_id") or request.get("conversation")):
+            earlier = await self._execution.shared(EarlierCalls).all()
+            self._open_calls |= {call.id: call.id for call in earlier if call.id in newest}
+        answered = [sent_id for sent_id in newest if sent_id in self._open_calls]
+        return [result_event(self._open_calls.pop(id), to_text(newest[id]), _BUILT_IN) for id in answered]
+
+
+def _events_of(extra: Extra, place: Json) -> list[Json]:
+    if content := extra.activity:
+        snapshot = {"messageId": place["messageId"], "activityType": content["type"], "content": content}
+        return [{"type": "ACTIVITY_SNAPSHOT", **snapshot}]
+    id, events = place["callId"], []
+    if extra.name:
+        metadata = _BUILT_IN | ({"providerCallId": extra.id} if extra.id and extra.id != id else {})
+        events = call_events(place["messageId"], id, extra.name, extra.arguments or {}, metadata)
+    if extra.result is not None:
+        failure = {"failed": True} if extra.has_failed else {}
+        events.append(result_event(id, as_text(_readable(extra.result)), _BUILT_IN | failure))
+    return events
+
+
+def _readable(value: Any) -> Any:
+    """Leaves out what only the provider can read. The record has it."""
+    if not isinstance(value, dict):
+        return [*map(_readable, value)] if isinstance(value, list) else value
+    data = "data" if value.get("type") == "base64" else None
+    return {name: _readable(one) for name, one in value.items() if name != data and not name.startswith("encrypted_")}

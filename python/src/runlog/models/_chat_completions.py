@@ -1,0 +1,227 @@
+"""The Chat Completions API of OpenAI, and its dialects at other providers."""
+
+from collections.abc import Iterator
+from typing import Any
+
+from .._events import Json, as_text, object_in, parse_object, to_text
+from ._stream_frames import DeltaForm
+from ._wire import (
+    Call,
+    Input,
+    Result,
+    SentCall,
+    SentReply,
+    Wire,
+    id_in,
+    objects_in,
+    openai_tokens,
+    text_of,
+    texts_of,
+    update,
+    without,
+)
+
+_LABELS = ("role", "id", "type", "name", "format", "channel")  # providers repeat these. All other texts are deltas
+_ARGUMENTS = {"function": "arguments", "custom": "input"}  # by the type of a call
+
+
+class Chat(Wire):
+    """Joins a stream into one chunk."""
+
+    name, provider, last_event = "chat", "openai", "[DONE]"
+    deltas = DeltaForm(
+        grows=r"^\.choices\.(logprobs\.\w+|delta\.(content((\.thinking)?\.text)?|refusal"
+        r"|reasoning(_content|_text|_details\.(text|summary))?|tool_calls\.(function\.arguments|custom\.input)))$",
+        says=r"^\.choices\.(?!\w*(finish_reason|filter_results))",
+        counts=r"^\.(obfuscation|p|created|usage)$",
+        lanes=r"^\.choices(\.delta\.tool_calls)?\.index$",
+    )
+
+    def __post_init__(self) -> None:
+        self._head: Json = {}
+        self._choices: dict[int, _Choice] = {}
+
+    def inputs(self) -> Iterator[Input]:
+        for message in objects_in(self.request["messages"]):
+            if message.get("role") == "user":
+                yield texts_of(message.get("content"))
+            elif message.get("role") in ("tool", "function"):
+                yield Result(id_in(message, "tool_call_id"), message.get("content"))
+            elif message.get("role") == "assistant":
+                yield SentReply([*map(_sent_call_of, objects_in(message.get("tool_calls")))])
+
+    def take(self, frame: Json) -> None:
+        update(self._head, without(frame, "choices", "obfuscation"))
+        for choice in objects_in(frame.get("choices")):
+            index, delta = choice.get("index") or 0, choice.get("delta") or {}
+            joined = self._choices.setdefault(index, _Choice(index))
+            if index == 0:
+                self._show(delta, has_text=any(texts_of(joined.delta.get("content"))))
+            joined.take(choice, delta)
+
+    def take_whole(self, body: Json) -> None:
+        choices = []
+        for index, choice in enumerate(objects_in([*body["choices"]])):
+            message = choice.get("message") or {}  # a content filter can leave it out
+            calls = [call | {"index": at} for at, call in enumerate(objects_in(message.get("tool_calls")))]
+            choices.append({"index": index, "delta": message | {"tool_calls": calls}})
+        self.take(body | {"choices": choices})
+
+    def is_complete(self) -> bool:
+        """Some servers send no finish_reason. A gateway can add `[DONE]` to half an answer, but not the usage."""
+        has_usage = bool(self._head.get("usage")) or not self._has_usage_chunk()
+        if all(choice.has_ended() for choice in self._choices.values()):
+            return bool(self._choices) and (has_usage or self.is_over)
+        functions = [call.get("function") or {} for choice in self._choices.values() for call in choice.calls]
+        is_cut = any(parse_object(text_of(one.get("arguments")) or "{}") is None for one in functions)
+        return has_usage and self.is_over and not is_cut
+
+    def body(self) -> Json:
+        return self._head | {"choices": [{"message": choice.delta} for _, choice in sorted(self._choices.items())]}
+
+    def joined(self) -> list[Json]:
+        return [self._head | {"choices": [choice.joined() for _, choice in sorted(self._choices.items())]}]
+
+    def replay(self, joined: list[Json]) -> Iterator[Json]:
+        head, usage = without(joined[0], "usage"), joined[0].get("usage")
+        chunks = [head | {"choices": [part]} for choice in joined[0]["choices"] for part in _parts_of(choice)]
+        if usage and self._has_usage_chunk():
+            chunks.append(head | {"choices": []})
+        yield from chunks[:-1]
+        yield chunks[-1] | ({"usage": usage} if usage else {})
+
+    def calls(self) -> list[Call]:
+        return [*map(_call_of, self._choices[0].calls)] if 0 in self._choices else []
+
+    def tokens(self) -> list[Json]:
+        return openai_tokens(self._head, "prompt", "completion")
+
+    def error_in(self, frame: Json) -> Any:
+        failed = (choice for choice in objects_in(frame.get("choices")) if choice.get("finish_reason") == "error")
+        return frame.get("error") or next((choice.get("error") or "the answer has failed" for choice in failed), None)
+
+    def _has_usage_chunk(self) -> bool:
+        """Whether the request asks for a last chunk with only the usage. If not, each chunk must have a choice."""
+        return any(options.get("include_usage") for options in objects_in(self.request.get("stream_options")))
+
+    def _show(self, delta: Json, *, has_text: bool) -> None:
+        content = delta.get("content")
+        thoughts = [text for part in objects_in(content) for text in texts_of(part.get("thinking"))]  # of Mistral
+        details = [one.get("text") or one.get("summary") for one in objects_in(delta.get("reasoning_details"))]
+        reasoning = delta.get("reasoning_content") or delta.get("reasoning") or delta.get("reasoning_text")
+        self.display.reasoning(reasoning or text_of(details) or text_of(thoughts), has_text)
+        for tool in objects_in(delta.get("executed_tools")):
+            self.display.tool(tool.get("index"))
+        for text in (*texts_of(content), delta.get("refusal"), (delta.get("audio") or {}).get("transcript")):
+            self.display.text(text)
+
+
+class _Choice:
+    def __init__(self, index: int) -> None:
+        self.members: Json = {"index": index}
+        self.delta: Json = {}
+        self.calls: list[Json] = []
+        self._calls_by_index: dict[int | None, Json] = {}
+
+    def take(self, choice: Json, delta: Json) -> None:
+        update(self.members, without(choice, "delta", "logprobs"))
+        if "logprobs" in choice:
+            _add(self.members, {"logprobs": choice["logprobs"]})
+        _add(self.delta, without(delta, "tool_calls"))
+        for call in objects_in(delta.get("tool_calls")):
+            _add(self._call_for(call), without(call, "index"))
+
+    def has_ended(self) -> bool:
+        return bool(self.members.get("finish_reason") or (self.delta.get("audio") or {}).get("expires_at"))
+
+    def joined(self) -> Json:
+        return self.members | {"delta": self.delta | ({"tool_calls": self.calls} if self.calls else {})}
+
+    def _call_for(self, delta: Json) -> Json:
+        """Some providers give all calls the index 0, or none. Then a name with another id begins a new call."""
+        index = delta.get("index")
+        call, has_name = self._calls_by_index.get(index), bool((delta.get("function") or {}).get("name"))
+        if call is None or (has_name and (call.get("id") != delta["id"] if delta.get("id") else index is None)):
+            call = self._calls_by_index[index] = {"index": len(self.calls)}
+            self.calls.append(call)
+        return call
+
+
+def _add(joined: Json, delta: Json) -> None:
+    """Adds a delta as the SDK of OpenAI does. `joined` shares no list or object with it."""
+    for name, value in delta.items():
+        before = joined.get(name)
+        if isinstance(value, dict):
+            joined[name] = before if isinstance(before, dict) else {}
+            _add(joined[name], value)
+        elif isinstance(value, list) or (value and isinstance(before, list)):
+            joined[name] = _as_parts(before)
+            _extend(joined[name], _as_parts(value))
+        elif isinstance(value, str) and isinstance(before, str):
+            is_repeated = name in _LABELS and (value == before if name == "name" else bool(before))
+            joined[name] = before if is_repeated else before + value
+        elif before is None or (value is not None and value != ""):
+            joined[name] = value
+
+
+def _as_parts(content: Any) -> list[Any]:
+    """Mistral sends its thinking as a list of parts, and then goes on with strings."""
+    return content if isinstance(content, list) else [{"type": "text", "text": content}] if content else []
+
+
+def _extend(joined: list[Any], entries: list[Any]) -> None:
+    for entry in entries:
+        if not isinstance(entry, dict):
+            joined.append(entry)
+            continue
+        if not (joined and _continues(joined[-1], entry)):
+            joined.append({})
+        _add(joined[-1], entry)
+
+
+def _continues(last: Any, entry: Json) -> bool:
+    """Parts of text are deltas, as in OpenRouter's `reasoning_details`. Annotations and encrypted parts are whole."""
+    is_same = isinstance(last, dict) and all(last.get(name) == entry.get(name) for name in ("type", "index"))
+    is_text = entry.get("type") in ("text", "thinking", "reasoning.text", "reasoning.summary")
+    return is_same and is_text and not last.get("signature")
+
+
+def _parts_of(choice: Json) -> Iterator[Json]:
+    """Programs expect one kind of delta in a chunk, and at most one call."""
+    delta = choice["delta"]
+    rest = {name: value for name, value in without(delta, "role", "content", "tool_calls").items() if value}
+    deltas = [without(delta, "tool_calls", *rest) | ({"content": ""} if delta.get("content") else {})]
+    deltas += [rest] if rest else []
+    deltas += [{"content": delta["content"]}] if delta.get("content") else []
+    for call in delta.get("tool_calls") or ():
+        kind = _kind_of(call)
+        member = _ARGUMENTS[kind]
+        if (arguments := (call.get(kind) or {}).get(member)) and isinstance(arguments, str):
+            deltas.append({"tool_calls": [call | {kind: call[kind] | {member: ""}}]})
+            deltas.append({"tool_calls": [{"index": call["index"], kind: {member: arguments}}]})
+        else:
+            deltas.append({"tool_calls": [call]})
+    parts: list[Json] = [{"index": choice["index"], "delta": one, "finish_reason": None} for one in deltas]
+    if choice.get("logprobs") and len(parts) > 1:  # they belong to the text
+        next((part for part in parts if part["delta"].get("content")), parts[-1])["logprobs"] = choice["logprobs"]
+        choice = choice | {"logprobs": None}
+    yield from parts
+    yield choice | {"delta": {}}
+
+
+def _kind_of(call: Json) -> str:
+    """Snowflake sends an empty `custom` beside each `function`."""
+    is_function = call.get("type") != "custom" and call.get("function")
+    return "custom" if call.get("custom") and not is_function else "function"
+
+
+def _call_of(call: Json) -> Call:
+    kind = _kind_of(call)
+    called = call.get(kind) or {}
+    arguments = called.get(_ARGUMENTS[kind]) or ""
+    return Call(call.get("id"), called.get("name", ""), to_text(arguments) if kind == "custom" else as_text(arguments))
+
+
+def _sent_call_of(call: Json) -> SentCall:
+    called = object_in(call, kind := _kind_of(call))
+    return SentCall(id_in(call, "id"), called.get("name"), called.get(_ARGUMENTS[kind]))

@@ -1,0 +1,144 @@
+"""The decorator for tools."""
+
+import asyncio
+import dataclasses
+import functools
+import inspect
+import uuid
+from collections.abc import Awaitable, Callable
+from datetime import timedelta
+from typing import Any, TypeVar, overload
+
+from .._durations import timeout_of
+from .._errors import StepFailed
+from .._option_names import flag_of
+from .._retry import Backoff, Retry
+from .._runtime._threads import context_of_caller
+from .._runtime._user_functions import call, in_loop
+from .._step import Step, current_step
+from .._steps._execution import Execution
+from .._steps._function_step import Options, perform
+from .._values._signatures import signature_of
+from ._calling_run import run_of_caller, wait_for
+from ._pending_tool_calls import EarlierCalls
+from ._tool_call_matching import CALL_ID, Use, durable_names, take_call
+from ._wire import without
+
+F = TypeVar("F", bound=Callable[..., Any])
+
+
+@overload
+def durable_tool(fn: F, /) -> F: ...
+@overload
+def durable_tool(
+    *,
+    name: str | None = None,
+    repeat: bool = True,
+    retry: Retry | None = None,
+    timeout: float | timedelta | None = None,
+) -> Callable[[F], F]: ...
+def durable_tool(
+    fn: Any = None,
+    /,
+    *,
+    name: str | None = None,
+    repeat: bool = True,
+    retry: Retry | None = None,
+    timeout: float | timedelta | None = None,
+) -> Any:
+    """Makes each call of a function a step. Its result becomes that of the model's call in the conversation.
+
+        @durable_tool
+        async def charge(euros: int) -> str:
+            return await pay(euros, idempotency_key=tool_key())
+
+    The function keeps its signature. Put this decorator below that of your library. `name` is the name that the model
+    knows, by default that of the function. The other options are those of `Run.tool`.
+
+    Pass the id of the call, as in `charge(5, tool_call_id=call.id)`, unless your library does. Only type checkers need
+    that parameter in the function. Without an id, the arguments must show the call. If they do not, the tool is a step
+    of its own, and its calls get the results that the next request to a model has for them. If parallel answers have
+    equal calls, the later answer waits up to 3 s for the tool of the earlier one to begin.
+
+    After `run.interrupt`, the run with the answer calls the tool for the earlier run's call. Changed arguments need the
+    id. The tool raises `not_approved` if that call has a question that this run has not approved. A refusal is
+    `False`, or a payload whose `approved` is `False`, `None`, `0`, `""` or `"false"`. Any other payload lets the tool
+    run, even "no", so ask with `expects="approval"`.
+
+    Each host gets the function's result or exception. Outside a run, the function is only called. Inside a run, a
+    function that is not async must be called in a thread.
+    """
+    flag_of(repeat, "repeat")
+    options = Options(repeat, None, Backoff.of(retry), timeout_of(timeout), keeps_types=True, is_exact=True)
+    return functools.partial(_decorated, name=name, options=options) if fn is None else _decorated(fn, name, options)
+
+
+def tool_key() -> str:
+    """Returns the idempotency key of the tool that calls this. It is the same in each attempt, and new outside runs."""
+    step = context_of_caller().run(current_step)
+    return step.key if step else uuid.uuid4().hex
+
+
+def _decorated(fn: Any, name: str | None, options: Options) -> Any:
+    if not (inspect.isroutine(fn) or isinstance(fn, functools.partial)):
+        advice = "Set a name with name=" if isinstance(fn, str) else "Put it below the decorator of your library"
+        raise TypeError(f"durable_tool takes a function, not {type(fn).__name__}. {advice}")
+    if inspect.isgeneratorfunction(fn) or inspect.isasyncgenfunction(fn):
+        raise TypeError("durable_tool cannot store what a generator yields. Return a list")
+    if not (name := name or getattr(fn, "__name__", None)):
+        raise TypeError("durable_tool needs the option `name` for a function without one")
+    tool = _Tool(fn, name, options)
+    durable_names.add(name)
+
+    @functools.wraps(fn)
+    async def asynchronous(*arguments: Any, **named: Any) -> Any:
+        if not (run := run_of_caller()):
+            return await tool.call(arguments, named)
+        caller = asyncio.get_running_loop()  # the tool's connections can belong to it
+        use = tool.use(arguments, named)
+        work = tool.perform(run._execution, use, lambda _: in_loop(caller, tool.call(arguments, named)))
+        return await run._on_host(work)
+
+    @functools.wraps(fn)
+    def blocking(*arguments: Any, **named: Any) -> Any:
+        if not (run := run_of_caller()):
+            return tool.call(arguments, named)
+        use = tool.use(arguments, named)
+        work = tool.perform(run._execution, use, functools.partial(call, lambda _: tool.call(arguments, named)))
+        return wait_for(run, work, f"The synchronous tool {name}", "Make it async")
+
+    return asynchronous if inspect.iscoroutinefunction(fn) else blocking
+
+
+class _Tool:
+    def __init__(self, fn: Callable[..., Any], name: str, options: Options) -> None:
+        self._fn, self._name, self._options, self._signature = fn, name, options, signature_of(fn)
+
+    def call(self, arguments: tuple[Any, ...], named: dict[str, Any]) -> Any:
+        """The function gets the id of the call only if it can take it."""
+        parameters = self._signature.parameters
+        takes_id = CALL_ID in parameters or any(one.kind is one.VAR_KEYWORD for one in parameters.values())
+        return self._fn(*arguments, **(named if takes_id else without(named, CALL_ID)))
+
+    def use(self, arguments: tuple[Any, ...], named: dict[str, Any]) -> Use:
+        """Wrong arguments are the function's business: the call must get that error as its result."""
+        positional = dict(zip(self._signature.parameters, arguments, strict=False))
+        rest = {"*": arguments} if len(positional) < len(arguments) else {}
+        return Use(self._name, positional | rest | named)
+
+    async def perform(self, execution: Execution, use: Use, work: Callable[[Step], Awaitable[Any]]) -> Any:
+        """Call this in the host's event loop."""
+
+        @functools.wraps(self._fn)  # its annotation gives a stored result its types
+        async def function(step: Step) -> Any:
+            return await work(step)
+
+        name, call_id = await take_call(execution, use)
+        repeat = self._options.repeat and call_id not in execution.shared(EarlierCalls).refused
+        options = dataclasses.replace(self._options, call_id=call_id, repeat=repeat)
+        try:
+            return await perform(execution, name, function, options)
+        except StepFailed as failure:
+            if failure.code or not isinstance(raised := failure.__cause__, Exception):
+                raise
+        raise raised  # libraries decide by its class what the model gets

@@ -1,0 +1,74 @@
+"""What readers see of an answer."""
+
+from collections.abc import Callable, Hashable
+
+from .._events import Json
+from .._lease._live_message import LiveMessage
+from .._step import Attempt
+
+SIGNED_AFTER = "runlog.signedAfter"
+"""The member of a reasoning message's metadata with the digest of the messages before it."""
+SIGNED_WITH = "runlog.signedWith"
+"""The same for the digest of the system prompt and the tools."""
+
+
+class Display:
+    """Writes the messages of an attempt. Without one, it shows nothing. `part` tells the parts of an answer apart."""
+
+    def __init__(self, attempt: Attempt | None = None) -> None:
+        self._attempt = attempt
+        self._thoughts: dict[Hashable, LiveMessage] = {}
+        self._text_part: Hashable = None
+        self._first_id, self._messages = attempt.text.id if attempt else "", 1
+        self._tools: set[str] = set()
+        self.parents: list[str] = []
+        """The ids of the messages that have the calls of built-in tools, in their order."""
+
+    def text(self, delta: object, part: Hashable = None) -> None:
+        """Shows more text. Another part begins a new message."""
+        if self._attempt and delta and isinstance(delta, str):
+            if part != self._text_part:
+                self._text_part = part
+                self._next_text(self._attempt)
+            self._attempt.text.write(delta)
+
+    def reasoning(self, delta: object, part: Hashable = None) -> None:
+        """Shows more reasoning."""
+        if self._attempt and delta and isinstance(delta, str):
+            self._thought(self._attempt, part).write(delta)
+
+    def signature(self, value: str, part: Hashable, digests: Callable[[], Json], *, is_redacted: bool) -> None:
+        """Keeps what Anthropic needs to accept its thinking in later runs, where the export for Anthropic looks."""
+        if not self._attempt:
+            return
+        id = self._thought(self._attempt, part).id
+        self._attempt.end_metadata[id] = digests()
+        if is_redacted:
+            self._attempt.end_metadata[id]["ai-sdk"] = {"providerMetadata": {"anthropic": {"redactedData": value}}}
+        else:
+            event = {"subtype": "message", "entityId": id, "encryptedValue": value}
+            self._attempt.events.append({"type": "REASONING_ENCRYPTED_VALUE", **event})
+
+    def tool(self, part: object = None) -> None:
+        """Gives the call of a built-in tool its message now, because the call itself comes with the record."""
+        if self._attempt and (part is None or str(part) not in self._tools):
+            self._tools.add(str(part))
+            self._attempt.text.start()
+            self.parents.append(self._attempt.text.id)
+            self._text_part = object()  # later text begins another message
+
+    def next_id(self) -> str:
+        """Returns the id for a message that follows all texts."""
+        self._messages += 1
+        return f"{self._first_id}-{self._messages}"
+
+    def _next_text(self, attempt: Attempt) -> None:
+        self._messages += attempt.text.started
+        attempt.next_text()
+
+    def _thought(self, attempt: Attempt, part: Hashable) -> LiveMessage:
+        if (part := (part, len(self.parents))) not in self._thoughts:
+            self._next_text(attempt)  # what follows must stand after this reasoning
+            self._thoughts[part] = attempt.reasoning(len(self._thoughts))
+            self._thoughts[part].start()
+        return self._thoughts[part]

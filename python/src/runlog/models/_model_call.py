@@ -1,0 +1,207 @@
+"""The step that gets the answer to one request."""
+
+import asyncio
+import time
+from collections.abc import Awaitable, Callable, Iterator, Mapping
+from contextlib import suppress
+from dataclasses import dataclass
+
+from .._call_ids import as_sent, logged_id
+from .._errors import RunlogError
+from .._events import Json
+from .._rejected_attachments import mark_of
+from .._retry import Backoff
+from .._run import Run
+from .._runtime._threads import context_of_caller
+from .._step import Attempt, Step
+from .._steps._execution import Execution
+from .._steps._function_step import Options, perform
+from .._steps._scope import current_framework
+from ._anthropic import Anthropic
+from ._background_responses import Backgrounds
+from ._built_in_tool_events import ExtraEvents
+from ._calling_run import ADVICE, run_of_caller
+from ._failures import Reply
+from ._live_events import Display
+from ._pending_tool_calls import EarlierCall, EarlierCalls
+from ._reply_record import Reception, calls_in, reply_of
+from ._request import ModelRequest
+from ._result_pairing import Pairing, position_of
+from ._scopes import Expected, Scopes
+from ._signed_thinking import EarlierThinking, setup_of
+from ._tool_call_matching import let_equal_calls_begin
+from ._tool_results import results_in
+from ._unused_transport import TransportUse
+from ._wire import objects_in
+
+_PAUSE = 0.02  # before a refusal. A loop that catches it must not block the host
+
+
+@dataclass(frozen=True)
+class Settings:
+    """The options of a transport."""
+
+    backoff: Backoff
+    timeout: float | None
+    is_silent: bool
+    stores_instructions: bool
+
+
+@dataclass
+class Exchange:
+    """One attempt, as the code that sends the request sees it."""
+
+    request: ModelRequest
+    attempt: Attempt
+    display: Display
+    reception: Reception | None = None
+
+    @property
+    def is_news(self) -> bool:
+        """Whether an answer has come that is shown and counted."""
+        return bool(self.reception and self.reception.is_news)
+
+    def receive(self, status: int, headers: Mapping[str, str]) -> Reception:
+        """Takes the head of the provider's answer."""
+        self.reception = Reception(self.request, status, headers, self.display)
+        return self.reception
+
+
+Send = Callable[[Exchange], Awaitable[Json]]
+"""Sends the request, and returns what `Reception.stored` does."""
+
+
+def run_for_request() -> Run | None:
+    """Returns the run to which the caller's request belongs, or None if it passes through."""
+    if not (run := run_of_caller()):
+        return None
+    run._execution.shared(TransportUse).has_request = True
+    context = context_of_caller()
+    around = context.run(list, run._execution.scopes.enclosing())
+    if current_framework in context or any(one.is_model_call for one in around):
+        return None  # an adapter or another transport stores the answer, and counts its tokens
+    return run
+
+
+async def answer(run: Run, request: ModelRequest, settings: Settings, send: Send) -> Reply:
+    """Returns the stored answer to a request. Call this in the host's event loop."""
+    execution = run._execution
+    if isinstance(execution.progress.refusal(None), RunlogError):  # a worker can outlive its run
+        await asyncio.sleep(_PAUSE)
+        raise RunlogError("run_ended", f"this request belongs to a run that has ended. {ADVICE}")
+    scopes = execution.shared(Scopes)
+    scope, extras = scopes.current(), execution.shared(ExtraEvents)
+    is_silent = request.retrieves["isSilent"] if request.retrieves else settings.is_silent or scopes.is_in_tool()
+    # A call that is part of a request has a result, also if no tool has run.
+    scope.calls = [call for call in scope.calls if f'"{call.id}"' not in request.text]
+    pairing, results = execution.shared(Pairing), results_in(request.wire(request.body).inputs())
+    if not scopes.is_in_tool():  # a tool that passes the conversation on must make up results for the open calls
+        await pairing.store_results(results, is_silent=is_silent)
+    setup = setup_of(request.body) if request.wire is Anthropic else None
+
+    async def ask(step: Step) -> Json:
+        attempt = step._work
+        attempt.is_model_call = True
+        await _store_results(execution, await extras.results_in(request.body))
+        prompt = request.body.get("messages") or request.body.get("input") or request.body.get("contents")
+        if not request.retrieves:
+            attempt.mark = mark_of(execution, prompt, request.model) or {"textOnly": True}
+        if settings.stores_instructions and not request.retrieves:
+            execution.store_instructions(attempt.name, {"model": request.model, **request.body})
+        stored = await _get(execution, request, attempt, send, is_silent=is_silent) | attempt.mark
+        if results and "messageId" in stored and calls_in(request, stored):
+            stored["askedAt"] = position_of(results)
+        return stored | {"signedWith": setup} if setup else stored
+
+    try:
+        name = await scope.names.name_for(request.digests)
+    except RunlogError as error:
+        raise execution.fail(error) from None
+    stored = await perform(execution, name, ask, Options(backoff=settings.backoff, timeout=settings.timeout))
+    if stored.get("signedWith") != setup:
+        execution.shared(EarlierThinking).expect_stale(stored)
+    await extras.finish(request, stored)
+    is_news = stored["background"].get("hasEnded") if "background" in stored else not request.retrieves
+    if is_news and (calls := {str(call.id): call for call in calls_in(request, stored)}):
+        scopes.call_ids.update(calls)
+        pairing.expect(request.wire(request.body), stored, position_of(results))
+        await let_equal_calls_begin(scopes, calls.values())
+        sent = calls_in(request, stored | {"callIds": None}) if "callIds" in stored else calls.values()
+        now, made = time.monotonic(), object()
+        scopes.expect([Expected(id, *call, is_silent, made, now) for id, call in zip(calls, sent, strict=True)])
+    return reply_of(request, stored)
+
+
+async def _get(execution: Execution, request: ModelRequest, attempt: Attempt, send: Send, *, is_silent: bool) -> Json:
+    """Sends the request, and puts its answer into the conversation."""
+    origin = {"model": request.model, "messageId": attempt.text.id}
+    exchange = Exchange(request, attempt, Display(None if is_silent else attempt))
+    try:
+        stored = await send(exchange)
+    except BaseException:
+        if request.retrieves and exchange.is_news:
+            request.retrieves["hasEnded"] = False
+        raise
+    finally:  # the tokens of an answer that breaks off count, too
+        for tokens in exchange.reception.tokens() if exchange.reception else ():
+            attempt.count(tokens)
+    if not exchange.is_news:
+        if not request.retrieves:
+            stored["background"] = {"id": stored["body"].get("id"), "model": request.model, "isSilent": is_silent}
+            execution.shared(Backgrounds).by_id[stored["background"]["id"]] = {**stored["background"]}
+        return stored
+    if request.retrieves:
+        stored["background"] = request.retrieves
+    _replace_repeated_ids(request.body, stored, attempt.step.key, await execution.shared(EarlierCalls).all())
+    _give_ids(request, stored, execution.shared(Scopes).call_ids, attempt.step.key)
+    if is_silent:
+        return stored
+    execution.shared(ExtraEvents).emit(attempt, exchange.display, request, stored)
+    for call in calls_in(request, stored):
+        attempt.call(str(call.id), call.name, call.arguments)
+    return stored | origin
+
+
+async def _store_results(execution: Execution, results: list[Json]) -> None:
+    for result in results:
+        if not execution.calls.get(result["toolCallId"]):
+            with suppress(RunlogError):  # a parallel request has stored it, or it is too large
+                await execution.commit([result])
+
+
+def _replace_repeated_ids(body: Json, stored: Json, key: str, earlier: list[EarlierCall]) -> None:
+    """Gives a call another id if the prompt or the answer has it already.
+
+    A history must have unique ids, so the prompts of later runs would otherwise differ from those of this one.
+    A provider that keeps the conversation needs its own ids.
+    """
+    if any(map(body.get, ("previous_response_id", "conversation", "thread"))) or body.get("n") not in (None, 1):
+        return
+    used = [call.get(name) for call, name in _ids_in(body.get("messages") or body.get("input"))]
+    used += [as_sent(call.id) for call in earlier]  # they can still get a result, also if the prompt lacks them
+    for index, (call, name) in enumerate(_ids_in(stored.get("body") or stored.get("frames"))):
+        if call.get(name) and call[name] in used:
+            call[name] = f"call_{key[:16]}_{index}"
+            stored.pop("sent", None)  # it has the old id
+        used.append(call.get(name))
+
+
+def _ids_in(value: object) -> Iterator[tuple[Json, str]]:
+    """Finds the calls of OpenAI and Anthropic, each with the name of its id."""
+    for one in objects_in(value if isinstance(value, list) else [value]):
+        if one.get("type") in ("tool_use", "function_call", "custom_tool_call"):
+            yield one, "id" if one["type"] == "tool_use" else "call_id"
+        yield from ((call, "id") for call in objects_in(one.get("tool_calls")))
+        for name in ("choices", "message", "delta", "response", "output", "content", "content_block"):
+            yield from _ids_in(one.get(name))
+
+
+def _give_ids(request: ModelRequest, stored: Json, used: set[str], key: str) -> None:
+    """Gemini gives its calls no ids, and parallel answers can have the same. The SDK does not see the new ones."""
+    given, ids = [call.id for call in calls_in(request, stored)], []
+    for index, id in enumerate(given):
+        short = logged_id(id) if isinstance(id, str) else None
+        ids.append(short if short and short not in used else f"call_{key[:16]}_{index}")
+        used.add(ids[-1])
+    if ids != given:
+        stored["callIds"] = ids

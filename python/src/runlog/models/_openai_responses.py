@@ -1,0 +1,170 @@
+"""The Responses API of OpenAI."""
+
+from collections.abc import Iterator
+from typing import Any
+
+from .._events import Json, as_text, to_text
+from ._built_in_tools import is_built_in_item
+from ._stream_frames import DeltaForm
+from ._wire import Call, Input, Result, SentCall, SentReply, Wire, id_in, objects_in, openai_tokens, text_of, texts_of
+
+_ENDS = ("response.completed", "response.incomplete")
+_ARGUMENTS = {"function_call": "arguments", "custom_tool_call": "input"}  # by the type of an item
+_TEXTS = {  # by the type of a part: its member with the text, and the events that stream it
+    "output_text": ("text", "response.output_text"),
+    "refusal": ("refusal", "response.refusal"),
+    "reasoning_text": ("text", "response.reasoning_text"),
+    "summary_text": ("text", "response.reasoning_summary_text"),
+}
+_PART_EVENTS = {"summary": "response.reasoning_summary_part", "content": "response.content_part"}
+
+
+class Responses(Wire):
+    """Keeps the last event of a stream, because it has the whole answer."""
+
+    name, provider, has_event_names = "responses", "openai", True
+    deltas = DeltaForm(
+        grows=r"^\.(delta|logprobs)$",
+        says=r"^\.(?!item_id$|\w+_index$)",
+        counts=r"^\.(obfuscation|sequence_number)$",
+        types=r"(text|refusal|arguments|input|code|command|diff)\.delta$",
+    )
+    echoes = (
+        *("instructions", "tools", "tool_choice", "text", "prompt", "input"),
+        *("metadata", "user", "safety_identifier", "prompt_cache_key"),
+    )
+
+    def __post_init__(self) -> None:
+        self._end = ""
+        self._response: Json = {}
+        self._items: dict[int, Json] = {}
+        self._indexes: dict[str, int] = {}  # by the id of an item
+        self._shown: dict[int, object] = {}  # the type of each item, by its index
+
+    def continued(self) -> list[str]:
+        return texts_of(self.request.get("previous_response_id"))
+
+    def inputs(self) -> Iterator[Input]:
+        if isinstance(input := self.request.get("input"), str):
+            yield [input]
+        for item in objects_in(input):
+            if item.get("role") == "user":
+                yield texts_of(item.get("content"))
+            elif str(item.get("type")).endswith("_output"):
+                yield Result(id_in(item, "call_id"), item.get("output"))
+            elif field := _ARGUMENTS.get(str(item.get("type"))):
+                yield SentReply([SentCall(id_in(item, "call_id"), item.get("name"), item.get(field))])
+            elif item.get("role") == "assistant":
+                yield SentReply([])
+
+    def take(self, frame: Json) -> None:
+        kind, index = frame.get("type"), frame.get("output_index")
+        if index is None:  # llama.cpp sends none
+            id = frame.get("item_id") or (frame.get("item") or {}).get("id")
+            index = self._indexes.setdefault(id, len(self._indexes)) if id else 0
+        self._response = frame.get("response") or self._response
+        if kind in ("response.output_text.delta", "response.refusal.delta"):
+            self._shown[index] = "message"
+            self.display.text(frame.get("delta"), index)
+        elif kind in ("response.reasoning_summary_text.delta", "response.reasoning_text.delta"):
+            self._shown[index] = "reasoning"
+            self.display.reasoning(frame.get("delta"), (index, frame.get("summary_index")))
+        elif kind == "response.output_item.done":
+            self._items[index] = frame["item"]
+            self._show(index, frame["item"])
+        elif is_built_in_item(frame.get("item") or {}):
+            self._show(index, frame["item"])
+        elif kind in _ENDS:
+            self._end, self.is_over = kind, True
+            if not self._response.get("output") and (self._items or self._response.get("usage")):
+                self._response = self._response | {"output": [item for _, item in sorted(self._items.items())]}
+            streamed = [*self._shown.values()]  # at some gateways, the indexes differ from those of the stream
+            for index, item in enumerate(self._response["output"], max(self._shown, default=0) + 1):
+                if item.get("type") not in streamed:
+                    self._show(index, item)
+
+    def take_whole(self, body: Json) -> None:
+        self.take({"type": _ENDS[0], "response": body})
+
+    def joined(self) -> list[Json]:
+        return [{"type": self._end, "response": self._response}]
+
+    def replay(self, joined: list[Json]) -> Iterator[Json]:
+        response = joined[0]["response"]
+        begun = response | {"status": "in_progress", "output": [], "usage": None, "incomplete_details": None}
+        frames = [{"type": kind, "response": begun} for kind in ("response.created", "response.in_progress")]
+        for index, item in enumerate(response["output"]):
+            frames += (frame | {"output_index": index} for frame in _frames_of_item(item))
+        for number, frame in enumerate([*frames, joined[0]]):
+            yield frame | {"sequence_number": number}
+
+    def calls(self) -> list[Call]:
+        return [_call_of(item) for item in self._response["output"] if item.get("type") in _ARGUMENTS]
+
+    def body(self) -> Json:
+        return self._response
+
+    def tokens(self) -> list[Json]:
+        return openai_tokens(self._response, "input", "output")
+
+    def error_in(self, frame: Json) -> Any:
+        if frame.get("type") == "response.failed":
+            return (frame.get("response") or {}).get("error") or "the response has failed"
+        return frame.get("error") or (frame if frame.get("type") == "error" else None)
+
+    def _show(self, index: int, item: Json) -> None:
+        if index in self._shown:
+            return
+        self._shown[index] = item.get("type")
+        if item.get("type") == "message":
+            for part in item.get("content") or ():
+                self.display.text(part.get("text") or part.get("refusal"), index)
+        elif item.get("type") == "reasoning":
+            for at, text in enumerate([*texts_of(item.get("summary")), text_of(item.get("content"))]):
+                self.display.reasoning(text, (index, at))
+        elif is_built_in_item(item):
+            self.display.tool()
+
+
+def _frames_of_item(item: Json) -> Iterator[Json]:
+    kind = item.get("type", "")
+    empty: Json = {"status": "in_progress"} if item.get("status") else {}
+    frames: list[Json] = []
+    if member := _ARGUMENTS.get(kind):
+        empty[member] = ""
+        frames += _frames_of_text(f"response.{kind}_{member}", member, item.get(member, ""))
+        frames[-1]["name"] = item.get("name")
+    elif kind in ("message", "reasoning"):
+        for member in (member for member in _PART_EVENTS if item.get(member)):
+            empty[member] = []
+            for index, part in enumerate(item[member]):
+                frames += (frame | {f"{member}_index": index} for frame in _frames_of_part(_PART_EVENTS[member], part))
+    yield {"type": "response.output_item.added", "item": item | empty}
+    yield from (frame | {"item_id": item.get("id")} for frame in frames)
+    yield {"type": "response.output_item.done", "item": item}
+
+
+def _frames_of_part(events: str, part: Json) -> Iterator[Json]:
+    if part.get("type") in _TEXTS:
+        member, text_events = _TEXTS[part["type"]]
+        lists: Json = {name: [] for name in ("annotations", "logprobs") if name in part}
+        yield {"type": f"{events}.added", "part": part | lists | {member: ""}}
+        logprobs = {"logprobs": part.get("logprobs") or []} if part["type"] == "output_text" else {}
+        delta, done = _frames_of_text(text_events, member, part.get(member, ""))
+        yield delta | logprobs
+        for index, annotation in enumerate(part.get("annotations") or ()):
+            yield {"type": f"{text_events}.annotation.added", "annotation_index": index, "annotation": annotation}
+        yield done | logprobs
+    else:
+        yield {"type": f"{events}.added", "part": part}
+    yield {"type": f"{events}.done", "part": part}
+
+
+def _frames_of_text(events: str, member: str, text: str) -> tuple[Json, Json]:
+    return {"type": f"{events}.delta", "delta": text}, {"type": f"{events}.done", member: text}
+
+
+def _call_of(item: Json) -> Call:
+    arguments = item.get(_ARGUMENTS[item["type"]]) or ""
+    text = as_text(arguments) if item["type"] == "function_call" else to_text(arguments)
+    return Call(item.get("call_id"), item.get("name", ""), text)

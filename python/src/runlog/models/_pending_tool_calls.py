@@ -1,0 +1,151 @@
+"""A run can end before the tool of a call has run, usually to ask for an approval. A later run gives the result."""
+
+import asyncio
+from contextlib import suppress
+from typing import NamedTuple
+
+from .._approval_payload import refuses, says
+from .._call_ids import as_sent, logged_id
+from .._cluster._nodes import run_path
+from .._decisions import Decision, read_decisions
+from .._errors import RunlogError, StepFailed
+from .._events import Json, result_event
+from .._step import Step
+from .._steps._execution import Execution
+from .._steps._function_step import perform
+from .._steps._scope import escape
+from ._wire import objects_in
+
+# This run denies, approves or cancels a question. Another run has closed it. If a call has several, the first counts.
+_STATES = ("denied", "pending", "approved", "cancelled", "expired", "closed")
+
+
+class EarlierCall(NamedTuple):
+    """A call of an earlier run that this run may answer."""
+
+    id: str
+    name: str
+    arguments: str
+    question: str | None
+    """The state of the question about it."""
+    has_begun: bool
+    """In a run that did not finish. The step of its tool continues that work, or returns its result."""
+    is_due: bool
+    """Whether it is part of the last answer, or the run answers a question."""
+
+    @property
+    def step(self) -> str:
+        """The name of the step of its tool."""
+        return f"tool:{escape(self.id)}"
+
+
+class EarlierCalls:
+    """Use it only in the host's event loop."""
+
+    def __init__(self, execution: Execution) -> None:
+        self._execution = execution
+        self._calls: list[EarlierCall] | None = None
+        self._lock = asyncio.Lock()  # parallel tools keep their order
+        self.refused: set[str] = set()
+        """After `all`: the calls that this run's answers refuse. A tool that has begun must not run again."""
+        self.unclear: set[str] = set()
+        """Those with an answer that is neither a yes nor a refusal."""
+
+    async def all(self) -> list[EarlierCall]:
+        """Returns the calls, those of the newest message first."""
+        async with self._lock:
+            if self._calls is None:
+                try:
+                    self._calls = await self._read()
+                except RunlogError as error:
+                    if error.code != "forbidden":  # a ticket can be for one run
+                        raise
+                    self._calls = []
+            return self._calls
+
+    async def unanswered_question_about(self, call_id: str) -> str | None:
+        """Returns the state of the question about a call with a result, unless this run answers it."""
+        answered = (one.get("toolCallId") for one in objects_in(self._execution.branch["messages"]))
+        async with self._lock:
+            asked = await self._read_questions([call_id]) if call_id in answered else []
+        state = next((state for id, state in asked if id), None)
+        return state if state in ("pending", "expired", "closed") else None
+
+    async def settle(self) -> Json | None:
+        """Gives the denied calls their results. If the run can have given any, it returns up to where the log has them.
+
+        That is a step, because a new host would also find the results that have come later.
+        """
+        execution, run_id, calls = self._execution, self._execution.hold.run_id, await self.all()
+        for call in calls:
+            if call.question in ("denied", "cancelled") and not call.has_begun:
+                await self._deny(call.id)
+
+        async def position(_: Step) -> Json:
+            run = await execution.nodes.read(run_path(run_id), patience=execution.hold.patience)
+            return {"runId": run_id, "at": run["tail"]}
+
+        can_have_any = any(call.is_due or call.has_begun for call in calls)
+        return await perform(execution, "history:results", position) if can_have_any else None
+
+    async def _deny(self, call_id: str) -> None:
+        execution = self._execution
+        if self._has_begun("history:results") and not self._has_begun(f"denial:{call_id}"):
+            return  # an older host has seen no refusal in the answer
+
+        async def deny(step: Step) -> None:
+            if call_id not in execution.calls and call_id not in execution.begun_calls:
+                step.emit(result_event(call_id, '{"status":"denied"}', {"denied": True}))
+
+        with suppress(StepFailed):  # the log refuses it only if the call has a result
+            await perform(execution, escape(f"denial:{call_id}"), deny)
+
+    async def _read(self) -> list[EarlierCall]:
+        journal, messages = self._execution.journal, objects_in(self._execution.branch["messages"])
+        answered = {one.get("toolCallId") for one in messages if not (one.get("metadata") or {}).get("denied")}
+        begun = {tool.call_id for tool in journal.earlier.tools}
+        said = enumerate(one for one in reversed(messages) if one.get("role") == "assistant")
+        made = {call.get("id", ""): (age, call) for age, one in said for call in objects_in(one.get("toolCalls"))}
+        unanswered = [id for id in made if id in begun or id not in answered]
+        asked, calls = await self._read_questions([*made]) if unanswered else [], []
+        for id in unanswered:
+            age, call = made[id]
+            name, arguments = ((call.get("function") or {}).get(member, "") for member in ("name", "arguments"))
+            question = next((state for state in _STATES if (id, state) in asked), None)
+            calls.append(EarlierCall(id, name, arguments, question, id in begun, journal.has_answers or age == 0))
+        return calls
+
+    async def _read_questions(self, call_ids: list[str]) -> list[tuple[str | None, str]]:
+        """Returns the call and the state of each question, the newest first. A reused id names its newest call."""
+        decisions, before = await read_decisions(self._execution)
+        answers, found = {one.id: one for one in decisions}, []
+        for asked in reversed(before):
+            named = logged_id(asked["interrupt"].get("toolCallId") or "")
+            call_id = next((id for id in call_ids if named in (id, as_sent(id))), None)
+            found.append((call_id, self._note_answer(call_id or "", asked, answers.pop(asked["interruptId"], None))))
+        return found
+
+    def _note_answer(self, call_id: str, asked: Json, answer: Decision | None) -> str:
+        """Returns the state of a question."""
+        if not answer:
+            return str(asked["status"]) if asked["status"] in ("pending", "expired") else "closed"
+        if answer.is_cancel:
+            return "cancelled"
+        if refuses(payload := answer.payload):
+            self.refused.add(call_id)
+            return "approved" if self._was_misread(call_id, payload) else "denied"
+        if not answer.approves:
+            self.unclear.add(call_id)
+        return "approved"
+
+    def _was_misread(self, call_id: str, payload: object) -> bool:
+        """Returns whether an older host has begun a tool after a refusal such as `{"approved": 0}`.
+
+        The agent must call that step again, or the run would diverge.
+        """
+        has_run = self._has_begun(f"tool:{call_id}") and not self._has_begun(f"denial:{call_id}")
+        return has_run and not says(payload, False)
+
+    def _has_begun(self, step: str) -> bool:
+        ending = f"/{escape(step)}#1"
+        return any(f"/{name}".endswith(ending) for name in self._execution.journal.begun)

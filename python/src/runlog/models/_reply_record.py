@@ -1,0 +1,206 @@
+"""An answer on its way from the provider into a step record, and from there to the SDK."""
+
+import codecs
+import copy
+import json
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager
+from typing import Any
+
+from .._errors import describe
+from .._events import Json
+from ._background_responses import is_unfinished
+from ._failures import Reply, ids_in, refusal, reported, unanswered
+from ._live_events import Display
+from ._request import ModelRequest
+from ._sse import Event, Events
+from ._stream_frames import Sent, packed, unpacked
+from ._wire import BrokenStream, Call, Wire, objects_in, sum_of
+
+_MAX_ERROR_BYTES = 1 << 20
+_OF_ANSWERS = ("choices", "output", "content", "candidates", "usage", "usageMetadata")  # other JSON has none of these
+
+
+class Reception:
+    """Reads one HTTP answer. Its methods raise ModelError."""
+
+    def __init__(self, request: ModelRequest, status: int, headers: Mapping[str, str], display: Display) -> None:
+        self.wire = request.wire(request.body, display)
+        self.wants_more = True
+        self.is_news = not request.retrieves
+        """Whether the answer is shown and counted. One from the background is, the first time that it has its end."""
+        self._sent = Sent(self.wire.deltas)
+        self._request, self._status, self._headers = request, status, headers
+        self._is_refusal = not 200 <= status < 300
+        self._events: Events | None = None
+        self._content = bytearray()  # unless it consists of events
+
+    def feed(self, piece: bytes) -> None:
+        """Takes the next bytes of the body."""
+        if not self._events:
+            self._content += piece
+            if self._is_refusal:
+                self.wants_more = len(self._content) < _MAX_ERROR_BYTES
+                return
+            # Gateways send all kinds of content types, so the first character decides.
+            if self._content[:1000].lstrip(codecs.BOM_UTF8 + b" \t\r\n")[:1] in b"{[":
+                return
+            self._begin(has_end=True)
+            self._events, piece = Events(), bytes(self._content)
+        with self._reading():
+            self._take_events(self._events.feed(piece))
+
+    def has_enough(self) -> bool:
+        """Returns whether the outcome is known, also if the connection breaks now."""
+        return self._is_refusal or self.wire.is_over
+
+    def stored(self) -> Json:
+        """Returns the value of the step, when the body has ended."""
+        if self._is_refusal:
+            raise refusal(self._request, self._status, self._headers, self._content.decode(errors="replace"))
+        with self._reading():
+            stored = {"format": self.wire.name, "headers": ids_in(self._headers), **self._answer()}
+            stored |= {"echoed": echoed} if (echoed := self._remove_echoes(stored)) else {}
+            if (frames := stored.get("frames")) and self._sent.frames != [*self.wire.replay(frames)]:
+                stored["sent"] = packed(self._sent.frames, frames)
+            # Each host must be able to read what is stored.
+            reply_of(self._request, stored)
+            calls_in(self._request, stored)
+        return stored
+
+    def tokens(self) -> list[Json]:
+        """Returns the usage of the attempt. It is empty if the provider has not begun to answer."""
+        try:
+            return [*filter(None, map(self._valid, self.wire.tokens()))] if self.is_news else []
+        except (AttributeError, TypeError):  # that must not cost the answer
+            return []
+
+    def _valid(self, known: Json) -> Json:
+        total = known.get("totalTokens") or sum_of(known["inputTokens"], known["outputTokens"])
+        counts = {name: n for name, n in (known | {"totalTokens": total}).items() if type(n) is int and n >= 0}
+        model = known["model"] if known["model"] and isinstance(known["model"], str) else self._request.model
+        return {"provider": self.wire.provider, "model": model, **counts} if counts else {}
+
+    def _begin(self, *, has_end: bool) -> None:
+        background = self._request.retrieves or {}
+        self.is_news = has_end and not background.get("hasEnded")
+        if self.is_news:
+            background["hasEnded"] = True
+        else:
+            self.wire.display = Display()
+
+    def _answer(self) -> Json:
+        if self._events:
+            if not self.wire.is_over:  # a server can leave out the empty line after the last event
+                self._take_events(self._events.feed(b"\n\n"))
+        elif isinstance(body := json.loads(self._content.decode("utf-8-sig", "replace")), list):
+            for frame in body:
+                self._take(frame)
+        else:
+            with self._reading(is_answer=any(body.get(name) is not None for name in _OF_ANSWERS)):
+                self._begin(has_end=not is_unfinished(self._request.body, body))
+                # The program expects a response that has failed in the background.
+                self.wire.take_whole(body if self._request.retrieves else self._checked(body))
+            return {"body": body}
+        if not self.wire.is_complete():
+            raise unanswered(self._request, "the answer of the provider has ended before it was complete")
+        return {"frames": self.wire.joined()}
+
+    def _remove_echoes(self, stored: Json) -> list[str]:
+        echo = _echo_in(stored) if self.wire.echoes else {}
+        names = [name for name in self.wire.echoes if name in echo and name in self._request.body]
+        _set_echoes([echo, *(frame.get("response") for frame in self._sent.frames)], names, {})
+        return names
+
+    def _take_events(self, events: Iterable[Event]) -> None:
+        for name, data in events:
+            if data.startswith("[DONE]"):  # some servers keep the stream open after that
+                self.wire.is_over |= self.wire.last_event is not None
+                self.wants_more = False
+            elif self.wants_more and name != "ping" and data.strip():
+                frame = json.loads(data)
+                if name == "error" and not (isinstance(frame, dict) and frame.get("error")):
+                    frame = {"error": frame}
+                if not isinstance(frame, dict):
+                    continue
+                if self.wire.has_event_names and name:
+                    frame.setdefault("type", name)
+                self._take(frame)
+
+    def _take(self, frame: Json) -> None:
+        self._sent.add(self._checked(frame))
+        self.wire.take(frame)
+
+    def _checked(self, frame: Json) -> Json:
+        if error := self.wire.error_in(frame):
+            raise reported(self._request, self._headers, error)
+        return frame
+
+    @contextmanager
+    def _reading(self, *, is_answer: bool = True) -> Iterator[None]:
+        """An answer that is only unusual gets no further attempt. That would cost the same, and fail again."""
+        try:
+            yield
+        except (ValueError, TypeError, LookupError, AttributeError, RecursionError) as error:
+            if is_answer and not isinstance(error, json.JSONDecodeError | BrokenStream):
+                reason = f"runlog cannot read this answer in the format {self.wire.name} ({describe(error)})"
+                raise unanswered(self._request, reason, is_transient=False) from None
+            reason = f"the answer is cut off, or is not in the format {self.wire.name} ({describe(error)})"
+            raise unanswered(self._request, reason) from None
+
+
+def reply_of(request: ModelRequest, stored: Json) -> Reply:
+    """Returns the HTTP answer for the value of a step."""
+    wire, stored = request.wire(request.body), copy.deepcopy(stored)
+    joined, sent = stored.get("frames"), stored.get("sent")
+    stream = [] if not joined else unpacked(sent, joined) if sent else [*wire.replay(joined)]
+    responses = [stored.get("body"), *(frame.get("response") for frame in stream)]
+    _set_echoes(responses, stored.get("echoed", []), request.body)
+    # This JSON is ASCII. The SDK of Google would split a line at U+2028.
+    if "body" in stored or request.wants_array:
+        kind = "application/json"
+        text = json.dumps(stored.get("body", stream))
+    else:
+        kind = "text/event-stream; charset=utf-8"
+        text = "".join(_event_of(frame, has_name=wire.has_event_names) for frame in stream)
+        text += f"data: {wire.last_event}\n\n" if wire.last_event else ""
+    return Reply(200, stored["headers"] | {"content-type": kind}, text.encode())
+
+
+def wire_of(request: ModelRequest, stored: Json) -> Wire:
+    """Reads the value of a step."""
+    return _read(request.wire(request.body), stored)
+
+
+def calls_in(request: ModelRequest, stored: Json) -> list[Call]:
+    """Returns the calls in the value of a step, with the ids that they have in the log."""
+    return [call._replace(id=id) for id, call in sent_calls_in(request.wire(request.body), stored)]
+
+
+def sent_calls_in(wire: Wire, stored: Json) -> list[tuple[Any, Call]]:
+    """Returns the calls with the ids of the provider, each behind its id in the log. `wire` is an empty one."""
+    calls = _read(wire, stored).calls()
+    ids = stored.get("callIds") or [call.id for call in calls]
+    return [(id, call._replace(name=str(call.name or "unnamed"))) for call, id in zip(calls, ids, strict=True)]
+
+
+def _read(wire: Wire, stored: Json) -> Wire:
+    if "body" in stored:
+        wire.take_whole(stored["body"])
+    for frame in wire.replay(stored["frames"]) if "frames" in stored else ():
+        wire.take(frame)
+    return wire
+
+
+def _set_echoes(responses: list[Any], names: list[str], values: Json) -> None:
+    for response in objects_in(responses):
+        response |= {name: values.get(name) for name in names if name in response}
+
+
+def _echo_in(stored: Json) -> Any:
+    return stored.get("body") or stored["frames"][0]["response"]
+
+
+def _event_of(frame: Json, *, has_name: bool) -> str:
+    name = f"event: {frame['type']}\n" if has_name and "type" in frame else ""
+    return f"{name}data: {json.dumps(frame)}\n\n"

@@ -1,0 +1,162 @@
+"""Takes a run along through a queue. Its worker has the context of the run that has started it, or of none."""
+
+import asyncio
+import copy
+import functools
+import inspect
+from collections.abc import Awaitable, Callable
+from contextvars import Context
+from datetime import timedelta
+from typing import Any, NoReturn, TypeVar, cast, overload
+
+from .._deprecated import deprecated
+from .._errors import RunlogError
+from .._option_names import with_checked_options
+from .._records._replay_order import let_code_run
+from .._retry import Retry
+from .._run import Run, run_of_agent
+from .._runtime._open_steps import bound_to
+from .._runtime._threads import context_of_caller
+from .._step import Step, current_attempt
+from .._steps._scope import current_framework
+from ._http_clients import Clients
+from ._transport import DurableTransport, error_response  # type: ignore[deprecated]
+from ._unused_transport import TransportUse
+
+T = TypeVar("T", bound=Callable[..., Any] | DurableTransport)
+
+_HERE: Any = object()  # not None, which `current_step` returns outside steps
+_STOPPED = "the run or the step of this job has stopped on this host"
+_shared_clients = Clients()
+
+
+@with_checked_options
+def transport_for(
+    place: Run[Any] | Step | None,
+    transport: Any = None,
+    *,
+    retry: Retry | None = None,
+    timeout: float | timedelta | None = None,
+    silent: bool = False,
+    store_instructions: bool = False,
+) -> DurableTransport:
+    """Returns a transport whose requests belong to a run or a step, whichever task or thread sends them.
+
+        openai = AsyncOpenAI(http_client=httpx.AsyncClient(transport=transport_for(run)))
+
+    Inside a step, pass that step. In a tool, it is `runlog.current_step()`. After its end, the SDK gets the status 400.
+    Outside runs, that step is None, and the requests pass through.
+
+    `transport` sends the requests. Give it your settings for TLS and connections, not the client. The default
+    follows `HTTPS_PROXY`. Take your own from the same package as the client, httpx or httpx2.
+
+    A step has five attempts, unless `retry` says otherwise. It follows `Retry-After`. Its `when` gets a ModelError,
+    or a TimeoutError after `timeout`, which limits each attempt. After the last one, the SDK gets the provider's
+    error. If there is none, it gets the status 502, or 504 after a timeout.
+
+    With `silent`, the answers do not become part of the conversation. Inside a tool, they never do.
+
+    A call that no durable tool answers gets its result from the next request. The host warns of such a tool, because
+    it runs again after a crash. It also warns if a run completes and none of its transports has had a model request.
+
+    With `store_instructions`, credentials with `write` can read the instructions, the names of the tools and the
+    settings of each request. Equal ones are stored once in a run.
+
+    You need not close the result: all share their connections, or use those of `transport`, which they never close.
+    """
+    durable = DurableTransport(
+        transport, retry=retry, timeout=timeout, silent=silent, store_instructions=store_instructions
+    )
+    durable._owns_clients = False
+    if transport is None:
+        durable._clients = _shared_clients
+    return bind_to_run(durable, place)
+
+
+@overload
+def bind_to_run(job: T, place: Run[Any] | Step | None, /) -> T: ...
+@overload
+@deprecated("Use bind_to_run(job, run). Behind a shared queue, the caller's context can be that of another user.")
+def bind_to_run(job: T, /) -> T: ...
+def bind_to_run(job: T, place: Run[Any] | Step | None = _HERE, /) -> T:
+    """Returns a function that works in a run or a step, whichever task or thread calls it.
+
+        tools = [bind_to_run(charge, run)]
+
+    Inside a step, pass that step. If the run stops, the function raises a RunlogError with the code `run_ended`,
+    so the worker of a queue is not cancelled.
+    """
+    context = context_of_caller() if place is _HERE else _context_of(place)
+    if run := context.get(run_of_agent):
+        run._execution.hold.is_named = True
+        context.run(bound_to.set, run if place is _HERE else place)
+    elif place is _HERE:
+        raise TypeError("give bind_to_run the run, or call it inside the agent")
+    if isinstance(job, DurableTransport):
+        if run:
+            run._execution.shared(TransportUse)
+        transport = copy.copy(job)
+        for name in ("handle_request", "handle_async_request"):
+            setattr(transport, name, _bound(getattr(job, name), context, _refuse_request))
+        return cast(T, transport)
+    if not callable(job) or inspect.isgeneratorfunction(job) or inspect.isasyncgenfunction(job):
+        raise TypeError("bind_to_run takes a DurableTransport, or a function that is no generator")
+    return cast(T, _bound(job, context, _refuse_job))
+
+
+def _context_of(place: Run[Any] | Step | None) -> Context:
+    """A caller who is in that place keeps the variables that the program has set there."""
+    caller = context_of_caller()
+    if place is None and not caller.get(run_of_agent):
+        return caller
+    if isinstance(place, Run):
+        context = place._execution.hold.context.copy()
+    elif isinstance(place, Step):
+        own, agent = place._work.context, place._work.writer.hold.context
+        is_in_own_run = own.get(run_of_agent) is agent[run_of_agent]  # a shared worker can have called the step
+        context = (own if is_in_own_run else agent).copy()
+        context.run(current_attempt.set, place._work)
+    else:
+        raise TypeError(f"the place of a transport or a function is a run or a step, not {type(place).__name__}")
+    is_there = all(caller.get(one) is context.get(one) for one in (run_of_agent, current_attempt, current_framework))
+    return caller if is_there else context
+
+
+def _bound(job: Callable[..., Any], context: Context, refuse: Callable[..., Any]) -> Callable[..., Any]:
+    @functools.wraps(job)
+    def plain(*arguments: Any, **named: Any) -> Any:
+        try:
+            result = context.copy().run(job, *arguments, **named)
+        except asyncio.CancelledError:
+            return refuse(*arguments)
+        if inspect.isawaitable(result):
+            return _awaited_in(context.copy(), result, lambda: refuse(*arguments))
+        return result
+
+    @functools.wraps(job)
+    async def asynchronous(*arguments: Any, **named: Any) -> Any:
+        return await plain(*arguments, **named)
+
+    return asynchronous if inspect.iscoroutinefunction(job) else plain
+
+
+async def _awaited_in(context: Context, work: Awaitable[Any], refuse: Callable[[], Any]) -> Any:
+    task = context.run(lambda: asyncio.ensure_future(work))
+    try:
+        await asyncio.wait([task])
+    except asyncio.CancelledError:
+        task.cancel()
+        await asyncio.wait([task])
+        raise
+    if task.cancelled():
+        await let_code_run()  # a caller who belongs to the run gets its own cancel first
+        return refuse()
+    return task.result()
+
+
+def _refuse_job(*_: object) -> NoReturn:
+    raise RunlogError("run_ended", _STOPPED) from None
+
+
+def _refuse_request(request: Any) -> Any:
+    return error_response(request, RunlogError("run_ended", _STOPPED))

@@ -1,0 +1,144 @@
+"""Names the step of a request, so that a new host finds its answer.
+
+The order of requests cannot do that, because libraries send parallel requests in no fixed order. The whole request
+cannot do it alone, because a prompt can contain the time, and a deploy changes it. So a name has several digests:
+`model:TURN:SHAPE:TIMELESS:WHOLE`. A request without times has the last one only once. A request that has changed takes
+the name of the recorded step that fits best.
+"""
+
+import asyncio
+import math
+import time
+from collections import Counter
+from typing import NamedTuple
+
+from .._errors import RunlogError
+from .._events import Json
+from .._records._journal import Journal
+from .._records._model_calls import Replies, is_model_call
+from .._records._scope_history import entries_of
+from .._warnings import warn_once
+from ._request import Digests
+
+PATIENCE = 1.0
+"""How many seconds a changed request leaves to its siblings, which may fit better."""
+
+_MOMENT = 0.02  # the same, when it is known that requests change in this way
+_QUESTION, _WORDS, _ALL_BUT_TIMES = 1, 2, 3  # results of `_fit`
+_AMBIGUOUS = (
+    "Several requests to a model have the same last user message, and their prompts have changed since an earlier "
+    "host sent them. So this host cannot tell their answers apart. "
+    "Put each call or branch into its own step with run.step."
+)
+
+
+class _Recorded(NamedTuple):
+    name: str
+    digests: Digests
+    call: int
+    end: float
+    """The positions among the entries of the scope. The end of a step that was cut off is infinite."""
+
+
+class Names:
+    """The model steps of one scope on one host."""
+
+    def __init__(self, journal: Journal, prefix: str, replies: Replies) -> None:
+        self._journal, self._replies = journal, replies
+        entries = entries_of(journal.scopes.get(prefix, ()))
+        ends = {entry.name: at for at, entry in enumerate(entries) if entry.kind != "call"}
+        self._open = [  # this host has not called them yet
+            _Recorded(entry.name, _digests_in(entry.name), at, ends.get(entry.name, math.inf))
+            for at, entry in enumerate(entries)
+            if entry.kind == "call" and is_model_call(entry.name)
+        ]
+        self._waiting = Counter[Digests]()
+        self._lent: list[tuple[Digests, Digests]] = []  # a recorded request, and the changed one that has its answer
+
+    async def name_for(self, request: Digests) -> str:
+        """The caller must begin its step at once. It raises `steps_diverged` where it would have to guess."""
+        if not any(step.digests == request for step in self._open):
+            await self._let_siblings_choose(request)
+            self._check_lent(request)
+        if candidates := self._candidates(request):
+            request = self._take(request, candidates)
+        return "model:" + ":".join(request[:3] if request.timeless == request.whole else request)
+
+    def _check_lent(self, request: Digests) -> None:
+        """Raises if a request has the same right to an answer that another one has got, or more.
+
+        Only their order could tell the two apart, and timers can reverse that. The requests of a loop differ only in
+        their times, so for these it warns.
+        """
+        best = max((_fit(request, step.digests) for step in self._candidates(request)), default=0)
+        for owner, taker in self._lent:
+            right, likeness = _fit(taker, owner), _fit(request, taker)
+            is_rival = best <= right <= likeness
+            if _fit(request, owner) > right or (is_rival and likeness < _ALL_BUT_TIMES):
+                raise RunlogError("steps_diverged", _AMBIGUOUS)
+            if is_rival and likeness == _ALL_BUT_TIMES:
+                warn_once(
+                    "several requests to a model differ only in their times, so a new host has given them the stored "
+                    "answers in their order. If that order can change, put each into its own step"
+                )
+
+    async def _let_siblings_choose(self, request: Digests) -> None:
+        self._waiting[request] += 1
+        began = time.monotonic()
+        try:
+            while candidates := self._candidates(request):
+                fit = _fit(request, candidates[0].digests)
+                is_usual = any(_fit(other, owner) <= fit for owner, other in self._lent)
+                if time.monotonic() - began >= (_MOMENT if is_usual else PATIENCE):
+                    return
+                await asyncio.sleep(_MOMENT)
+        finally:
+            self._waiting -= Counter([request])
+
+    def _candidates(self, request: Digests) -> list[_Recorded]:
+        """Returns the steps that fit best, without those that fit a waiting request better."""
+        free = [
+            step
+            for step in self._open
+            if (fit := _fit(request, step.digests)) >= self._least_fit(step)
+            and all(_fit(other, step.digests) <= fit for other in self._waiting)
+        ]
+        best = max((_fit(request, step.digests) for step in free), default=0)
+        return [step for step in free if _fit(request, step.digests) == best]
+
+    def _least_fit(self, step: _Recorded) -> int:
+        """Returns how well a request must fit a step to get its answer."""
+        if step.name in self._replies.dropped:  # it can be about another dropped reply
+            return _ALL_BUT_TIMES
+        if step.name in self._replies.spare and "retried" in self._journal.finished.get(step.name, ()):
+            return _WORDS  # in the retry of a failed step, other words are the repair
+        return _QUESTION
+
+    def _take(self, request: Digests, candidates: list[_Recorded]) -> Digests:
+        first = candidates[0]
+        if first.digests != request and any(step.end < math.inf for step in candidates):  # else no answer is at stake
+            was_parallel = any(step.digests != first.digests and step.call < first.end for step in candidates)
+            rivals = (other for other in self._waiting if other != request)
+            if was_parallel or any(first in self._candidates(other) for other in rivals):
+                if first.name in self._replies.spare | self._replies.dropped:
+                    return request
+                raise RunlogError("steps_diverged", _AMBIGUOUS)
+            self._lent.append((first.digests, request))
+        self._open.remove(first)
+        return first.digests
+
+
+def earlier_answers(journal: Journal) -> list[Json]:
+    """Returns the answers that earlier hosts have stored, also inside steps that this host skips."""
+    records = journal.finished.copy().items()  # any thread may call this
+    return [one["value"] for name, one in records if is_model_call(name) and "value" in one]
+
+
+def _digests_in(step: str) -> Digests:
+    digests = step.rpartition("/")[2].partition("#")[0].split(":")[1:]
+    return Digests(digests[0], digests[1], digests[2], digests[-1])
+
+
+def _fit(request: Digests, recorded: Digests) -> int:
+    """Returns how many digests agree, from the first."""
+    return next((at for at, one in enumerate(request) if one != recorded[at]), len(request))

@@ -1,0 +1,212 @@
+"""Finds the call of a model for which a library runs a tool. Most libraries give a tool only its arguments."""
+
+import asyncio
+import json
+import time
+from collections import Counter
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from typing import Any
+
+from .._call_ids import as_sent, logged_id
+from .._errors import RunlogError
+from .._steps._execution import Execution
+from .._steps._scope import current_framework, escape
+from .._values._shapes import to_json
+from .._warnings import warn_once
+from ._pending_tool_calls import EarlierCall, EarlierCalls
+from ._request import digest
+from ._scopes import Expected, Scopes
+from ._wire import Call, key_of
+
+HEAD_START = 3.0
+"""How many seconds the tools of an answer have to begin, before the library gets another one with an equal call."""
+
+durable_names: set[str] = set()
+"""The names of all durable tools. Nothing waits for the calls of other tools."""
+
+Choice = tuple[str, str | None]
+"""The escaped name of the step of a use, and the id of the call that gets its result."""
+
+CALL_ID = "tool_call_id"  # a parameter in LangChain, and an attribute of the context in OpenAI Agents and Pydantic AI
+_ID_ADVICE = f"Pass the id of the call as {CALL_ID}"
+
+
+class Use:
+    """One call of a tool's function."""
+
+    def __init__(self, name: str, arguments: dict[str, Any]) -> None:
+        self.name = name
+        self.call_id: str | None = None
+        self.arguments: dict[str, Any] = {}
+        for parameter, value in arguments.items():
+            if isinstance(id := value if parameter == CALL_ID else getattr(value, CALL_ID, None), str):
+                self.call_id = id
+            elif parameter not in ("self", "cls"):
+                with suppress(TypeError, ValueError):  # then it does not come from a model
+                    self.arguments[parameter] = to_json(value)
+        self.leaves = _leaves(self.arguments)
+        self.own_step = escape(f"call:{name}:{digest(json.dumps(self.arguments, sort_keys=True))}")
+        """The name of its step if no model has asked for it."""
+
+    def distance_to(self, call: Expected | EarlierCall) -> tuple[int, int]:
+        """Libraries add defaults, and put arguments into objects. So what the tool lacks counts first."""
+        wanted = _leaves(call.arguments)
+        return (wanted - self.leaves).total(), (self.leaves - wanted).total()
+
+
+async def let_equal_calls_begin(scopes: Scopes, calls: Iterable[Call]) -> None:
+    """The tools of parallel agents could not tell equal calls apart. So the earlier one must begin first."""
+    own = [(call.name, _leaves(call.arguments)) for call in calls if call.name in durable_names]
+    while own and any(
+        scopes.is_free(call.step) and (call.name, _leaves(call.arguments)) in own
+        for call in scopes.current().calls
+        if time.monotonic() < call.given_at + HEAD_START
+    ):
+        await asyncio.sleep(0.005)
+
+
+async def take_call(execution: Execution, use: Use) -> Choice:
+    """It raises if the call lacks its approval, because the run that gets one would have the effect again."""
+    scopes, earlier = execution.shared(Scopes), execution.shared(EarlierCalls)
+    calls = [] if scopes.is_in_tool() else await earlier.all()
+    id = logged_id(use.call_id or "")
+    named = next((call for call in calls if id and id in (call.id, as_sent(call.id))), None)
+    may_have_result = id and not named and id not in scopes.call_ids and not scopes.is_in_tool()
+    if may_have_result and (state := await earlier.unanswered_question_about(id)):
+        raise _not_approved(id, state)  # the run with the approval has had the effect
+    if calls:
+        scopes.note_begun()  # `run.tool` can have taken one
+    free = [call for call in calls if scopes.is_free(call.step) and not execution.scopes.count_of(call.step)]
+    if best := _own_calls(execution, use, needs_id=named is not None):
+        return _take_own(execution, use, best)
+    if not named and use.call_id in execution.calls:
+        return use.own_step, None
+    fitting = [named] if named else _likeliest([call for call in free if call.name == use.name], use)
+    if len({call.has_begun for call in fitting}) > 1:
+        reason = f"Two calls of {use.name} have the same arguments, and an earlier run has begun one. {_ID_ADVICE}."
+        raise execution.fail(RunlogError("ambiguous_call", reason))
+    return _take_earlier(execution, use, fitting, free) if fitting else (use.own_step, None)
+
+
+def _take_earlier(execution: Execution, use: Use, best: list[EarlierCall], free: list[EarlierCall]) -> Choice:
+    call, scopes, journal = best[0], execution.shared(Scopes), execution.journal
+    is_new = not call.has_begun and f"{scopes.current().prefix}{call.step}#1" not in journal.begun
+    own = _next_name(execution, use.own_step)  # commit 55acc7f4 has run the tool as this step, which must keep its key
+    if is_new and (own in journal.begun or own in journal.earlier.others):
+        return use.own_step, None
+    if call not in free:
+        advice = "To try again, use the option retry"
+        raise RunlogError("invalid_event", f"This run has called the tool of {call.id} already. {advice}.")
+    if not call.has_begun and call.question not in (None, "approved"):
+        raise _not_approved(call.id, call.question)
+    if is_new and _differ(best):
+        return use.own_step, None
+    if is_new and call.id in execution.shared(EarlierCalls).unclear:
+        advice = 'To reject such answers, give run.interrupt the option expects="approval"'
+        warn_once('a tool runs after an answer that is neither {"approved": True} nor a refusal. %s', advice)
+    scopes.take(call.step)
+    scopes.call_ids.add(call.id)
+    return call.step, call.id
+
+
+def _own_calls(execution: Execution, use: Use, *, needs_id: bool) -> list[Expected]:
+    """Returns the free calls of this run that fit best."""
+    scopes, id = execution.shared(Scopes), use.call_id
+    calls = [call for scope in scopes.enclosing() for call in scope.calls]
+    may_look_further = not (needs_id or scopes.is_in_tool() or current_framework.get().place())
+    if id and id in execution.calls and may_look_further and all(call.sent_id != id for call in calls):
+        other = Expected(id, id, use.name, "", False, None, 0)  # the model was called in another step
+        calls += [other] if not execution.calls[id] or _is_recorded(execution, other.step) else []
+    matches = [call for call in calls if (id and call.sent_id == id) or (call.name == use.name and not needs_id)]
+    if calls and not matches and not needs_id:
+        warn_once("the model has not called a tool %s. If it knows it by another name, set `name`", use.name)
+    free = [call for call in matches if scopes.is_free(call.step)]
+    ranks = [(not id or call.sent_id != id, call.name != use.name, use.distance_to(call)) for call in free]
+    return [call for call, rank in zip(free, ranks, strict=True) if rank == min(ranks)]
+
+
+def _take_own(execution: Execution, use: Use, best: list[Expected]) -> Choice:
+    call = min(best, key=lambda one: (not _is_recorded(execution, one.step), one.may_have_run))
+    unsure = f"{use.own_step}:unsure"
+    steps = [call.step, unsure] if _shows_call(execution, use, best) else [unsure, call.step]
+    # The choice of an earlier host stays.
+    step = next((one for one in (*steps, use.own_step) if _is_recorded(execution, one)), steps[0])
+    if any(note.get("interrupt", {}).get("toolCallId") == (call.sent_id or call.id) for note in execution.notes):
+        raise _not_approved(call.id, "pending")
+    if step == unsure:
+        warn_once("the arguments of the tool %s do not show its call. %s", use.name, _ID_ADVICE)
+        call.may_have_run = True
+    execution.shared(Scopes).take(step)
+    return step, call.id if step == call.step and not call.is_silent else None
+
+
+def _shows_call(execution: Execution, use: Use, best: list[Expected]) -> bool:
+    """Returns whether a use leaves no doubt. Taken calls compete, too, because a program can run a tool twice."""
+    call, scopes = best[0], execution.shared(Scopes)
+    if use.call_id and (use.call_id == call.sent_id or use.call_id in execution.calls):
+        return use.call_id == call.sent_id and len(best) == 1
+    lacking, extra = use.distance_to(call)
+    rivals = [
+        one
+        for one in next(scope.calls for scope in scopes.enclosing() if call in scope.calls)
+        if one.name == call.name and (one.answer is call.answer or scopes.is_free(one.step))
+        if (use.distance_to(one)[1] <= extra if lacking or extra else use.distance_to(one) == (0, 0))
+    ]
+    is_paired = execution.calls.get(call.id) and not _is_recorded(execution, call.step)
+    return not is_paired and not _differ(rivals) and all(one.answer is call.answer for one in rivals)
+
+
+def _differ(calls: Iterable[Expected | EarlierCall]) -> bool:
+    return len({key_of(call.name, call.arguments) for call in calls}) > 1
+
+
+def _next_name(execution: Execution, step: str) -> str:
+    return f"{execution.shared(Scopes).current().prefix}{step}#{execution.scopes.count_of(step) + 1}"
+
+
+def _is_recorded(execution: Execution, step: str) -> bool:
+    return _next_name(execution, step) in execution.journal.begun
+
+
+def _not_approved(call_id: str, state: str | None) -> RunlogError:
+    advice = "Call its tool only in the run that has the approval"
+    return RunlogError("not_approved", f"The question about the call {call_id} is {state}. {advice}.")
+
+
+def _likeliest(calls: list[EarlierCall], use: Use) -> list[EarlierCall]:
+    """A use needs all arguments of an earlier call, because a program can also call a tool by itself."""
+    given, distances = use.leaves, {call: use.distance_to(call) for call in calls}
+    fitting = [call for call in calls if distances[call][0] == 0]
+    group = (
+        [call for call in fitting if call.question == "approved"]
+        or [call for call in fitting if not call.question and (call.is_due or call.has_begun)]
+        or [
+            call for call in fitting if call.question not in (None, "closed") and (_leaves(call.arguments) or not given)
+        ]
+    )
+    if not group and any(call.question == "approved" for call in calls):
+        warn_once("a tool has other arguments than its approved call, so that call gets no result. %s", _ID_ADVICE)
+    return [call for call in group if distances[call] == min(distances[other] for other in group)]
+
+
+def _leaves(arguments: Any) -> Counter[tuple[str, str]]:
+    with suppress(ValueError):
+        if isinstance(arguments, str) and arguments.startswith('"'):  # the free text of a custom tool
+            arguments = {"input": json.loads(arguments)}
+    return Counter(_leaves_in(arguments, ""))
+
+
+def _leaves_in(value: Any, name: str) -> Iterator[tuple[str, str]]:
+    """Yields each plain value with its nearest name. Libraries convert between 5, 5.0 and "5", and parse JSON."""
+    if isinstance(value, str):
+        with suppress(ValueError, RecursionError):
+            value = json.loads(value)
+    if isinstance(value, dict):
+        for member, inner in value.items():
+            yield from _leaves_in(inner, member)
+    elif isinstance(value, list):
+        for index, inner in enumerate(value):
+            yield from _leaves_in(inner, f"{name}[{index}]")
+    elif value is not None:
+        yield name, str(int(value) if isinstance(value, float) and value.is_integer() else value)

@@ -1,0 +1,89 @@
+"""Finds the agents that the tools of an agent can run, before any of them runs."""
+
+import contextlib
+import functools
+import types
+from collections.abc import Collection, Iterator
+from typing import Any
+
+from agents import Agent, FunctionTool, Handoff
+
+from ._private_api import agent_of_handoff, agent_of_tool, function_of
+
+
+def team_of(agent: Agent[Any], *, as_tools: bool = True, without: Collection[str] = ()) -> list[Agent[Any]]:
+    """Returns an agent, and the agents that it reaches through handoffs and `as_tool`, at any depth.
+
+    It does not follow the tools whose names are in `without`.
+    """
+    found = [agent]
+    for one in found:
+        reached: list[Any] = [target for handoff in one.handoffs for target in targets_of(handoff)]
+        reached += [agent_of_tool(tool) for tool in one.tools if as_tools and tool.name not in without]
+        for new in reached:
+            if new is not None and all(new is not old for old in found):
+                found.append(new)
+    return found
+
+
+def targets_of(handoff: Agent[Any] | Handoff[Any, Any]) -> list[Agent[Any]]:
+    """Returns the agents to which a handoff can lead."""
+    known = handoff if isinstance(handoff, Agent) else agent_of_handoff(handoff)
+    if isinstance(known, Agent):
+        return [known]
+    return [found for found in reachable(handoff, into_agents=False) if isinstance(found, Agent)]
+
+
+def reachable(start: object, *, into_agents: bool = True) -> list[object]:
+    """Returns an agent or a handoff, and all objects to which its tools, handoffs and functions refer."""
+    found: list[object] = [start]
+    known = {id(start)}
+    for one in found:
+        for reference in _references_of(one) if into_agents or not isinstance(one, Agent) else ():
+            if id(reference) not in known:
+                known.add(id(reference))
+                found.append(reference)
+    return found
+
+
+def _references_of(value: object) -> Iterator[object]:
+    if isinstance(value, Agent):
+        yield from (*value.tools, *value.handoffs)
+    elif isinstance(value, FunctionTool):
+        yield function_of(value)
+    elif isinstance(value, Handoff):
+        yield value.on_invoke_handoff
+    elif isinstance(value, types.FunctionType):
+        yield from _used_by(value)
+    elif isinstance(value, types.MethodType):
+        yield value.__func__
+        yield from _members(value.__self__, _names_in(getattr(value.__func__, "__code__", None)))
+    elif isinstance(value, functools.partial):
+        yield from (value.func, *value.args, *value.keywords.values())
+    elif isinstance(value, list | tuple | dict):
+        parts = value.values() if isinstance(value, dict) else value
+        yield from (part for part in list(parts) if isinstance(part, Agent | FunctionTool | types.FunctionType))
+
+
+def _used_by(function: types.FunctionType) -> Iterator[object]:
+    names = _names_in(function.__code__)
+    used: list[object] = [*(function.__defaults__ or ())]
+    for cell in function.__closure__ or ():
+        with contextlib.suppress(ValueError):  # the variable has no value yet
+            used.append(cell.cell_contents)
+    if str(function.__module__).partition(".")[0] not in ("agents", "runlog"):
+        used += [function.__globals__[name] for name in names if name in function.__globals__]
+    for value in used:
+        yield value
+        yield from _members(value, names)  # as in `team.clerk`
+
+
+def _members(holder: object, names: set[str]) -> list[object]:
+    members = getattr(holder, "__dict__", {})
+    return [members[name] for name in names if name in members]
+
+
+def _names_in(code: object) -> set[str]:
+    if not isinstance(code, types.CodeType):
+        return set()
+    return set(code.co_names).union(*map(_names_in, code.co_consts))

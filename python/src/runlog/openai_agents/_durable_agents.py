@@ -1,0 +1,165 @@
+"""Copies of agents whose models, tools, handoffs and guardrails are steps."""
+
+import copy
+import dataclasses
+from collections.abc import Callable
+from typing import Any, TypeVar
+
+from agents import Agent, FunctionTool, Handoff, Model, ModelProvider, RunConfig, RunContextWrapper, RunState, handoff
+
+from ._durable_model import Proxy
+from ._durable_tools import durable_tool
+from ._guardrails import durable_guardrails
+from ._handoffs import durable_handoff
+from ._private_api import PUBLIC_AGENT, current_agent, replace_current_agent, replace_open_calls
+from ._runner_call import Invocation
+from ._unsupported_features import check_agent
+
+T = TypeVar("T")
+
+_ORIGINAL = "_runlog_original"
+
+
+def original_of(value: T) -> T:
+    """Returns the user's agent, tool or handoff for a copy, and any other value as it is."""
+    return getattr(value, _ORIGINAL, value)
+
+
+def config_of(given: RunConfig | dict[str, Any] | None) -> RunConfig:
+    """Returns the `run_config` that the SDK would use."""
+    return RunConfig(**given) if isinstance(given, dict) else original_of(given) or RunConfig()
+
+
+class Copies:
+    """The copies for one invocation. The user's objects do not change, so all runs can share them."""
+
+    def __init__(self, invocation: Invocation, wrap_model: Callable[[Model], Model]) -> None:
+        self._invocation, self._wrap_model = invocation, wrap_model
+        self._agents: dict[int, Agent[Any]] = {}
+        self._originals: dict[int, tuple[Agent[Any], Agent[Any]]] = {}  # the first member keeps the id in use
+
+    def config(self) -> RunConfig:
+        """Returns the `run_config` for the copies."""
+        given = self._invocation.config
+        config = dataclasses.replace(
+            given,
+            model=self._model(given.model),
+            model_provider=_Provider(given.model_provider, self._model),
+            input_guardrails=durable_guardrails(self._invocation, given.input_guardrails),
+            output_guardrails=durable_guardrails(self._invocation, given.output_guardrails),
+        )
+        return _copy_of(given, config)
+
+    def agent(self, given: Agent[Any]) -> Agent[Any]:
+        """Returns the copy of an agent. It raises ValueError if that agent or a later one cannot be durable."""
+        original = original_of(given)
+        if id(original) in self._agents:
+            return self._agents[id(original)]
+        check_agent(self._invocation, original)
+        agent = self._agents[id(original)] = copy.copy(original)
+        agent.__class__ = self._class_for(original)
+        self._originals[id(agent)] = agent, original
+        for name in ("model", "input_guardrails", "output_guardrails", "handoffs"):
+            setattr(agent, name, getattr(original, name))
+        return agent
+
+    def adopt(self, state: RunState[Any]) -> None:
+        """Makes a run that has waited for approvals continue with the copies."""
+        original = self._invocation.agent = original_of(current_agent(state))
+        replace_current_agent(state, self.agent(original), lambda owner: original_of(owner) is original)
+        self._invocation.calls = replace_open_calls(state, self._tool, self._handoff)
+
+    def _class_for(self, original: Agent[Any]) -> type[Agent[Any]]:
+        """A library can clone our copy, as Sentry does. A clone has only the fields and the class of its agent."""
+        copies, base = self, type(original)
+
+        class Durable(base):  # type: ignore[valid-type, misc]
+            def __setattr__(self, name: str, value: Any) -> None:
+                super().__setattr__(name, copies._field(name, value))
+
+            async def get_all_tools(self, run_context: RunContextWrapper[Any]) -> list[Any]:
+                return await copies._begin_turn(self, run_context)
+
+        for name in ("__name__", "__qualname__", "__module__"):
+            setattr(Durable, name, getattr(base, name))
+        for name in (_ORIGINAL, PUBLIC_AGENT):
+            setattr(Durable, name, _Default(lambda agent: self._original_of(agent, original)))
+        return Durable
+
+    def _original_of(self, agent: Agent[Any], source: Agent[Any]) -> Agent[Any]:
+        """`agent` is the copy of `source`, or a clone of that copy. A changed clone stands for an agent of its own."""
+        if id(agent) not in self._originals:
+            original = source
+            if _fields_of(agent) != _fields_of(self._agents[id(source)]):
+                original = copy.copy(agent)
+                original.__class__ = type(source)
+            self._originals[id(agent)] = agent, original
+        return self._originals[id(agent)][1]
+
+    async def _begin_turn(self, agent: Agent[Any], context: RunContextWrapper[Any]) -> list[Any]:
+        """Returns the tools of an agent, also those of MCP servers. The SDK asks at the start of each turn."""
+        original = self._invocation.agent = original_of(agent)
+        if id(original) not in self._agents:
+            check_agent(self._invocation, original)
+        tools = await original.get_all_tools(context)
+        durable = {id(tool): self._tool(tool) for tool in tools}
+        # Just before a call, the SDK checks `is_enabled` again, but only for the objects in this list.
+        agent.tools = [durable.get(id(tool), tool) for tool in original.tools]
+        return [durable[id(tool)] for tool in tools]
+
+    def _field(self, name: str, value: Any) -> Any:
+        if name == "model":
+            return self._model(value)
+        if name == "handoffs":
+            return [self._handoff(one) for one in value]
+        if name in ("input_guardrails", "output_guardrails"):
+            return durable_guardrails(self._invocation, value)
+        return value
+
+    def _model(self, given: Any) -> Any:
+        """The name of a model stays as it is, because the SDK derives default settings from it."""
+        if isinstance(given, Proxy):
+            return given if given.belongs_to(self._invocation) else self._wrap_model(given.original)
+        return self._wrap_model(given) if isinstance(given, Model) else given
+
+    def _tool(self, given: Any) -> Any:
+        if not isinstance(given, FunctionTool) or self._invocation.owns(given.on_invoke_tool):
+            return given
+        original = original_of(given)
+        return _copy_of(original, durable_tool(self._invocation, original))
+
+    def _handoff(self, given: Agent[Any] | Handoff[Any, Any]) -> Handoff[Any, Any]:
+        if isinstance(given, Handoff) and self._invocation.owns(given.on_invoke_handoff):
+            return given
+        original = handoff(given) if isinstance(given, Agent) else original_of(given)
+        return _copy_of(original, durable_handoff(self._invocation, original, self.agent))
+
+
+class _Default:
+    """Is like a property, but an object can get a value of its own."""
+
+    def __init__(self, get: Callable[[Any], Any]) -> None:
+        self._get = get
+
+    def __get__(self, instance: object, _: type) -> Any:
+        return self if instance is None else self._get(instance)
+
+
+def _fields_of(agent: Agent[Any]) -> list[Any]:
+    return [getattr(agent, field.name) for field in dataclasses.fields(agent) if field.init]
+
+
+def _copy_of(original: T, copied: T) -> T:
+    setattr(copied, _ORIGINAL, original)
+    return copied
+
+
+class _Provider(ModelProvider):
+    def __init__(self, provider: ModelProvider, wrap: Callable[[Model], Model]) -> None:
+        self._provider, self._wrap = provider, wrap
+
+    def __deepcopy__(self, _: object) -> "_Provider":
+        return copy.copy(self)
+
+    def get_model(self, model_name: str | None) -> Model:
+        return self._wrap(self._provider.get_model(model_name))

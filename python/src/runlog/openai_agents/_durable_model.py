@@ -1,0 +1,185 @@
+"""Model calls as steps."""
+
+import asyncio
+import inspect
+from collections.abc import AsyncIterator, Callable, Coroutine
+from functools import partial
+from operator import attrgetter
+from typing import Any
+
+from agents import Model, ModelResponse
+from agents.items import TResponseStreamEvent
+
+from .._call_ids import as_sent, open_call_ids
+from .._errors import StepFailed
+from .._events import Json
+from .._rejected_attachments import mark_of
+from .._retry import Backoff
+from .._runtime._user_functions import in_loop
+from .._step import Step, current_attempt, current_step
+from .._steps._execution import Execution
+from .._steps._function_step import Options, perform
+from ._live_events import Display
+from ._model_reply import Answer, name_calls, response_of
+from ._model_stream import Stream, name_of_model, usage_of_model
+from ._reply_layout import order_of_results
+from ._runner_call import Invocation, for_the_sdk
+
+Ask = Callable[[Stream], Coroutine[Any, Any, Json]]
+"""Makes a model call, and returns the value of its step. It tells the stream what the model has reported."""
+
+Request = tuple[tuple[Any, ...], dict[str, Any]]
+"""The arguments and the options with which the SDK calls a model."""
+
+
+async def model_step(invocation: Invocation, model: Model, request: Request, ask: Ask) -> tuple[Json, bool]:
+    """Returns the answer of a model, and whether this host has asked for it. The caller can have its own event loop."""
+    execution, name, caller = invocation.execution, f"{invocation.prefix}model", asyncio.get_running_loop()
+
+    made: list[Stream] = []
+    # An inner agent streams only if its caller wants that. That caller has got the events already.
+    backoff = Backoff(attempts=2 if invocation.display else 1, delay=0, when=lambda _: made[-1].is_broken)
+
+    async def call(step: Step) -> Json:
+        step._work.is_model_call = True
+        if invocation.caller.stores_instructions:
+            execution.store_instructions(step._work.name, _members_of(model, request))
+        prompt = request[0][1] if len(request[0]) > 1 else request[1].get("input")
+        step._work.mark = mark_of(execution, prompt, name_of_model(model))
+        made.append(stream := Stream(model))
+        try:
+            return await in_loop(caller, ask(stream)) | step._work.mark
+        finally:
+            if stream.usage:
+                step._work.count(stream.usage)
+
+    def recall(record: Json) -> None:
+        """Earlier versions have stored the tokens only in the value."""
+        if not record.keys() & {"tookMs", "retried"} and (value := record.get("value")) and value["usage"]:
+            execution.note({"usage": usage_of_model(value["model"], value["usage"])})
+
+    async def answer() -> Any:
+        while True:
+            try:
+                return await perform(execution, name, call, Options(backoff=backoff, recall=recall))
+            except StepFailed as failure:
+                # After the failure of an earlier host, the call is made again, unless that host went another way.
+                if made or not execution.scopes.is_next(name):
+                    raise for_the_sdk(failure) from None
+
+    value: Json = await in_loop(execution.hold.loop, answer())
+    invocation.calls = [item for item in response_of(value).output if item.type == "function_call"]
+    return value, bool(made)
+
+
+def _members_of(model: Model, request: Request) -> Json:
+    """Returns a call of a model in the form of a provider's request."""
+    names = ("system_instructions", "input", "model_settings", "tools", "output_schema", "handoffs")
+    given = dict(zip(names, request[0], strict=False)) | request[1]
+    tools = [*(tool.name for tool in given["tools"]), *(handoff.tool_name for handoff in given["handoffs"])]
+    settings, schema = vars(given["model_settings"]), given["output_schema"]
+    return {
+        "model": name_of_model(model) or None,
+        **settings,
+        **(settings.get("extra_args") or {}),
+        "response_format": schema and schema.name(),
+        "instructions": given["system_instructions"],
+        "input": given["input"],
+        "tools": [{"name": tool} for tool in tools],
+    }
+
+
+def _taken_ids(execution: Execution) -> set[str]:
+    """Returns the ids of the calls of earlier runs to which this run has given no result either."""
+    still_open = [id for id in open_call_ids(execution.branch["messages"]) if as_sent(id) not in execution.calls]
+    return {*still_open, *map(as_sent, still_open)}
+
+
+class Proxy(Model):
+    """Passes all calls on to another model."""
+
+    def __init__(self, original: Model, invocation: Invocation) -> None:
+        self.original, self._invocation = original, invocation
+
+    def __getattr__(self, name: str) -> Any:
+        """The SDK asks models for abilities that are not part of the interface."""
+        return getattr(self.original, name)
+
+    def __copy__(self) -> "Proxy":
+        copied = object.__new__(type(self))
+        vars(copied).update(vars(self))
+        return copied
+
+    def __deepcopy__(self, _: object) -> "Proxy":
+        """A copy still belongs to the same run."""
+        return self.__copy__()
+
+    def belongs_to(self, invocation: Invocation) -> bool:
+        """Returns whether the calls are steps of an invocation."""
+        return self._invocation is invocation
+
+    async def get_response(self, *arguments: Any, **options: Any) -> ModelResponse:
+        return await self.original.get_response(*arguments, **options)
+
+    def stream_response(self, *arguments: Any, **options: Any) -> AsyncIterator[TResponseStreamEvent]:
+        return self.original.stream_response(*arguments, **options)
+
+
+# `__getattr__` does not see the methods for which `Model` has a default.
+for _name, _ in inspect.getmembers(Model, inspect.isfunction):
+    if _name not in vars(Proxy):
+        setattr(Proxy, _name, property(attrgetter(f"original.{_name}")))
+
+
+class DurableModel(Proxy):
+    """Streams the answer of a model into the run and records it. A new host gets the recorded answer."""
+
+    def __init__(self, model: Model, invocation: Invocation, display: Display, outer: Step | None) -> None:
+        """`outer` is the step in which `invoke` was called."""
+        super().__init__(model, invocation)
+        self._display, self._outer = display, outer
+
+    async def get_response(self, *arguments: Any, **options: Any) -> ModelResponse:
+        if current_step() is not self._outer:  # a step uses the model of the agent's copy
+            return await super().get_response(*arguments, **options)
+        ask = partial(self._ask, arguments, options)
+        value, _ = await model_step(self._invocation, self.original, (arguments, options), ask)
+        if value.get("held"):
+            self._display.held_answers.append(value)
+        return response_of(value)
+
+    async def _ask(self, arguments: tuple[Any, ...], options: dict[str, Any], stream: Stream) -> Json:
+        attempt, checked = current_attempt.get(), self._display.input_is_checked
+        assert attempt is not None
+        answer, guarded = Answer(attempt, self._invocation.execution), self._invocation.has_output_guardrails
+        unshown: list[Any] = []
+
+        def show(event: Any) -> None:
+            unshown.append(event)
+            if checked.is_set() and not guarded:
+                for one in unshown:
+                    answer.stream(one)
+                unshown.clear()
+
+        async def streamed() -> Json:
+            return await stream.read(self.original.stream_response(*arguments, **options), show)
+
+        async def whole() -> Json:
+            return stream.value_of(await self.original.get_response(*arguments, **options))
+
+        # After a broken stream, the request is that of the SDK alone, which the provider's client repeats.
+        has_broken = self._invocation.execution.journal.failures[attempt.name] > 0
+        first, second = (whole, streamed) if has_broken else (streamed, whole)
+        try:
+            value = await first()
+        except NotImplementedError:  # the model has only one of the two ways
+            value = await second()
+        name_calls(value["output"], attempt.step.key, _taken_ids(self._invocation.execution))
+        if order := order_of_results(options.get("input", [])):
+            value["results"] = order
+        await checked.wait()
+        has_calls = any(item["type"] == "function_call" for item in value["output"])
+        if guarded and not has_calls and value.get("turn", {}).get("end_turn") is not False:
+            return value | {"held": True}
+        answer.finish(value)
+        return value

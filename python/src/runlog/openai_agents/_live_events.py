@@ -1,0 +1,118 @@
+"""What readers see of an agent later than its step, or never, because a guardrail can still reject it."""
+
+import asyncio
+from collections.abc import Iterable, Sequence
+from typing import Any
+
+from agents import MessageOutputItem, RunResult
+
+from .._call_ids import logged_id
+from .._events import Json, as_text, result_event
+from .._step import Attempt, Step
+from .._steps._execution import Execution
+from .._steps._function_step import perform
+from ._model_reply import Answer, answer_value
+from ._tool_outputs import for_the_model
+
+_WITHHELD = '{"status":"withheld"}'  # the result of a call whose output no guardrail has released
+
+
+class Display:
+    """Belongs to one call of `invoke`. Its methods run in the event loop of the run."""
+
+    def __init__(self, execution: Execution) -> None:
+        self.input_is_checked = asyncio.Event()
+        """Until then, readers see nothing of the first answer, and its tools do not begin."""
+        self.attempts: dict[str, Attempt] = {}
+        """Those of the tools that have begun on this host, by the ids of their calls."""
+        self.held_answers: list[Json] = []
+        """The values of model steps, until the output guardrails have passed them."""
+        self.held_results: dict[str, Json] = {}
+        """The outcomes of tools, until it is known what the model gets."""
+        self._execution = execution
+        self._unchecked = 0
+        self._first_calls: list[asyncio.Task[Any]] = []
+        self._awaited: set[str] = set()
+        self._denied: set[str] = set()
+
+    def await_input_guardrails(self, count: int) -> None:
+        """Sets how many guardrails must pass the input."""
+        self._unchecked = count
+        if not count:
+            self.input_is_checked.set()
+
+    def input_has_passed(self) -> None:
+        """Notes the verdict of one guardrail."""
+        self.await_input_guardrails(self._unchecked - 1)
+
+    def note_model_call(self) -> None:
+        """Notes the current task if it will wait for guardrails. The SDK forgets it if one of them raises."""
+        if not self.input_is_checked.is_set() and (task := asyncio.current_task()):
+            self._first_calls.append(task)
+
+    def await_results(self, call_ids: set[str], denied: set[str]) -> None:
+        """Notes the calls of an earlier run that get their results in this one, and the rejected ones among them."""
+        self._awaited, self._denied = set(map(logged_id, call_ids)), set(denied)
+
+    def has_result(self, call_id: str) -> None:
+        """Notes that a step has given a call its result."""
+        self._awaited.discard(call_id)
+
+    async def show_results(self, items: Iterable[Any]) -> None:
+        """Stores the results among some items of the SDK that readers lack."""
+        outputs: dict[str, Any] = {}
+        for item in items:
+            if isinstance(item, dict) and item.get("type") == "function_call":
+                outputs.pop(logged_id(item["call_id"]), None)  # the provider uses the id again
+            elif isinstance(item, dict) and item.get("type") == "function_call_output":
+                outputs[logged_id(item["call_id"])] = item["output"]
+        await self._show(outputs)
+
+    async def finish(self, result: RunResult) -> None:
+        """Shows the rest of a run that no guardrail has stopped."""
+        await self.show_results(item.raw_item for item in result.new_items if item.type.endswith("output_item"))
+        for value in self.held_answers:
+            await self._show_answer(value)
+        last = result.new_items[-1] if result.new_items else None
+        if isinstance(last, MessageOutputItem) and not result.interruptions:  # an error handler can have made it
+            answered: Sequence[Any] = result.raw_responses[-1].output if result.raw_responses else ()
+            if last.raw_item not in answered and self._execution.scopes.is_next("%answer"):
+                await self._show_answer(answer_value(None, "", [last.raw_item], None))
+
+    async def fail(self) -> None:
+        """Ends what a run has left open that ends with an exception."""
+        for task in self._first_calls:
+            task.cancel()
+        await self._show(dict.fromkeys(self.held_results, _WITHHELD))
+
+    async def time_out(self) -> None:
+        """Like `fail`, after a timeout around the run. The SDK has cancelled its tools, and they time out."""
+        running = {id: one for id, one in self.attempts.items() if one.is_given_up or not one.returned}
+        await asyncio.gather(
+            *(
+                self._execution.store_timeout(one, id, repeat=one.repeat)
+                for id, one in running.items()
+                if not one.timeout
+            )
+        )
+        await self.fail()
+
+    async def _show_answer(self, value: Json) -> None:
+        async def show(step: Step) -> None:
+            Answer(step._work, self._execution).finish(value)
+
+        await perform(self._execution, "%answer", show)
+
+    async def _show(self, outputs: dict[str, Any]) -> None:
+        if self._execution.scopes.order().behind and self._execution.scopes.is_next("model"):
+            return  # an earlier host has shown them. A later answer can have open calls with the same ids
+        for call_id, output in outputs.items():
+            if self._execution.calls.get(call_id, call_id not in self._awaited):
+                continue
+            held = self.held_results.pop(call_id, None)
+            if held and for_the_model(held["output"]) == output:
+                output, metadata = held["output"], held["metadata"]
+            else:  # the SDK has made this result without the tool, or in place of its output
+                metadata = {"denied": True} if call_id in self._denied else {"failed": True}
+            self._denied.discard(call_id)
+            await self._execution.commit([result_event(call_id, as_text(output), metadata)])

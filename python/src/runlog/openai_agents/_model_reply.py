@@ -1,0 +1,172 @@
+"""Turns the answer of a model into events and into the value of its step."""
+
+from collections import Counter, defaultdict
+from collections.abc import Sequence
+from typing import Any
+
+from agents import Model, ModelResponse, Usage
+from agents.items import TResponseOutputItem, TResponseStreamEvent
+from openai.types.responses import Response, ResponseCompletedEvent, ResponseOutputItemDoneEvent, ResponseUsage
+from openai.types.responses.response_usage import InputTokensDetails, OutputTokensDetails
+
+from .._call_ids import id_metadata, logged_id
+from .._events import Json, without_none
+from .._lease._live_message import LiveMessage
+from .._step import Attempt
+from .._steps._execution import Execution
+from ._reply_layout import IN_TRANSCRIPT, METADATA, layout_of
+
+_USAGE = ("input_tokens", "input_tokens_details", "output_tokens", "output_tokens_details", "total_tokens")
+_TEXT_DELTAS = ("response.output_text.delta", "response.refusal.delta")
+_REASONING_DELTAS = ("response.reasoning_summary_text.delta", "response.reasoning_text.delta")
+
+
+class Answer:
+    """One attempt at a model call. It has one assistant message, and one message for each reasoning item."""
+
+    def __init__(self, attempt: Attempt, execution: Execution) -> None:
+        self._attempt, self._run_id = attempt, execution.hold.run_id
+        self._places: defaultdict[object, int] = defaultdict(lambda: len(self._places))  # of reasoning items
+        self._summaries: dict[int, int] = {}
+        self._streamed: set[str] = set()
+
+    def stream(self, event: Any) -> None:
+        """Shows text and reasoning as they arrive."""
+        if event.type in _TEXT_DELTAS:
+            self._write(self._attempt.text, event.delta)
+        elif event.type == "response.output_item.added" and event.item.type == "reasoning":
+            self._attempt.reasoning(self._places[event.output_index]).start()
+        elif event.type in _REASONING_DELTAS:
+            index = self._places[getattr(event, "output_index", 0)]
+            part = getattr(event, "summary_index", 0)
+            gap = "\n\n" if self._summaries.get(index, part) != part else ""
+            self._summaries[index] = part
+            self._write(self._attempt.reasoning(index), gap + event.delta)
+
+    def finish(self, value: Json) -> None:
+        """Adds the events of the complete answer to the step."""
+        items = value["output"]
+        # A provider rejects reasoning without the item after it. A reader without the layout lacks the other items.
+        whole = all(item["type"] in IN_TRANSCRIPT for item in items)
+        for index, item in enumerate(item for item in items if item["type"] == "reasoning"):
+            self._finish_reasoning(self._attempt.reasoning(index), item, whole)
+        if messages := [item for item in items if item["type"] == "message"]:
+            parts = [part for item in messages for part in item.get("content") or ()]
+            text = "".join(part.get("text") or part.get("refusal") or "" for part in parts)
+            self._write_unless_streamed(self._attempt.text, text)
+            self._attempt.end_metadata[self._attempt.text.id] = _metadata(messages[0], "id", "phase", "provider_data")
+        calls = [item for item in items if item["type"] == "function_call"]
+        layout = layout_of(items, value.get("results"), self._run_id)
+        if items and (self._attempt.text.started or not calls):
+            self._attempt.text.start()
+            self._attempt.end_metadata.setdefault(self._attempt.text.id, {}).update(layout)
+            layout = {}
+        for item in calls:
+            metadata, layout = _metadata(item, "id", "namespace", "provider_data") | layout, {}
+            metadata |= id_metadata(item["call_id"])
+            self._attempt.call(logged_id(item["call_id"]), item["name"], item["arguments"], metadata)
+
+    def _finish_reasoning(self, message: LiveMessage, item: Json, whole: bool) -> None:
+        parts = item.get("summary") or item.get("content") or ()
+        message.start()
+        self._write_unless_streamed(message, "\n\n".join(part["text"] for part in parts))
+        if whole:
+            self._attempt.end_metadata[message.id] = _metadata(item, "id", "summary", "content", "provider_data")
+        if signature := item.get("encrypted_content"):
+            event = {"subtype": "message", "entityId": message.id, "encryptedValue": signature}
+            self._attempt.events.append({"type": "REASONING_ENCRYPTED_VALUE", **event})
+
+    def _write(self, message: LiveMessage, delta: str) -> None:
+        self._streamed.add(message.id)
+        message.write(delta)
+
+    def _write_unless_streamed(self, message: LiveMessage, text: str) -> None:
+        if message.id not in self._streamed:
+            message.write(text)
+
+
+def answer_value(id: str | None, model: str, output: Sequence[TResponseOutputItem], usage: Any) -> Json:
+    """Returns the value of a model call's step."""
+    items = [{**item.model_dump(mode="json", exclude_unset=True), "type": item.type} for item in output]
+    return {"id": id, "model": model, "output": items, "usage": tokens_of(usage)}
+
+
+def turn_of(decision: object) -> Json:
+    """Returns the field `turn` of a step's value, if the model itself has decided how the run goes on."""
+    turn = without_none({name: getattr(decision, name, None) for name in ("end_turn", "checkpoint_reason")})
+    return {"turn": turn} if turn else {}
+
+
+def name_calls(items: list[Json], key: str, taken: set[str]) -> None:
+    """Some providers give calls no id, or one id for different calls. The log and the steps need one for each.
+
+    A call that an answer repeats with its id counts once. `taken` has the ids of the open calls of earlier runs.
+    """
+    named: dict[str, object] = {}
+    repeated: list[int] = []
+    for at, item in enumerate(items):
+        if item["type"] == "function_call":
+            id, call = item.get("call_id"), (item["name"], item["arguments"])
+            if id and named.get(id) == call:
+                repeated.append(at)
+            elif not id or named.setdefault(id, call) != call or logged_id(id) in taken:
+                item["call_id"] = f"call_{key[:24]}_{at}"
+    for at in reversed(repeated):
+        del items[at]
+
+
+def response_of(value: Json) -> ModelResponse:
+    """Returns the answer in the value of a step."""
+    output = Response.construct(output=value["output"]).output  # like the OpenAI client, this accepts unknown members
+    return ModelResponse(output, usage_of(value["usage"]), value["id"], **value.get("turn", {}))
+
+
+def as_input(items: list[Json]) -> list[Any]:
+    """Returns the items of an answer as the SDK gives them to the next model call."""
+    return response_of({"id": None, "output": items, "usage": {}}).to_input_items()
+
+
+def last_events(value: Json) -> list[TResponseStreamEvent]:
+    """Returns the events with which the stream of a stored answer has ended."""
+    answer = response_of(value)
+    usage = ResponseUsage.construct(**{name: getattr(answer.usage, name) for name in _USAGE})
+    response = Response.construct(id=value["id"], model=value["model"], output=answer.output, usage=usage)
+    done = [
+        ResponseOutputItemDoneEvent.construct(type="response.output_item.done", item=item, output_index=index)
+        for index, item in enumerate(answer.output)
+    ]
+    end = ResponseCompletedEvent.construct(type="response.completed", response=response)
+    return [*done, Model.with_turn_decision(end, **value["turn"]) if "turn" in value else end]
+
+
+def usage_of(tokens: Json) -> Usage:
+    """Converts recorded tokens to the usage of one request."""
+    counts = Counter(tokens)
+    cached: Any = {"cached_tokens": counts["cachedInputTokens"], "cache_write_tokens": counts["cacheWriteInputTokens"]}
+    return Usage(
+        requests=1,
+        input_tokens=counts["inputTokens"],
+        input_tokens_details=InputTokensDetails.construct(**cached),
+        output_tokens=counts["outputTokens"],
+        output_tokens_details=OutputTokensDetails(reasoning_tokens=counts["reasoningTokens"]),
+        total_tokens=counts["totalTokens"],
+    )
+
+
+def tokens_of(usage: Any) -> Json:
+    """Returns the numbers that the provider has reported, with the names of AG-UI."""
+    input_details, output_details = (getattr(usage, f"{side}_tokens_details", None) for side in ("input", "output"))
+    tokens = {
+        "inputTokens": getattr(usage, "input_tokens", None),
+        "outputTokens": getattr(usage, "output_tokens", None),
+        "totalTokens": getattr(usage, "total_tokens", None),
+        "reasoningTokens": getattr(output_details, "reasoning_tokens", None),
+        "cachedInputTokens": getattr(input_details, "cached_tokens", None),
+        "cacheWriteInputTokens": getattr(input_details, "cache_write_tokens", None),
+    }
+    return without_none(tokens)
+
+
+def _metadata(item: Json, *names: str) -> Json:
+    kept = {name: item[name] for name in names if item.get(name) is not None}
+    return {METADATA: kept} if kept else {}

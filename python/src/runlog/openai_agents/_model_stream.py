@@ -1,0 +1,90 @@
+"""Reads the answer of a model, and finds out whether it is whole."""
+
+from collections.abc import AsyncIterator, Callable
+from typing import Any
+
+from agents import Model, ModelBehaviorError, ModelResponse
+from agents.items import TResponseOutputItem
+
+from .._breaks import is_break
+from .._events import Json
+from ._model_reply import answer_value, tokens_of, turn_of
+from ._private_api import chunk_reader, turn_decision
+
+_PASSING = ("server_error", "rate_limit_exceeded")  # without a stream, these are statuses that the client repeats
+
+
+class Stream:
+    """Collects the answer from the events of a model."""
+
+    def __init__(self, model: Model) -> None:
+        self._name = name_of_model(model)
+        self.usage = usage_of_model(self._name, {})
+        """The model and its tokens, as far as they are known. A call that fails can have some."""
+        self.end: Any = None
+        """The event with the whole answer. A token limit can have cut that answer off."""
+        self.is_broken = False
+        """Whether the stream has failed in a way that the same request without a stream need not."""
+        self._items: list[TResponseOutputItem] = []  # some providers leave the output of the last event empty
+        self._has_begun = False
+        self._awaits_last_chunk = False
+
+    async def read(self, events: AsyncIterator[Any], take: Callable[[Any], None]) -> Json:
+        """Passes each event on, and returns the value of the step. It raises if the answer is not whole."""
+        token = chunk_reader.set(self._add_chunk)
+        try:
+            async for event in events:
+                self._add(event)
+                take(event)
+        except Exception as error:
+            # With OpenAI's own address, the SDK raises for a stream of Chat Completions that lacks its last chunk.
+            is_cut_off = self._awaits_last_chunk and isinstance(error, ModelBehaviorError)
+            has_broken = is_cut_off or is_break(error, has_begun=self._has_begun)
+            if not (self.end and has_broken):  # nothing is missing after the last event
+                self.is_broken |= has_broken
+                raise
+        finally:
+            chunk_reader.reset(token)
+        if self.end is None:
+            self.is_broken = True
+            raise ModelBehaviorError("the model's stream ended before its answer was complete")
+        response = self.end.response
+        model, output = getattr(response, "model", ""), response.output or self._items
+        return answer_value(response.id, model, output, response.usage) | turn_of(turn_decision(self.end))
+
+    def value_of(self, response: ModelResponse) -> Json:
+        """Returns the value of the step for an answer that came as a whole."""
+        self.usage = usage_of_model(self._name, tokens_of(response.usage))
+        return answer_value(response.response_id, self._name, response.output, response.usage) | turn_of(response)
+
+    def _add(self, event: Any) -> None:
+        self._has_begun = True
+        if event.type in ("response.completed", "response.incomplete", "response.failed"):
+            model = getattr(event.response, "model", "") or self._name
+            self.usage = usage_of_model(model, tokens_of(event.response.usage))
+        if event.type == "response.output_item.done":
+            self._items.append(event.item)
+        elif event.type in ("response.completed", "response.incomplete") and not self._awaits_last_chunk:
+            self.end = event
+        elif event.type in ("response.failed", "error"):
+            error = event if event.type == "error" else event.response.error
+            self.is_broken = getattr(error, "code", None) in _PASSING
+            reason = event.message if event.type == "error" else error
+            raise ModelBehaviorError(f"the model's answer ended with {event.type}: {reason}")
+
+    def _add_chunk(self, chunk: Any) -> None:
+        """Some providers send no reason for the end, but a last chunk that has only the tokens."""
+        if chunk is None:
+            self._has_begun = self._awaits_last_chunk = True
+        elif any(one.finish_reason for one in chunk.choices) if chunk.choices else getattr(chunk, "usage", None):
+            self._awaits_last_chunk = False
+
+
+def name_of_model(model: Model | str | None) -> str:
+    """Returns an empty text if the model does not tell its name."""
+    return name if isinstance(name := getattr(model, "model", model), str) else ""
+
+
+def usage_of_model(model: str, tokens: Json) -> Json:
+    """Returns the usage of a model call, as a run counts it."""
+    return ({"model": model} if model else {}) | tokens

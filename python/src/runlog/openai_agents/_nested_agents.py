@@ -1,0 +1,152 @@
+"""Agents that run inside a tool, a handoff or a guardrail. They have steps inside its step. Readers see none.
+
+`as_tool` and the functions of tools call `Runner` themselves. Only the SDK's default runner sees all these calls.
+"""
+
+import asyncio
+import hashlib
+from collections.abc import AsyncIterator, Iterator
+from contextlib import contextmanager
+from typing import Any
+
+from agents import Agent, ModelResponse, RunResult, RunState
+from agents.items import TResponseStreamEvent
+from pydantic_core import to_json
+
+from .._errors import StepInterrupted
+from .._events import Json
+from .._runtime._threads import context_of_caller
+from .._steps._execution import Execution
+from .._steps._scope import escape
+from .._warnings import warn_once
+from ._durable_agents import Copies, config_of, original_of
+from ._durable_model import Ask, Proxy, Request, model_step
+from ._model_reply import last_events, response_of
+from ._model_stream import Stream
+from ._private_api import AgentRunner, first_agent, sdk_runs, set_first_agent, set_last_agent
+from ._runner_call import Invocation, current_caller
+from ._session import DurableSession
+from ._unsupported_features import check_inner_run
+
+_PREFIX = "%agent:"  # no name of a user's step begins like this, because `%` is escaped
+_CALLS_WITHOUT_STEPS = ("computer_call", "shell_call", "local_shell_call", "apply_patch_call", "custom_tool_call")
+
+
+def watch_runner() -> None:
+    """Makes the agents durable that tools run. All other calls of `Runner` stay as they are."""
+    if not isinstance(runner := sdk_runs.get_default_agent_runner(), _Runner):
+        sdk_runs.set_default_agent_runner(_Runner(runner))
+
+
+class _Runner(AgentRunner):
+    def __init__(self, runner: AgentRunner) -> None:
+        self._runner = runner
+
+    async def run(self, starting_agent: Agent[Any], input: Any, **options: Any) -> Any:
+        with _prepared(starting_agent, input, options) as agent:
+            return _with_the_users_agents(_first_of(agent, input), await self._runner.run(agent, input, **options))
+
+    def run_sync(self, starting_agent: Agent[Any], input: Any, **options: Any) -> Any:
+        with _prepared(starting_agent, input, options) as agent:
+            return _with_the_users_agents(_first_of(agent, input), self._runner.run_sync(agent, input, **options))
+
+    def run_streamed(self, starting_agent: Agent[Any], input: Any, **options: Any) -> Any:
+        with _prepared(starting_agent, input, options) as agent:
+            result = self._runner.run_streamed(agent, input, **options)
+        set_first_agent(result, _first_of(agent, input))
+        return result
+
+
+def _first_of(agent: Agent[Any], input: Any) -> Agent[Any]:
+    """The decisions of a state belong to its own agents. A library around this runner can have cloned the given one."""
+    return original_of((first_agent(input) if isinstance(input, RunState) else None) or agent)
+
+
+def _with_the_users_agents(first: Agent[Any], result: RunResult) -> RunResult:
+    set_first_agent(result, first)
+    set_last_agent(result, original_of(result.last_agent))
+    return result
+
+
+@contextmanager
+def _prepared(agent: Agent[Any], input: Any, options: dict[str, Any]) -> Iterator[Agent[Any]]:
+    """Yields the agent to run in place of the given one, and changes the options and a RunState for it."""
+    caller = current_caller.get()
+    if caller is None and context_of_caller().run(current_caller.get):
+        warn_once("an agent in a thread without its tool's contextvars has no steps. Use asyncio.to_thread")
+    if caller is None or caller.ended:
+        yield agent
+    elif _began_without_inner_agents(caller.execution):
+        token = current_caller.set(None)
+        try:
+            yield agent
+        finally:
+            current_caller.reset(token)
+    else:
+        config, prefix = config_of(options.get("run_config")), _prefix_of(caller.execution, agent, input)
+        check_inner_run(caller, config)
+        invocation = Invocation(caller, config, original_of(agent), prefix)
+        copies = Copies(invocation, lambda model: _InnerModel(model, invocation))
+        options["run_config"] = copies.config()
+        if options.get("session") is not None:
+            options["session"] = DurableSession(invocation, options["session"])
+        if isinstance(input, RunState):
+            copies.adopt(input)
+        yield copies.agent(agent)
+
+
+def _began_without_inner_agents(execution: Execution) -> bool:
+    """Earlier versions of this package stored only the steps that the tool's own code called."""
+    order = execution.scopes.order()
+    return order.behind and not any(name.rpartition("/")[2].startswith(_PREFIX) for name in order.recorded)
+
+
+def _prefix_of(execution: Execution, agent: Agent[Any], input: Any) -> str:
+    """The names of steps contain a hash of the input. So parallel runs of an agent cannot get each other's results."""
+    if isinstance(input, RunState):
+        input = [[item.name, item.call_id, item.arguments] for item in input.get_interruptions()]
+    content = input.encode(errors="surrogatepass") if isinstance(input, str) else to_json(input, fallback=repr)
+    numbered = execution.scopes.next_name(f"{_PREFIX}{escape(agent.name)}:{hashlib.sha256(content).hexdigest()[:12]}")
+    return numbered.rpartition("/")[2].replace("#", ":") + ":"
+
+
+class _InnerModel(Proxy):
+    async def get_response(self, *arguments: Any, **options: Any) -> ModelResponse:
+        if self._invocation.caller.ended:
+            return await super().get_response(*arguments, **options)
+
+        async def ask(stream: Stream) -> Json:
+            return stream.value_of(await self.original.get_response(*arguments, **options))
+
+        return response_of(await self._step((arguments, options), ask))
+
+    def stream_response(self, *arguments: Any, **options: Any) -> AsyncIterator[TResponseStreamEvent]:
+        return (super().stream_response if self._invocation.caller.ended else self._stream)(*arguments, **options)
+
+    async def _stream(self, *arguments: Any, **options: Any) -> AsyncIterator[TResponseStreamEvent]:
+        """Passes the events on as they arrive, but the last one only when the answer is stored."""
+        events: asyncio.Queue[TResponseStreamEvent | None] = asyncio.Queue()
+        ends: list[TResponseStreamEvent] = []
+
+        async def ask(stream: Stream) -> Json:
+            def take(event: TResponseStreamEvent) -> None:
+                (ends.append if event is stream.end else events.put_nowait)(event)
+
+            return await stream.read(self.original.stream_response(*arguments, **options), take)
+
+        step = asyncio.create_task(self._step((arguments, options), ask))
+        step.add_done_callback(lambda _: events.put_nowait(None))
+        try:
+            while event := await events.get():
+                yield event
+        finally:
+            step.cancel()
+        recorded = step.result()
+        for event in ends[-1:] or last_events(recorded):
+            yield event
+
+    async def _step(self, request: Request, ask: Ask) -> Json:
+        value, asked = await model_step(self._invocation, self.original, request, ask)
+        if not asked and (calls := [item["type"] for item in value["output"] if item["type"] in _CALLS_WITHOUT_STEPS]):
+            raise StepInterrupted(f"a host died after the agent had made a {calls[0]}. It may have had its effect")
+        return value

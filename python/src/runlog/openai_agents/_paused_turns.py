@@ -1,0 +1,58 @@
+"""Finds the stored states that the decisions of a run continue."""
+
+import asyncio
+from typing import NamedTuple
+
+from .._cluster._run_reads import read_step_records
+from .._decisions import Decision, outdated, read_decisions
+from .._events import Json
+from .._steps._execution import Execution
+
+STEP = "%approvals"
+
+
+class PausedTurn(NamedTuple):
+    """An invocation that has ended with interrupts."""
+
+    asker: str
+    value: Json
+    """That of its step `STEP`."""
+    decisions: dict[str, Decision]
+    """Those of this run, by the ids of their interrupts. There is at least one."""
+
+
+class PausedTurns:
+    """The invocations of a run share them. Each removes the one that it continues."""
+
+    def __init__(self, execution: Execution) -> None:
+        self._execution, self._lock = execution, asyncio.Lock()
+        self._turns: list[PausedTurn] | None = None
+
+    async def left(self) -> list[PausedTurn]:
+        """Returns the shared list, the newest run first. It raises if the run approves a call of another branch."""
+        async with self._lock:
+            if self._turns is None:
+                self._turns = await self._read() if self._execution.journal.has_answers else []
+            return self._turns
+
+    async def _read(self) -> list[PausedTurn]:
+        decisions, questions = await read_decisions(self._execution)
+        for one in decisions:
+            if one.approves_replaced:
+                raise self._execution.fail(outdated(one.id))
+        turns = []
+        for asker in reversed(dict.fromkeys(one["runId"] for one in questions)):
+            decided = {one.id: one for one in decisions if one.asked.get("runId") == asker}
+            for value in await self._values_of(asker) if decided else ():
+                if own := {id: decided[id] for id in value["ids"] if id in decided}:
+                    turns.append(PausedTurn(asker, value, own))
+        return turns
+
+    async def _values_of(self, run_id: str) -> list[Json]:
+        nodes, hold = self._execution.nodes, self._execution.hold
+        records = await read_step_records(nodes, run_id, hold.thread_id, answers=False, patience=hold.patience)
+        return [
+            record["value"]
+            for record in (*(stored["event"] for stored in records.retried), *(row[3] for row in records.own))
+            if record.get("step", "").rpartition("/")[2].startswith(f"{STEP}#") and "value" in record
+        ]

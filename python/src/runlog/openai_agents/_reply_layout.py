@@ -1,0 +1,180 @@
+"""What the transcript lacks of an answer, so that later prompts have the same items as the SDK alone gives the model.
+
+A layout has the `items` of an answer without the texts, arguments and signatures that the transcript has. Other items,
+such as compactions and calls of hosted tools, can be large, and readers may not see them. They stay in the step record
+of the `run`, and the layout has only their ids. `results` has the order in which the model has got the results of the
+answer before, if that is not the order of the calls.
+"""
+
+import asyncio
+import json
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from .._call_ids import provider_id
+from .._cluster._run_reads import read_events, read_step_records
+from .._earlier_records import memory_of
+from .._events import Json, to_bytes
+from .._records._unfinished_steps import with_content
+from .._steps._execution import Execution
+
+METADATA = "openai-agents"
+"""The member of an event's metadata with what the provider needs to get the item back in a later run."""
+
+LAYOUT = "openai-agents.answer"
+"""The member of the metadata of an answer's message, or of its first call if it has no message."""
+
+IN_TRANSCRIPT = ("reasoning", "message", "function_call")
+
+_MAX_BYTES = 256_000  # it shares an append with the record and the signatures
+_OF_CALLS = ("call_id", "arguments", "provider_data")
+_TEXTS = {"output_text": "text", "refusal": "refusal"}
+
+
+def layout_of(items: list[Json], results: list[int] | None, run_id: str) -> Json:
+    """Returns the metadata for the items of an answer."""
+    layout: Json = {"items": [_entry(item) for item in items]} | ({"results": results} if results else {})
+    if any(item["type"] not in IN_TRANSCRIPT for item in items):
+        layout["run"] = run_id
+    if len(to_bytes(layout)) > _MAX_BYTES:  # the messages have log probabilities, or the reasoning is very long
+        layout |= {"items": [_reference(item) for item in items], "run": run_id}
+    return {LAYOUT: layout}
+
+
+def _entry(item: Json) -> Json:
+    match item["type"]:
+        case "reasoning":
+            return {name: value for name, value in item.items() if name != "encrypted_content" or not value}
+        case "message":
+            return item | {"content": [_with_length(part) for part in item.get("content") or ()]}
+        case "function_call":
+            return {name: value for name, value in item.items() if name not in _OF_CALLS or not value}
+    return _reference(item)
+
+
+def _reference(item: Json) -> Json:
+    return _entry(item) if item["type"] == "function_call" else {"type": "stored", "id": item.get("id")}
+
+
+def _with_length(part: Json) -> Json:
+    name = _TEXTS.get(part["type"])
+    return part | {name: len(part.get(name) or "")} if name else part
+
+
+def order_of_results(input: str | list[Any]) -> list[int] | None:
+    """Returns the place of the call of each result that follows the last answer, unless these places are sorted."""
+    calls: list[str] = []
+    results: list[str] = []
+    for item in reversed(input) if isinstance(input, list) else ():
+        if item.get("type") == "function_call":
+            calls.insert(0, item["call_id"])
+        elif item.get("type") == "function_call_output":
+            if calls:
+                break
+            results.insert(0, item["call_id"])
+    order = [calls.index(id) for id in results if id in calls]
+    return None if order == sorted(order) else order
+
+
+def own_metadata(holder: Json) -> Json:
+    """Returns what a message or a call has in `METADATA`."""
+    return dict((holder.get("metadata") or {}).get(METADATA) or {})
+
+
+def layout_in(message: Json) -> Json:
+    """Returns the layout of an assistant's message. Earlier versions of this package and other agents store none."""
+    for holder in (message, *(message.get("toolCalls") or ())[:1]):
+        if isinstance(layout := (holder.get("metadata") or {}).get(LAYOUT), dict):
+            return layout
+    return {}
+
+
+def in_order(results: list[Json], layout: Json) -> list[Json]:
+    """Sorts the results before an answer as the model has got them."""
+    order = layout.get("results")
+    places = range(len(results))
+    fits = isinstance(order, list) and len(order) == len(results) and all(at in order for at in places)
+    return [results[int(at)] for at in layout["results"]] if fits else results
+
+
+async def stored_items(execution: Execution, messages: list[Json]) -> dict[str, Json]:
+    """Returns the items to which the layouts of a conversation refer, by their ids."""
+    answers = [(layout_in(one).get("run"), one) for one in messages if one["role"] == "assistant"]
+    newest = {run_id: answer for run_id, answer in answers if isinstance(run_id, str)}
+    if not newest:
+        return {}
+    await execution.read_branch_runs()
+    reads = [
+        _items_of_run(execution, run_id, newest[run_id]) for run_id in execution.branch["runIds"] if run_id in newest
+    ]
+    return {item["id"]: item for items in await asyncio.gather(*reads) for item in items}
+
+
+async def _items_of_run(execution: Execution, run_id: str, newest_answer: Json) -> list[Json]:
+    """Each later turn needs them again. A run has more items only if it has a newer answer."""
+    layout = json.dumps(layout_in(newest_answer))  # it tells the run from a forgotten one with the same ids
+    memory, key = memory_of(execution.nodes), (LAYOUT, run_id, newest_answer["id"], layout)
+    if known := memory.get(key):
+        return [*json.loads(known)]
+    items: list[Json] = []
+    for record in await _read_records(execution, run_id):
+        if record.get("step", "").rpartition("/")[2].startswith("model#"):
+            match record.get("value"):
+                case {"model": _, "output": list(output)}:
+                    items += [item for item in output if item.get("id")]
+    memory.keep(key, json.dumps(items).encode())
+    return items
+
+
+async def _read_records(execution: Execution, run_id: str) -> list[Json]:
+    """Returns the records of a run and of those that it retries, with the texts that they have left to their events."""
+    nodes, patience = execution.nodes, execution.hold.patience
+    read = await read_step_records(nodes, run_id, execution.hold.thread_id, answers=False, patience=patience)
+    records = [*map(with_content, read.retried)]
+    for offset, _, _, record in read.own:
+        if count := record.get("emitted"):
+            stored = read_events(nodes, run_id, offset - count, live=False, patience=patience)
+            events = [event async for _, event in stored]
+            record = with_content({"event": record, "events": events})
+        records.append(record)
+    return records
+
+
+def items_of(message: Json, reasoning: list[Json], stored: Mapping[str, Json]) -> list[Json] | None:
+    """Returns the items of an answer, or None if it has no layout that fits. A page can have changed the message."""
+    try:
+        return [*_filled(layout_in(message)["items"], message, reasoning, stored)]
+    except (AttributeError, LookupError, TypeError, ValueError):
+        return None
+
+
+def _filled(entries: list[Json], message: Json, reasoning: list[Json], stored: Mapping[str, Json]) -> Iterator[Json]:
+    text, calls, thoughts = message.get("content") or "", [*(message.get("toolCalls") or ())], [*reasoning]
+    for entry in entries:
+        match entry["type"]:
+            case "reasoning":
+                signature = thoughts.pop(0).get("encryptedValue")
+                yield entry | ({"encrypted_content": signature} if signature else {})
+            case "message":
+                parts = [{**part} for part in entry["content"]]
+                for part in parts:
+                    if name := _TEXTS.get(part["type"]):
+                        part[name], text = _split(text, part[name])
+                yield entry | {"role": "assistant", "content": parts}
+            case "function_call":
+                call = calls.pop(0)
+                data = own_metadata(call).get("provider_data")
+                shown = {"arguments": call["function"]["arguments"]} | ({"provider_data": data} if data else {})
+                yield shown | entry | {"call_id": provider_id(call)}
+            case _:
+                yield (item := stored[entry["id"]])
+                for part in item["content"] if item["type"] == "message" else ():
+                    _, text = _split(text, len(part.get("text") or part.get("refusal") or ""))
+    if text or calls:
+        raise ValueError("the message has more than its layout")
+
+
+def _split(text: str, length: int) -> tuple[str, str]:
+    if length > len(text):
+        raise ValueError("the message has less than its layout")
+    return text[:length], text[length:]

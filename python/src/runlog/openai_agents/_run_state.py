@@ -1,0 +1,60 @@
+"""The SDK's RunState as a text for a step record."""
+
+import base64
+import json
+import zlib
+from typing import Any
+
+from agents import Agent, RunState
+from pydantic_core import to_jsonable_python
+
+from .._events import Json
+from ._agent_discovery import team_of
+from ._private_api import inner_results, original_input
+
+
+class Paused:
+    """Stands for the result of an agent that is a tool and waits for approvals."""
+
+    final_output = None
+
+    def __init__(self, state: RunState[Any]) -> None:
+        self._state, self.interruptions = state, state.get_interruptions()
+
+    def to_state(self) -> RunState[Any]:
+        """Returns the state with which the agent continues."""
+        return self._state
+
+
+def dump_state(state: RunState[Any]) -> str:
+    """Returns a state without the user's context. It is compressed, because it has each item several times."""
+    data = state.to_json(context_serializer=lambda _: {}, strict_context=True)
+    _correct(data, state)
+    text = json.dumps(data, default=lambda value: to_jsonable_python(value, fallback=str))
+    return base64.b64encode(zlib.compress(text.encode())).decode()
+
+
+async def load_state(stored: str, agent: Agent[Any], context: Any) -> RunState[Any]:
+    """Returns the state of a run that began with an agent. It and its inner agents get a context."""
+    data = json.loads(zlib.decompress(base64.b64decode(stored)))
+    directory = directory_of(agent)
+    return await RunState.from_json(directory, data, context_deserializer=lambda _: context, strict_context=True)
+
+
+def directory_of(agent: Agent[Any]) -> Agent[Any]:
+    """Returns an agent from which the SDK finds all agents of a state. It does not follow all handoffs by itself."""
+    return Agent(name="%runlog", handoffs=[*team_of(agent)])
+
+
+def paused_tools(state: RunState[Any]) -> dict[str, Any]:
+    """Returns the results of the agents that are tools and wait for approvals, by the ids of their calls."""
+    return {id: result for id, result in inner_results(state).items() if result and result.interruptions}
+
+
+def _correct(data: Json, state: RunState[Any]) -> None:
+    data["context"]["context"] = {}  # the SDK stores a dict itself, with all its secrets
+    data["original_input"] = original_input(state)  # the SDK's form of assistant messages fails with Chat Completions
+    paused = paused_tools(state)
+    for call in (data["last_processed_response"] or {}).get("functions", ()):
+        if "agent_run_state" in call:
+            _correct(call["agent_run_state"], paused[call["tool_call"]["call_id"]].to_state())

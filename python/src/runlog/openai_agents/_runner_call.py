@@ -1,0 +1,129 @@
+"""What the models, tools, handoffs and guardrails of one call of `Runner` share."""
+
+import asyncio
+from collections.abc import Callable, Coroutine
+from contextvars import ContextVar
+from dataclasses import dataclass, field, replace
+from typing import Any, TypeVar
+
+from agents import Agent, RunConfig
+
+from .._call_ids import logged_id
+from .._context._change_tracker import keeper_of
+from .._errors import StepFailed
+from .._events import Json
+from .._runtime._user_functions import in_loop
+from .._step import Attempt, Step
+from .._steps._execution import Execution
+from .._steps._function_step import Options, perform
+from ._live_events import Display
+
+F = TypeVar("F", bound=Callable[..., Any])
+
+_OWNER = "_runlog_invocation"
+
+
+@dataclass
+class Caller:
+    """A running tool, handoff or guardrail. The agents that it runs are inner agents."""
+
+    execution: Execution
+    no_repeat: frozenset[str]
+    tool_timeout: float | None
+    stores_instructions: bool
+    may_repeat: bool = True
+    """Whether a new host can run it again. That is not so inside a tool of `no_repeat`."""
+    ended: bool = False
+    """An agent in a task can outlive its caller, and even the run. It then has no more steps."""
+
+
+current_caller: ContextVar[Caller | None] = ContextVar("runlog_openai_caller", default=None)
+
+
+@dataclass
+class Invocation:
+    """One run of an agent, and of the agents to which it hands off."""
+
+    caller: Caller
+    config: RunConfig
+    """As the user has given it."""
+    agent: Agent[Any]
+    """The agent that has the turn, as the user has given it."""
+    prefix: str = ""
+    """The beginning of the names of its steps."""
+    display: Display | None = None
+    """Readers do not see inner agents, so these have none."""
+    calls: list[Any] = field(default_factory=list)
+    """The function calls in the newest answer of a model."""
+
+    @property
+    def execution(self) -> Execution:
+        """The run to which the steps belong."""
+        return self.caller.execution
+
+    @property
+    def has_output_guardrails(self) -> bool:
+        """Whether a guardrail can reject the final output of the agent that has the turn."""
+        return bool(self.agent.output_guardrails or self.config.output_guardrails)
+
+    def own(self, function: F) -> F:
+        """Marks a function that makes steps. Each copy of its tool, handoff or guardrail has it, too."""
+        setattr(function, _OWNER, self)
+        return function
+
+    def owns(self, function: object) -> bool:
+        """Returns whether `own` has marked a function, or the one that it wraps with `functools.wraps`."""
+        return getattr(function, _OWNER, None) is self
+
+    def id_of_step(self, call_id: str) -> str:
+        """Returns the id by which the log knows a call. The calls of an inner agent have no events, and so no limit."""
+        return logged_id(call_id) if self.display else call_id
+
+    async def step(
+        self,
+        name: str,
+        work: Callable[[Attempt], Coroutine[Any, Any, Any]],
+        *,
+        label: str = "",
+        context: object = None,
+        repeat: bool = True,
+        call_id: str | None = None,
+        timeout: float | None = None,
+        recall: Callable[[Json], None] = lambda _: None,
+    ) -> Any:
+        """Returns the stored value of a step, or runs the user's code in it. It keeps the changes of `context`.
+
+        `label` names that code in errors. The caller can have an event loop of its own: a tool in a thread may run an
+        agent.
+        """
+        execution, loop = self.execution, asyncio.get_running_loop()
+        keeper = keeper_of(execution, context)
+
+        async def call(step: Step) -> Any:
+            running = replace(self.caller, may_repeat=self.caller.may_repeat and repeat, ended=False)
+            token, cancelled = current_caller.set(running), False
+            try:
+                with keeper.watching(step._work, label):
+                    return await in_loop(loop, work(step._work))
+            except asyncio.CancelledError:
+                # A thread goes on. Its agent must keep its steps, which stop it if the run has stopped.
+                cancelled = True
+                raise
+            finally:
+                running.ended = not cancelled and not step._work.is_given_up
+                current_caller.reset(token)
+
+        def restore(record: Json) -> None:
+            keeper.restore(record)
+            recall(record)
+
+        options = Options(repeat, call_id, timeout=timeout, may_be_left=True, recall=restore)
+        try:
+            return await in_loop(execution.hold.loop, perform(execution, self.prefix + name, call, options))
+        except StepFailed as failure:
+            raise for_the_sdk(failure) from None
+
+
+def for_the_sdk(failure: StepFailed) -> Exception:
+    """The SDK, and the code around it, decide by the class of the exception that a step's function has raised."""
+    return failure.__cause__ if isinstance(failure.__cause__, Exception) and not failure.code else failure

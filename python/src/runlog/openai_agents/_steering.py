@@ -1,0 +1,71 @@
+"""Messages of the user that come while an agent works: with the answer to an approval, or through the inbox."""
+
+from typing import Any
+
+from agents import InputGuardrail, InputGuardrailTripwireTriggered, RunContextWrapper
+
+from .._conversation import NOT_ANSWERED, new_messages
+from .._events import Json
+from .._steps._wait_steps import take_inbox
+from ._guardrails import durable_guardrails
+from ._history import input_items, result_items
+from ._runner_call import Invocation
+
+
+class LateMessages:
+    """The SDK cannot add messages to a run. So each model call gets them here, at the place where they came."""
+
+    def __init__(self, invocation: Invocation, messages: list[Json], *, steer: bool) -> None:
+        """`messages` is the conversation before the run."""
+        self.waiting: list[Json] = []
+        """The messages that no model has got yet."""
+        self.placed: list[Json] = []
+        """Each has `items`, the SDK's item `after` which they stand, and the `count` of that item in the input."""
+        self.guardrails: list[InputGuardrail[Any]] = []
+        """Those that have checked the input of the run."""
+        self._invocation, self._steer = invocation, steer
+        self._known = {message["id"] for message in messages}
+        self._results: dict[str, Json] = {}
+
+    def note_results(self, messages: list[Json]) -> None:
+        """A stored state lacks the results of older calls that were approved after it. The model gets them anyway."""
+        self._results = result_items(messages)
+
+    async def into(self, input: list[Any], context: Any) -> list[Any]:
+        """Returns the SDK's input with all late messages. It raises if a guardrail rejects new ones."""
+        new, self.waiting = input_items(self.waiting + await self._take()), []
+        if new:
+            last = input[-1] if input else None
+            self.placed.append({"items": new, "after": last, "count": input.count(last)})
+        result = [self._with_result(item) for item in input]
+        for placed in reversed(sorted(self.placed, key=lambda one: _place_of(one, input))):
+            at = _place_of(placed, input)
+            result[at:at] = placed["items"]
+        if new:
+            await self._check(result, context)
+        return result
+
+    def _with_result(self, item: Json) -> Json:
+        return self._results.get(item["call_id"], item) if item.get("output") == NOT_ANSWERED else item
+
+    async def _check(self, input: list[Any], context: Any) -> None:
+        assert self._invocation.display is not None
+        await self._invocation.display.input_is_checked.wait()
+        for guardrail in durable_guardrails(self._invocation, self.guardrails):
+            checked = await guardrail.run(self._invocation.agent, list(input), RunContextWrapper(context))
+            if checked.output.tripwire_triggered:
+                raise InputGuardrailTripwireTriggered(checked)
+
+    async def _take(self) -> list[Json]:
+        if not self._steer:
+            return []
+        new = new_messages(await take_inbox(self._invocation.execution, "%steer"), self._known)
+        self._known |= new.keys()
+        return [*new.values()]
+
+
+def _place_of(placed: Json, input: list[Any]) -> int:
+    """If the filter of a handoff has removed the item before them, messages follow the user's last one."""
+    ends = [at + 1 for at, item in enumerate(input) if item == placed["after"]][: placed["count"]]
+    ends = ends or [at + 1 for at, item in enumerate(input) if item.get("role") == "user"]
+    return ends[-1] if ends else len(input)

@@ -1,0 +1,61 @@
+"""What tools and guardrails return, as JSON."""
+
+import json
+from contextlib import suppress
+from typing import Any
+
+from agents import FunctionTool, ItemHelpers, ToolOutputFileContent, ToolOutputImage, ToolOutputText, UserError
+from openai.types.responses import ResponseFunctionToolCall
+
+from .._context._values import Unstorable, decode, encode
+from .._events import Json, to_bytes, to_text
+from ._private_api import output_schema_of
+
+HELD = "%held"
+"""The only member of the value of a tool's step that has given its call no result."""
+
+_PARTS = (ToolOutputText, ToolOutputImage, ToolOutputFileContent)
+_MAX_OBJECT_BYTES = 100_000  # a step record shares its room with the changes of the context
+
+
+def parts_of(output: Any) -> list[Any]:
+    """Returns none unless an output consists of the SDK's objects for texts, images and files."""
+    parts = [*output] if isinstance(output, list | tuple) else [output]
+    return parts if all(isinstance(part, _PARTS) for part in parts) else []
+
+
+def storable(tool: FunctionTool, output: Any) -> Any:
+    """Returns JSON from which the SDK makes the same input for the model as from the output itself."""
+    if parts := parts_of(output):
+        return [part.model_dump(exclude_none=True) for part in parts]
+    if schema := output_schema_of(tool):
+        with suppress(UserError):  # the SDK raises it again after the step
+            return for_the_model(output, **schema)
+    try:
+        is_json = repr(json.loads(to_text(output))) == repr(output)
+    except (TypeError, ValueError):
+        return str(output)
+    return output if is_json and not (isinstance(output, dict) and HELD in output) else str(output)
+
+
+def for_the_model(output: Any, **schema: Any) -> Any:
+    """Returns what the SDK gives the model for the output of a tool."""
+    call = ResponseFunctionToolCall(type="function_call", call_id="", name="", arguments="")
+    return ItemHelpers.tool_call_output_item(call, output, **schema)["output"]
+
+
+def encoded(output: Any) -> Json:
+    """Returns the member `object`, from which a new host makes an output with its types. It is empty if it cannot."""
+    try:
+        stored = {"object": encode(output)}
+        return stored if len(to_bytes(stored)) <= _MAX_OBJECT_BYTES else {}
+    except Unstorable:
+        return {}
+
+
+def decoded(stored: Json, otherwise: Any) -> Any:
+    """Returns the output that `encoded` has stored."""
+    try:
+        return decode(stored["object"]) if "object" in stored else otherwise
+    except Unstorable:
+        return otherwise

@@ -1,0 +1,162 @@
+"""A host that can die at each point."""
+
+import asyncio
+import operator
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from typing import Any, NamedTuple
+
+from .._errors import StepFailed
+from .._lease._crash_points import Moment, Probe
+from .._runtime._threads import context_of_caller
+from .._step import current_attempt
+from .._steps._execution import Execution
+from ._call_site import line_of_caller, loops_over_sets
+
+_WORDS = {
+    "before": "before the function of the {}",
+    "text": "inside the text of the {}",
+    "after": "after the function of the {}, before its result is stored",
+    "stored": "after the result of the {} is stored",
+    "waits": "while the {} waits",
+    "end": "before the end of the run is stored",
+}
+
+
+class Point(NamedTuple):
+    """Where a host can die."""
+
+    moment: Moment
+    part: str
+    """`step NAME` or `node NAME`."""
+    child: str | None
+    line: str
+
+    def __str__(self) -> str:
+        return _WORDS[self.moment].format(self.part) + (f" in the child {self.child}" if self.child else "") + self.line
+
+
+class Host:
+    """Stands for one process. After its death its code may still run, but nothing that it does counts."""
+
+    def __init__(self, dies_at: Callable[[Point], bool]) -> None:
+        self.runs: list[RunProbe] = []
+        self.is_dead = False
+        self.interrupted: set[tuple[str, str]] = set()
+        """The run and the name of each step with `repeat=False` that was open at the death."""
+        self._dies_at, self._lock = dies_at, threading.Lock()
+        self._loop, self._thread = asyncio.get_running_loop(), threading.get_ident()
+
+    def reach(self, point: Point) -> None:
+        """Dies if this is the chosen point. Any thread may call this."""
+        with self._lock:
+            if self.is_dead or not self._dies_at(point):
+                return
+            self.is_dead = True
+        self.interrupted = {(run.hold.run_id, name) for run in self.runs for name in run.unrepeatable.copy()}
+        if threading.get_ident() == self._thread:
+            self.stop_runs()
+        else:
+            self._loop.call_soon_threadsafe(self.stop_runs)
+
+    def stop_runs(self) -> None:
+        """Call this in the event loop."""
+        for run in self.runs:
+            run.hold.release("the crash test has ended this host")
+
+
+class RunProbe(Probe):
+    """Follows one run on one host."""
+
+    is_test = True
+
+    def __init__(self, host: Host, execution: Execution, child: str | None) -> None:
+        self.execution, self.hold = execution, execution.hold
+        self.open: dict[str, str] = {}
+        """The line of each step that has no outcome."""
+        self.unrepeatable: set[str] = set()
+        self.keys: list[str] = []
+        self.has_parallel_steps = False
+        self.step_in_set = ""
+        """A step that a loop over a set has called, with its line."""
+        self.result: Any = None
+        self.error: BaseException | None = None
+        self._host, self._child = host, child
+        self._texts: set[str] = set()
+        self._nodes: list[str] = []
+        self._loops: dict[object, int] = {}  # the items that each had left at its first step
+        self.hold.probe, execution.verdict.is_hurried = self, True
+        host.runs.append(self)
+
+    @contextmanager
+    def step(self, name: str, *, repeat: bool, ordered: bool) -> Iterator[None]:
+        self.has_parallel_steps |= any(not name.startswith(f"{other}/") for other in self.open)
+        line = self.open[name] = line_of_caller()
+        if not repeat:
+            self.unrepeatable.add(name)
+        if ordered and (task := asyncio.current_task()):
+            self.hold.loop.call_soon(self._look_for_sets, task, name + line)
+        try:
+            try:
+                yield
+            finally:
+                self.open.pop(name, None)
+                self.unrepeatable.discard(name)
+        except StepFailed:
+            self._pass("stored", name, line)
+            raise
+        self._pass("stored", name, line)
+
+    @contextmanager
+    def attempt(self, name: str, key: str) -> Iterator[None]:
+        self.keys.append(key)
+        self._pass("before", name)
+        try:
+            yield
+        except Exception:
+            self._pass("after", name)
+            raise
+        self._pass("after", name)
+
+    def node(self, moment: Moment, namespace: str) -> None:
+        if moment == "before":
+            self.has_parallel_steps |= any(not namespace.startswith(other) for other in self._nodes)
+            self._nodes.append(namespace)
+        elif namespace in self._nodes:
+            self._nodes.remove(namespace)
+        self._tell(moment, _node_name(namespace))
+
+    def wrote(self, message_id: str) -> None:
+        if message_id not in self._texts:
+            self._texts.add(message_id)
+            if attempt := context_of_caller().get(current_attempt):
+                self.reach("text", attempt.name)
+            elif nodes := self._nodes[-1:]:
+                self._tell("text", _node_name(nodes[0]))
+
+    def reach(self, moment: Moment, name: str = "") -> None:
+        self._tell(moment, f"step {name}", self.open.get(name, ""))
+
+    def ended(self, error: BaseException | None) -> None:
+        self.error = error
+
+    def _pass(self, moment: Moment, name: str, line: str = "") -> None:
+        """Returns if the host survives a point."""
+        self._tell(moment, f"step {name}", line or self.open.get(name, ""))
+        if self._host.is_dead:
+            self._host.stop_runs()  # after a death in a thread, this can come first. The cancel must not be stored
+            raise asyncio.CancelledError
+
+    def _tell(self, moment: Moment, part: str, line: str = "") -> None:
+        if not self.hold.has_stopped:
+            self._host.reach(Point(moment, part, self._child, line))
+
+    def _look_for_sets(self, task: asyncio.Task[Any], step: str) -> None:
+        for loop in loops_over_sets(task):
+            if self._loops.setdefault(loop, left := operator.length_hint(loop)) != left:
+                self.step_in_set = self.step_in_set or step
+
+
+def _node_name(namespace: str) -> str:
+    return "node " + "/".join(part.partition(":")[0] for part in namespace.split("|"))

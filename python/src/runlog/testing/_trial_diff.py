@@ -1,0 +1,119 @@
+"""The first difference between two trials, in plain words."""
+
+import json
+from collections.abc import Collection
+from typing import Any, NamedTuple
+
+from ._trial_report import Report, RunReport
+
+_MAX_CHARACTERS = 300  # of a value in a message
+_REPEATED = (
+    "The crash has interrupted a step with repeat=False, and the agent has done its work again. "
+    "Nobody knows whether such a step had its effect."
+)
+
+
+class Difference(NamedTuple):
+    """What differs, and what to do if the cause is known."""
+
+    text: str
+    advice: str | None = None
+
+
+def difference_of(got: Report, wanted: Report, there: str, fixed_keys: Collection[str] = ()) -> Difference | None:
+    """`there` says where `wanted` is from. `fixed_keys` names the effects that always have the same keys."""
+    if got.is_interrupted:
+        for name in got.effects.of_interrupted_steps():
+            if len(got.keys[name]) > len(wanted.keys.get(name, ())):
+                return Difference(_counts(name, got, wanted, there), _REPEATED)
+        return None
+    if text := _in_runs(got.runs, wanted.runs, there):
+        return Difference(text)
+    for name in wanted.keys | got.keys:
+        keys, others = got.keys.get(name, []), wanted.keys.get(name, [])
+        if len(keys) != len(others):
+            line, advice = (len(keys) > len(others) and got.effects.repetition_of(name)) or ("", None)
+            return Difference(_counts(name, got, wanted, there, line), advice)
+        if keys != others and name in fixed_keys:
+            key, other = _shown(_without(keys, others)[0]), _shown(_without(others, keys)[0])
+            return Difference(f'The effect "{name}"{got.effects.line_of(name)} has the key {key}, but {other} {there}.')
+    return None
+
+
+def _in_runs(got: list[RunReport], wanted: list[RunReport], there: str) -> str | None:
+    """Time decides how far a child has come that its caller has left."""
+    cancelled = {run.who for run in (*got, *wanted) if run.who and run.status == "cancelled"}
+    left = [run for run in got if run.who not in cancelled]
+    for run in (run for run in wanted if run.who not in cancelled):
+        if not (same := next((one for one in left if one.who == run.who), None)):
+            return f"The test lacks {_cut(run.who)}, which exists {there}."
+        left.remove(same)
+        if text := _in_run(same, run, there):
+            return f"In {_cut(run.who)}: {text}" if run.who else text
+    return f"The test has {_cut(left[0].who)}, which does not exist {there}." if left else None
+
+
+def _in_run(got: RunReport, wanted: RunReport, there: str) -> str | None:
+    if (got.status, got.code) != (wanted.status, wanted.code):
+        status, other = (f"{run.status} ({_cut(run.error)})" if run.error else run.status for run in (got, wanted))
+        return f"The status is {status}, but {other} {there}."
+    if got.result != wanted.result:
+        path, value, other = _first_change(got.result, wanted.result, "")
+        return f"The result{path and f' at {path}'} is {_shown(value)}, but {_shown(other)} {there}."
+    if text := _in_transcript(got, wanted, there):
+        return text
+    if _without(got.questions, wanted.questions) or _without(wanted.questions, got.questions):
+        return f"The questions are {_shown(got.questions)}, but {_shown(wanted.questions)} {there}."
+    return None
+
+
+def _in_transcript(got: RunReport, wanted: RunReport, there: str) -> str | None:
+    lacking, additional = _without(wanted.transcript, got.transcript), _without(got.transcript, wanted.transcript)
+    if lacking and additional:
+        at, other = got.transcript.index(additional[0]), lacking[0]
+    elif lacking:
+        return f"The transcript lacks the message {_shown(lacking[0])}."
+    elif additional:
+        return f"The transcript has the additional message {_shown(additional[0])}."
+    elif got.transcript == wanted.transcript or got.has_parallel_steps or wanted.has_parallel_steps:
+        return None
+    else:
+        at, other = next((at, one) for at, one in enumerate(wanted.transcript) if one != got.transcript[at])
+    return f"Message {at + 1} of the transcript is {_shown(got.transcript[at])}, but {_shown(other)} {there}."
+
+
+def _counts(name: str, got: Report, wanted: Report, there: str, line: str = "") -> str:
+    counts = (len(report.keys.get(name, ())) for report in (got, wanted))
+    times, others = (f"{count} time{'' if count == 1 else 's'}" for count in counts)
+    line = line or got.effects.line_of(name) or wanted.effects.line_of(name)
+    return f'The effect "{name}"{line} happens {times}, but {others} {there}.'
+
+
+def _first_change(got: Any, wanted: Any, path: str) -> tuple[str, Any, Any]:
+    """Returns the path of the first member in which two JSON values differ, and both its values."""
+    if isinstance(got, dict) and isinstance(wanted, dict) and got.keys() == wanted.keys():
+        name = next(name for name in wanted if got[name] != wanted[name])
+        return _first_change(got[name], wanted[name], f"{path}[{name!r}]")
+    if isinstance(got, list) and isinstance(wanted, list) and len(got) == len(wanted):
+        at = next(at for at, one in enumerate(wanted) if one != got[at])
+        return _first_change(got[at], wanted[at], f"{path}[{at}]")
+    return path, got, wanted
+
+
+def _without(values: list[Any], others: list[Any]) -> list[Any]:
+    """Removes one equal value for each of the others."""
+    left = [*values]
+    for other in others:
+        if other in left:
+            left.remove(other)
+    return left
+
+
+def _shown(value: Any) -> str:
+    return _cut(json.dumps(value, ensure_ascii=False))
+
+
+def _cut(text: str) -> str:
+    """Keeps both ends, because texts often differ at their end."""
+    half = _MAX_CHARACTERS // 2
+    return f"{text[:half]}…{text[-half:]}" if len(text) > _MAX_CHARACTERS else text

@@ -1,0 +1,97 @@
+"""Runs trials side by side on one cluster."""
+
+import asyncio
+import functools
+import math
+from collections.abc import Iterable
+
+from .._run import Run
+from ._test_cluster import LONGEST_SKIP, TestCluster, jump
+from ._trial import Trial
+from ._trial_report import Report, report_of
+
+Ending = Report | str
+"""A text says why the run does not end."""
+
+_LOOK_TIME = 0.003
+_SETTLE_TIME = 0.25  # a run that waits for its caller or for a limit becomes ready a moment after its cause
+
+
+class Bench:
+    """Skips time only while all trials rest, and only until something is due. So waits end in their real order."""
+
+    def __init__(self, cluster: TestCluster, now: float, timeout: float) -> None:
+        """`now` is the time of the log. A test can have frozen the clocks of the module `time`."""
+        self._clock = asyncio.get_running_loop().time
+        self._ahead = now - self._clock()
+        self._cluster, self._timeout = cluster, timeout
+        self._trials: dict[str, Trial] = {}  # by their prefixes
+        self._time_left: dict[Trial, float] = {}  # of the running ones
+        self._servers: dict[str | None, asyncio.Task[None]] = {}
+        self._skipped, self._stuck_since = 0.0, math.inf
+
+    @property
+    def running(self) -> int:
+        """The number of trials that have not ended."""
+        return len(self._time_left)
+
+    async def start(self, trials: Iterable[Trial]) -> None:
+        """Adds trials."""
+        for trial in trials:
+            self._trials[trial.prefix], self._time_left[trial] = trial, self._timeout
+            await trial.start()
+            for name in trial.agents.keys() - self._servers.keys():
+                agent = functools.partial(self._work, name)
+                self._servers[name] = asyncio.create_task(self._cluster.log.serve(agent, agent=name))
+
+    async def endings(self) -> dict[Trial, Ending]:
+        """Returns as soon as some trials have ended."""
+        while not (ended := await self._round()):
+            for server in self._servers.values():
+                if server.done():
+                    server.result()
+        for trial in ended:
+            del self._time_left[trial]
+            await trial.stop()
+        return ended
+
+    async def close(self) -> None:
+        """Stops the hosts."""
+        for server in self._servers.values():
+            server.cancel()
+        await asyncio.gather(*self._servers.values(), return_exceptions=True)
+
+    def _now(self) -> float:
+        return self._clock() + self._ahead
+
+    async def _work(self, name: str | None, run: Run) -> object:
+        return await self._trials[run.thread_id.partition(":")[0] + ":"].work(run, name)
+
+    async def _round(self) -> dict[Trial, Ending]:
+        began, trials = self._clock(), [*self._time_left]
+        dues = dict(zip(trials, await asyncio.gather(*(trial.rest(self._now) for trial in trials)), strict=True))
+        all_rest = None not in dues.values() and all(trial.still_rests for trial in trials)
+        due = min((due for due in dues.values() if due is not None), default=math.inf)
+        self._stuck_since = min(self._stuck_since, began) if all_rest and due == math.inf else math.inf
+        is_stuck = began > self._stuck_since + _SETTLE_TIME
+        resting = [one for one in trials if dues[one] == math.inf]
+        if over := [one for one in resting if is_stuck or all(run["ended"] for run in one.runs)]:
+            self._stuck_since = math.inf
+            return dict(zip(over, await asyncio.gather(*map(_ending_of, over)), strict=True))
+        if skips := all_rest and due < math.inf:
+            seconds = min(math.ceil(max(due, 0) * 1000) / 1000, LONGEST_SKIP)
+            self._ahead = await jump(self._cluster.url, seconds) - self._clock()
+            self._skipped += seconds
+            for probe in (probe for trial in trials for probe in trial.probes):
+                probe.hold.clock.skip_to(round(self._skipped * 1000))  # otherwise the next round could skip again
+        else:
+            await asyncio.sleep(_LOOK_TIME)
+        for trial in trials:
+            if skips or dues[trial] is None:
+                self._time_left[trial] -= self._clock() - began
+        late = [trial for trial in trials if self._time_left[trial] <= 0]
+        return {trial: f"It still works after {self._timeout:g} s, {trial.place()}." for trial in late}
+
+
+async def _ending_of(trial: Trial) -> Ending:
+    return trial.obstacle() or await report_of(trial)

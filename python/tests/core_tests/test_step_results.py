@@ -1,0 +1,180 @@
+"""A step returns what its function has returned, on every host."""
+
+from __future__ import annotations
+
+import enum
+import functools
+import json
+from dataclasses import dataclass, field
+from datetime import date, datetime, time, timedelta, timezone
+from decimal import Decimal
+from pathlib import Path
+from typing import Any, NamedTuple
+from uuid import UUID
+from zoneinfo import ZoneInfo
+
+import pydantic
+import pytest
+
+import ledger
+import runlog
+from runlog._run import declared
+from runlog._values._step_results import Results
+from stage import Stage
+
+NOW = datetime(2030, 1, 2, 3, 4, 5, 6, timezone.utc)
+
+
+class Color(enum.Enum):
+    RED = (255, 0, 0)
+
+
+class Size(str, enum.Enum):
+    LARGE = "l"
+
+
+class Point(NamedTuple):
+    x: int
+    y: int
+
+
+@dataclass(frozen=True)
+class Receipt:
+    id: str
+    at: datetime
+    tags: list[str] = field(default_factory=list)
+
+
+@dataclass
+class Doubling:
+    amount: int
+
+    def __post_init__(self) -> None:
+        self.amount *= 2
+
+
+class Pet(pydantic.BaseModel, extra="allow"):
+    full_name: str = pydantic.Field(alias="fullName")
+    photo: bytes = b""
+
+
+class Dog(Pet):
+    born: date
+
+
+class Owner(pydantic.BaseModel):
+    pets: list[Pet]
+
+
+class Site(pydantic.BaseModel):
+    url: pydantic.HttpUrl
+
+
+class Login(pydantic.BaseModel):
+    password: pydantic.SecretStr
+
+
+VALUES = [
+    Receipt("r", NOW),
+    [Receipt("a", NOW), Receipt("b", NOW, ["x"])],
+    [1, b"\xff\x00", None, (NOW, NOW.date(), time(1, 2), timedelta(days=1, microseconds=1))],
+    {1: Color.RED, (1, "a"): Size.LARGE, NOW.date(): Point(1, 2), "1.5": {Decimal("1.10")}, Size.LARGE: 2**70},
+    {"id": UUID(int=5), "path": Path("a/b"), "local": NOW.astimezone(ZoneInfo("Europe/Berlin"))},
+    Doubling(2),
+    Owner(pets=[Dog(fullName="Rex", photo=b"\xff", born=NOW.date(), seen=NOW), Pet(fullName="Tom")]),
+    Site(url="https://example.com/a"),
+    b"\x80",
+]
+
+
+@pytest.mark.short
+async def test_each_host_gets_the_types_of_a_result(stage: Stage) -> None:
+    async def agent(run: runlog.Run) -> list[Any]:
+        results = [await run.step("value", lambda _, value=value: value) for value in VALUES]
+        await run.step("model", lambda step: step.tool_call("c", "send", {}))
+        results.append(await run.tool("c", lambda _: VALUES[0]))
+        assert repr(results) == repr([*VALUES, VALUES[0]])
+        return results
+
+    assert (await stage.twice(agent)).result == [*VALUES, VALUES[0]]
+    assert json.loads((await stage.contents("tool"))[0]) == {"id": "r", "at": NOW.isoformat(), "tags": []}
+
+
+def annotated(_: object, step: runlog.Step) -> tuple[dict[int, Size], Point | None]:
+    return {1: Size.LARGE}, Point(1, 2)
+
+
+@dataclass
+class Picky:
+    tags: list[str]
+
+    def __post_init__(self) -> None:
+        raise KeyError
+
+
+async def test_what_json_takes_has_the_forms_that_programs_rely_on(
+    stage: Stage, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("runlog._warnings._warned", set())
+
+    def wrong(step: runlog.Step) -> Picky:
+        return {"tags": ("x",)}
+
+    async def agent(run: runlog.Run) -> str:
+        functions = (functools.partial(annotated, 0), lambda step: annotated(0, step), wrong)
+        return repr([await run.step("s", fn) for fn in functions])
+
+    results = [[{"1": Size.LARGE}, [1, 2]], [{"1": "l"}, [1, 2]], {"tags": ["x"]}]
+    assert (await stage.twice(agent)).result == repr(results)
+    assert caplog.text.count("the agent gets lists for tuples") == 1
+
+
+async def test_a_typed_agent_keeps_tuples_and_keys(stage: Stage) -> None:
+    async def agent(run: runlog.Run) -> str:
+        return repr(await run.step("s", lambda step: annotated(0, step)))
+
+    assert (await stage.twice(declared(agent, runlog.TypedAgent("a", dict, str)))).result == repr(annotated(0, None))
+
+
+def test_the_annotation_replaces_a_class_that_has_moved() -> None:
+    def send(_: runlog.Step) -> list[Receipt]:
+        return [Receipt("r", NOW)]
+
+    text, shape = Results(send).write(send(None))
+    shape["each"]["class"] = "old_module:Receipt"
+    assert Results(send).read("send#1", json.loads(text), shape) == send(None)
+    with pytest.raises(TypeError, match=r"send#1: .* old_module:Receipt"):
+        Results(lambda _: None).read("send#1", json.loads(text), shape)
+
+
+@pytest.mark.parametrize("value", [object(), Login(password="secret"), "x" * (17 << 20)], ids=type)
+async def test_no_retry_repeats_a_function_whose_result_cannot_be_stored(stage: Stage, value: Any) -> None:
+    def send(_: runlog.Step) -> Any:
+        ledger.note("mail")
+        return value
+
+    async def agent(run: runlog.Run) -> None:
+        async def outer(_: runlog.Step) -> None:
+            try:
+                await run.step("fails", lambda _: 1 / 0)
+            except runlog.StepFailed:
+                await run.step("send", send)
+
+        await run.step("outer", outer, retry={"attempts": 2, "delay": 0})
+
+    first = await stage.turn(agent, status="failed")
+    second = await stage.take(agent, await stage.log.retry(first.run_id, force=True), "failed")
+    assert (first.error.code, second.error.code) == ("result_not_stored", "result_not_stored")
+    assert ledger.entries() == ["mail"]
+
+
+async def test_a_retry_from_a_step_replaces_its_result(stage: Stage) -> None:
+    answers = ['{"n":', '{"n":1}']
+
+    async def agent(run: runlog.Run) -> None:
+        await run.step("search", lambda _: ledger.note("search"))
+        json.loads(await run.step("model", lambda _: answers.pop(0)))
+
+    first = await stage.turn(agent, status="failed")
+    await stage.take(agent, await stage.log.retry(first.run_id, from_step="model#1"), "completed")
+    assert ledger.entries() == ["search"]

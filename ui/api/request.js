@@ -1,0 +1,126 @@
+// Requests to the node that serves the page.
+import { authorization } from "./credential.js";
+
+/** What the problems of the archive mean for a reader. */
+const ofArchive = new Map([
+  [
+    "archive_unavailable",
+    "The events are in the archive, and the node cannot reach it at the moment. Try it again later.",
+  ],
+  [
+    "archive_damaged",
+    "The events are in the archive, and their file there is missing or changed. Tell the operator of the cluster.",
+  ],
+]);
+
+/** An error of the API (RFC 9457), or an answer that is not from the API. */
+export class Problem extends Error {
+  /**
+   * @param {number} status
+   * @param {{code?: string, detail?: string, title?: string, [member: string]: any} | null} body
+   */
+  constructor(status, body) {
+    super(ofArchive.get(body?.code ?? "") ?? body?.detail ?? body?.title ?? `The node answered with status ${status}.`);
+    this.status = status;
+    this.code = body?.code;
+    this.body = body;
+  }
+}
+
+/**
+ * Reports whether the same request can succeed later: the node is restarting, busy, or without a leader.
+ * @param {unknown} error
+ */
+export const isTemporary = (error) =>
+  !(error instanceof Problem) || (error.status >= 500 && error.code !== "archive_damaged") || error.status === 429;
+
+/**
+ * Reports whether a request failed because of the archive.
+ * @param {unknown} error
+ * @returns {error is Problem}
+ */
+export const isOfArchive = (error) => error instanceof Problem && ofArchive.has(error.code ?? "");
+
+/**
+ * Sends a request and returns a successful answer.
+ * @param {string} path
+ * @param {RequestInit} [init]
+ */
+export async function send(path, init = {}) {
+  const answer = await fetch(path, {
+    ...init,
+    headers: { accept: "application/json", ...authorization(), .../** @type {{}} */ (init.headers) },
+  });
+  if (answer.ok) return answer;
+  let body = null;
+  try {
+    body = await answer.json();
+  } catch {
+    /* a proxy has its own pages */
+  }
+  throw new Problem(answer.status, body);
+}
+
+/**
+ * Returns JSON.
+ * @param {string} path
+ * @param {AbortSignal} [signal]
+ * @returns {Promise<any>}
+ */
+export const get = async (path, signal) => (await send(path, { signal })).json();
+
+/**
+ * Returns JSON as it was sent, so that numbers keep all digits.
+ * @param {string} path
+ * @param {string} [accept]
+ */
+export const getText = async (path, accept = "application/json") => (await send(path, { headers: { accept } })).text();
+
+/**
+ * Returns JSON in which a number that JavaScript would change keeps its digits for `JSON.stringify`.
+ * @param {string} path
+ * @returns {Promise<any>}
+ */
+export async function getExact(path) {
+  const text = await getText(path);
+  const { rawJSON } = /** @type {any} */ (JSON);
+  /** @type {(name: string, value: unknown, context?: {source: string}) => unknown} */
+  const keep = (_, value, context) =>
+    typeof value === "number" && context && String(value) !== context.source && context.source.length > 15
+      ? rawJSON(context.source)
+      : value;
+  return JSON.parse(text, rawJSON && /[\d.]{16}/.test(text) ? keep : undefined);
+}
+
+/**
+ * @param {string} path
+ * @param {string} body JSON
+ * @param {string} [method]
+ * @returns {Promise<any>}
+ */
+export const post = async (path, body, method = "POST") =>
+  (await send(path, { method, headers: { "content-type": "application/json" }, body })).json();
+
+/**
+ * The request for the next page of a list, if there is one.
+ * @param {string} path of any page
+ * @param {string | undefined} cursor
+ */
+export function withCursor(path, cursor) {
+  if (!cursor) return undefined;
+  const url = new URL(path, location.origin);
+  url.searchParams.set("cursor", cursor);
+  return url.pathname + url.search;
+}
+
+/**
+ * The path of a run in the API.
+ * @param {string} id
+ */
+export const runPath = (id) => "/v1/runs/" + encodeURIComponent(id);
+
+/**
+ * The path of a thread in the API.
+ * @param {string} id
+ */
+export const threadPath = (id) => "/v1/threads/" + encodeURIComponent(id);

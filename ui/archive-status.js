@@ -1,0 +1,53 @@
+// The state of the archive, on the page of the cluster.
+import { html, nothing } from "./libraries/lit-html/lit-html.js";
+import { figure } from "./list-summary.js";
+import { ago, bytes, count, duration, number, roundDuration } from "./text/format.js";
+
+/** @import { Archive } from "./types.d.ts" */
+
+/** The archive promises that the backup is at most this many ms behind, and that deleted runs leave it within a day. */
+const mostLag = 5000;
+const mostErasure = 86_400_000;
+
+/** What a problem means for an operator. */
+const problems = /** @type {{[code: string]: string}} */ ({
+  archive_unavailable:
+    "The bucket does not answer. Runs that only the archive has cannot be read, and the backup falls behind.",
+  archive_damaged: "An object in the bucket is missing or changed. “runlog verify --archive” checks every object.",
+  archive_conflict: "Another cluster writes to the same folder. This cluster has stopped writing and deleting there.",
+  archive_mismatch: "The nodes do not see the same archive.",
+});
+
+/** @param {Archive} a */
+export function archive(a) {
+  const manual = html`<a href="/docs/howto/backup.md">How to use the archive</a>`;
+  if (!a.url)
+    return html`<section data-archive="none"><h2>There is no archive</h2><p class="dim">Ended runs stay on the nodes. ${manual}.</p></section>`;
+  const state = a.enabled ? "on" : "off";
+  return html`<section data-archive=${state}>
+    <h2>The archive is ${state}${a.problem ? html`, and <span class="bad">has a problem</span>` : nothing}</h2>
+    <p class="dim">It is at <code>${a.url}</code>. ${a.enabled ? kept(a.keepLocalMs) : "Nothing is written or deleted there. Archived runs stay readable."} ${manual}.</p>
+    ${a.problem ? html`<p class="note" data-tone="bad" role="alert"><code>${a.problem}</code>: ${problems[a.problem]}<span class="below">${a.problemDetail}</span></p>` : nothing}
+    ${a.warnings?.map((warning) => html`<p class="note">${warning}</p>`)}
+    ${a.inheritedPacks > 0 ? html`<p class="note">${count(a.inheritedPacks, "pack is", "packs are")} still in the folder of an earlier cluster. Do not delete that folder yet.</p>` : nothing}
+    ${a.oldestErasureAt ? html`<p class=${Date.now() - a.oldestErasureAt > mostErasure ? "note" : "dim"}>The bucket may still have runs that were deleted ${ago(a.oldestErasureAt)}.</p>` : nothing}
+    ${
+      a.enabled || a.packs > 0
+        ? html`<dl class="figures">
+      ${figure("Archived runs", number(a.archivedRuns))}
+      ${figure("Runs that wait", number(a.waitingRuns))}
+      ${figure("Packs", html`${number(a.packs)} <small>(${bytes(a.bytes)})</small>`)}
+      ${a.damagedPacks > 0 ? figure("Damaged packs", html`<span class="bad">${number(a.damagedPacks)}</span>`) : nothing}
+      ${figure("Backup is behind by", a.enabled ? html`<span class=${a.backupLagMs > mostLag ? "warn" : ""}>${duration(a.backupLagMs)}</span>` : "–")}
+      ${figure("Newest base", a.baseAt ? ago(a.baseAt) : "none yet")}</dl>`
+        : nothing
+    }</section>`;
+}
+
+/** @param {number} ms */
+const kept = (ms) =>
+  ms < 0
+    ? "Nodes keep their copies for ever."
+    : ms === 0
+      ? "Nodes drop their copy of a run as soon as it is archived."
+      : `Nodes keep their copy of an ended run for ${roundDuration(ms)}.`;

@@ -1,0 +1,358 @@
+// Cancels or retries all runs of a filter: it counts them, asks, and shows the progress.
+import { html, nothing } from "./libraries/lit-html/lit-html.js";
+import { cancelsQuestions, isUpgraded, mayAnywhere } from "./api/permissions.js";
+import { get, isOfArchive, isTemporary, Problem, runPath, send, withCursor } from "./api/request.js";
+import { count, number } from "./text/format.js";
+
+/** @import { Frame, Run } from "./types.d.ts" */
+
+/**
+ * @typedef {Pick<Run, "runId" | "pendingInterrupts" | "startedAt" | "wait" | "callerRunId" | "deferOn" | "retryOf">}
+ *   Listed
+ */
+
+/**
+ * @typedef {object} Action
+ * @property {string} verb
+ * @property {string} done the word for a run that it has changed
+ * @property {string} needless the words for a run that did not need it
+ * @property {string} effect
+ * @property {boolean} [leavesQuestions] unless the reader includes them
+ * @property {string[]} statuses of the runs that it can change
+ * @property {(runs: Listed[], query: URLSearchParams) => Listed[][]} rounds chooses among the runs. A round ends before
+ *   the next begins
+ * @property {(runId: string, questions: boolean) => Promise<boolean>} send reports whether it has changed the run. It
+ *   can be repeated
+ */
+
+/** A browser has six connections to a node, and the list needs two. */
+const atOnce = 4;
+/** The dialog names this many refused runs. */
+const mostRefusals = 20;
+
+/**
+ * @param {string} runId
+ * @param {string} what
+ * @param {object} body
+ */
+async function request(runId, what, body) {
+  const answer = await send(`${runPath(runId)}/${what}`, {
+    method: "POST",
+    headers: { "content-type": "application/json" },
+    body: JSON.stringify(body),
+  });
+  await answer.text();
+  return answer.status;
+}
+
+/** @type {Action[]} */
+const actions = [
+  {
+    verb: "Cancel",
+    done: "cancelled",
+    needless: "had ended",
+    statuses: ["running"],
+    leavesQuestions: true,
+    effect:
+      "Waiting runs end at once, and hosts are asked to end theirs. A cancel also reaches the children of a run. Deferred children still run, because they clean up.",
+    rounds(runs) {
+      // The end of one run must start no work in another: it could free a thread or a place, or fail the call of its
+      // caller.
+      const chosen = runs.filter((r) => !r.deferOn);
+      const ids = new Set(chosen.map((r) => r.runId));
+      const roundOf = (/** @type {Listed} */ r) =>
+        ids.has(r.callerRunId ?? "") ? 3 : !r.wait ? 2 : r.wait.for === "thread" ? 0 : 1;
+      return [0, 1, 2, 3].map((round) => chosen.filter((r) => roundOf(r) === round));
+    },
+    send: (runId, questions) =>
+      request(runId, "cancel", { reason: "cancelled on the web page", questions: questions || undefined }).then(
+        () => true,
+        (e) => {
+          if (e instanceof Problem && ["run_ended", "run_deleted", "run_not_found"].includes(e.code ?? ""))
+            return false;
+          throw e;
+        },
+      ),
+  },
+  {
+    verb: "Retry",
+    done: "retried",
+    needless: "retried before",
+    statuses: ["failed", "lost"],
+    effect:
+      "Each failed or lost run continues in a new run. Finished steps do not run again. Children continue with the retry of their caller.",
+    rounds(runs, query) {
+      const continued = new Set(runs.map((r) => r.retryOf));
+      return [
+        runs
+          .filter((r) => !continued.has(r.runId) && (!r.callerRunId || query.has("callerRunId")))
+          .sort((a, b) => a.startedAt - b.startedAt),
+      ];
+    },
+    send: async (runId) => (await request(runId, "retry", {})) === 201,
+  },
+];
+
+/**
+ * The statuses of an action that a filter lets through. Only an open run waits.
+ * @param {Action} action
+ * @param {URLSearchParams} query
+ */
+const statusesOf = (action, query) =>
+  action.statuses.filter((s) => (query.get("status") ?? s) === s && (s === "running" || !query.has("wait")));
+
+/**
+ * One action for the runs that a filter selects now. Runs that come later do not change, because nobody has confirmed
+ * them.
+ */
+class Batch {
+  /** @type {"counting" | "asking" | "working" | "over"} */
+  phase = "counting";
+  total = 0;
+  done = 0;
+  needless = 0;
+  /** @type {{runId: string, why: string}[]} */
+  refused = [];
+  /** Whether the last request got no answer. */
+  stalled = false;
+  stopped = false;
+  /**
+   * How many questions of the filter the action leaves open, if that is known.
+   * @type {number | undefined}
+   */
+  questions = 0;
+  withQuestions = false;
+  /** @type {Listed[]} */
+  #runs = [];
+  /**
+   * The runs that have asked those questions.
+   * @type {Listed[]}
+   */
+  #askers = [];
+  /** @type {Listed[][]} */
+  #rounds = [];
+
+  /**
+   * @param {Action} action
+   * @param {URLSearchParams} query
+   * @param {() => void} changed
+   */
+  constructor(action, query, changed) {
+    this.action = action;
+    this.query = query;
+    this.changed = changed;
+  }
+
+  async select() {
+    for (const status of statusesOf(this.action, this.query)) {
+      for await (const page of this.#pages(status)) {
+        this.total = this.#runs.push(...page);
+        this.changed();
+      }
+    }
+    await this.#countQuestions();
+    this.phase = "asking";
+    this.includeQuestions(false);
+  }
+
+  /** @param {boolean} included */
+  includeQuestions(included) {
+    this.withQuestions = included;
+    this.#rounds = this.action.rounds(included ? [...this.#askers, ...this.#runs] : this.#runs, this.query);
+    this.total = this.#rounds.flat().length;
+    this.changed();
+  }
+
+  /**
+   * @param {string} status
+   * @returns {AsyncGenerator<Listed[]>}
+   */
+  async *#pages(status) {
+    /** @type {string | undefined} */
+    let path = `/v1/runs?${new URLSearchParams({ ...Object.fromEntries(this.query), status, limit: "1000", consistency: "linearizable" })}`;
+    while (path && !this.stopped) {
+      /** @type {{runs: Run[], nextCursor?: string}} */
+      const page = await get(path);
+      yield page.runs.map(({ runId, startedAt, wait, callerRunId, deferOn, retryOf, pendingInterrupts }) => ({
+        runId,
+        startedAt,
+        wait,
+        callerRunId,
+        deferOn,
+        retryOf,
+        pendingInterrupts,
+      }));
+      path = withCursor(path, page.nextCursor);
+    }
+  }
+
+  /** It leaves out the children of the selected runs, because the cancel of a caller closes their questions. */
+  async #countQuestions() {
+    if (!this.action.leavesQuestions || this.query.has("wait")) return;
+    const askers = [];
+    const selected = new Set(this.#runs.map((r) => r.runId));
+    try {
+      for await (const page of this.#pages("waiting"))
+        askers.push(...page.filter((r) => r.pendingInterrupts && !r.deferOn && !selected.has(r.callerRunId ?? "")));
+      this.questions = this.stopped ? undefined : askers.reduce((sum, r) => sum + (r.pendingInterrupts ?? 0), 0);
+    } catch {
+      this.questions = undefined; // the reader can still cancel the open runs
+    }
+    this.#askers = askers;
+  }
+
+  async work() {
+    if (this.phase !== "asking") return; // a double click
+    this.phase = "working";
+    this.changed();
+    for (const round of this.#rounds) {
+      const left = round.values();
+      await Promise.all(
+        Array.from({ length: atOnce }, async () => {
+          for (const { runId } of left) await this.#change(runId);
+        }),
+      );
+    }
+    await this.#countQuestions();
+    this.phase = "over";
+    this.changed();
+  }
+
+  /**
+   * Repeats the request until the cluster has decided, or the reader stops.
+   * @param {string} runId
+   */
+  async #change(runId) {
+    while (!this.stopped) {
+      try {
+        this[(await this.action.send(runId, this.withQuestions)) ? "done" : "needless"]++;
+        this.stalled = false;
+      } catch (e) {
+        this.stalled = isTemporary(e) && !isOfArchive(e) && /** @type {Problem} */ (e).code !== "queue_full";
+        if (!this.stalled) this.refused.push({ runId, why: /** @type {Problem} */ (e).message });
+      }
+      this.changed();
+      if (!this.stalled) return;
+      await new Promise((again) => setTimeout(again, 1000));
+    }
+  }
+}
+
+export class Bulk {
+  /** @type {Batch | undefined} */
+  #batch;
+
+  /** @param {Frame} frame */
+  constructor(frame) {
+    this.frame = frame;
+    addEventListener("beforeunload", (e) => this.#batch?.phase === "working" && e.preventDefault());
+  }
+
+  /**
+   * The buttons for the actions that a filter leaves.
+   * @param {() => URLSearchParams} filter returns the query of the list
+   */
+  buttons(filter) {
+    if (!isUpgraded() || !mayAnywhere("create")) return nothing;
+    return actions
+      .filter((action) => statusesOf(action, filter()).length > 0)
+      .map(
+        (action) =>
+          html`<button aria-haspopup="dialog" @click=${() => this.#begin(action, filter())}>${action.verb} all…</button>`,
+      );
+  }
+
+  /**
+   * @param {Action} action
+   * @param {URLSearchParams} query
+   */
+  #begin(action, query) {
+    const batch = (this.#batch = new Batch(action, query, this.frame.draw));
+    batch.select().catch((e) => {
+      if (this.#batch === batch) this.#close();
+      this.frame.fail(e);
+    });
+    this.frame.draw();
+  }
+
+  #close() {
+    if (this.#batch) this.#batch.stopped = true;
+    this.#batch = undefined;
+    this.frame.draw();
+  }
+
+  /**
+   * The first call stops the work, so that the reader sees how far it came. The next one closes the dialog.
+   * @param {Event} e
+   */
+  #leave(e) {
+    e.preventDefault();
+    if (this.#batch?.phase === "working") this.#batch.stopped = true;
+    else this.#close();
+  }
+
+  dialog() {
+    const batch = this.#batch;
+    const leave = (/** @type {Event} */ e) => this.#leave(e);
+    return html`<dialog class="bulk" aria-labelledby="bulk-title" data-phase=${batch?.phase ?? nothing} @cancel=${leave}>${
+      !batch
+        ? nothing
+        : html`
+      ${batch.phase === "counting" || batch.phase === "asking" ? question(batch) : progress(batch)}
+      <p class="buttons"><button autofocus @click=${leave}>${batch.phase === "working" ? "Stop" : "Close"}</button>
+        ${batch.phase === "asking" && batch.total > 0 ? html`<button class="primary" @click=${() => batch.work()}>${batch.action.verb} ${count(batch.total, "run")}</button>` : nothing}</p>`
+    }</dialog>`;
+  }
+
+  /** Call it after each drawing. */
+  drawn() {
+    const dialog = /** @type {HTMLDialogElement | null} */ (document.querySelector("dialog.bulk"));
+    if (!this.#batch) dialog?.close();
+    else if (dialog && !dialog.open) dialog.showModal();
+  }
+}
+
+/** @param {Batch} batch */
+function question(batch) {
+  const { phase, action, total } = batch;
+  const title =
+    phase === "counting"
+      ? `Counting… ${count(total, "run")} so far`
+      : total > 0
+        ? `${action.verb} ${count(total, "run")}?`
+        : batch.questions
+          ? "No run of this filter is open"
+          : `No run of this filter can be ${action.done}`;
+  return html`<h2 id="bulk-title" aria-live="polite">${title}</h2><p>${action.effect}</p>${phase === "asking" && action.leavesQuestions ? questionsChoice(batch) : nothing}`;
+}
+
+/** @param {Batch} batch */
+function questionsChoice(batch) {
+  const include = (/** @type {Event} */ e) =>
+    batch.includeQuestions(/** @type {HTMLInputElement} */ (e.target).checked);
+  return html`${cancelsQuestions() ? html`<p><label><input type="checkbox" @change=${include}> Cancel open interrupts, too</label></p>` : nothing}
+    ${batch.withQuestions ? nothing : openQuestions(batch.questions)}`;
+}
+
+/** @param {number | undefined} n */
+function openQuestions(n) {
+  const fact =
+    n === undefined ? "Interrupts can still be open" : `${count(n, "interrupt")} ${n === 1 ? "stays" : "stay"} open`;
+  return n === 0 ? nothing : html`<p class="warn" role="status">${fact}. A later approval continues the work.</p>`;
+}
+
+/** @param {Batch} batch */
+function progress({ phase, action, total, done, needless, refused, stalled, questions }) {
+  const decided = done + needless + refused.length;
+  const parts = [
+    `${number(done)} ${action.done}`,
+    needless > 0 && `${number(needless)} ${action.needless}`,
+    refused.length > 0 && `${number(refused.length)} refused`,
+  ];
+  return html`<h2 id="bulk-title" aria-live="polite">${phase === "working" ? "Keep this page open" : decided < total ? "Stopped" : "Done"}</h2>
+    <progress aria-label="Progress" max=${total} value=${decided}></progress>
+    <p>${number(decided)} of ${count(total, "run")}: ${parts.filter(Boolean).join(", ")}.</p>
+    ${phase === "over" ? openQuestions(questions) : nothing}
+    ${stalled && phase === "working" ? html`<p class="warn" role="alert">The node does not answer at the moment. The page tries again.</p>` : nothing}
+    ${refused.length === 0 ? nothing : html`<ul aria-label="Refused runs">${refused.slice(0, mostRefusals).map(({ runId, why }) => html`<li><a href="/ui/runs/${encodeURIComponent(runId)}" target="_blank">${runId}</a>: ${why}</li>`)}</ul>`}`;
+}

@@ -1,0 +1,66 @@
+// What went wrong in the failed runs of a list. A list has no errors, because it never waits for the archive. The
+// packages give all readers the same message for every exception, and only the steps of a run have the exception
+// itself.
+import { get, isOfArchive, isTemporary, runPath } from "./api/request.js";
+import { causeOf, headline, stepsOf } from "./run/steps.js";
+import { bare } from "./text/markup.js";
+
+/** @import { Run } from "./types.d.ts" */
+
+/** The errors are read for this many runs of a list. */
+const most = 100;
+
+/**
+ * @param {Run} listed
+ * @returns {Promise<string>}
+ */
+async function readCause(listed) {
+  try {
+    const { error } = /** @type {Run} */ (await get(runPath(listed.runId)));
+    const cause = error?.code === "agent_failed" ? causeOf(await stepsOf(listed)) : undefined;
+    return bare(((cause && headline(cause)) || error?.message || error?.code || "").slice(0, 400));
+  } catch (e) {
+    if (isTemporary(e) && !isOfArchive(e)) throw e;
+    return "";
+  }
+}
+
+export class Causes {
+  /** @type {Map<string, string>} by the id of the run. It is "" if the error cannot be read */
+  #known = new Map();
+  /** @type {Run[]} */
+  #wanted = [];
+  #busy = false;
+
+  /** @param {() => void} changed */
+  constructor(changed) {
+    this.changed = changed;
+  }
+
+  /**
+   * The error of a run in one line, or "".
+   * @param {Run} run
+   */
+  of({ runId }) {
+    return this.#known.get(runId) ?? "";
+  }
+
+  /**
+   * Reads the causes of the first failed runs, one after the other.
+   * @param {Run[]} runs
+   */
+  async read(runs) {
+    this.#wanted = runs.filter((r) => r.status === "failed" || r.status === "lost").slice(0, most);
+    if (this.#busy) return;
+    this.#busy = true;
+    try {
+      for (let run; (run = this.#wanted.find((r) => !this.#known.has(r.runId)));) {
+        this.#known.set(run.runId, await readCause(run));
+        this.changed();
+      }
+    } catch {
+      /* the list asks again when it changes */
+    }
+    this.#busy = false;
+  }
+}

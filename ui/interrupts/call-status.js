@@ -1,0 +1,147 @@
+// What has happened to each tool call of a transcript. A call that has not run must never look as if it had.
+import { isDenial } from "./decision.js";
+import { isSameCall, reviewedCalls } from "./langchain-review.js";
+
+/** @import { CallStatus, Interrupt, Message, Thread } from "../types.d.ts" */
+/** @import { Branch } from "../thread-branch.js" */
+
+/** @typedef {{id: string, function: {name: string, arguments: string}, runId?: string}} MadeCall */
+/**
+ * The newest interrupt about a call. Without `guardsCall`, the tool itself may have asked, and can go on after a "no".
+ * @typedef {Interrupt & {isDenied: boolean, guardsCall: boolean}} Approval
+ */
+
+/**
+ * Returns the status of each call of a branch, by its id.
+ * @param {Thread} thread
+ * @param {Branch} branch
+ * @returns {Map<string, CallStatus>}
+ */
+export function statusesInThread(thread, { messages, messageRunIds = [], runIds }) {
+  const interrupts = thread.interrupts.filter((asked) => runIds.includes(asked.runId));
+  const working = workingRuns(thread);
+  const calls = messages.flatMap((m, i) => (m.toolCalls ?? []).map((call) => ({ ...call, runId: messageRunIds[i] })));
+  const results = new Map(
+    messages.flatMap((m, i) => (m.role === "tool" ? [[m.toolCallId, { ...m, runId: messageRunIds[i] }]] : [])),
+  );
+  const approvals = approvalsOf(calls, interrupts);
+  const resumed = interrupts.filter(({ byRunId }) => byRunId && working.has(byRunId));
+
+  /**
+   * @param {MadeCall} call
+   * @returns {CallStatus}
+   */
+  function statusOf({ id, runId = "" }) {
+    const approval = approvals.get(id);
+    const result = results.get(id);
+    if (result) return statusWithResult(result, approval, working);
+    const isRunning = working.has(runId) || resumed.some((asked) => asked.runId === (approval?.runId ?? runId));
+    return withoutApproval(approval) ?? (isRunning && approval?.status !== "expired" ? "running" : "unfinished");
+  }
+  return new Map(calls.map((call) => [call.id, statusOf(call)]));
+}
+
+/**
+ * An interrupt reopens if the run with its decision fails. So a result can belong to an earlier decision than the
+ * newest one.
+ * @param {Message & {runId?: string}} result
+ * @param {Approval | undefined} approval
+ * @param {Set<string>} working
+ * @returns {CallStatus}
+ */
+function statusWithResult(result, approval, working) {
+  const status = statusOfResult(result);
+  if (!approval?.byRunId || status === "interrupted") return status;
+  if (result.runId !== approval.byRunId)
+    return status === "denied" && !approval.isDenied && working.has(approval.byRunId) ? "running" : status;
+  return approval.isDenied && approval.guardsCall ? "denied" : status;
+}
+
+/**
+ * Returns the statuses that the interrupts of one run give its calls without a result.
+ * @param {Interrupt[]} interrupts
+ * @param {Message[]} messages
+ * @returns {Map<string, CallStatus | undefined>}
+ */
+export function statusesInRun(interrupts, messages) {
+  const calls = messages
+    .flatMap((m) => m.toolCalls ?? [])
+    .filter(({ id }) => !messages.some((m) => m.toolCallId === id));
+  const approvals = approvalsOf(
+    calls.map((call) => ({ ...call, runId: interrupts[0]?.runId })),
+    interrupts,
+  );
+  return new Map(calls.map(({ id }) => [id, withoutApproval(approvals.get(id))]));
+}
+
+/**
+ * @param {Message} result
+ * @returns {CallStatus}
+ */
+export function statusOfResult({ metadata, error }) {
+  if (metadata?.denied === true || metadata?.tanstack?.toolResultOutcome === "denied") return "denied";
+  if (metadata?.interrupted === true) return "interrupted";
+  return metadata?.failed === true || error ? "failed" : "completed";
+}
+
+/**
+ * The status of a call that nobody has approved.
+ * @param {Approval | undefined} approval
+ * @returns {CallStatus | undefined}
+ */
+const withoutApproval = (approval) =>
+  approval?.status === "pending" ? "approval" : approval?.isDenied ? "denied" : undefined;
+
+/**
+ * Finds the interrupt of each call. LangChain's interrupts name no ids, so they belong to the last equal calls of their
+ * run.
+ * @param {MadeCall[]} calls
+ * @param {Interrupt[]} interrupts the oldest first
+ * @returns {Map<unknown, Approval>}
+ */
+function approvalsOf(calls, interrupts) {
+  /** @type {Map<unknown, Approval>} */
+  const approvals = new Map();
+  for (const asked of interrupts) {
+    const reviewed = reviewedCalls(asked);
+    const response = Object(asked.response);
+    const left = calls.filter(({ runId }) => runId === asked.runId);
+    const isDenied = asked.status === "cancelled" || isDenial(asked);
+    const guardsCall = asked.interrupt.metadata?.["runlog.expects"] === "approval";
+    // The interrupt of a subagent names the outer call, which goes on after a denial.
+    approvals.set(asked.interrupt.toolCallId, { ...asked, isDenied: isDenied && reviewed.length === 0, guardsCall });
+    for (const [i, wanted] of [...reviewed.entries()].reverse()) {
+      const named = calls.find((call) => call.id === asked.interrupt.toolCallId && isSameCall(call.function, wanted));
+      const call = named ?? left.findLast((one) => isSameCall(one.function, wanted));
+      if (!call) continue;
+      if (!named) left.splice(left.indexOf(call), 1);
+      approvals.set(call.id, {
+        ...asked,
+        isDenied: isDenied || (response.decisions?.[i] ?? response)?.type === "reject",
+        guardsCall: true,
+      });
+    }
+  }
+  return approvals;
+}
+
+/**
+ * The run on which a host works, and the runs that it retries. A tool can also wait for a time, a message or a child.
+ * @param {Thread} thread
+ */
+function workingRuns({ activeRun, runs }) {
+  /** @type {Set<string>} */
+  const ids = new Set();
+  if (
+    !activeRun ||
+    (activeRun.wait && !(activeRun.epoch > 0 && ["time", "message", "calls"].includes(activeRun.wait.for)))
+  )
+    return ids;
+  for (
+    let id = /** @type {string | undefined} */ (activeRun.runId);
+    id && !ids.has(id);
+    id = [activeRun, ...runs].find((run) => run.runId === id)?.retryOf
+  )
+    ids.add(id);
+  return ids;
+}

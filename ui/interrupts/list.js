@@ -1,0 +1,151 @@
+// The questions of all threads. The query is that of GET /v1/interrupts.
+import { html, nothing } from "../libraries/lit-html/lit-html.js";
+import { copyCurl, curl } from "../copy-button.js";
+import { isUpgraded, needsUpgrade } from "../api/permissions.js";
+import { followChanges, soon } from "../api/change-feed.js";
+import { getExact } from "../api/request.js";
+import { answered, isAnswered } from "./resolved.js";
+import { Cards, keyOf } from "./cards.js";
+
+/** @import { Frame, Question } from "../types.d.ts" */
+
+/**
+ * The statuses of the API, with their words.
+ * @type {{[status: string]: string}}
+ */
+const statuses = { pending: "open", expired: "expired", resolved: "resolved", cancelled: "cancelled" };
+
+/** How many questions the page looks for at first, and with each click. */
+const step = 50;
+
+/**
+ * How much further it looks for shown cards that newer questions have displaced. This also limits the growth of the
+ * list.
+ */
+const further = 500;
+
+/** @param {Frame} frame */
+export async function open(frame) {
+  if (!isUpgraded()) {
+    frame.show(
+      "Interrupts",
+      () => html`<div class="bar"><h1>Interrupts</h1></div>
+      <p class="note">${needsUpgrade("This list")} Until then, the <a href="/ui/runs?status=waiting">waiting runs</a> show their interrupts.</p>`,
+    );
+    return;
+  }
+  const { query } = frame;
+  const status = () => query.get("status") || "pending";
+  const path = () =>
+    `/v1/interrupts?${new URLSearchParams(
+      [
+        ["status", status()],
+        ["prefix", query.get("prefix") ?? ""],
+      ].filter(([, value]) => value),
+    )}`;
+  /** @type {Awaited<ReturnType<typeof read>> | undefined} */
+  let found;
+  /** @type {string | undefined} the run of the reader's last answer */
+  let next;
+  let most = step;
+  let requests = 0;
+  const load = async () => {
+    const request = ++requests;
+    const answer = await readAgain(path(), most, found?.questions ?? []);
+    if (request !== requests) return; // a newer request is on its way
+    found = answer;
+    frame.draw();
+  };
+  const again = () => void load().catch(frame.fail);
+  /**
+   * @param {string} name
+   * @param {string} value
+   */
+  const filter = (name, value) => {
+    if (value) query.set(name, value);
+    else query.delete(name);
+    history.replaceState(null, "", location.pathname + (query.size > 0 ? `?${query}` : ""));
+    [found, most] = [undefined, step];
+    frame.draw();
+    again();
+  };
+  const cards = new Cards(frame, again, (runId) => {
+    next = runId;
+  });
+
+  frame.show(
+    "Interrupts",
+    () => html`<section class="inbox">
+    <div class="bar"><h1>Interrupts</h1>
+      <div class="choices" role="group" aria-label="Status">${Object.entries(statuses).map(
+        ([value, words]) => html`<button aria-pressed=${String(status() === value)}
+        @click=${() => filter("status", value === "pending" ? "" : value)}>${words}</button>`,
+      )}</div>
+      <input aria-label="Thread id begins with" placeholder="Thread id begins with…" .value=${query.get("prefix") ?? ""}
+        @input=${(/** @type {InputEvent} */ e) => filter("prefix", /** @type {HTMLInputElement} */ (e.target).value)}>
+      <span class="space"></span>${copyCurl(() => curl(path()))}</div>
+    ${
+      !found
+        ? html`<p class="empty">Loading…</p>`
+        : html`${cards.draw(found.questions.filter((q) => !isAnswered(q)))}${answered(found.questions.filter(isAnswered))}
+      ${found.questions.length > 0 ? nothing : html`<p class="empty">There is no ${statuses[status()]} interrupt.</p>`}
+      ${
+        found.more
+          ? html`<button @click=${() => {
+              most = (found?.questions.length ?? 0) + step;
+              again();
+            }}>More interrupts</button>`
+          : nothing
+      }`
+    }
+    ${next ? html`<p class="note sent" role="status" data-tone="good">Your decision was sent. <a href="/ui/runs/${encodeURIComponent(next)}">See the run that has it</a>.</p>` : nothing}</section>`,
+  );
+
+  const reload = soon(load, frame.fail);
+  await followChanges(frame, ({ change }) => /^(created|waiting|ended|deleted|purged)$/.test(change) && reload());
+  await load();
+  setInterval(() => {
+    if (document.hidden) return;
+    if (found?.questions.some((q) => q.status === "pending" && q.interrupt.expiresAt))
+      reload(); // no change tells that a question has expired
+    else frame.draw();
+  }, 5000);
+}
+
+/**
+ * Returns the shown cards that still apply, and the other questions below them. So no button moves when a question
+ * arrives.
+ * @param {string} path
+ * @param {number} most
+ * @param {Question[]} shown
+ */
+async function readAgain(path, most, shown) {
+  const cards = shown.filter((q) => !isAnswered(q)).map(keyOf);
+  const newest = await read(path, most);
+  const keys = new Set([...cards, ...newest.questions.map(keyOf)]);
+  const all = newest.more && keys.size > newest.questions.length ? await read(path, most + further) : newest;
+  const byKey = new Map(all.questions.map((q) => [keyOf(q), q]));
+  const questions = [...keys].flatMap((key) => byKey.get(key) ?? []);
+  return { questions, more: all.more || questions.length < byKey.size };
+}
+
+/**
+ * Follows the cursors until there are enough questions. It returns all questions of a run or none, because they are
+ * answered together.
+ * @param {string} path
+ * @param {number} most
+ */
+async function read(path, most) {
+  /** @type {Question[]} */
+  const questions = [];
+  for (let cursor = ""; ;) {
+    const page = await getExact(
+      `${path}&limit=${Math.min(most, further)}${cursor && `&cursor=${encodeURIComponent(cursor)}`}`,
+    );
+    questions.push(...page.interrupts);
+    cursor = page.nextCursor;
+    if (!cursor) return { questions, more: false };
+    const whole = questions.filter((q) => q.runId !== questions.at(-1)?.runId);
+    if (questions.length >= most && whole.length > 0) return { questions: whole, more: true };
+  }
+}

@@ -1,0 +1,48 @@
+// What a run or a thread is about, in a few words and numbers.
+import { html, nothing } from "./libraries/lit-html/lit-html.js";
+import { bare } from "./text/markup.js";
+import { briefId, number, short } from "./text/format.js";
+import { tokensInWords } from "./token-counts.js";
+
+/** @import { Drawn, Summary } from "./types.d.ts" */
+
+/**
+ * The first cell of a row: the title, and the id below it. Without a title, the id takes its place.
+ * @param {string} href
+ * @param {string} id
+ * @param {{title?: string} | undefined} summary
+ * @param {Drawn} [beside] follows the id
+ */
+export function named(href, id, summary, beside = nothing) {
+  const title = bare(summary?.title ?? "").trim();
+  return html`<td class="named">${title ? html`<a class="title" href=${href} title=${title} dir="auto">${title}</a>` : nothing}<a class="id" href=${href} title=${id}>${briefId(id)}</a>${beside}</td>`;
+}
+
+/** @param {string | undefined} agent */
+export const agentCell = (agent) =>
+  agent
+    ? html`<td class="ids agent"><a href="/ui/?${new URLSearchParams({ agent })}" aria-label="agent ${agent}" title="All runs of ${agent}">${agent}</a></td>`
+    : html`<td class="none dim">–</td>`;
+
+/** The heads of the columns that summaryCells fills. */
+export const summaryHeads = html`<th scope="col" class="number wide">Tool calls</th><th scope="col" class="number wide">Tokens in / out</th>`;
+
+const none = html`<span class="dim">–</span>`;
+
+/** @param {Summary | undefined} s */
+export const summaryCells = (s) => html`
+  <td class="number wide">${s?.toolCalls ? html`${s.failedToolCalls ? html`<span class="bad">${number(s.failedToolCalls)} failed</span> of ` : nothing}${number(s.toolCalls)}` : none}</td>
+  <td class="number wide">${
+    s?.inputTokens || s?.outputTokens
+      ? html`<span title=${tokensInWords([s])}>${short(s.inputTokens)} / ${short(s.outputTokens)}</span>${
+          s.cachedInputTokens ? html`<span class="below">${short(s.cachedInputTokens)} cached</span>` : nothing
+        }`
+      : none
+  }</td>`;
+
+/**
+ * A large number with its name, for a list of the class "figures".
+ * @param {string} name
+ * @param {unknown} value
+ */
+export const figure = (name, value) => html`<div data-figure=${name}><dt>${name}</dt><dd>${value}</dd></div>`;

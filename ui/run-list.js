@@ -1,0 +1,174 @@
+// The list of runs. Its query has the filters of GET /v1/runs.
+import { html, nothing } from "./libraries/lit-html/lit-html.js";
+import { repeat } from "./libraries/lit-html/directives/repeat.js";
+import { Bulk } from "./bulk-actions.js";
+import { Causes } from "./failure-causes.js";
+import { copyCurl, curl } from "./copy-button.js";
+import { Filters, ofThread } from "./search/filters.js";
+import { toThreads } from "./search/threads-by-metadata.js";
+import { followChanges, soon } from "./api/change-feed.js";
+import { get, withCursor } from "./api/request.js";
+import { relatives } from "./run/related-runs.js";
+import { lasted } from "./run/imported-times.js";
+import { agentCell, named, summaryCells, summaryHeads } from "./list-summary.js";
+import { ago, briefId, duration, number, roughly } from "./text/format.js";
+import { status, waitDetail, waits } from "./waiting-runs.js";
+
+/** @import { Frame, Run } from "./types.d.ts" */
+
+const route = {
+  labels: {
+    ...ofThread,
+    holder: "holder",
+    lease: "lease",
+    agent: "agent",
+    callerRunId: "children of",
+    minDurationMs: "runs that lasted at least",
+  },
+  hidesChildren: true,
+  controlled: ["status", "prefix", "wait"],
+  usual: "all",
+};
+const statuses = ["running", "waiting", "completed", "failed", "lost", "cancelled"];
+const most = 100;
+
+/** An open run without an event for this long, in ms, is called silent. */
+const silent = 10_000;
+
+/** @param {Frame} frame */
+export async function open(frame) {
+  const { query } = frame;
+  /** @type {Run[] | undefined} */
+  let runs;
+  /** @type {string | undefined} the request for the next page */
+  let next;
+  let choices = 0;
+  const changed = new Set();
+  const causes = new Causes(frame.draw);
+  const bulk = new Bulk(frame);
+
+  const path = () =>
+    `/v1/runs?${new URLSearchParams([...filters.forRequest(), ["summary", "true"], ["limit", String(most)]])}`;
+  /**
+   * Returns a page, or nothing if somebody has changed the filters meanwhile.
+   * @param {string} asked
+   * @returns {Promise<{runs: Run[], next?: string} | undefined>}
+   */
+  const read = async (asked) => {
+    const choice = choices;
+    const page = await get(asked);
+    return choice === choices ? { runs: page.runs, next: withCursor(asked, page.nextCursor) } : undefined;
+  };
+  const load = async () => {
+    const page = await read(path());
+    if (!page) return;
+    // Older runs that the reader has loaded stay.
+    const known = new Set(page.runs.map((r) => r.runId));
+    const oldest = page.runs.at(-1)?.startedAt ?? Infinity;
+    const older = page.next && runs ? runs.filter((r) => !known.has(r.runId) && r.startedAt <= oldest) : [];
+    if (older.length === 0) next = page.next;
+    runs = [...page.runs, ...older];
+    causes.read(runs);
+    frame.draw();
+  };
+  const older = async () => {
+    const page = await read(next ?? "");
+    if (!page) return;
+    const known = new Set(runs?.map((r) => r.runId));
+    runs = [...(runs ?? []), ...page.runs.filter((r) => !known.has(r.runId))];
+    next = page.next;
+    causes.read(runs);
+    frame.draw();
+  };
+  const filters = new Filters(query, route, () => {
+    choices++;
+    runs = next = undefined;
+    frame.draw();
+    load().catch(frame.fail);
+  });
+  const filter = (/** @type {string} */ name, /** @type {string} */ value) => filters.set({ [name]: value });
+
+  frame.show(
+    "Runs",
+    () => html`
+    <div class="bar"><h1>Runs</h1>
+      <div class="choices" role="group" aria-label="Status">${["", ...statuses].map(
+        (s) => html`<button aria-pressed=${String((query.get("status") ?? "") === s)}
+        title=${s === "running" ? "All open runs, also those that wait for a host" : nothing} @click=${() => filter("status", s)}>${s === "waiting" ? "waiting for a decision" : s || "all"}</button>`,
+      )}</div>
+      <select aria-label="Waits for" @change=${(/** @type {Event} */ e) => filter("wait", /** @type {HTMLSelectElement} */ (e.target).value)}>
+        <option value="">Waits for…</option>${Object.entries(waits).map(([value, words]) => html`<option value=${value} ?selected=${query.get("wait") === value}>Waits for ${words}</option>`)}</select>
+      <input aria-label="Run id begins with" placeholder="Run id begins with…" .value=${query.get("prefix") ?? ""}
+        @input=${(/** @type {InputEvent} */ e) => filter("prefix", /** @type {HTMLInputElement} */ (e.target).value)}>
+      ${filters.periodMenu()}${filters.children()}${filters.toggle(frame.draw)}<div class="actions">${bulk.buttons(() => filters.forRequest())}${copyCurl(() => curl(path()))}</div></div>
+    ${filters.others()}${toThreads(query)}${bulk.dialog()}
+    ${
+      !runs
+        ? html`<p class="empty">Loading…</p>`
+        : runs.length > 0
+          ? html`<table class="list" aria-label="Runs">
+      <thead><tr><th scope="col">Run</th><th scope="col">Agent</th><th scope="col">Status</th>${summaryHeads}<th scope="col" class="number wider">Events</th><th scope="col" class="number wide">Lasted</th><th scope="col">Last event</th></tr></thead>
+      <tbody>${repeat(
+        runs,
+        (r) => r.runId,
+        (r) => row(r, changed.has(r.runId), causes.of(r)),
+      )}</tbody></table>`
+          : html`<div class="empty">${
+              next
+                ? "None of the newest runs matches."
+                : query.size > 0
+                  ? "No run matches."
+                  : html`No run yet. <code>runlog demo</code> shows one, and this command begins one:<pre>${curl("/v1/runs/hello/events", '[{"type":"RUN_STARTED"}]')}</pre>`
+            }</div>`
+    }
+    ${next ? html`<button @click=${() => older().catch(frame.fail)}>Older runs</button>` : nothing}`,
+    () => bulk.drawn(),
+  );
+
+  const reload = soon(load, frame.fail);
+  await followChanges(frame, ({ change, runId }) => {
+    // A reload keeps older pages.
+    if (change === "deleted" || change === "purged") runs = runs?.filter((r) => r.runId !== runId);
+    changed.add(runId);
+    setTimeout(() => {
+      changed.delete(runId);
+      frame.draw();
+    }, 2000);
+    reload();
+  });
+  await load();
+  setInterval(() => {
+    if (document.hidden) return;
+    frame.draw(); // times count up
+    if (!runs || runs.some((r) => !r.ended)) reload(); // an event is no change
+  }, 5000);
+}
+
+/**
+ * @param {Run} r
+ * @param {boolean} changed
+ * @param {string} error
+ */
+function row(r, changed, error) {
+  const quiet = Date.now() - r.updatedAt;
+  const ms = lasted(r, Date.now());
+  const detail = waitDetail(r);
+  return html`<tr data-run-id=${r.runId} data-status=${r.status} data-changed=${String(changed)}>
+    ${named(
+      `/ui/runs/${encodeURIComponent(r.runId)}`,
+      r.runId,
+      r.summary,
+      html`${relatives(r)}${
+        r.threadId === r.runId
+          ? nothing
+          : html`<a class="thread" href="/ui/threads/${encodeURIComponent(r.threadId)}" title=${r.threadId}>thread ${briefId(r.threadId)}</a>`
+      }`,
+    )}
+    ${agentCell(r.agent)}
+    <td class=${error ? "error" : nothing} title=${r.lease?.holder ? `Last host: ${r.lease.holder}` : nothing}>${status(r)}${detail ? html`<span class="below detail" title=${detail}>${detail}</span>` : nothing}
+      ${error ? html`<div title=${error}>${error}</div>` : nothing}</td>
+    ${summaryCells(r.summary)}
+    <td class="number wider">${number(r.tail)}</td>
+    <td class="number wide">${ms === undefined ? html`<span class="dim">–</span>` : duration(ms)}</td>
+    <td>${!r.ended && !r.wait && quiet >= silent ? html`<span class="warn">silent for ${roughly(quiet)}</span>` : ago(r.updatedAt)}</td></tr>`;
+}

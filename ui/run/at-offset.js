@@ -1,0 +1,73 @@
+// A run at one moment. The node computes all of it, so the page shows what the API returns.
+import { get, runPath } from "../api/request.js";
+
+/** @import { Call, Message, Record, Run } from "../types.d.ts" */
+
+/**
+ * @typedef {object} Moment
+ * @property {number} offset the number of events in it
+ * @property {Run} run
+ * @property {Message[]} messages the newest ones
+ * @property {number} omitted how many older messages there are
+ * @property {Call[]} tools
+ */
+
+/**
+ * @param {string} id
+ * @param {number} offset
+ * @param {number} most the number of messages
+ * @returns {Promise<Moment>}
+ */
+export async function momentAt(id, offset, most) {
+  const path = runPath(id);
+  const at = `at=${offset}`;
+  const [run, transcript, history] = await Promise.all([
+    get(`${path}?${at}`),
+    get(`${path}/transcript?${at}&messages=${most}`),
+    get(`${path}/tools?${at}&brief=true`),
+  ]);
+  return { offset, run, messages: transcript.messages, omitted: transcript.messagesOmitted, tools: history.toolCalls };
+}
+
+/** Events that change neither messages nor tool calls. The CUSTOM event of an inbox is an exception. */
+const silent = new Set(["STATE_SNAPSHOT", "STATE_DELTA", "STEP_STARTED", "STEP_FINISHED", "CUSTOM", "RAW"]);
+
+/**
+ * Adds the next event to a moment, if it only continues a text. For all other events it returns false, and the page
+ * asks the node for the new moment. So the rules of AG-UI have one implementation, in the node.
+ * @param {Moment} moment
+ * @param {Record} record
+ */
+export function addText(moment, { offset, time, event }) {
+  if (!silent.has(event.type) || event.name === "runlog.taken") {
+    if (
+      (event.type !== "TEXT_MESSAGE_CONTENT" && event.type !== "REASONING_MESSAGE_CONTENT") ||
+      typeof event.delta !== "string"
+    )
+      return false;
+    const message = only(moment, String(event.messageId));
+    if (!message) return false;
+    message.content = (message.content ?? "") + event.delta;
+  }
+  moment.offset = offset + 1;
+  moment.run.tail = moment.offset;
+  moment.run.updatedAt = time;
+  return true;
+}
+
+/**
+ * Returns the open message that a producer's id means. If a run uses an id again, the transcript adds a number to it,
+ * as in "id--2". Then only the node can tell the messages apart.
+ * @param {Moment} moment
+ * @param {string} id
+ */
+function only(moment, id) {
+  if (!moment.run.open?.messages.includes(id)) return undefined;
+  const found = moment.messages.filter((m) => m.id === id || m.id?.startsWith(id + "--"));
+  return found.length === 1 &&
+    found[0].id === id &&
+    typeof (found[0].content ?? "") === "string" &&
+    !/tool|activity/.test(found[0].role)
+    ? found[0]
+    : undefined;
+}

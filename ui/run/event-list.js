@@ -1,0 +1,240 @@
+// The events of a run in rows of the same height. Only the rows in sight exist, so the last of a million events is as
+// near as the first. Step records get no rows.
+import { html, nothing } from "../libraries/lit-html/lit-html.js";
+import { repeat } from "../libraries/lit-html/directives/repeat.js";
+import { get, getText, isOfArchive, runPath } from "../api/request.js";
+import { json } from "../text/markup.js";
+import { count, epochColour, exactClock, number } from "../text/format.js";
+import { awaited } from "../waiting-runs.js";
+import { isStepRecord, waitIn, withdraws } from "./outline.js";
+
+/** @import { Event, Frame, Record } from "../types.d.ts" */
+
+/** Heights in pixels. Browsers do not make an element much higher than the second one. */
+const row = 26;
+const tallest = 15_000_000;
+/** How many events one request gets, and how many rows exist. */
+const page = 200;
+const rows = 60;
+
+/**
+ * Deltas and step records are not worth a stop.
+ * @param {Event | undefined} e
+ */
+const isMinor = (e) => e !== undefined && (/_(CONTENT|CHUNK|ARGS)$/.test(e.type) || isStepRecord(e));
+
+export class Events {
+  /** @type {Map<number, Promise<void>>} the pages that are being loaded, by their number */
+  #pages = new Map();
+  /** @type {Map<number, Record>} */
+  #known = new Map();
+  /** @type {number[]} the offsets of the step records among the known events, in order */
+  #hidden = [];
+  #top = 0;
+  #scale = 1;
+  #atEnd = true;
+  /** @type {number | undefined} the offset that the list was last scrolled to */
+  #shown;
+  /** Whether the list is where the page has put it. The reader has not scrolled since. */
+  #placing = false;
+  /** @type {{offset: number, text?: string} | undefined} */
+  #picked;
+
+  /**
+   * @param {Frame} frame
+   * @param {string} id
+   */
+  constructor(frame, id) {
+    this.frame = frame;
+    this.id = id;
+  }
+
+  /**
+   * Loads the page that has an offset.
+   * @param {number} offset
+   * @param {number} tail
+   */
+  #load(offset, tail) {
+    const n = Math.floor(offset / page);
+    const end = Math.min(tail, (n + 1) * page);
+    const loading =
+      this.#pages.get(n) ??
+      (async () => {
+        for (let next = n * page; next < end;) {
+          // an answer with large events has only some of them
+          if (this.#known.has(next)) {
+            next++;
+            continue;
+          }
+          const { events } = await get(`${runPath(this.id)}/events?from=${next}&limit=${end - next}`);
+          this.#learn(events);
+        }
+      })();
+    this.#pages.set(n, loading);
+    loading.then(
+      () => this.#pages.delete(n),
+      () =>
+        setTimeout(() => {
+          // a node that does not answer is asked again later
+          this.#pages.delete(n);
+          this.frame.draw();
+        }, 1000),
+    );
+    return loading;
+  }
+
+  /**
+   * The rows of step records disappear. What the reader sees stays in its place.
+   * @param {Record[]} records
+   */
+  #learn(records) {
+    const found = records.filter((r) => isStepRecord(r.event) && !this.#known.has(r.offset)).map((r) => r.offset);
+    for (const record of records) this.#known.set(record.offset, record);
+    if (found.length === 0) return;
+    const topmost = this.#offsetIn(Math.floor((this.#top * this.#scale) / row));
+    const above = found.filter((offset) => offset < topmost).length;
+    this.#hidden = [...this.#hidden, ...found].sort((a, b) => a - b);
+    if (this.#placing) this.#shown = undefined;
+    else if (above > 0) this.#scrollTo(this.#top - (above * row) / this.#scale);
+  }
+
+  /**
+   * The number of the row that has an offset, or the next event after it.
+   * @param {number} offset
+   */
+  #rowOf(offset) {
+    return offset - (this.#hidden.findLastIndex((hidden) => hidden < offset) + 1);
+  }
+
+  /**
+   * The offset of the event in a row.
+   * @param {number} n
+   */
+  #offsetIn(n) {
+    return n + this.#hidden.findLastIndex((hidden, i) => hidden - i <= n) + 1;
+  }
+
+  /**
+   * Returns the next moment after an event that is neither a delta nor a step record, or the one before.
+   * @param {number} offset the present moment
+   * @param {1 | -1} step
+   * @param {number} tail
+   */
+  async beyondDeltas(offset, step, tail) {
+    for (let next = offset + step; next > 0 && next <= tail; next += step) {
+      if (!this.#known.has(next - 1)) await this.#load(next - 1, tail);
+      if (!isMinor(this.#known.get(next - 1)?.event)) return next;
+    }
+    return step > 0 ? tail : 0;
+  }
+
+  /** @param {number} offset */
+  async #pick(offset) {
+    this.#picked = { offset };
+    this.frame.draw();
+    try {
+      const text = await getText(
+        `${runPath(this.id)}/events?from=${offset}&limit=1&live=false`,
+        "application/x-ndjson",
+      );
+      if (this.#picked.offset === offset) this.#picked = { offset, text };
+      this.frame.draw();
+    } catch (e) {
+      this.frame.fail(e);
+    }
+  }
+
+  /**
+   * @param {number} offset the shown moment
+   * @param {number} tail
+   */
+  panel(offset, tail) {
+    const total = this.#rowOf(tail);
+    const height = Math.min(tallest, total * row);
+    const scale = (this.#scale = Math.max(1, (total * row) / tallest));
+    // While the run grows, only a reader at the end stays at the end.
+    if (this.#shown !== offset && (offset < tail || this.#atEnd)) {
+      this.#shown = offset;
+      this.#placing = true;
+      this.#scrollTo(((this.#rowOf(offset) - 8) * row) / scale);
+    }
+    const first = Math.max(0, Math.min(total - rows, Math.floor((this.#top * scale) / row) - 10));
+    const offsets = Array.from({ length: Math.max(0, Math.min(rows, total - first)) }, (_, i) =>
+      this.#offsetIn(first + i),
+    );
+    for (const missing of offsets.filter((o) => !this.#known.has(o))) {
+      if (!this.#pages.has(Math.floor(missing / page)))
+        // It is asked again.
+        this.#load(missing, tail).then(this.frame.draw, (e) => isOfArchive(e) && this.frame.fail(e));
+    }
+    // A very long list has no place of its own for each row. There, the rows move with the reader.
+    const start = scale === 1 ? first * row : this.#top + (first - Math.floor((this.#top * scale) / row)) * row;
+    const picked = this.#picked;
+    const record = picked && this.#known.get(picked.offset);
+    const here = this.#rowOf(offset) - 1;
+    return html`<div class="events">
+      <div class="rows" role="table" aria-label="Events" aria-rowcount=${total} tabindex="0" @scroll=${this.#scrolled}><div role="rowgroup" .style=${`height:${height}px`}>${repeat(
+        offsets,
+        (o) => o,
+        (o, i) => this.#row(o, first + i, start + i * row, first + i === here),
+      )}</div></div>
+      ${
+        picked
+          ? html`<section class="picked" aria-label="Event ${picked.offset}"><p><b>Event ${number(picked.offset)}</b>
+        ${record ? html` · ${exactClock(record.time)} · epoch ${record.epoch}` : nothing} · <a href="?at=${picked.offset + 1}">the run at this moment</a></p>
+        ${picked.text === undefined ? html`<p class="empty">Loading…</p>` : json(picked.text.trim())}</section>`
+          : html`<p class="dim">${count(tail, "event")}. Click one to see it as it was sent.${this.#hidden.length > 0 ? " Step records are left out." : ""}</p>`
+      }</div>`;
+  }
+
+  /**
+   * @param {number} offset
+   * @param {number} n the number of the row
+   * @param {number} top
+   * @param {boolean} here
+   */
+  #row(offset, n, top, here) {
+    const record = this.#known.get(offset);
+    return html`<div class="event" role="row" aria-rowindex=${n + 1} data-offset=${offset} data-here=${String(here)} .style=${`top:${top}px`} @click=${() => this.#pick(offset)}>
+      <span class="number" role="cell">${offset}</span><span class="epoch" role="cell" data-colour=${record ? epochColour(record.epoch) : nothing}></span>
+      <span role="cell">${record?.event.type ?? "…"}</span><span class="about" role="cell">${record ? about(record.event) : ""}</span></div>`;
+  }
+
+  /** @param {UIEvent} e */
+  #scrolled = (e) => {
+    const el = /** @type {Element} */ (e.currentTarget);
+    if (Math.abs(el.scrollTop - Math.min(this.#top, el.scrollHeight - el.clientHeight)) > 1) this.#placing = false;
+    this.#top = el.scrollTop;
+    this.#atEnd = el.scrollHeight - el.scrollTop - el.clientHeight < 2 * row;
+    this.frame.draw();
+  };
+
+  /**
+   * Scrolls after the next drawing.
+   * @param {number} top
+   */
+  #scrollTo(top) {
+    this.#top = Math.max(0, top);
+    requestAnimationFrame(() => requestAnimationFrame(() => document.querySelector(".rows")?.scrollTo(0, this.#top)));
+  }
+}
+
+/**
+ * The most useful member of an event, in one line.
+ * @param {Event} e
+ */
+function about(e) {
+  if (withdraws(e)) return `withdraws ${e.toolCallId ?? e.messageId}`.slice(0, 160);
+  if (waitIn(e)) return `waits for ${awaited(waitIn(e) ?? "")}`.slice(0, 160);
+  const patch = Array.isArray(e.delta) ? e.delta.map((op) => `${op?.op} ${op?.path}`).join(", ") : undefined;
+  const text =
+    e.toolCallName ??
+    e.stepName ??
+    e.name ??
+    patch ??
+    [e.delta, e.content, e.message].find((v) => typeof v === "string") ??
+    e.toolCallId ??
+    e.messageId ??
+    "";
+  return String(text).slice(0, 160);
+}

@@ -1,0 +1,84 @@
+// An imported run was written to the log all at once, so the log's times say nothing about it. Its real times are the
+// timestamps of its events, if it has any.
+import { get, runPath } from "../api/request.js";
+
+/** @import { Call, OutlineAnswer, Run } from "../types.d.ts" */
+/** @import { Moment } from "./at-offset.js" */
+
+/** The page reads the timestamps of a run with at most this many events. */
+const most = 50_000;
+
+/**
+ * Returns what `runlog import` has noted about a run, or undefined for another run.
+ * @param {Run} run
+ */
+export const importOf = (run) => (run.metadata?.import?.digest ? run.metadata.import : undefined);
+
+/**
+ * How long a run has lasted in ms, or undefined if nobody knows it.
+ * @param {Run} run
+ * @param {number} now
+ */
+export const lasted = (run, now) => (importOf(run) ? importOf(run)?.durationMs : (run.endedAt ?? now) - run.startedAt);
+
+/**
+ * Returns the time of each event, or undefined if the run has no such times. An event without a timestamp has the time
+ * of the event before it.
+ * @param {Run} run
+ */
+export async function recordedTimes(run) {
+  if (!run.ended || !importOf(run)?.durationMs || run.tail > most) return undefined;
+  /** @type {number[]} */
+  const times = [];
+  while (times.length < run.tail) {
+    for (const { event } of (await get(`${runPath(run.runId)}/events?from=${times.length}&limit=10000`)).events) {
+      times.push(Math.max(milliseconds(event.timestamp), times.at(-1) ?? -1));
+    }
+  }
+  const first = times.find((time) => time >= 0);
+  return first === undefined ? undefined : times.map((time) => Math.max(time, first));
+}
+
+/**
+ * Reads a timestamp as event.ParseTimestamp does, because frameworks use several units.
+ * @param {unknown} n
+ * @returns {number} -1 if it is no time
+ */
+function milliseconds(n) {
+  if (typeof n !== "number" || n < 0 || n >= 1e19) return -1;
+  return n >= 1e18 ? n / 1e6 : n >= 1e15 && n < 1e16 ? n / 1e3 : n >= 1e9 && n < 1e10 ? n * 1e3 : n;
+}
+
+/**
+ * @param {OutlineAnswer} outline
+ * @param {number[]} times
+ * @returns {OutlineAnswer}
+ */
+export const recordedOutline = ({ epochs, messages }, times) => ({
+  epochs: epochs.map((e) => ({ ...e, startedAt: times[e.startedOffset] })),
+  activity: times.flatMap((time, offset) =>
+    time === times[offset - 1] ? [] : [{ startedOffset: offset, startedAt: time, lastAt: time }],
+  ),
+  messages: messages.map((m) => ({ ...m, startedAt: times[m.startedOffset], lastAt: times[m.lastOffset] })),
+});
+
+/**
+ * @param {Moment} moment
+ * @param {number[]} times
+ * @returns {Moment}
+ */
+export function recordedMoment(moment, times) {
+  const at = (/** @type {number | undefined} */ offset) => (offset === undefined ? undefined : times[offset]);
+  /** @type {(c: Call) => Call} */
+  const call = (c) => ({
+    ...c,
+    startedAt: times[c.startedOffset],
+    endedAt: at(c.endedOffset),
+    resultAt: at(c.resultOffset),
+  });
+  return {
+    ...moment,
+    run: { ...moment.run, updatedAt: times[Math.max(0, moment.offset - 1)] },
+    tools: moment.tools.map(call),
+  };
+}

@@ -1,0 +1,49 @@
+// What a job was asked, and what it has returned. A chat has both in its transcript.
+import { html, nothing } from "../libraries/lit-html/lit-html.js";
+import { getExact, runPath } from "../api/request.js";
+import { output } from "../text/markup.js";
+
+/** @import { Run } from "../types.d.ts" */
+
+/** The members of an input that other parts of the page show. */
+const shownElsewhere = ["threadId", "runId", "parentRunId", "protocolVersion", "messages", "resume"];
+/** What clients of AG-UI send with each message. A job can use these names for its own data. */
+const ofChats = ["tools", "context", "state", "forwardedProps"];
+
+/**
+ * Reads the input of a run as JSON, without the members of a chat. It is "" if nothing remains.
+ * @param {Run} run
+ */
+export async function inputOf({ runId, firstRunId }) {
+  const { events } = await getExact(`${runPath(firstRunId ?? runId)}/events?from=0&limit=1`);
+  const input = events[0]?.event.input ?? {};
+  const isChat = input.messages?.length > 0 || input.resume?.length > 0;
+  const isLeftOut = (/** @type {string} */ name) =>
+    shownElsewhere.includes(name) ||
+    (ofChats.includes(name) && (isChat || /^(\[\]|\{\}|null)$/.test(JSON.stringify(input[name]))));
+  const own = Object.entries(input).filter(([name]) => !isLeftOut(name));
+  return own.length > 0 ? JSON.stringify(Object.fromEntries(own)) : "";
+}
+
+/**
+ * @param {string | undefined} input
+ * @param {Run} run as it is now
+ * @param {string | undefined} returned what only writers may read
+ * @param {boolean} ended at the shown moment
+ */
+export function job(input, { result }, returned, ended) {
+  const shown = !ended
+    ? undefined
+    : result === undefined || result === null
+      ? returned
+      : typeof result === "string"
+        ? result
+        : JSON.stringify(result);
+  /**
+   * @param {string} name
+   * @param {string | undefined} text
+   */
+  const part = (name, text) =>
+    text && text !== "null" ? html`<section aria-label=${name}><h2>${name}</h2>${output(text)}</section>` : nothing;
+  return html`<div class="job">${part("Input", input)}${part("Result", shown)}</div>`;
+}

@@ -1,0 +1,95 @@
+// The present moment of a run. It follows the run's events.
+import { isTemporary, runPath } from "../api/request.js";
+import { follow } from "../api/stream.js";
+import { addText, momentAt } from "./at-offset.js";
+import { isStepRecord } from "./outline.js";
+
+/** @import { Frame, Record } from "../types.d.ts" */
+/** @import { Moment } from "./at-offset.js" */
+/** @import { Outline } from "./outline.js" */
+
+export class Live {
+  /** How many of the newest messages the page has. */
+  most;
+  /** How many step records have arrived. */
+  stepRecords = 0;
+  /** @type {Record[]} events that are not in the moment yet */
+  #waiting = [];
+  #asking = false;
+
+  /**
+   * @param {Frame} frame
+   * @param {string} id
+   * @param {Moment} moment
+   * @param {Outline} outline
+   * @param {number} most
+   */
+  constructor(frame, id, moment, outline, most) {
+    this.frame = frame;
+    this.id = id;
+    this.moment = moment;
+    this.outline = outline;
+    this.most = most;
+  }
+
+  /**
+   * Follows the run to its end.
+   * @param {() => void} moved is called when the run has begun to wait, or has got another host
+   */
+  async follow(moved) {
+    await follow(
+      () => `${runPath(this.id)}/events?envelope=true&from=${this.outline.tail}`,
+      (events) => {
+        const epochs = this.outline.epochs.length;
+        for (const { data } of events) {
+          this.outline.add(data);
+          this.#waiting.push(data);
+          if (isStepRecord(data.event)) this.stepRecords++;
+        }
+        this.#take();
+        if (this.outline.epochs.length > epochs || this.outline.waitAt(this.outline.tail)) moved();
+        return /^RUN_(FINISHED|ERROR)$/.test(events[events.length - 1].data.event.type);
+      },
+      this.frame.live,
+    );
+    this.frame.live(undefined);
+  }
+
+  /** Adds events to the moment until one needs the node's answer. */
+  #take() {
+    if (this.#asking) return;
+    while (this.#waiting.length > 0) {
+      const next = this.#waiting[0];
+      if (next.offset >= this.moment.offset && !addText(this.moment, next)) {
+        this.refresh();
+        break;
+      }
+      this.#waiting.shift();
+    }
+    this.frame.draw();
+  }
+
+  /** Asks the node for the newest moment. */
+  async refresh() {
+    if (this.#asking) return;
+    this.#asking = true;
+    let pause = 100; // more events can come together with the first one
+    try {
+      for (let done = false; !done;) {
+        await new Promise((next) => setTimeout(next, pause));
+        try {
+          this.moment = await momentAt(this.id, this.outline.tail, this.most);
+          done = true;
+        } catch (e) {
+          if (!isTemporary(e)) throw e;
+          pause = 1000;
+        }
+      }
+    } catch (e) {
+      this.frame.fail(e);
+    } finally {
+      this.#asking = false;
+    }
+    this.#take();
+  }
+}

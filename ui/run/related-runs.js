@@ -1,0 +1,77 @@
+// The runs that belong to a run: the one that has called it, the one that it retries, its children, and the one that
+// has taken its messages.
+import { html, nothing } from "../libraries/lit-html/lit-html.js";
+import { repeat } from "../libraries/lit-html/directives/repeat.js";
+import { get, Problem, runPath } from "../api/request.js";
+import { named } from "../list-summary.js";
+import { ago, briefId, count } from "../text/format.js";
+import { either, status } from "../waiting-runs.js";
+
+/** @import { Run, Tokens } from "../types.d.ts" */
+
+/** @typedef {{runs: Run[], nextCursor?: string}} Children the first ones */
+
+/** How many children the page of a run shows. */
+const most = 20;
+
+/**
+ * Reads the first children of a run.
+ * @param {string} id
+ * @returns {Promise<Children>}
+ */
+export async function childrenOf(id) {
+  try {
+    return await get(
+      `/v1/runs?${new URLSearchParams({ callerRunId: id, order: "asc", summary: "true", limit: String(most) })}`,
+    );
+  } catch (e) {
+    if (e instanceof Problem && e.status === 403) return { runs: [] }; // this reader can see the run, but no lists
+    throw e;
+  }
+}
+
+/**
+ * Reads the tokens of a run with those of all runs below it.
+ * @param {string} id
+ * @returns {Promise<Tokens>}
+ */
+export const tokensWithChildren = async (id) => (await get(`${runPath(id)}/usage`)).withChildren;
+
+/** @param {string} id */
+const address = (id) => `/ui/runs/${encodeURIComponent(id)}`;
+
+/**
+ * Links to the caller of a run, to the run that it retries, and to the run that has taken it.
+ * @param {Run} run
+ */
+export const relatives = ({ callerRunId, retryOf, takenBy }) =>
+  html`${retryOf ? html`<a class="thread" href=${address(retryOf)} title="The run that this one continues">retry of ${briefId(retryOf)}</a>` : nothing}${
+    callerRunId
+      ? html`<a class="thread" href=${address(callerRunId)} title="The run that has called this one">called by ${briefId(callerRunId)}</a>`
+      : nothing
+  }${
+    takenBy
+      ? html`<a class="thread" href=${address(takenBy)} title="The run that has taken the messages of this one">taken by ${briefId(takenBy)}</a>`
+      : nothing
+  }`;
+
+/**
+ * @param {string} id the caller
+ * @param {Children | undefined} children
+ * @param {number} until later ones are not shown
+ * @param {boolean} live the shown moment is the present one
+ */
+export function childrenTable(id, children, until, live) {
+  const runs = children?.runs.filter((r) => live || r.startedAt <= until) ?? [];
+  const more = children?.nextCursor && runs.length === most;
+  if (runs.length === 0) return nothing;
+  return html`<section class="children" aria-label="Child runs">
+    <h2><a href="/ui/runs?${new URLSearchParams({ callerRunId: id })}" title="List all children of this run">${more ? `The first ${most} child runs. Show all` : count(runs.length, "child run")}</a></h2>
+    <table class="list"><thead><tr><th scope="col">Run</th><th scope="col">${live ? "Status" : "Status now"}</th><th scope="col">Last event</th></tr></thead>
+    <tbody>${repeat(
+      runs,
+      (r) => r.runId,
+      (r) => html`<tr data-child-run-id=${r.runId} data-status=${r.status}>
+      ${named(address(r.runId), r.runId, r.summary)}<td>${status(r)}${r.deferOn ? html` <small class="dim" title="Runs if its caller ends as ${either(r.deferOn)}">deferred</small>` : nothing}</td><td>${ago(r.updatedAt)}</td></tr>`,
+    )}</tbody></table></section>`;
+}

@@ -1,0 +1,161 @@
+// The buttons that continue a failed or lost run, or the link to the run that does so.
+import { html, nothing } from "../libraries/lit-html/lit-html.js";
+import { hasLevel, isUpgraded, lifetimesLevel, may } from "../api/permissions.js";
+import { Latest } from "../api/latest-request.js";
+import { get, post, Problem, runPath } from "../api/request.js";
+import { withoutHashes } from "./steps.js";
+
+/** @import { Frame, Run, Step } from "../types.d.ts" */
+
+/** Why the cluster does not retry a run, and what to do, by the `reason` of its answer. */
+const reasons = new Map([
+  [
+    "thread_moved_on",
+    "The thread has gone on after this run. Retry its newest run, or start a new one. If the later runs did no work, use runlog retry --force.",
+  ],
+  ["no_steps", "This run has called tools without steps. A retry would call them again. Start a new run."],
+  ["incomplete", "An earlier attempt of this run was deleted, so its finished steps are not known. Start a new run."],
+]);
+
+/**
+ * What a person must know before a retry with force, by the `reason` of the refusal.
+ * @type {Map<string, (step?: string) => string>}
+ */
+const risks = new Map([
+  [
+    "later_step",
+    (/** @type {string | undefined} */ step) =>
+      `After the failure, the agent began the step ${step ?? "that only writers may see"}. It may have undone earlier work, for example with a refund.`,
+  ],
+  ["cleaned_up", () => "A deferred child has started. The stored results may describe things that are gone."],
+  ["child", () => "The child that has failed this run cannot be retried, so the call may fail again."],
+]);
+
+export class Retry {
+  #sending = false;
+  /** Why the cluster has refused a retry that force would allow. */
+  #risk = "";
+
+  /**
+   * @param {Frame} frame
+   * @param {Run} run
+   */
+  constructor(frame, { runId, threadId }) {
+    this.frame = frame;
+    this.runId = runId;
+    this.threadId = threadId;
+    this.next = new Latest((/** @type {string} */ _) => retryOf(runId, threadId), frame.draw, frame.fail);
+  }
+
+  /** @param {Run} run as it is now */
+  draw(run) {
+    if ((run.status !== "failed" && run.status !== "lost") || !isUpgraded()) return nothing;
+    const next = this.next.want("");
+    if (next)
+      return html`<a class="retried" href="/ui/runs/${encodeURIComponent(next.runId)}">Retried as ${next.runId}</a>`;
+    if (next === undefined || !may("create", { threadId: run.threadId })) return nothing;
+    return this.#risk && may("write", { threadId: run.threadId })
+      ? html`<button class="danger" ?disabled=${this.#sending} title=${this.#risk} @click=${() => this.#force()}>Retry with force…</button>`
+      : html`<button class="primary" ?disabled=${this.#sending} title="Continues in a new run. Finished steps do not run again" @click=${() => this.#send({})}>Retry</button>`;
+  }
+
+  /**
+   * The button at a step.
+   * @param {Run} run as it is now
+   * @param {Step} step
+   * @param {(name: string) => string} label names a step for people
+   */
+  from(run, { name, parent }, label) {
+    const isPossible = !parent && !/^%(?!2[35F])/.test(name) && (run.status === "failed" || run.status === "lost");
+    if (
+      !isPossible ||
+      !hasLevel(lifetimesLevel) ||
+      !may("create", { threadId: run.threadId }) ||
+      !may("write", { threadId: run.threadId })
+    )
+      return nothing;
+    return html`<button class="from" ?disabled=${this.#sending} title="Runs this step again in a new run, and all that came after it"
+      @click=${() => this.#send({ from: name }, label)}>Retry from here</button>`;
+  }
+
+  /** A step of this run is also a step of its retries. Only the last of them can be retried. */
+  async #lastOfChain() {
+    let last = this.runId;
+    for (let next; (next = await retryOf(last, this.threadId));) last = next.runId;
+    return last;
+  }
+
+  async #force() {
+    if (confirm(`${this.#risk}\n\nRetry the run ${this.runId} anyway? Finished steps do not run again.`))
+      await this.#send({ force: true });
+  }
+
+  /**
+   * @param {{force?: true, from?: string}} options
+   * @param {(name: string) => string} [label]
+   */
+  async #send(options, label = String) {
+    this.#sending = true;
+    this.frame.draw();
+    try {
+      const { runId } = await post(
+        `${runPath(options.from ? await this.#lastOfChain() : this.runId)}/retry`,
+        JSON.stringify(options),
+      );
+      location.assign(`/ui/runs/${encodeURIComponent(runId)}`);
+    } catch (e) {
+      if (!(e instanceof Problem)) {
+        this.frame.notice("The node does not answer at the moment. Try it again.");
+      } else if (e.body?.again) {
+        if (confirm(repetition(e, label))) await this.#send({ ...options, force: true });
+      } else {
+        this.#risk = riskOf(e);
+        this.frame.notice(this.#risk || (reasons.get(e.body?.reason) ?? e.message));
+      }
+    }
+    this.#sending = false;
+    this.next.again();
+  }
+}
+
+/**
+ * Explains a refusal that force passes. It is empty for all others.
+ * @param {Problem} refusal
+ */
+function riskOf({ body }) {
+  const risk = risks.get(body?.reason)?.(body?.step && withoutHashes(body.step)) ?? "";
+  return risk && body?.childRunId ? `This concerns the child ${body.childRunId}. ${risk}` : risk;
+}
+
+/**
+ * The question before a retry from a step gets force.
+ * @param {Problem} refusal
+ * @param {(name: string) => string} label
+ */
+function repetition(refusal, label) {
+  /** @type {{names: string[], omitted: number}} */
+  const { names, omitted } = refusal.body?.again ?? {};
+  return [
+    ...(refusal.body?.reason === "cleaned_up" ? [riskOf(refusal)] : []),
+    "These steps may run again, whether they have finished or not:",
+    ...names.map((name) => `• ${label(name)}`),
+    ...(omitted > 0 ? [`and ${omitted} more`] : []),
+    "Nothing is undone. The new calls of a model get new keys, so a payment can happen twice. Retry anyway?",
+  ].join("\n");
+}
+
+/**
+ * Returns the retry of a run, or null.
+ * @param {string} runId
+ * @param {string} threadId
+ * @returns {Promise<Run | null>}
+ */
+async function retryOf(runId, threadId) {
+  try {
+    const { runs } = await get(`/v1/runs?${new URLSearchParams({ threadId, parentRunId: runId })}`);
+    return runs.find((/** @type {Run} */ r) => r.retryOf === runId) ?? null;
+  } catch (e) {
+    if (e instanceof Problem && e.status === 403) return null; // this reader can see the run, but not its thread
+    throw e;
+  }
+}

@@ -1,0 +1,79 @@
+// The message that a search has led to.
+import { places, wordsOf } from "../text/search-highlight.js";
+
+/** @import { Moment } from "./at-offset.js" */
+
+/**
+ * Returns how many of the newest messages the page needs to show a message, or undefined if the moment has too few.
+ * A result is shown inside its call.
+ * @param {Moment} moment
+ * @param {string} id
+ */
+export function reach({ messages, omitted }, id) {
+  let i = messages.findIndex((m) => (m.id ?? "") === id);
+  const { role, toolCallId } = messages[i] ?? {};
+  if (role === "tool") i = messages.findIndex((m) => m.toolCalls?.some((c) => c.id === toolCallId));
+  return i >= 0 ? messages.length - i : omitted > 0 ? undefined : messages.length;
+}
+
+/**
+ * Scrolls to a message and marks the words of a search in it. It reports whether the page has the message.
+ * The marks are ranges beside the elements, so they change nothing that lit-html or DOMPurify made.
+ * @param {string} id
+ * @param {string} q
+ */
+export function reveal(id, q) {
+  const quoted = CSS.escape(id);
+  const words = wordsOf(q);
+  // Some frameworks give their messages no id. Then the words tell them apart.
+  const candidates = [
+    ...document.querySelectorAll(`.transcript :is([data-message-id="${quoted}"], [data-result-id="${quoted}"])`),
+  ];
+  const message = candidates.find((m) => words.every((word) => rangesIn(m, [word]).length > 0)) ?? candidates[0];
+  if (!(message instanceof HTMLElement)) return false;
+  const ranges = rangesIn(message, words);
+  for (const inner of [message, ...ranges.map((r) => r.startContainer.parentElement)])
+    inner?.closest("details")?.setAttribute("open", "");
+  CSS.highlights?.set("hit", new Highlight(...ranges.slice(0, 1000))); // older browsers only frame the message
+  message.setAttribute("aria-current", "true");
+  message.tabIndex = -1;
+  message.focus({ preventScroll: true });
+  message.scrollIntoView({ block: "center" });
+  if (ranges.length > 0) centre(ranges[0]);
+  return true;
+}
+
+/**
+ * Returns where a message has the words.
+ * @param {Element} message
+ * @param {string[]} words
+ */
+function rangesIn(message, words) {
+  const texts = document.createTreeWalker(message, NodeFilter.SHOW_TEXT);
+  const ranges = [];
+  for (let text; (text = texts.nextNode());) {
+    const parent = /** @type {Element} */ (text.parentElement);
+    if (parent.closest("header, .arguments, .result, .took")) continue;
+    // A result is another message.
+    if (parent.closest("[data-result-id]") !== message.closest("[data-result-id]")) continue;
+    for (const { from, to } of places(text.nodeValue ?? "", words)) {
+      const range = new Range();
+      range.setStart(text, from);
+      range.setEnd(text, to);
+      ranges.push(range);
+    }
+  }
+  return ranges;
+}
+
+/**
+ * Scrolls each box around a range, so that the range is in its middle. A message can be longer than the window.
+ * @param {Range} range
+ */
+function centre(range) {
+  for (let box = range.startContainer.parentElement; box; box = box.parentElement) {
+    const { top, height } =
+      box === document.scrollingElement ? { top: 0, height: innerHeight } : box.getBoundingClientRect();
+    box.scrollTop += range.getBoundingClientRect().top - top - height / 2;
+  }
+}

@@ -1,0 +1,89 @@
+// The steps on the timeline: each step is a bar, and the steps inside it are below it.
+import { nothing, svg } from "../libraries/lit-html/lit-html.js";
+import { count, duration, shortened } from "../text/format.js";
+import { namer, spansOf, statusOf, treeOf, tries } from "./steps.js";
+
+/** @import { NamedCall, Step } from "../types.d.ts" */
+/** @import { Scale } from "./timeline-scale.js" */
+/** @import { Branch, Span } from "./steps.js" */
+
+/**
+ * @typedef {{x: number, end: number, step: Step, spans: Span[], steps: number}} Bar it stands for one step, or for
+ *   several short ones
+ */
+
+/**
+ * Steps that would need more rows are only in the view "Steps". Bars that are narrower than `thin` pixels are joined.
+ */
+const mostRows = 6;
+const thin = 6;
+
+/**
+ * Arranges steps in rows. A step takes the first free row below its parent.
+ * @param {Step[]} steps
+ * @param {Scale} scale
+ * @param {number} until
+ */
+export function arrangeSteps(steps, scale, until) {
+  /** @type {Bar[][]} */
+  const rows = [];
+  /**
+   * @param {Branch} branch
+   * @param {number} top
+   */
+  const place = ({ step, children }, top) => {
+    const spans = spansOf(step, until);
+    const start = scale.x(spans[0].from);
+    const stop = scale.x(spans[spans.length - 1].to);
+    const x = Math.min(scale.width - 3, start);
+    const end = Math.max(x + 3, stop);
+    for (let n = top; n < mostRows; n++) {
+      const row = (rows[n] ??= []);
+      const last = row.at(-1);
+      if (last && end - x < thin && (last.steps > 1 || last.end - last.x < thin) && x >= last.x && x - last.end < 2) {
+        Object.assign(
+          last,
+          { end: Math.max(last.end, end), steps: last.steps + 1 },
+          step.status === "finished" ? {} : { step },
+        );
+      } else if (last && last.end > x + 3) continue;
+      else row.push({ x, end, step, spans, steps: 1 });
+      for (const child of children) place(child, n + 1);
+      return;
+    }
+  };
+  for (const root of treeOf(steps)) place(root, 0);
+  return rows;
+}
+
+/**
+ * @param {Bar[][]} rows
+ * @param {NamedCall[]} tools
+ * @param {Scale} scale
+ * @param {{y: number, height: number, row: number}} place in pixels
+ */
+export function drawSteps(rows, tools, scale, { y, height, row }) {
+  const nameOf = namer(tools);
+  return rows.map((bars, n) =>
+    bars.map(({ x, end, step, spans, steps }) => {
+      const top = y + n * row;
+      const name = steps > 1 ? count(steps, "step") : nameOf(step);
+      const repeated = steps === 1 && tries(step) > 1;
+      const words =
+        steps > 1
+          ? name
+          : `${name}: ${statusOf(step)}${step.endedAt === undefined ? "" : `, ${duration(Math.max(0, step.endedAt - step.startedAt))}`}${repeated ? `, ${count(tries(step), "attempt")}` : ""}`;
+      return svg`<g class="span" data-step=${step.name} data-status=${step.status}>
+      <rect class=${repeated ? "between" : ""} x=${x} y=${top} width=${end - x} height=${height} rx="3"/>
+      ${
+        repeated
+          ? spans.map(({ from, to, status }) => {
+              const left = Math.min(end - 3, scale.x(from));
+              return svg`<rect data-status=${status} x=${left} y=${top} width=${Math.max(3, scale.x(to) - left)} height=${height} rx="3"/>`;
+            })
+          : nothing
+      }
+      <text x=${x + 6} y=${top + 12}>${shortened(repeated ? `${name} ×${tries(step)}` : name, end - x)}</text><title>${words}</title></g>`;
+    }),
+  );
+}

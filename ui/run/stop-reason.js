@@ -1,0 +1,52 @@
+// What can end a run, and what has stopped it: its timeout, its caller, or an expired question.
+import { html, nothing } from "../libraries/lit-html/lit-html.js";
+import { counting, dateAndTime, roundDuration } from "../text/format.js";
+import { either } from "../waiting-runs.js";
+
+/** @import { Run } from "../types.d.ts" */
+
+/** Why the questions of a child are closed, by `stoppedBy`. */
+const closedBy = new Map([
+  ["timeout", "Its time was over before its interrupt got a decision."],
+  ["expiry", "Its interrupt has expired, so its call has failed."],
+  ["caller", "Its interrupt was cancelled, because a run above it was cancelled."],
+]);
+
+/**
+ * Says in a sentence why the cluster has stopped a run. It is undefined if the status or the error says all.
+ * @param {Run} run
+ */
+export function whyItStopped({ status, ended, stoppedBy, skipped, deferOn, callerStatus }) {
+  if (status === "waiting") return closedBy.get(stoppedBy ?? "");
+  if (!ended) return stoppedBy === "timeout" ? "Has timed out. Its host is asked to stop." : undefined;
+  if (!skipped || !deferOn || !callerStatus)
+    return status === "cancelled" && stoppedBy === "caller" ? "Was cancelled with a run above it." : undefined;
+  return deferOn.includes(callerStatus)
+    ? "Was withdrawn before a host got it."
+    : `Was not needed, because its caller has ended as ${callerStatus}.`;
+}
+
+/**
+ * The timeout of a run, and what it was deferred for.
+ * @param {Run} run as it is now
+ */
+export const endingFacts = (run) =>
+  html`${timeout(run)}${
+    run.deferOn
+      ? html`<p data-deferred>Deferred until its caller ends as ${either(run.deferOn)}${run.callerStatus ? html`. The caller has ended as <b>${run.callerStatus}</b>` : nothing}</p>`
+      : nothing
+  }`;
+
+/** @param {Run} run */
+function timeout({ timeoutMs, timeoutAt, ended, cancelRequested, deferOn }) {
+  if (!timeoutMs) return nothing;
+  const left =
+    ended || cancelRequested
+      ? ""
+      : timeoutAt
+        ? `, ${counting(Math.max(0, timeoutAt - Date.now()))} left`
+        : deferOn
+          ? ", from the end of its caller"
+          : ", from its first host";
+  return html`<p data-timeout title=${timeoutAt ? `Until ${dateAndTime(timeoutAt)}` : nothing}>Timeout <b>${roundDuration(timeoutMs)}</b>${left}</p>`;
+}

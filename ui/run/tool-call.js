@@ -1,0 +1,112 @@
+// A tool call: its name, its arguments, how long it took, and its result.
+import { html, nothing } from "../libraries/lit-html/lit-html.js";
+import { statusOfResult } from "../interrupts/call-status.js";
+import { bare, output } from "../text/markup.js";
+import { bytes, counting, duration } from "../text/format.js";
+import { importOf } from "./imported-times.js";
+
+/** @import { Call, CallStatus, Message, Run } from "../types.d.ts" */
+
+/**
+ * Reports whether a call runs at the shown moment.
+ * @param {Call | undefined} call
+ * @param {Run} run
+ */
+export const isRunning = (call, run) => !run.ended && (call?.status === "called" || call?.status === "streaming");
+
+/**
+ * What became of a call. The API keeps the status "completed" for a call that failed.
+ * @param {Call} call
+ */
+export const outcome = (call) => (call.failed && call.status === "completed" ? "failed" : call.status);
+
+/**
+ * How long a call took until its result, or has been running at the shown moment. undefined: nobody knows it.
+ * @param {Call} call
+ * @param {Run} run
+ * @param {number} now
+ */
+export function took(call, run, now) {
+  if (importOf(run)) return call.recordedMs;
+  return call.resultAt || isRunning(call, run) ? Math.max(0, (call.resultAt ?? now) - call.startedAt) : undefined;
+}
+
+/**
+ * The content of a message as text.
+ * @param {Message["content"]} content
+ */
+export function contentText(content) {
+  if (content === undefined || content === null) return "";
+  if (typeof content === "string") return content;
+  if (!Array.isArray(content)) return JSON.stringify(content, withoutData);
+  return content
+    .map((part) => part.text ?? `[${[part.type ?? "part", part.mimeType, part.filename].filter(Boolean).join(" ")}]`)
+    .join("\n");
+}
+
+/**
+ * The activity of a generated file has all its bytes in a URL.
+ * @param {string} name
+ * @param {unknown} value
+ */
+const withoutData = (name, value) =>
+  name === "url" && typeof value === "string" && value.startsWith("data:")
+    ? `[${bytes(Math.round((value.length * 3) / 4))} of data]`
+    : value;
+
+/**
+ * The beginning of a text, in one line.
+ * @param {string} text
+ */
+function brief(text) {
+  const line = bare(text.slice(0, 400)).replace(/\s+/g, " ").trim();
+  return line.length > 160 ? line.slice(0, 160) + "…" : line;
+}
+
+/**
+ * The statuses whose label is not their name.
+ * @type {Partial<Record<CallStatus, string>>}
+ */
+const labels = {
+  approval: "waits for approval",
+  unfinished: "without a result",
+  called: "without a result",
+  streaming: "without a result",
+};
+
+/**
+ * The label of a call. "called" and "streaming" get here only if their run has ended.
+ * @param {CallStatus} status
+ */
+function label(status) {
+  const colour = ["interrupted", "failed", "denied"].includes(status) ? "bad" : status === "asked" ? "" : "warn";
+  return status === "completed" ? nothing : html` <b class=${colour}>${labels[status] ?? status}</b>`;
+}
+
+/**
+ * @param {{id: string, function: {name: string, arguments: string}}} call as the message has it
+ * @param {Call | undefined} known as the history of tool calls has it
+ * @param {Message | undefined} result
+ * @param {Run} run
+ * @param {number} now
+ * @param {CallStatus} [decided] what the interrupts and the other runs say about the call
+ */
+export function toolCall(call, known, result, run, now, decided) {
+  const args = call.function.arguments ?? "";
+  const runs = isRunning(known, run);
+  const ms = known && took(known, run, now);
+  const text = result ? contentText(result.content) : "";
+  const ofResult = result && statusOfResult(result);
+  const stored = known ? outcome(known) : (decided ?? ofResult ?? "unfinished");
+  const status = decided ?? (ofResult === "denied" ? ofResult : stored);
+  return html`<details class="tool" data-tool-call-id=${call.id} data-status=${status === "denied" ? status : stored} ?open=${runs}>
+    <summary><span class="name">${call.function.name}</span> <span class="arguments">${brief(args)}</span>
+      <span class="took">${
+        runs
+          ? html`<b class="warn">running${ms === undefined ? "" : ` for ${counting(ms)}`}</b>`
+          : html`${ms === undefined ? "" : duration(ms)}${label(status)}`
+      }</span>
+      ${result ? html`<span class="result">${brief(text) || "(empty)"}</span>` : nothing}</summary>
+    ${args ? output(args) : nothing}
+    ${result ? html`<div class="output" data-result-id=${result.id}>${output(text)}</div>` : nothing}</details>`;
+}

@@ -1,0 +1,87 @@
+// Bars for the rows of a table. Each bar has its numbers beside it, and says them to a screen reader.
+import { html, svg } from "../libraries/lit-html/lit-html.js";
+import { duration, roundDuration } from "../text/format.js";
+
+/** A part that is not 0 is at least this many percent wide, so that one failure among thousands of calls is visible. */
+const thinnest = 0.6;
+
+/**
+ * A bar of several parts. The style sheet has a colour for each kind.
+ * @param {{[kind: string]: number}} parts
+ * @param {number} most the sum that fills the whole width
+ */
+export function stack(parts, most) {
+  const shown = Object.entries(parts).filter(([, n]) => n > 0);
+  const words = shown.map(([kind, n]) => `${n} ${kind}`).join(", ") || "none";
+  const widths = shown.map(([, n]) => Math.max(thinnest, (100 * n) / most));
+  const fit =
+    100 /
+    Math.max(
+      100,
+      widths.reduce((a, b) => a + b, 0),
+    );
+  let x = 0;
+  return html`<svg class="chart" role="img" aria-label=${words}><title>${words}</title>${shown.map(([kind], i) => {
+    const from = x;
+    x += fit * widths[i];
+    return svg`<rect data-kind=${kind} x="${from}%" width="${x - from}%" height="100%"/>`;
+  })}</svg>`;
+}
+
+/**
+ * Says which colour each kind has.
+ * @param {string[]} kinds
+ * @param {(kind: string) => unknown} [label]
+ */
+export const legend = (kinds, label = (kind) => kind) =>
+  html`<ul class="legend">${kinds.map((kind) => html`<li data-kind=${kind}>${label(kind)}</li>`)}</ul>`;
+
+/** Round durations in ms. Each is about ten times the one before. */
+const marks = [1, 10, 100, 1000, 10_000, 60_000, 600_000, 3_600_000, 86_400_000];
+
+/** A logarithmic scale of durations: one tool takes milliseconds, and another one takes minutes. */
+export class Durations {
+  /** @param {number[]} times in ms, all that the scale must have */
+  constructor(times) {
+    const shortest = times.reduce((a, b) => Math.min(a, b), Infinity);
+    const longest = times.reduce((a, b) => Math.max(a, b), 0);
+    const first = Math.min(
+      marks.length - 2,
+      Math.max(
+        0,
+        marks.findLastIndex((m) => m <= shortest),
+      ),
+    );
+    const last = marks.findIndex((m) => m >= longest);
+    this.marks = marks.slice(first, last < 0 ? undefined : Math.max(last, first + 1) + 1);
+  }
+
+  /**
+   * @param {number} ms
+   * @returns {string} the distance from the left
+   */
+  #x(ms) {
+    const from = this.marks[0];
+    const to = this.marks[this.marks.length - 1];
+    return `${6 + (88 * Math.log(Math.min(to, Math.max(from, ms)) / from)) / Math.log(to / from)}%`;
+  }
+
+  /** The labels of the scale. */
+  axis() {
+    const every = this.marks.length > 6 ? 2 : 1;
+    return html`<svg class="chart" aria-hidden="true">${this.marks.filter((_, i) => i % every === 0).map((m) => svg`<text x=${this.#x(m)} y="90%">${roundDuration(m)}</text>`)}</svg>`;
+  }
+
+  /**
+   * A line from the median to the 99th percentile.
+   * @param {number} p50
+   * @param {number} p99
+   */
+  range(p50, p99) {
+    const words = `half within ${duration(p50)}, 99 % within ${duration(p99)}`;
+    return html`<svg class="chart" role="img" aria-label=${words}><title>${words}</title>
+      ${this.marks.map((m) => svg`<line class="grid" x1=${this.#x(m)} x2=${this.#x(m)} y1="-10" y2="24"/>`)}
+      <line class="range" x1=${this.#x(p50)} x2=${this.#x(p99)} y1="50%" y2="50%"/>
+      <circle data-kind="p99" cx=${this.#x(p99)} cy="50%" r="4"/><circle data-kind="p50" cx=${this.#x(p50)} cy="50%" r="4.5"/></svg>`;
+  }
+}

@@ -1,0 +1,160 @@
+// The messages that contain some words. The query is that of GET /v1/search.
+import { html, nothing } from "../libraries/lit-html/lit-html.js";
+import { copyCurl, curl } from "../copy-button.js";
+import { Latest } from "../api/latest-request.js";
+import { get, isTemporary } from "../api/request.js";
+import { marked, wordsOf } from "../text/search-highlight.js";
+import { bare } from "../text/markup.js";
+import { count, number } from "../text/format.js";
+import { Filters, ofEvents } from "./filters.js";
+import { linksTo } from "./id-lookup.js";
+
+/** @import { Frame, Hit } from "../types.d.ts" */
+
+/** How many hits the page looks for at first, and with each click. */
+const step = 20;
+
+/** One search. The node ends each request after about a second, so a search can need many requests. */
+class Search {
+  /** @type {Hit[]} */
+  hits = [];
+  scannedRuns = 0;
+  archivedRuns = 0;
+  /** Whether runs remain. */
+  more = true;
+  /** @type {string | undefined} why the last request failed */
+  problem;
+  /** @type {AbortController | undefined} present while the search runs */
+  running;
+  #cursor = "";
+
+  /**
+   * @param {Frame} frame
+   * @param {URLSearchParams} query
+   */
+  constructor(frame, query) {
+    this.frame = frame;
+    this.query = query;
+  }
+
+  /** Follows the cursors until there are further hits, no run remains, or somebody stops the search. */
+  async continue() {
+    const wanted = this.hits.length + step;
+    const { signal } = (this.running = new AbortController());
+    this.problem = undefined;
+    try {
+      while (this.more && this.hits.length < wanted) {
+        this.frame.draw();
+        const query = new URLSearchParams([
+          ...this.query,
+          ["limit", String(wanted - this.hits.length)],
+          ...(this.#cursor ? [["cursor", this.#cursor]] : []),
+        ]);
+        const page = await get(`/v1/search?${query}`, signal);
+        this.hits.push(...page.hits);
+        this.scannedRuns += page.scannedRuns;
+        this.archivedRuns += page.archivedRuns ?? 0;
+        this.#cursor = page.cursor ?? "";
+        this.more = this.#cursor !== "";
+      }
+    } catch (e) {
+      if (signal.aborted) return;
+      if (isTemporary(e)) this.problem = /** @type {Error} */ (e).message;
+      else this.frame.fail(e);
+    } finally {
+      this.running = undefined;
+      this.frame.draw();
+    }
+  }
+}
+
+/** @param {Frame} frame */
+export function open(frame) {
+  const q = frame.query.get("q") ?? "";
+  const words = wordsOf(q);
+  if (words.length === 0) {
+    frame.show(
+      "Search",
+      () =>
+        html`<div class="bar"><h1>Search</h1></div><p class="empty">Enter words, or the id of a run or a thread, in the box above. ${rules}</p>`,
+    );
+    return;
+  }
+  /** @type {Search} */
+  let search;
+  const begin = () => {
+    search?.running?.abort();
+    search = new Search(frame, new URLSearchParams([["q", q], ...filters.forRequest()]));
+    search.continue();
+  };
+  const filters = new Filters(frame.query, { labels: ofEvents, usual: "all" }, begin);
+  const byId = new Latest(linksTo, frame.draw, frame.fail);
+  begin();
+  frame.show(
+    `${q} · Search`,
+    () => html`<section class="found" data-searching=${String(Boolean(search.running))}>
+    <div class="bar"><h1>Search</h1>${filters.periods()}${filters.toggle(frame.draw)}<span class="space"></span>${copyCurl(() => curl(`/v1/search?${search.query}`))}</div>
+    ${filters.others()}${byId.want(q)}
+    <p class="dim" role="status">${progress(search)}</p>
+    ${
+      search.archivedRuns > 0
+        ? html`<p class="note">${count(search.archivedRuns, "run was", "runs were")} not searched, because the archive does not give the events.
+      <a href="/ui/cluster">The state of the archive</a>.</p>`
+        : nothing
+    }
+    ${byRun(search.hits).map((hits) => run(hits, q, words))}
+    ${search.hits.length > 0 || search.more ? nothing : html`<p class="empty">No message was found. ${rules}</p>`}
+    ${search.problem ? html`<p class="bad" role="alert">The search has stopped: ${search.problem}</p>` : nothing}
+    ${search.more ? html`<button @click=${() => (search.running ? search.running.abort() : search.continue())}>${search.running ? "Stop" : "Search older runs"}</button>` : nothing}</section>`,
+  );
+}
+
+const rules =
+  "A message must contain all words. Words in double quotes must stand together. Letter case does not matter.";
+
+/** @param {Search} search */
+function progress({ hits, scannedRuns, more, running }) {
+  if (running && scannedRuns === 0) return "Searching…";
+  const found = count(hits.length, "message");
+  if (running) return `Searching… ${found} in ${count(scannedRuns, "run")} so far.`;
+  return more
+    ? `${found} in the newest ${scannedRuns === 1 ? "run" : `${number(scannedRuns)} runs`}.`
+    : `${found} in ${count(scannedRuns, "run")}.`;
+}
+
+/**
+ * Joins the hits of each run. They follow each other.
+ * @param {Hit[]} hits
+ */
+function byRun(hits) {
+  /** @type {Hit[][]} */
+  const runs = [];
+  for (const hit of hits) {
+    const last = runs.at(-1);
+    if (last?.[0].runId === hit.runId) last.push(hit);
+    else runs.push([hit]);
+  }
+  return runs;
+}
+
+/**
+ * @param {Hit[]} hits of one run
+ * @param {string} q
+ * @param {string[]} words
+ */
+function run(hits, q, words) {
+  const { runId, threadId } = hits[0];
+  const path = `/ui/runs/${encodeURIComponent(runId)}`;
+  return html`<article class="hits" data-run-id=${runId}>
+    <header><a class="id" href=${path}>${runId}</a>${
+      threadId === runId
+        ? nothing
+        : html`<a class="thread" href="/ui/threads/${encodeURIComponent(threadId)}" aria-label="Thread ${threadId}">${threadId}</a>`
+    }</header>
+    ${hits.map(
+      (
+        hit,
+      ) => html`<a class="hit" data-message-id=${hit.messageId} data-role=${hit.role} href="${path}?${new URLSearchParams({ message: hit.messageId, q })}">
+      <span class="who">${hit.role}</span> <span class="snippet" dir="auto">${marked(bare(hit.snippet), words)}</span></a>`,
+    )}</article>`;
+}

@@ -1,0 +1,52 @@
+// From the metadata of runs to their threads. Most applications name the user in each run, and not in its thread.
+import { html, nothing } from "../libraries/lit-html/lit-html.js";
+import { get } from "../api/request.js";
+import { agentCell, named } from "../list-summary.js";
+import { ago } from "../text/format.js";
+
+/** @import { Run } from "../types.d.ts" */
+
+/** How many runs are read. */
+const most = 500;
+
+/** @param {URLSearchParams} query */
+const metadataIn = (query) => new URLSearchParams([...query].filter(([name]) => name.startsWith("metadata.")));
+
+/**
+ * The link in a list of runs.
+ * @param {URLSearchParams} query
+ */
+export const toThreads = (query) =>
+  metadataIn(query).size === 0
+    ? nothing
+    : html`<p class="filter"><a href="/ui/threads?${metadataIn(query)}">The threads of these runs</a></p>`;
+
+/**
+ * Returns the newest runs with the metadata that a list of threads asks for.
+ * @param {URLSearchParams} query
+ * @returns {Promise<Run[]>}
+ */
+export async function runsWithMetadata(query) {
+  if (metadataIn(query).size === 0) return [];
+  const filters = [...query].map(([name, value]) => [name === "prefix" ? "threadPrefix" : name, value]);
+  return (await get(`/v1/runs?${new URLSearchParams([...filters, ["summary", "true"], ["limit", String(most)]])}`))
+    .runs;
+}
+
+/**
+ * Shows each thread by its newest run.
+ * @param {Run[]} runs
+ * @param {{threadId: string}[]} listed these are shown already
+ */
+export function threadsOf(runs, listed) {
+  const seen = new Set(listed.map((t) => t.threadId));
+  const newest = runs.filter((r) => !seen.has(r.threadId) && seen.add(r.threadId));
+  return newest.length === 0
+    ? nothing
+    : html`<p class="dim">These threads have a run with this metadata${runs.length === most ? `, among the newest ${most} such runs` : ""}.</p>
+    <table class="list" aria-label="Threads of the runs"><thead><tr><th scope="col">Thread</th><th scope="col">Agent</th><th scope="col">Last event</th></tr></thead>
+    <tbody>${newest.map(
+      (r) => html`<tr data-thread-id=${r.threadId}>
+      ${named(`/ui/threads/${encodeURIComponent(r.threadId)}`, r.threadId, r.summary)}${agentCell(r.agent)}<td>${ago(r.updatedAt)}</td></tr>`,
+    )}</tbody></table>`;
+}

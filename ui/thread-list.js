@@ -1,0 +1,87 @@
+// The list of threads, the latest activity first. Its query has the filters of GET /v1/threads.
+import { html, nothing } from "./libraries/lit-html/lit-html.js";
+import { repeat } from "./libraries/lit-html/directives/repeat.js";
+import { copyCurl, curl } from "./copy-button.js";
+import { Filters } from "./search/filters.js";
+import { runsWithMetadata, threadsOf } from "./search/threads-by-metadata.js";
+import { titleIn } from "./metadata.js";
+import { followChanges, soon } from "./api/change-feed.js";
+import { get, withCursor } from "./api/request.js";
+import { agentCell, named, summaryCells, summaryHeads } from "./list-summary.js";
+import { ago, number } from "./text/format.js";
+
+/** @import { Frame, Metadata, Run, Summary } from "./types.d.ts" */
+
+/**
+ * @typedef {{threadId: string, agent?: string, runs: number, activeRuns: string[], lastActivity: number, summary?:
+ *   Summary, metadata?: Metadata}} Row
+ */
+
+/** @param {Frame} frame */
+export async function open(frame) {
+  const { query } = frame;
+  /** @type {Row[] | undefined} */
+  let threads;
+  /** @type {string | undefined} the request for the next page */
+  let next;
+  /** @type {Run[]} */
+  let runs = [];
+  let choices = 0;
+  const path = () =>
+    `/v1/threads?${new URLSearchParams([...filters.forRequest(), ["summary", "true"], ["limit", "100"]])}`;
+  /**
+   * @param {string} asked
+   * @param {Row[]} before
+   */
+  const read = async (asked, before) => {
+    const choice = choices;
+    const [page, labelled] = await Promise.all([get(asked), runsWithMetadata(filters.forRequest())]);
+    if (choice !== choices) return; // somebody has changed the filters
+    runs = labelled;
+    threads = [...before, ...page.threads];
+    next = withCursor(asked, page.nextCursor);
+    frame.draw();
+  };
+  const load = () => read(path(), []);
+  const older = () => read(next ?? "", threads ?? []);
+  const filters = new Filters(query, { labels: {}, controlled: ["prefix"], hidesChildren: true, usual: "all" }, () => {
+    choices++;
+    threads = next = undefined;
+    frame.draw();
+    load().catch(frame.fail);
+  });
+
+  frame.show(
+    "Threads",
+    () => html`
+    <div class="bar"><h1>Threads</h1>
+      <input aria-label="Thread id begins with" placeholder="Thread id begins with…" .value=${query.get("prefix") ?? ""}
+        @input=${(/** @type {InputEvent} */ e) => filters.set({ prefix: /** @type {HTMLInputElement} */ (e.target).value })}>
+      ${filters.periodMenu()}${filters.children()}${filters.toggle(frame.draw)}<span class="space"></span>${copyCurl(() => curl(path()))}</div>
+    ${filters.others()}
+    ${
+      !threads
+        ? html`<p class="empty">Loading…</p>`
+        : threads.length > 0
+          ? html`<table class="list" aria-label="Threads">
+      <thead><tr><th scope="col">Thread</th><th scope="col">Agent</th><th scope="col" class="number wide">Runs</th>${summaryHeads}<th scope="col" class="wide">Open run</th><th scope="col">Last activity</th></tr></thead>
+      <tbody>${repeat(
+        threads,
+        (t) => t.threadId,
+        (t) => html`<tr data-thread-id=${t.threadId}>
+        ${named(`/ui/threads/${encodeURIComponent(t.threadId)}`, t.threadId, { title: titleIn(t.metadata) || t.summary?.title })}
+        ${agentCell(t.agent)}<td class="number wide">${number(t.runs)}</td>
+        ${summaryCells(t.summary)}
+        <td class="ids wide">${t.activeRuns.map((id) => html`<a href="/ui/runs/${encodeURIComponent(id)}">${id}</a> `)}</td>
+        <td>${ago(t.lastActivity)}</td></tr>`,
+      )}</tbody></table>`
+          : runs.length > 0
+            ? nothing
+            : html`<p class="empty">${next ? "None of the newest threads matches." : query.size > 0 ? "No thread matches." : "No thread yet."}</p>`
+    }
+    ${next ? html`<button @click=${() => older().catch(frame.fail)}>Older threads</button>` : nothing}
+    ${threads ? threadsOf(runs, threads) : nothing}`,
+  );
+  await followChanges(frame, soon(load, frame.fail));
+  await load();
+}

@@ -1,0 +1,131 @@
+// Runs that have no host: why they wait, and the queue of a thread.
+import { html, nothing } from "./libraries/lit-html/lit-html.js";
+import { repeat } from "./libraries/lit-html/directives/repeat.js";
+import { hasJobs } from "./api/permissions.js";
+import { contentText } from "./run/tool-call.js";
+import { plain } from "./text/markup.js";
+import { ago, count, counting, dateAndTime, pill } from "./text/format.js";
+
+/** @import { Queued, Run } from "./types.d.ts" */
+
+/**
+ * What a run can wait for, by the values of `wait.for`.
+ * @type {Record<string, string>}
+ */
+export const waits = {
+  host: "a host",
+  thread: "its turn",
+  time: "a time",
+  limit: "a limit",
+  pause: "a resume",
+  message: "a message",
+  calls: "its children",
+  caller: "its caller",
+};
+
+/**
+ * Names what a run waits for, as in "waits for a message".
+ * @param {string} reason
+ */
+export const awaited = (reason) => (Object.hasOwn(waits, reason) ? waits[reason] : reason);
+
+/**
+ * Names alternatives, as in "failed or lost".
+ * @param {string[]} words
+ */
+export const either = (words) => new Intl.ListFormat("en-GB", { type: "disjunction" }).format(words);
+
+/**
+ * The status of a run. An open run without a host does not look like one that works, and a run whose questions are
+ * closed does not look like one that waits.
+ * @param {Run} run
+ */
+export function status({ status, ended, wait, skipped, takenBy, pendingInterrupts, stoppedBy }) {
+  if (status === "failed" && stoppedBy === "timeout")
+    return html`<span class="pill" data-status="failed">timed out</span>`;
+  if (status === "waiting" && pendingInterrupts === 0)
+    return html`<span class="pill" data-status="closed" title="Its interrupts were resolved or cancelled, or have expired. It waits for nothing">interrupt closed</span>`;
+  if (status === "waiting") return html`<span class="pill" data-status="waiting">waits for a decision</span>`;
+  if (ended || !wait) return pill(takenBy ? "taken" : skipped ? "skipped" : status);
+  return html`<span class="pill" data-wait=${wait.for}>waits for ${awaited(wait.for)}</span>`;
+}
+
+/**
+ * Says in a few words what exactly a run waits for. It is empty if the status says all.
+ * @param {Run} run
+ */
+export function waitDetail({ wait, limit, epoch, deferOn, lease, ended }) {
+  if (!ended && lease?.state === "lapsed") return "its host is silent";
+  if (wait?.for === "caller" && deferOn) return `runs if ${either(deferOn)}`;
+  if (wait?.until)
+    return `${wait.for !== "time" ? "at most" : epoch > 0 ? "continues in" : "starts in"} ${counting(wait.until - Date.now())}`;
+  return wait?.for === "limit" && limit ? `${limit.key}, at most ${limit.max}` : "";
+}
+
+/**
+ * The name of a run's agent. It leads to all runs with this name.
+ * @param {{agent?: string}} run
+ */
+export const agentLink = ({ agent }) =>
+  agent
+    ? html`<a class="thread agent" href="/ui/?${new URLSearchParams({ agent })}" title="All runs of this agent">agent ${agent}</a>`
+    : nothing;
+
+/**
+ * Says in a sentence why a run waits.
+ * @param {Run} run
+ */
+export function whyItWaits({ wait, limit, agent, epoch }) {
+  const when = wait?.until ? `in ${counting(wait.until - Date.now())}, on ${dateAndTime(wait.until)}` : "";
+  const latest = when && ` Continues at the latest ${when}.`;
+  switch (wait?.for) {
+    case "thread":
+      return "Waits until the older runs of its thread have ended.";
+    case "time":
+      return !when ? "Waits for its time." : epoch > 0 ? `Sleeps, and continues ${when}.` : `Starts ${when}.`;
+    case "message":
+      return `Waits for a message in its thread.${latest}`;
+    case "calls":
+      return `Waits for its child runs.${latest}`;
+    case "caller":
+      return "Waits until its caller has ended.";
+    case "pause":
+      return "Waits until its agent is resumed.";
+    case "limit":
+      return !limit
+        ? "Waits for a place, because its agent has as many runs on hosts as its concurrency allows."
+        : `Waits for a place in the limit ${limit.key}, which allows ${count(limit.max, "run")} at once.${hasJobs() ? " The concurrency of its agent can hold it back, too." : ""}`;
+    case "host":
+      return agent ? `Is ready, and waits for a host of the agent ${agent}.` : "Is ready, and waits for a host.";
+    default:
+      return `Waits for ${wait?.for}.`;
+  }
+}
+
+/**
+ * How the queue treats a run.
+ * @param {Run} run
+ */
+export const jobFacts = ({ scheduledAt, priority, keepWaiting, ended }) =>
+  [
+    scheduledAt && html`<p>Scheduled for <b>${dateAndTime(scheduledAt)}</b></p>`,
+    priority && html`<p>Priority <b>${priority}</b></p>`,
+    keepWaiting && !ended && html`<p title="It never ends as lost">Waits for hosts <b>without a window</b></p>`,
+  ].filter(Boolean);
+
+/**
+ * The messages that wait for their turn, in the order in which they are answered.
+ * @param {Queued[]} queued
+ */
+export const queue = (queued) =>
+  queued.length === 0
+    ? nothing
+    : html`<section class="queue" aria-label="Queue">
+  <h2>${count(queued.length, "queued run")}</h2>
+  ${repeat(
+    queued,
+    (r) => r.runId,
+    (r, n) => html`<article class="message" data-queued-run-id=${r.runId}>
+    <header><span class="who">${n + 1}. <a class="id" href="/ui/runs/${encodeURIComponent(r.runId)}">${r.runId}</a></span><span>${ago(r.startedAt)}</span></header>
+    ${r.messages?.map((m) => plain(contentText(m.content)))}</article>`,
+  )}</section>`;
