@@ -187,7 +187,7 @@ func (l *leader) compareViews(owner []byte, views []view) error {
 	}
 	odd, usual := differing[0], view{node: l.ID, URL: url}
 	if odd.URL == url {
-		reason := fmt.Sprintf("it finds other content in %s than node %s. All nodes must share this place", url, l.ID)
+		reason := fmt.Sprintf("it finds other content in %s than node %s. All nodes must share this location", url, l.ID)
 		return &event.ArchiveMismatch{Node: odd.node, Reason: reason}
 	}
 	if len(differing) > 1 && !slices.ContainsFunc(views, func(v view) bool { return v.URL != odd.URL }) {

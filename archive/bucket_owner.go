@@ -27,7 +27,7 @@ var (
 	// errNotOwner means that the owner object no longer has this leader's token.
 	errNotOwner = errors.New("the owner object was replaced")
 	// errNoAnswer means that a read of the owner object hangs.
-	errNoAnswer = errors.New("did not answer")
+	errNoAnswer = errors.New("did not respond")
 )
 
 // owner is what a leader has done to own the folder.
@@ -103,7 +103,7 @@ func (l *leader) conflictWith(ctx context.Context, found []byte) error {
 	case found != nil:
 		return nil
 	}
-	missing := fmt.Errorf("%w, because %s/%s is missing: --archive may name the wrong place", errConflict, l.folder, ownerKey)
+	missing := fmt.Errorf("%w, because %s/%s is missing: --archive may name the wrong location", errConflict, l.folder, ownerKey)
 	if hasOwnPacks(s) {
 		return missing
 	}

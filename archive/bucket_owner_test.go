@@ -180,7 +180,7 @@ func TestBucketIsDownForTheOperator(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := start(t, faultybucket.New(), never, nil)
 		for fault, cause := range map[*faultybucket.Fault]string{
-			new(faultybucket.Fault(faultybucket.Hang)): "did not answer", new(failing(faultybucket.Put, "")): "denied",
+			new(faultybucket.Fault(faultybucket.Hang)): "did not respond", new(failing(faultybucket.Put, "")): "denied",
 		} {
 			c.bucket.SetFault(*fault)
 			if err := c.trySet(event.ArchiveChange{Enabled: new(true)}); !errors.Is(err, event.ErrArchiveUnavailable) || !strings.Contains(err.Error(), cause) {

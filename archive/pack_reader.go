@@ -35,7 +35,7 @@ const (
 
 var (
 	errNoStore = fmt.Errorf("%w: this node was started without --archive", event.ErrArchiveUnavailable)
-	errStalled = fmt.Errorf("%w: the bucket did not answer in time", event.ErrArchiveUnavailable)
+	errStalled = fmt.Errorf("%w: the bucket did not respond in time", event.ErrArchiveUnavailable)
 )
 
 // reader reads packs for the state machine. It implements [fsm.PackSource].

@@ -66,7 +66,7 @@ func (a *answer) err() error {
 func (a *Archive) Answer(ctx context.Context, body []byte) ([]byte, error) {
 	var q question
 	if err := json.Unmarshal(body, &q); err != nil {
-		return nil, fmt.Errorf("not a question about the archive: %w", err)
+		return nil, fmt.Errorf("not a request about the archive: %w", err)
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

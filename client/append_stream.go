@@ -272,7 +272,7 @@ func (st *appendStream) answered(line []byte) error {
 	end := bytes.IndexByte(rest, ',')
 	id, err := strconv.ParseUint(string(rest[:max(end, 0)]), 10, 64)
 	if err != nil {
-		return fmt.Errorf("%w: the answer %.100q names no line", errEnded, line)
+		return fmt.Errorf("%w: the response %.100q names no line", errEnded, line)
 	}
 	if w := st.waiting[id]; w != nil {
 		delete(st.waiting, id)

@@ -81,7 +81,7 @@ func sendCalls(ctx context.Context, h *Handle, calls []NewCall) ([]event.Call, e
 	var got struct{ Calls []event.Call }
 	err := h.send(ctx, http.MethodPost, "/calls", map[string]any{"calls": calls}, &got)
 	if err == nil && len(got.Calls) != len(calls) {
-		err = fmt.Errorf("the answer has %d of %d calls", len(got.Calls), len(calls))
+		err = fmt.Errorf("the response has %d of %d calls", len(got.Calls), len(calls))
 	}
 	return got.Calls, err
 }
@@ -164,7 +164,7 @@ func (h *Handle) ReleaseUntil(ctx context.Context, until event.Time, a Awaited) 
 // LeaveLimit keeps the run, but gives its place in its [event.Limit] to another run.
 func (h *Handle) LeaveLimit(ctx context.Context) error {
 	if err := h.send(ctx, http.MethodDelete, "/place", nil, nil); err != nil {
-		return fmt.Errorf("give up the place of run %s: %w", h.run.RunID, err)
+		return fmt.Errorf("give up the slot of run %s: %w", h.run.RunID, err)
 	}
 	return nil
 }
@@ -173,7 +173,7 @@ func (h *Handle) LeaveLimit(ctx context.Context) error {
 // run then comes before all runs that wait for a place.
 func (h *Handle) RejoinLimit(ctx context.Context) error {
 	if err := h.send(ctx, http.MethodPost, "/place", struct{}{}, nil); err != nil {
-		return fmt.Errorf("take back the place of run %s: %w", h.run.RunID, err)
+		return fmt.Errorf("take back the slot of run %s: %w", h.run.RunID, err)
 	}
 	return nil
 }

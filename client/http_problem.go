@@ -47,7 +47,7 @@ func (p *Problem) Error() string {
 	case p.Title != "":
 		return p.Title
 	}
-	return fmt.Sprintf("the server answered %d %s", p.Status, http.StatusText(p.Status))
+	return fmt.Sprintf("the server responded with %d %s", p.Status, http.StatusText(p.Status))
 }
 
 // Is makes the problems of the archive match [event.ErrArchiveUnavailable], [event.ErrArchiveDamaged] and
@@ -74,7 +74,7 @@ func readProblem(resp *http.Response) error {
 	}
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxProblemBytes))
 	if err != nil {
-		return fmt.Errorf("the answer with status %d is incomplete: %w", resp.StatusCode, err)
+		return fmt.Errorf("the response with status %d is incomplete: %w", resp.StatusCode, err)
 	}
 	return decodeProblem(resp.StatusCode, resp.Header, body)
 }

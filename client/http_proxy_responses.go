@@ -67,7 +67,7 @@ func foreignProblem(status int, h http.Header, body []byte) *Problem {
 	if to, _, _ := strings.Cut(h.Get("Location"), "?"); to != "" {
 		text = "redirect to " + to
 	}
-	p := &Problem{Status: status, Detail: strings.TrimSpace(fmt.Sprintf("the answer is not from a runlog node: %d %.200s", status, text))}
+	p := &Problem{Status: status, Detail: strings.TrimSpace(fmt.Sprintf("the response is not from a runlog node: %d %.200s", status, text))}
 	if status == http.StatusBadRequest && strings.HasPrefix(text, "Client sent an HTTP request to an HTTPS server") { // net/http
 		p.Detail = "the server uses TLS: its URL begins with https://"
 	}

@@ -147,7 +147,7 @@ func (c *leases) Cancel(ctx context.Context, id event.RunID, reason string, with
 // CancelWithQuestions is Cancel, after which no approval can continue the run's work. If the run has ended with questions, it
 // cancels those that are pending. If the run is open, the questions that it has answered do not open again.
 func (c *leases) CancelWithQuestions(ctx context.Context, id event.RunID, reason string, within time.Duration) (event.Run, error) {
-	if err := c.RequireLevel(ctx, event.LevelChanges, "the cancel of questions"); err != nil {
+	if err := c.RequireLevel(ctx, event.LevelChanges, "the cancel of interrupts"); err != nil {
 		return event.Run{}, fmt.Errorf("cancel run %s: %w", id, err)
 	}
 	return c.cancel(ctx, id, reason, within, true)

@@ -65,7 +65,7 @@ func runPath(id event.RunID, below string) string {
 
 func decode(a *answer, v any) error {
 	if err := json.Unmarshal(a.body, v); err != nil {
-		return fmt.Errorf("cannot decode the server's answer: %w", err)
+		return fmt.Errorf("cannot decode the server's response: %w", err)
 	}
 	return nil
 }

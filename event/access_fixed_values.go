@@ -92,12 +92,12 @@ func checkUnsetRuns(raw []byte) error {
 	}
 	for _, g := range grants {
 		if scan.IsNull(g.Runs) {
-			return errors.New("have runs without a value; leave the member out to fix nothing")
+			return errors.New("have runs without a value; leave the field out to fix nothing")
 		}
 		members := scan.Members(g.Runs)
 		for name, value, ok := members.Next(); ok; name, value, ok = members.Next() {
 			if scan.IsNull(value) || (string(name) == "onBusy" || string(name) == "priority") && string(value) == `""` {
-				return fmt.Errorf("have runs.%s without a value; leave the member out to let the caller choose", name)
+				return fmt.Errorf("have runs.%s without a value; leave the field out to let the caller choose", name)
 			}
 		}
 	}

@@ -89,7 +89,7 @@ func ParseGrants(raw []byte) ([]Grant, error) {
 	var grants []Grant
 	if err := d.Decode(&grants); err != nil {
 		if member, unknown := strings.CutPrefix(err.Error(), "json: unknown field "); unknown {
-			return nil, fmt.Errorf("have the unknown member %s; a grant has may, and prefix, thread, run or stream. It can have runs, with agent, onBusy, limit, priority and metadata", member)
+			return nil, fmt.Errorf("have the unknown field %s; a grant has may, and prefix, thread, run or stream. It can have runs, with agent, onBusy, limit, priority and metadata", member)
 		}
 		if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 			// From Go 1.27 on, the path begins with the index of the grant.

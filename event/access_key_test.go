@@ -127,7 +127,7 @@ func TestGrants(t *testing.T) {
 func TestMisspelledGrants(t *testing.T) {
 	t.Parallel()
 	for bad, want := range map[string]string{
-		`[{"may":["read"],"threadId":"t"}]`: `unknown member "threadId"`,
+		`[{"may":["read"],"threadId":"t"}]`: `unknown field "threadId"`,
 		`[{"may":["reed"],"thread":"t"}]`:   "the verbs are read,write,",
 	} {
 		if _, err := ParseGrants([]byte(bad)); err == nil || !strings.Contains(err.Error(), want) {

@@ -83,7 +83,7 @@ var (
 	// ErrArchiveUnavailable means that the archive did not answer in time, or rejected the node. A retry can succeed.
 	ErrArchiveUnavailable = errors.New("the archive is not available")
 	// ErrArchiveMisplaced means that a node does not find the folder with a pack. It matches [ErrArchiveUnavailable].
-	ErrArchiveMisplaced = fmt.Errorf("%w: this node does not find the cluster's folder, so its --archive may name the wrong place", ErrArchiveUnavailable)
+	ErrArchiveMisplaced = fmt.Errorf("%w: this node does not find the cluster's folder, so its --archive may name the wrong location", ErrArchiveUnavailable)
 	// ErrArchiveDamaged means that an object of the archive is missing or was changed.
 	ErrArchiveDamaged = errors.New("the archive is damaged")
 	// ErrArchiveMismatch matches every [ArchiveMismatch].

@@ -66,9 +66,9 @@ func (*AnswerForbidden) Code() string { return CodeForbidden }
 // Error names the missing verb.
 func (e *AnswerForbidden) Error() string {
 	if e.Member != "" {
-		return "only a credential with write on the thread can give another " + e.Member + " to a run that answers a question or continues a call"
+		return "only a credential with write on the thread can give another " + e.Member + " to a run that resumes an interrupt or continues a call"
 	}
-	return "only a credential with write on the thread can answer this interrupt"
+	return "only a credential with write on the thread can resume this interrupt"
 }
 
 // Is matches any [AnswerForbidden].

@@ -120,7 +120,7 @@ func (a *agent) running() *process {
 
 // start starts a process. It continues even if the client disconnects.
 func (a *agent) start() (*process, error) {
-	ctx, done := context.WithTimeoutCause(a.ctx, startPatience, fmt.Errorf("it did not answer within %s", startPatience))
+	ctx, done := context.WithTimeoutCause(a.ctx, startPatience, fmt.Errorf("it did not respond within %s", startPatience))
 	defer done()
 	started, err := a.cfg.Launch()
 	if err != nil {
@@ -128,7 +128,7 @@ func (a *agent) start() (*process, error) {
 	}
 	p := a.attach(started)
 	silent := time.AfterFunc(slowStart, func() {
-		a.log.Warn("the agent does not answer yet. Does its command speak ACP over its standard input and output?", "pid", started.PID)
+		a.log.Warn("the agent does not respond yet. Does its command speak ACP over its standard input and output?", "pid", started.PID)
 	})
 	initialized, err := p.Call(ctx, "initialize", initializeParams, nil)
 	silent.Stop()
@@ -139,7 +139,7 @@ func (a *agent) start() (*process, error) {
 		p.kill()
 		<-p.over // the end of its tools must not hit the next process
 		if errors.Is(err, jsonrpc.ErrClosed) {
-			err = fmt.Errorf("it ended (%s) before it answered. Does its command speak ACP over its standard input and output? %w", p.exit, err)
+			err = fmt.Errorf("it ended (%s) before it responded. Does its command speak ACP over its standard input and output? %w", p.exit, err)
 		} else if errors.As(err, new(*jsonrpc.Error)) {
 			err = fmt.Errorf("it has rejected initialize. Does its command speak ACP? %w", err)
 		}

@@ -77,7 +77,7 @@ func (h *Host) afterStop(ctx context.Context, s *session) {
 		err = h.closeQuestions(ctx, s, now)
 	}
 	if err != nil && ctx.Err() == nil {
-		h.log.Warn("the question of a stopped turn is still pending; an answer will have no effect", "session", s.id, "error", err)
+		h.log.Warn("the interrupt of a stopped turn is still pending; a decision will have no effect", "session", s.id, "error", err)
 	}
 }
 

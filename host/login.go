@@ -76,7 +76,7 @@ func (a *agent) repeatLogin(p *process) {
 	if !needed || bytes.Equal(login, loggedOut) {
 		return
 	}
-	ctx, done := context.WithTimeoutCause(a.ctx, loginPatience, fmt.Errorf("no answer within %s", loginPatience))
+	ctx, done := context.WithTimeoutCause(a.ctx, loginPatience, fmt.Errorf("no response within %s", loginPatience))
 	defer done()
 	if _, err := p.Call(ctx, "authenticate", login, nil); err != nil {
 		a.log.Warn("the new process of the agent did not accept the last login", "error", err)

@@ -219,7 +219,7 @@ func (t *turn) closeQuestion(q *question) {
 		return
 	}
 	if err := t.h.answer(t.over, q.id, "cancelled", nil); err != nil && t.over.Err() == nil {
-		t.h.log.Warn("a question cannot be withdrawn", "interrupt", q.id, "error", err)
+		t.h.log.Warn("an interrupt cannot be withdrawn", "interrupt", q.id, "error", err)
 	}
 }
 

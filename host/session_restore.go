@@ -143,7 +143,7 @@ func closeNative(ctx context.Context, p *process, s *session) error {
 func (r *reviver) openNative(ctx context.Context, p *process, s *session, params json.RawMessage) (json.RawMessage, error) {
 	defer r.sessions.open()()
 	named := false
-	ctx, done := context.WithTimeoutCause(ctx, startPatience, fmt.Errorf("the agent did not answer session/new within %s", startPatience))
+	ctx, done := context.WithTimeoutCause(ctx, startPatience, fmt.Errorf("the agent did not respond to session/new within %s", startPatience))
 	defer done()
 	answer, err := p.Call(ctx, "session/new", params, func(result json.RawMessage) {
 		var made struct {
@@ -157,7 +157,7 @@ func (r *reviver) openNative(ctx context.Context, p *process, s *session, params
 		}
 	})
 	if err == nil && !named {
-		err = &jsonrpc.Error{Code: jsonrpc.CodeInternal, Message: "the agent answered session/new without a sessionId"}
+		err = &jsonrpc.Error{Code: jsonrpc.CodeInternal, Message: "the agent responded to session/new without a sessionId"}
 	}
 	return answer, err
 }

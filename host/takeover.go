@@ -136,13 +136,13 @@ func (h *Host) found(run event.Run) {
 // first, so that the conversation need not move to another host.
 func (h *Host) accept(run event.RunID, thread event.ThreadID) {
 	if !h.cfg.AcceptRuns {
-		h.log.Warn("a run that another client created is not answered; --accept-runs allows it", "run", run)
+		h.log.Warn("a run that another client created is not served; --accept-runs allows it", "run", run)
 		return
 	}
 	h.spawn(func() {
 		r, err := h.records.load(h.ctx, h.sessions.get(thread))
 		if err != nil {
-			h.log.Warn("a run that belongs to no session is not answered", "run", run, "error", err)
+			h.log.Warn("a run that belongs to no session is not served", "run", run, "error", err)
 			return
 		}
 		if r.Host != h.cfg.Name {

@@ -61,7 +61,7 @@ func (h *Host) begin(run *heldRun, what task) {
 			t.leave()
 		}
 		if t.openQuestion() != "" { // the turn ends only after somebody has answered
-			_ = run.fail(event.CodeThreadBusy, errors.New("the session waits for the answer to a question")) // if this fails, the run no longer belongs to this host
+			_ = run.fail(event.CodeThreadBusy, errors.New("the session waits for a decision on an interrupt")) // if this fails, the run no longer belongs to this host
 			return
 		}
 	}

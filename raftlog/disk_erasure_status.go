@@ -63,7 +63,7 @@ func progressOf(srv raft.Server, reply event.NodeErasure, err error) event.Erasu
 	case err != nil:
 		return event.ErasureProgress{State: event.ErasureUnreachable, Detail: err.Error()}
 	case reply.ID != string(srv.ID):
-		return event.ErasureProgress{State: event.ErasureUnreachable, Detail: "node " + reply.ID + " answers at " + string(srv.Address)}
+		return event.ErasureProgress{State: event.ErasureUnreachable, Detail: "node " + reply.ID + " responds at " + string(srv.Address)}
 	}
 	return reply.ErasureProgress
 }

@@ -374,7 +374,7 @@ func (m *membership) spare(ctx context.Context, conf raft.Configuration, id raft
 	case voters == 0:
 		return &MembershipError{MemberAtRisk, fmt.Sprintf("node %s is the last voter: without it there is no cluster", id)}
 	case healthy < voters/2+1:
-		return &MembershipError{MemberAtRisk, fmt.Sprintf("without node %s there would be %d voters, of which %d answer and have caught up: fewer than a majority", id, voters, healthy)}
+		return &MembershipError{MemberAtRisk, fmt.Sprintf("without node %s there would be %d voters, of which %d respond and have caught up: fewer than a majority", id, voters, healthy)}
 	}
 	return nil
 }

@@ -23,7 +23,7 @@ type rollCall struct {
 	absent map[raft.ServerID]bool // at the last call
 }
 
-var memberUnreachable = prometheus.NewDesc(metricsPrefix+"member_unreachable", "1 while that member does not answer this node.", []string{"member"}, nil)
+var memberUnreachable = prometheus.NewDesc(metricsPrefix+"member_unreachable", "1 while that member does not respond to this node.", []string{"member"}, nil)
 
 // run asks the members until ctx ends. So a scrape waits for no other node.
 func (r *rollCall) run(ctx context.Context) {

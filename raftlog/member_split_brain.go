@@ -79,7 +79,7 @@ func (r *rivalry) look(ctx context.Context) {
 			r.logger.Error("there are two clusters", "error", found)
 		}
 	case r.found.Swap(nil) != nil:
-		r.logger.Info("no listed node answers for another cluster: this node takes writes again")
+		r.logger.Info("no listed node responds for another cluster: this node takes writes again")
 	}
 }
 

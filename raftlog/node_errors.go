@@ -25,4 +25,4 @@ var (
 var errNotAppended = errors.New("not appended")
 
 // errNoAnswer is the outcome of a command that was sent, if nobody waited for its answer any longer.
-var errNoAnswer = fmt.Errorf("%w: no answer in time", ErrOutcomeUnknown)
+var errNoAnswer = fmt.Errorf("%w: no response in time", ErrOutcomeUnknown)

@@ -152,7 +152,7 @@ func (n *Node) answer(ctx context.Context, q *Question) ([]byte, error) {
 	case q.ForLeader && n.leadership.tenure.Load() == nil:
 		return nil, errNotReady
 	case n.cfg.Answer == nil:
-		return nil, errors.New("this node answers no questions")
+		return nil, errors.New("this node serves no such requests")
 	}
 	return n.cfg.Answer(ctx, q.Body)
 }

@@ -28,7 +28,7 @@ const probeBytes = 32 << 10
 func (s snapshotSender) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
 	if marker, ok := data.(*snapshot.Unexported); ok {
 		if err := s.probe(target); err != nil {
-			return fmt.Errorf("the member does not answer a message of %d KiB: %w", probeBytes>>10, err)
+			return fmt.Errorf("the member does not respond to a message of %d KiB: %w", probeBytes>>10, err)
 		}
 		s.exports.Add(1)
 		meta, state, err := marker.Export()

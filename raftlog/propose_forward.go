@@ -103,7 +103,7 @@ func (c *committer) callLeader(leader raft.ServerAddress, method string, args, r
 	return err
 }
 
-var errAbandoned = errors.New("no answer, and another node is the leader now")
+var errAbandoned = errors.New("no response, and another node is the leader now")
 
 func (c *committer) awaitCall(leader raft.ServerAddress, result chan error) error {
 	var grace <-chan time.Time
@@ -157,7 +157,7 @@ func (c *committer) accept(commands [][]byte) ([][]byte, error) {
 
 func decodeAnswer(b []byte) outcome {
 	if len(b) == 0 {
-		return outcome{err: fmt.Errorf("%w: empty answer", ErrOutcomeUnknown)}
+		return outcome{err: fmt.Errorf("%w: empty response", ErrOutcomeUnknown)}
 	}
 	switch b[0] {
 	case fateDone:

@@ -216,7 +216,7 @@ func (g *group) unwritten(refused map[int]error) {
 func (c *committer) results(future raft.ApplyFuture, count int) ([]event.Result, error) {
 	results, ok := future.Response().([]event.Result)
 	if !ok || len(results) != count {
-		c.fatal(fmt.Errorf("entry %d: the state machine answered %T for %d commands", future.Index(), future.Response(), count))
+		c.fatal(fmt.Errorf("entry %d: the state machine returned %T for %d commands", future.Index(), future.Response(), count))
 		return nil, ErrOutcomeUnknown
 	}
 	return results, nil

@@ -71,7 +71,7 @@ func (n *Node) joinOnce(ctx context.Context, all *client.Client, config client.C
 		if _, err := all.Cluster(ctx); err != nil && !isForbidden(err) { // it waits for a moment, and names the clearest cause
 			return !member && isRefusal(err), err
 		}
-		return false, errors.New("no node has answered in time")
+		return false, errors.New("no node has responded in time")
 	}
 	config.Servers = targets
 	cl, err := client.New(config)

@@ -58,7 +58,7 @@ const frame = {
   fail(error) {
     console.info(error);
     if (page.view && isTemporary(error)) {
-      frame.notice(isOfArchive(error) ? error.message : "The node does not answer at the moment. Try it again.");
+      frame.notice(isOfArchive(error) ? error.message : "The node does not respond at the moment. Try it again.");
       return;
     }
     page.error = error;
@@ -113,7 +113,7 @@ function failure(error) {
 
 /** @param {Problem} problem */
 const archiveFailure = (problem) => html`<section class="problem" role="alert">
-  <h1>${isTemporary(problem) ? "The archive does not answer" : "The archive is damaged"}</h1><p>${problem.message}</p>
+  <h1>${isTemporary(problem) ? "The archive does not respond" : "The archive is damaged"}</h1><p>${problem.message}</p>
   <p>${isTemporary(problem) ? html`<button class="primary" @click=${() => location.reload()}>Try again</button> ` : nothing}<a href="/ui/cluster">The state of the archive</a></p></section>`;
 
 /** @param {string} part */

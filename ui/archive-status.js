@@ -12,7 +12,7 @@ const mostErasure = 86_400_000;
 /** What a problem means for an operator. */
 const problems = /** @type {{[code: string]: string}} */ ({
   archive_unavailable:
-    "The bucket does not answer. Runs that only the archive has cannot be read, and the backup falls behind.",
+    "The bucket does not respond. Runs that only the archive has cannot be read, and the backup falls behind.",
   archive_damaged: "An object in the bucket is missing or changed. “runlog verify --archive” checks every object.",
   archive_conflict: "Another cluster writes to the same folder. This cluster has stopped writing and deleting there.",
   archive_mismatch: "The nodes do not see the same archive.",

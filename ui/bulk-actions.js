@@ -353,6 +353,6 @@ function progress({ phase, action, total, done, needless, refused, stalled, ques
     <progress aria-label="Progress" max=${total} value=${decided}></progress>
     <p>${number(decided)} of ${count(total, "run")}: ${parts.filter(Boolean).join(", ")}.</p>
     ${phase === "over" ? openQuestions(questions) : nothing}
-    ${stalled && phase === "working" ? html`<p class="warn" role="alert">The node does not answer at the moment. The page tries again.</p>` : nothing}
+    ${stalled && phase === "working" ? html`<p class="warn" role="alert">The node does not respond at the moment. The page tries again.</p>` : nothing}
     ${refused.length === 0 ? nothing : html`<ul aria-label="Refused runs">${refused.slice(0, mostRefusals).map(({ runId, why }) => html`<li><a href="/ui/runs/${encodeURIComponent(runId)}" target="_blank">${runId}</a>: ${why}</li>`)}</ul>`}`;
 }

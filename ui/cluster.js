@@ -67,7 +67,7 @@ function node(n) {
   const lost = n.role === "unreachable";
   return html`<tr data-node=${n.id} data-role=${n.role}>
     <td><a class="id" href="${location.protocol}//${n.http}/ui/cluster">${n.id}</a><span class="below">${n.http}</span></td>
-    <td>${lost ? html`<b class="bad">does not answer</b>` : n.role === "leader" ? html`<b>leader</b>` : n.role}${n.voter ? "" : ", no vote"}${n.holdsLevel ? ", holds the level" : ""}</td>
+    <td>${lost ? html`<b class="bad">does not respond</b>` : n.role === "leader" ? html`<b>leader</b>` : n.role}${n.voter ? "" : ", no vote"}${n.holdsLevel ? ", holds the level" : ""}</td>
     <td class="number">${lost ? "–" : html`<span class=${n.lag > behind ? "warn" : ""}>${count(n.lag, "entry", "entries")}</span>`}</td>
     <td class="number wide">${lost ? "–" : number(n.appliedIndex)}</td>
     <td class="wide"><code class="dim">${n.stateHash ?? ""}</code></td>

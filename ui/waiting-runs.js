@@ -93,8 +93,8 @@ export function whyItWaits({ wait, limit, agent, epoch }) {
       return "Waits until its agent is resumed.";
     case "limit":
       return !limit
-        ? "Waits for a place, because its agent has as many runs on hosts as its concurrency allows."
-        : `Waits for a place in the limit ${limit.key}, which allows ${count(limit.max, "run")} at once.${hasJobs() ? " The concurrency of its agent can hold it back, too." : ""}`;
+        ? "Waits for a slot, because its agent has as many runs on hosts as its concurrency allows."
+        : `Waits for a slot in the limit ${limit.key}, which allows ${count(limit.max, "run")} at once.${hasJobs() ? " The concurrency of its agent can hold it back, too." : ""}`;
     case "host":
       return agent ? `Is ready, and waits for a host of the agent ${agent}.` : "Is ready, and waits for a host.";
     default:

@@ -46,7 +46,7 @@ func (a abandoning) start(ctx context.Context, do func()) error {
 }
 
 func (a abandoning) unanswered(ctx context.Context) error {
-	return fmt.Errorf("%s did not answer in time: %w", a, ctx.Err())
+	return fmt.Errorf("%s did not respond in time: %w", a, ctx.Err())
 }
 
 // wait returns the error that a call sends. When ctx has ended, it waits only for the time of grace.

@@ -45,15 +45,15 @@ func (s *s3) explain(err error) error {
 	server, r := s.core.EndpointURL().Host, responseOf(err)
 	switch {
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
-		return fmt.Errorf("%s did not answer in time: %w", server, err)
+		return fmt.Errorf("%s did not respond in time: %w", server, err)
 	case r.StatusCode == 0:
 		return err
 	case !answeredByS3(r):
-		return fmt.Errorf("%s answered %d %s, without an S3 error: check the endpoint and any proxy before it", server, r.StatusCode, http.StatusText(r.StatusCode))
+		return fmt.Errorf("%s responded %d %s, without an S3 error: check the endpoint and any proxy before it", server, r.StatusCode, http.StatusText(r.StatusCode))
 	case r.Code == minio.NoSuchBucket:
 		return fmt.Errorf("%w at %s: create it, or correct the URL", ErrNoBucket, server)
 	case locked(r):
-		return fmt.Errorf("%w: remove its retention policy or lock (%s answered %s: %s)", ErrLocked, server, r.Code, r.Message)
+		return fmt.Errorf("%w: remove its retention policy or lock (%s responded %s: %s)", ErrLocked, server, r.Code, r.Message)
 	case r.Code == "RequestTimeTooSkewed":
 		return refusal{fmt.Errorf("the clocks of this machine and of %s differ too much (%s)", server, r.Code)}
 	case r.Region != "" && (r.Code == "PermanentRedirect" || r.Code == minio.AuthorizationHeaderMalformed || r.Code == minio.InvalidRegion):
@@ -61,9 +61,9 @@ func (s *s3) explain(err error) error {
 	case r.Code == "InvalidObjectState":
 		return refusal{fmt.Errorf("the object is in a storage class that cannot be read: restore it, and remove the lifecycle rule (%s)", r.Code)}
 	case r.StatusCode == http.StatusForbidden, r.StatusCode == http.StatusUnauthorized, r.Code == "ExpiredToken", r.Code == "InvalidToken":
-		return fmt.Errorf("%w: check the credentials and their permissions (%s answered %s: %s)", ErrDenied, server, r.Code, r.Message)
+		return fmt.Errorf("%w: check the credentials and their permissions (%s responded %s: %s)", ErrDenied, server, r.Code, r.Message)
 	}
-	err = fmt.Errorf("%s answered %d %s: %s", server, r.StatusCode, r.Code, r.Message)
+	err = fmt.Errorf("%s responded %d %s: %s", server, r.StatusCode, r.Code, r.Message)
 	switch r.StatusCode {
 	case http.StatusMethodNotAllowed, http.StatusNotImplemented, http.StatusInsufficientStorage:
 		return refusal{err}

@@ -38,7 +38,7 @@ func parseRules(document []byte) (rules []rule, err error) {
 		}
 	}
 	if err := xml.Unmarshal(document, &config); err != nil {
-		return nil, fmt.Errorf("the answer is not understood: %w", err)
+		return nil, fmt.Errorf("the response is not understood: %w", err)
 	}
 	for i, written := range config.Rule {
 		r, applies := written.amazonRule.effect()

@@ -17,7 +17,7 @@ import (
 const (
 	sharedName = "runlog: goroutines run steps with the same name at once, so they can get each other's results on a new host. " +
 		"Give the steps of each goroutine their own names"
-	unknownCall = "runlog: a question names a tool call that was not made, so the tool can have its effect twice if the question opens again. " +
+	unknownCall = "runlog: an interrupt names a tool call that was not made, so the tool can have its effect twice if the interrupt opens again. " +
 		"Call Step.ToolCall before you ask"
 	noFields = "runlog: the result of a step has only unexported fields, so the agent gets an empty value. Export the fields"
 )

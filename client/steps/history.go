@@ -184,13 +184,13 @@ func Interrupt(ctx context.Context, q Question) error {
 		Metadata members `json:"metadata,omitempty"`
 	}{q, members{}}
 	if q.NeedsWrite {
-		if err := s.execution.requireLevel(event.LevelRetries, "a question that needs write"); err != nil {
+		if err := s.execution.requireLevel(event.LevelRetries, "an interrupt that needs write"); err != nil {
 			return err
 		}
 		asked.Metadata[event.NeedsKey] = "write"
 	}
 	if q.Expects != "" {
-		if err := s.execution.requireLevel(event.LevelLifetimes, "a question that expects an approval"); err != nil {
+		if err := s.execution.requireLevel(event.LevelLifetimes, "an interrupt that expects an approval"); err != nil {
 			return err
 		}
 		asked.Metadata[event.ExpectsKey] = q.Expects

@@ -45,7 +45,7 @@ func declaredInput(ctx context.Context) (json.RawMessage, error) {
 	first, err := FirstInput(ctx)
 	if errors.Is(err, client.ErrNoFirstInput) { // the answer may repeat the input
 		s, _ := scopeOf(ctx) // inputOf has found it
-		s.execution.logger.Warn("runlog: an agent gets only the members of an answer", "error", err)
+		s.execution.logger.Warn("runlog: an agent gets only the fields of a decision", "error", err)
 		return own, nil
 	}
 	var all []string

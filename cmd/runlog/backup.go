@@ -165,7 +165,7 @@ func lostPacksError(lost []backup.LostPack) error {
 		list.WriteString("and more\n")
 	}
 	return fmt.Errorf("the backup is written, but the archive lacks the events of %s. These packs are missing or have a wrong size:\n%s"+
-		"You can restore the backup. These runs then answer archive_damaged until you put the packs back. \"runlog verify --archive\" names the runs",
+		"You can restore the backup. These runs then return archive_damaged until you put the packs back. \"runlog verify --archive\" names the runs",
 		cli.Plural(runs, "run"), &list)
 }
 

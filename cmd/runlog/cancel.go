@@ -85,7 +85,7 @@ func (c *cancelCmd) cancelNamed(ctx context.Context, cl *client.Client, t *cli.T
 	run, err := c.send(ctx, cl, c.RunID)
 	if errors.Is(err, event.ErrRunEnded) {
 		if ended, readErr := cl.Run(ctx, c.RunID, client.View{Read: cli.Latest}); readErr == nil && pendingQuestions(&ended) > 0 {
-			return fmt.Errorf("%w. It has %s, which --questions cancels", err, cli.Plural(uint64(pendingQuestions(&ended)), "open question"))
+			return fmt.Errorf("%w. It has %s, which --questions cancels", err, cli.Plural(uint64(pendingQuestions(&ended)), "open interrupt"))
 		}
 	}
 	switch {
@@ -94,7 +94,7 @@ func (c *cancelCmd) cancelNamed(ctx context.Context, cl *client.Client, t *cli.T
 	case c.Output == "json":
 		return cli.PrintJSONLine(t.Out, run)
 	case run.Status == event.StatusWaiting:
-		fmt.Fprintln(t.Out, "the questions of the run are cancelled")
+		fmt.Fprintln(t.Out, "the interrupts of the run are cancelled")
 	case run.Skipped:
 		fmt.Fprintln(t.Out, "cancel requested; the run has left the queue of its thread")
 	case !run.Ended && run.Lease != nil && run.Lease.State == event.LeaseStateHeld && c.Within > 0:
@@ -238,7 +238,7 @@ func (c *cancelCmd) print(t *cli.Terminal, r cancelled) error {
 	switch r.Outcome {
 	case "cancelled":
 		if r.Questions {
-			line += ": questions cancelled"
+			line += ": interrupts cancelled"
 		} else {
 			line += ": cancel requested"
 		}

@@ -41,11 +41,11 @@ func (c *cancelCmd) reportQuestions(ctx context.Context, cl *client.Client, t *c
 	}
 	switch n, err := c.countQuestions(ctx, cl, ending); {
 	case err != nil:
-		fmt.Fprintf(t.Err, "Questions can still be open. They cannot be counted: %v\n", err)
+		fmt.Fprintf(t.Err, "Interrupts can still be open. They cannot be counted: %v\n", err)
 	case n == 1:
-		fmt.Fprintf(t.Err, "1 question stays open, and an answer continues its work. %s cancels it.\n", advice)
+		fmt.Fprintf(t.Err, "1 interrupt stays open, and a decision continues its work. %s cancels it.\n", advice)
 	case n > 1:
-		fmt.Fprintf(t.Err, "%d questions stay open, and answers continue their work. %s cancels them.\n", n, advice)
+		fmt.Fprintf(t.Err, "%d interrupts stay open, and decisions continue their work. %s cancels them.\n", n, advice)
 	}
 }
 

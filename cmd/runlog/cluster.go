@@ -51,7 +51,7 @@ func (c *clusterStatusCmd) Run(ctx context.Context, t *cli.Terminal) error {
 		return split
 	}
 	if cluster.Leader == "" {
-		fmt.Fprintln(t.Err, "warning: no node that answers knows a leader, so this view can be out of date")
+		fmt.Fprintln(t.Err, "warning: no node that responds knows a leader, so this view can be out of date")
 	}
 	var report doctor.Report
 	doctor.Views(&report, views, &cluster, doctor.Warning)

@@ -59,7 +59,7 @@ func (c *clusterArchiveCmd) change() (change event.ArchiveChange, err error) {
 		change.Enabled = new(c.Switch == "on")
 	case "":
 	default:
-		return change, cli.UsageError("the archive can be switched on or off. Its place is a flag of the nodes: serve --archive URL")
+		return change, cli.UsageError("the archive can be switched on or off. Its location is a flag of the nodes: serve --archive URL")
 	}
 	if change.TakeOver = c.TakeOver; c.TakeOver && c.Switch != "on" {
 		return change, cli.UsageError("--take-over needs on")

@@ -90,7 +90,7 @@ func (c *hostCmd) Run(ctx context.Context, t *cli.Terminal) error {
 		WorkerArgs: c.workerArgs, WorkerLog: stderr, Logger: log,
 		Ready: func(addr net.Addr, servers []string) {
 			fmt.Fprintf(stdout, "ready http://%s\n", addr)
-			log.Info("a web page shows the runs of this host", "address", cli.WebPage(servers[0]))
+			log.Info("the web UI shows the runs of this host", "address", cli.WebPage(servers[0]))
 		},
 	}
 	return parent.Run(ctx)

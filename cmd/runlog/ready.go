@@ -105,10 +105,10 @@ func expectOK(hc *http.Client, req *http.Request) error {
 	}
 	resp.Body.Close()
 	if resp.StatusCode == http.StatusBadRequest { // HTTP without TLS
-		return fmt.Errorf("%s answers %s%s", req.URL, resp.Status, secured)
+		return fmt.Errorf("%s responds with %s%s", req.URL, resp.Status, secured)
 	}
 	if resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s answers %s", req.URL, resp.Status)
+		return fmt.Errorf("%s responds with %s", req.URL, resp.Status)
 	}
 	return nil
 }

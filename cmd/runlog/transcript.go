@@ -98,7 +98,7 @@ func (c *transcriptCmd) thread(ctx context.Context, cl *client.Client, t *cli.Te
 	}
 	for _, i := range thread.Interrupts {
 		if i.Status == event.InterruptPending {
-			fmt.Fprintf(t.Out, "\nwaiting for an answer to %s (run %s)\n", cli.OneLine(i.InterruptID), cli.OneLine(string(i.RunID)))
+			fmt.Fprintf(t.Out, "\nwaiting for a decision on %s (run %s)\n", cli.OneLine(i.InterruptID), cli.OneLine(string(i.RunID)))
 		}
 	}
 	if r := thread.ActiveRun; r != nil && r.Wait != nil {

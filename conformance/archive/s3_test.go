@@ -132,7 +132,7 @@ func TestSlowBucket(t *testing.T) {
 			return true
 		}
 	}))
-	c.expectOutage(id, "did not answer", answers)
+	c.expectOutage(id, "did not respond", answers)
 
 	close(recovered)
 	c.expectNoLoss(b, 2, answers)

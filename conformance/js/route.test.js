@@ -851,7 +851,7 @@ it("shows an outage after waitMs, and the chat when runlog is back", async (t) =
   });
   await shows(reader, "", "error");
   await writer.sendMessage({ text: "lost" });
-  assert.match(String(writer.error), /has not answered/);
+  assert.match(String(writer.error), /has not responded/);
   back.open();
   await shows(reader, "Hi|answer");
   await app.page().sendMessage({ text: "Ho" });

@@ -250,7 +250,7 @@ for (const [api, ask] of Object.entries(apis)) {
         for (const fault of [{ status: 503 }, { cut: 3 }, { error: 3 }]) {
           const { run, result, sent } = await twice({ faults: Array(9).fill(fault), turns });
           assert.deepEqual([Boolean(result.failed), said(run), sent], [true, [], 3], JSON.stringify(result));
-          assert.match(result.message, fault.status ? /fault 503/ : /no whole answer|had an error|overloaded/i);
+          assert.match(result.message, fault.status ? /fault 503/ : /no whole reply|had an error|overloaded/i);
         }
       });
 

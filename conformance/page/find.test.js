@@ -296,7 +296,7 @@ test("the page says what the archive has, and why it cannot be read", async () =
   await page.getByText("1 run was not searched").waitFor();
   await page.goto(`${url}/ui/runs?prefix=cold`);
   await page.getByRole("link", { name: "Nobody has read this yet." }).click();
-  await page.getByRole("alert").getByRole("heading", { name: "The archive does not answer" }).waitFor();
+  await page.getByRole("alert").getByRole("heading", { name: "The archive does not respond" }).waitFor();
   renameSync(`${folder}-away`, folder);
   await page.getByRole("button", { name: "Try again" }).click();
   await page.getByRole("log").getByText("Nobody has read this yet.").waitFor();

@@ -76,7 +76,7 @@ test("the list and the page of a run say why it waits", async () => {
   await accessible(page);
 
   for (const [id, sentence] of Object.entries({
-    limited: "Waits for a place in the limit printer, which allows 1 run at once.",
+    limited: "Waits for a slot in the limit printer, which allows 1 run at once.",
     timed: "Starts in 3 h",
     queued: "Waits until the older runs of its thread have ended.",
     ready: "Is ready, and waits for a host of the agent a&b.",

@@ -169,6 +169,6 @@ func (d difference) hint(t event.Type) string {
 		return "only " + d.field + " differs: the replay was made under another " + d.field +
 			" than this run's; the successor must use the ids of the run that it takes over"
 	}
-	return "only ids differ: the replay was made with fresh ids; derive ids from the run and their place in it, " +
+	return "only ids differ: the replay was made with fresh ids; derive ids from the run and their position in it, " +
 		"or record them, so that a second execution gives the same"
 }

@@ -134,7 +134,7 @@ var otherFormats = []struct{ magic, advice string }{
 	{"\xfd7zXZ", "it is compressed with xz. Unpack it first: unxz"},
 	{"BZh", "it is compressed with bzip2. Unpack it first: bunzip2"},
 	{"PK\x03\x04", "it is a zip archive. Unpack it first: unzip"},
-	{"{", "it contains JSON, perhaps the error with which a node answered the request for a backup"},
+	{"{", "it contains JSON, perhaps the error with which a node responded to the request for a backup"},
 }
 
 // backupSize returns the size of a file that begins or ends like a backup. Any other file is not a damaged backup, and

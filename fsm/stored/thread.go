@@ -164,7 +164,7 @@ func decodePlaced(value []byte) (p Placed, err error) {
 	default:
 		p = Placed{Purged: true, Tail: event.Offset(d.Uvarint())}
 	}
-	return p, d.done("place in a thread")
+	return p, d.done("position in a thread")
 }
 
 // ThreadHeadKey is the key of a thread's head.

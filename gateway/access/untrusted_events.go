@@ -21,7 +21,7 @@ func firstEvents(c *Caller, id event.RunID, thread event.ThreadID, events []even
 	case asks(events), event.HasStepRecord(events), event.HasResult(events), slices.ContainsFunc(events, isSummary):
 		return nil, refused
 	case hidesAnswers(events):
-		return nil, response.Invalid("body", "input", "must have at most one resume, in RUN_STARTED: an array of answers, each with one interruptId and one status, resolved or cancelled")
+		return nil, response.Invalid("body", "input", "must have at most one resume, in RUN_STARTED: an array of decisions, each with one interruptId and one status, resolved or cancelled")
 	case answersIn(events) && (len(events) > 1 || c.all(func(p permission) bool { return p.run(event.MayWrite, id) })):
 		return nil, refused // the run that answers decides a call, so only a host may go on with it
 	case !c.Ticket:

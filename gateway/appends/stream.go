@@ -89,7 +89,7 @@ func (api *API) postStream(c *gin.Context) error {
 	}
 	for _, name := range []string{"Run-Epoch", "Expected-Offset", "Producer-Id", "Producer-Epoch", "Producer-Seq"} {
 		if c.Request.Header[name] != nil { // ignoring it would remove a protection that the client counts on
-			return response.Invalid("header", name, "is for single appends; here it is a member of each line")
+			return response.Invalid("header", name, "is for single appends; here it is a field of each line")
 		}
 	}
 	if api.Live.Drain.Begun() {
@@ -422,7 +422,7 @@ func (s *stream) flush() {
 // dismiss tells the client why the node ends the stream, and waits until the client has read it. Lines without an answer
 // were not carried out.
 func (s *stream) dismiss() {
-	p, within := response.NewProblem(response.CodeUnavailable, "this node is shutting down; lines without an answer were not carried out, so send them to another node", nil), farewell
+	p, within := response.NewProblem(response.CodeUnavailable, "this node is shutting down; lines without a response were not carried out, so send them to another node", nil), farewell
 	if ended := access.Ended(s.ctx); ended != nil {
 		p, within = response.ProblemOf(ended), farewell/4
 	}

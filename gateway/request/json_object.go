@@ -97,7 +97,7 @@ func (o *Object) Only(names []string) {
 	}
 	for sent := range o.members {
 		if !slices.Contains(names, sent) {
-			o.Fail(sent, "is not known; the members are "+strings.Join(names, ", "))
+			o.Fail(sent, "is not known; the fields are "+strings.Join(names, ", "))
 		}
 	}
 }
@@ -130,7 +130,7 @@ func (o *Object) member(name string) (gjson.Result, bool) {
 	}
 	for sent, value := range o.members {
 		if Misspelled(sent, name) || !ok && resembles(sent, value, name) {
-			o.Fail(sent, "is not known; the member is called "+name)
+			o.Fail(sent, "is not known; the field is called "+name)
 		}
 	}
 	return v, ok

@@ -51,7 +51,7 @@ func expiryFault(question gjson.Result) (reason string) {
 		case name.Str == member && !event.IsMoment(value.Str):
 			reason = "the expiresAt of an interrupt must be a time in ISO 8601, such as 2030-01-31T14:00:00Z"
 		case !has && (Misspelled(name.Str, member) || resembles(name.Str, value, member)):
-			reason = "an interrupt has no member " + name.Str + "; the member is called " + member
+			reason = "an interrupt has no field " + name.Str + "; the field is called " + member
 		}
 		return reason == ""
 	})

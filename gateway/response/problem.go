@@ -169,7 +169,7 @@ var (
 	ErrNoRoute     = errors.New("no such route")
 	ErrNoMethod    = errors.New("no such method")
 	ErrEncoding    = errors.New("the body has a Content-Encoding")
-	ErrOverloaded  = errors.New("too many tails are open, or too many answers are being computed")
+	ErrOverloaded  = errors.New("too many tails are open, or too many responses are being computed")
 	ErrUnavailable = errors.New("this node is too far behind")
 
 	ErrNameTaken      = errors.New("the name belongs to a deleted stream with forks")

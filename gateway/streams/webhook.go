@@ -246,9 +246,9 @@ func (w *Webhooks) propose(ctx context.Context, cmd event.Command) {
 	res, err := w.log.Propose(ctx, cmd)
 	switch {
 	case err != nil && ctx.Err() == nil:
-		w.logger.Warn("a webhook's answer was not recorded", "error", err)
+		w.logger.Warn("a webhook's response was not recorded", "error", err)
 	case res.Refusal != nil:
-		w.logger.Info("a webhook's answer came too late", "reason", res.Refusal)
+		w.logger.Info("a webhook's response came too late", "reason", res.Refusal)
 	}
 }
 
@@ -285,7 +285,7 @@ func (w *Webhooks) send(ctx context.Context, s event.Subscription) (said wakeAns
 	}
 	defer res.Body.Close()
 	if res.StatusCode < 200 || res.StatusCode > 299 {
-		return said, fmt.Errorf("the receiver answered %d", res.StatusCode)
+		return said, fmt.Errorf("the receiver responded with %d", res.StatusCode)
 	}
 	answer, err := io.ReadAll(io.LimitReader(res.Body, maxHookAnswer))
 	if err != nil {

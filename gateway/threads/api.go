@@ -258,7 +258,7 @@ func (api *API) sendThread(c *gin.Context, id event.ThreadID, sel event.ThreadQu
 		return b, err
 	})
 	if errors.Is(err, event.ErrBadCursor) {
-		return response.Invalid("query", "before", "did not come from an answer about this thread")
+		return response.Invalid("query", "before", "did not come from a response about this thread")
 	}
 	if err != nil {
 		return err

@@ -165,7 +165,7 @@ func (in *connectInput) read(dec *json.Decoder) error {
 		default:
 			for _, known := range []string{"threadId", "runId", "messages"} {
 				if request.Misspelled(name.(string), known) {
-					return response.Invalid("body", name.(string), "is not known; the member is called "+known)
+					return response.Invalid("body", name.(string), "is not known; the field is called "+known)
 				}
 			}
 			var skipped json.RawMessage

@@ -62,7 +62,7 @@ func promptQueryOf(r *threadRequest, roster func() *event.Roster) *promptQuery {
 	}
 	for place := range strings.FieldsFuncSeq(r.q.Text("leftOut"), func(r rune) bool { return r == ',' }) {
 		if q.leftOut[place] = true; !attachmentPlace.MatchString(place) {
-			r.q.Fail("leftOut", "must be places of attachments such as 0a1b2c3d.0, separated by commas")
+			r.q.Fail("leftOut", "must be positions of attachments such as 0a1b2c3d.0, separated by commas")
 		}
 	}
 	return q

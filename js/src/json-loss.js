@@ -11,7 +11,7 @@ export function lossWatcher(what) {
   return (key, member) => {
     if (typeof member !== "object" || member === null || Array.isArray(member) || ArrayBuffer.isView(member))
       return member;
-    const where = () => (key ? `the member ${JSON.stringify(key)} of ${what}` : what);
+    const where = () => (key ? `the field ${JSON.stringify(key)} of ${what}` : what);
     const type = emptiedTypeOf(member);
     if (type) {
       warnOnce(

@@ -160,7 +160,7 @@ export function plainJson(what, value) {
         [ArrayBuffer, Map, Set, Promise].some((type) => member instanceof type);
       if (isLost)
         throw new TypeError(
-          `runlog: ${what} must be JSON, but ${key ? `its member ${JSON.stringify(key)}` : "it"} has the type ${this[key].constructor.name}`,
+          `runlog: ${what} must be JSON, but ${key ? `its field ${JSON.stringify(key)}` : "it"} has the type ${this[key].constructor.name}`,
         );
       return watch(key, member);
     }) ?? "null",

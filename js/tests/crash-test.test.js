@@ -256,7 +256,7 @@ describe("the option status", { concurrency: 2 }, () => {
     await crashTest(() => asking, { ...options, answer: () => true });
     await assert.rejects(
       crashTest(() => asking, { ...options, answer: () => false }),
-      /after answer 1 ends as failed, not as completed\.\n.*no money/,
+      /after decision 1 ends as failed, not as completed\.\n.*no money/,
     );
   });
 

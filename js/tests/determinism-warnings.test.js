@@ -103,7 +103,7 @@ it("warns of a key in a page", async (t) => {
   assert.equal(warn.mock.callCount(), 0);
   await ask("rlk_of-a-page");
   assert.deepEqual(
-    warn.mock.calls.map((call) => String(call.arguments[0]).includes("give the page a ticket")),
+    warn.mock.calls.map((call) => String(call.arguments[0]).includes("give the frontend a ticket")),
     [true],
   );
 });
@@ -132,7 +132,7 @@ it("warns of getters that a result loses, and calls none", async (t) => {
     get: () => assert.fail("the getter was called"),
   });
   assert.deepEqual(await warningsOf(t, (run) => run.step("ask", () => ({ reply: hidden }))), [
-    'runlog: the member "reply" of the result of the step ask#1 loses these fields, because JSON drops getters: usage, text. Copy the fields that you need into a plain object',
+    'runlog: the field "reply" of the result of the step ask#1 loses these fields, because JSON drops getters: usage, text. Copy the fields that you need into a plain object',
   ]);
 });
 

@@ -107,7 +107,7 @@ it("other unknown options, and results that JSON empties, get one warning", asyn
     [
       'runlog: ask has no option "name". Use agent',
       'runlog: step has no option "colour". It takes only repeat, retry and timeoutMs',
-      'runlog: the member "seen" of the result of the step read#1 has the type Map, whose content JSON drops. Use plain objects, arrays and texts',
+      'runlog: the field "seen" of the result of the step read#1 has the type Map, whose content JSON drops. Use plain objects, arrays and texts',
     ],
   );
 });

@@ -29,7 +29,7 @@ async function drainBeside(...silent) {
       const { hostname, pathname, search } = new URL(String(address));
       if (!isSilent || !silent.includes(hostname)) return fetch(url + pathname + search, init);
       return unlessAborted(new Promise(() => {}), /** @type {AbortSignal} */ (init?.signal)).catch((error) => {
-        if (/no answer within/.test(error.message) && pathname.startsWith("/v1/runs/")) timedOut.push(pathname);
+        if (/no response within/.test(error.message) && pathname.startsWith("/v1/runs/")) timedOut.push(pathname);
         throw error;
       });
     },

@@ -274,7 +274,7 @@ describe("steps that wait", { concurrency: true }, () => {
     );
     assert.equal((await end()).result, "StepFailed");
     const { error } = await until("the end of the child", () => outcomes.find(({ status }) => status === "failed"));
-    assert.match(String(error), /the result of a child must be JSON, but its member "image" has the type Uint8Array/);
+    assert.match(String(error), /the result of a child must be JSON, but its field "image" has the type Uint8Array/);
   });
 
   it("work with null for the options of their host", async () => {

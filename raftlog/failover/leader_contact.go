@@ -43,7 +43,7 @@ type silence struct {
 	cause   error
 }
 
-var errNoAnswer = errors.New("no answer")
+var errNoAnswer = errors.New("no response")
 
 // Err returns why this node is cut off from its present leader, or nil.
 func (c *Contact) Err() error {
@@ -127,7 +127,7 @@ func (c *Contact) call(ctx context.Context, leader Leader, addr raft.ServerAddre
 		}
 		if status.NodeID != string(leader.ID) {
 			client.Drop(addr) // the client checks only stored addresses, and a leader can advertise another one
-			return fmt.Errorf("node %s answers there", status.NodeID)
+			return fmt.Errorf("node %s responds there", status.NodeID)
 		}
 	}
 	return nil

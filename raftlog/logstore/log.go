@@ -85,7 +85,7 @@ func (c *Log) GetLog(index uint64, l *raft.Log) (err error) {
 	case err != nil:
 		return logError(fmt.Errorf("entry %d: %w", index, err))
 	case l.Index != index:
-		return fmt.Errorf("%w: found entry %d in the place of entry %d", damage.ErrLog, l.Index, index)
+		return fmt.Errorf("%w: found entry %d instead of entry %d", damage.ErrLog, l.Index, index)
 	case string(l.Extensions) != string(sealOf(l)):
 		return fmt.Errorf("%w: the checksum of entry %d does not match", damage.ErrLog, index)
 	}

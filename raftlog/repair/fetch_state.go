@@ -57,7 +57,7 @@ func (b *borrower) leadersEnd(ctx context.Context, addrs []raft.ServerAddress) (
 		}
 		errs = append(errs, fmt.Errorf("%s: %w", a, err))
 	}
-	return 0, fmt.Errorf("no leader answers, and a damaged log can be replaced only with a leader's help: %w", errors.Join(errs...))
+	return 0, fmt.Errorf("no leader responds, and a damaged log can be replaced only with a leader's help: %w", errors.Join(errs...))
 }
 
 // openPatience limits how long another node can take to write its state to a file.

@@ -20,7 +20,9 @@ export class Problem extends Error {
    * @param {{code?: string, detail?: string, title?: string, [member: string]: any} | null} body
    */
   constructor(status, body) {
-    super(ofArchive.get(body?.code ?? "") ?? body?.detail ?? body?.title ?? `The node answered with status ${status}.`);
+    super(
+      ofArchive.get(body?.code ?? "") ?? body?.detail ?? body?.title ?? `The node responded with status ${status}.`,
+    );
     this.status = status;
     this.code = body?.code;
     this.body = body;

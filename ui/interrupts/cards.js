@@ -126,7 +126,7 @@ function requestOf({ threadId, runId }, given) {
 
 /** @param {unknown} error */
 function refusal(error) {
-  if (!(error instanceof Problem)) return "The node does not answer at the moment. Your decision may have arrived.";
+  if (!(error instanceof Problem)) return "The node does not respond at the moment. Your decision may have arrived.";
   if (error.body?.interruptStatus === "replaced") {
     return error.body.toolCallId
       ? "A later turn has replaced this call, so it cannot be approved."

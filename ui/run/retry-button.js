@@ -105,7 +105,7 @@ export class Retry {
       location.assign(`/ui/runs/${encodeURIComponent(runId)}`);
     } catch (e) {
       if (!(e instanceof Problem)) {
-        this.frame.notice("The node does not answer at the moment. Try it again.");
+        this.frame.notice("The node does not respond at the moment. Try it again.");
       } else if (e.body?.again) {
         if (confirm(repetition(e, label))) await this.#send({ ...options, force: true });
       } else {

@@ -124,7 +124,7 @@ func (c *crashTest) checkStatus(last runReport) error {
 	}
 	why := last.failure
 	if last.status == event.StatusWaiting {
-		why = "It asks a question. Set Answer."
+		why = "It ends with an interrupt. Set Answer."
 	}
 	return finding("Without a crash, %s ends as %s, not as %s.\n%s", cmp.Or(last.who, "the run"), last.status, c.Status, why)
 }

@@ -318,7 +318,7 @@ func (t *trial) obstacle(runs []event.Run) error {
 		}
 	}
 	if slices.ContainsFunc(runs, t.asks) {
-		return t.endless("It waits for the answer to a question. Set Answer.")
+		return t.endless("It waits for a decision on an interrupt. Set Answer.")
 	}
 	return t.endless("It waits for a child that cannot begin.")
 }

@@ -78,7 +78,7 @@ func (c comparison) inRun(got, want runReport) string {
 		return text
 	}
 	if !slices.Equal(got.questions, want.questions) {
-		return c.but("The questions are", "["+strings.Join(got.questions, ",")+"]", "["+strings.Join(want.questions, ",")+"]")
+		return c.but("The interrupts are", "["+strings.Join(got.questions, ",")+"]", "["+strings.Join(want.questions, ",")+"]")
 	}
 	return ""
 }

@@ -112,7 +112,7 @@ func (t *trial) nameOf(all []stored, at int, m mask) string {
 	thread := slices.DeleteFunc(slices.Clone(all[:at+1]), func(s stored) bool { return s.ThreadID != all[at].ThreadID })
 	after := ""
 	if len(thread) > 1 {
-		after = fmt.Sprint(" after answer ", len(thread)-1)
+		after = fmt.Sprint(" after decision ", len(thread)-1)
 	}
 	switch first := thread[0]; {
 	case first.ThreadID != t.thread():

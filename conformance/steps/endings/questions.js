@@ -58,7 +58,7 @@ export const questions = {
     const host = office.serve();
     const [run, other] = [await asker(office), await asker(office)];
     await cancel(run, "--questions", "--dry-run");
-    assert.match(await cancel(run), /^0 runs.*\n1 question stays open/);
+    assert.match(await cancel(run), /^0 runs.*\n1 interrupt stays open/);
     assert.equal(await cancel(run, "--questions"), "1 run: 1 cancelled, 0 had ended, 0 refused.\n");
     await checkClosed(office, run);
     assert.deepEqual([await run.questions(), await other.questions()], [["cancelled"], ["pending"]]);
@@ -71,7 +71,7 @@ export const questions = {
     for (const flags of [[], ["--questions"]]) {
       const answer = await approve(office, run);
       await answer.job.message("gate");
-      assert.equal((await cancel(run, ...flags)).includes("1 question stays open"), flags.length === 0);
+      assert.equal((await cancel(run, ...flags)).includes("1 interrupt stays open"), flags.length === 0);
       await answer.run.ended("cancelled");
     }
     await checkClosed(office, run);

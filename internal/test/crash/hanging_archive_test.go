@@ -34,7 +34,7 @@ func TestStopWhileTheArchiveHangs(t *testing.T) {
 	answers(t, n, 200, "POST", "/v1/runs/r/events", `[{"type":"RUN_STARTED"},{"type":"RUN_FINISHED"}]`)
 	await.Until(t, "the node reports the archive", func() bool {
 		_, status := send(t, n, "GET", "/v1/cluster/archive", "")
-		return strings.Contains(status, "did not answer")
+		return strings.Contains(status, "did not respond")
 	})
 	n.Stop()
 

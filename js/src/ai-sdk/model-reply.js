@@ -88,7 +88,7 @@ export class Answer {
    */
   end(provider) {
     const finish = this.#parts.findLast(({ type }) => type === "finish");
-    if (!finish || isCutOff(finish, provider)) throw new Error("the answer of the model ended before it was complete");
+    if (!finish || isCutOff(finish, provider)) throw new Error("the reply of the model ended before it was complete");
     return { parts: this.#parts, calls: Object.fromEntries(this.#calls) };
   }
 

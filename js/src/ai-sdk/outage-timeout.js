@@ -25,7 +25,7 @@ export async function unlessDown(nodes, threadId, { waitMs, signal }, work) {
         patienceMs: Infinity,
       });
       if (!(await settlesWithin(Promise.race([read, result]), ms / 2)))
-        throw new RunlogError("unreachable", `runlog has not answered within ${ms} ms`);
+        throw new RunlogError("unreachable", `runlog has not responded within ${ms} ms`);
     }
     return await result;
   } finally {

@@ -37,7 +37,7 @@ const isTurn = (/** @type {any} */ message) => ["user", "assistant"].includes(me
 export function requestOf(nodes, posted, { answerId, trusted, fromTable, fromPage, body, onBusy }) {
   if (fromPage && (fromTable || posted?.message)) {
     throw new TypeError(
-      `runlog: fromPage needs the page's whole list as messages, so it cannot be used with ${fromTable ? "fromTable" : "message"}`,
+      `runlog: fromPage needs the frontend's whole list as messages, so it cannot be used with ${fromTable ? "fromTable" : "message"}`,
     );
   }
   const given = messagesOf(posted).filter((message) => trusted || !isInstruction(message));
@@ -56,7 +56,7 @@ export function requestOf(nodes, posted, { answerId, trusted, fromTable, fromPag
     if (trusted || last.role === "user") return last;
     const stored = given[earlier.length];
     if (!isMessage(stored) || (posted.message && earlier.length === given.length - 1))
-      throw new Refusal(400, "The earlier messages lack this answer.");
+      throw new Refusal(400, "The earlier messages lack this reply.");
     return withDecisions(stored, last);
   }
   return {
@@ -75,7 +75,7 @@ export function requestOf(nodes, posted, { answerId, trusted, fromTable, fromPag
             status === "pending" && isRestricted(interrupt) && decides(interruptId),
         )
       ) {
-        throw new Refusal(403, "An answer to this question needs the permission write.");
+        throw new Refusal(403, "A decision for this interrupt needs the permission write.");
       }
       if (!fromTable) return logged;
       const kept = last.role === "user" ? keptBefore(logged, last, later) : logged;

@@ -174,7 +174,7 @@ export class PageClient {
   /** @type {Client["submit"]} */
   async submit(input, options) {
     checkName("the threadId of submit", checkOptions("submit", options).threadId ?? null);
-    if (!Array.isArray(input?.messages)) throw wrong("messages", "the list of the page", input?.messages);
+    if (!Array.isArray(input?.messages)) throw wrong("messages", "the list of the frontend", input?.messages);
     return submit(this.#client, input, options);
   }
 

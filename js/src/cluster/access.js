@@ -50,7 +50,7 @@ export function checkFixed(name, value) {
 export function warnOfKeyInPage(credential) {
   if (typeof credential !== "string" || !credential.startsWith("rlk_") || !("document" in globalThis)) return;
   warnOnce(
-    "this page has a key, which each of its users can read. Keep the key on your server, and give the page a ticket.",
+    "this frontend has a key, which each of its users can read. Keep the key on your server, and give the frontend a ticket.",
   );
 }
 

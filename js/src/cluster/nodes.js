@@ -379,7 +379,7 @@ export class Nodes {
   }
 }
 
-const silent = new Error("another request has got no answer");
+const silent = new Error("another request has got no response");
 const unneeded = new Error("the stream is no longer needed");
 
 /** One request to one node. It ends when the caller's signal aborts, or when no answer comes in time. */
@@ -412,7 +412,7 @@ class Attempt {
     this.polls = polls;
     this.#timer = setTimeout(() => {
       this.late = true;
-      this.abort(new Error(`no answer within ${ms} ms`));
+      this.abort(new Error(`no response within ${ms} ms`));
     }, ms);
     this.#unfollow = onAbort(caller, (why) => this.abort(why));
   }
@@ -548,10 +548,10 @@ const mayBeCarriedOut = ({ status = 0 }) => status < 400 || status === 408 || st
  */
 const unreachable = (url, cause) =>
   cause instanceof ForeignAnswer
-    ? new RunlogError("unreachable", `the answer of ${url} is not from a runlog node: ${cause.message}`, {
+    ? new RunlogError("unreachable", `the response of ${url} is not from a runlog node: ${cause.message}`, {
         problem: { status: cause.status },
       })
-    : new RunlogError("unreachable", `${url} does not answer: ${reasonOf(cause)}`, { cause });
+    : new RunlogError("unreachable", `${url} does not respond: ${reasonOf(cause)}`, { cause });
 
 /** @param {any} error */
 const reasonOf = (error) =>

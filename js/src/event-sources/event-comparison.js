@@ -146,5 +146,5 @@ export function hintOf({ onlyIds, field }, type) {
   if (!onlyIds) return undefined;
   if (type === "RUN_STARTED" || type === "RUN_FINISHED")
     return `only ${field} differs: use the ids of the run that you take over`;
-  return "only ids differ: derive ids from the run and their place in it, or save them, so that a second execution gives the same";
+  return "only ids differ: derive ids from the run and their position in it, or save them, so that a second execution gives the same";
 }

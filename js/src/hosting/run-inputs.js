@@ -19,7 +19,7 @@ export async function inputsOf(nodes, { runId, signal }, input, declared) {
     .json(runPath(runId, "/first-input"), { signal, patienceMs: Infinity })
     .catch(fallback({}, "not_found", "forbidden"));
   if (firstInput) return { input: declared ? completed(input, firstInput) : input, firstInput };
-  if (declared) console.warn(`runlog: the input of run ${runId} has only the members of the answer: ${whyUnknown}.`);
+  if (declared) console.warn(`runlog: the input of run ${runId} has only the fields of the decision: ${whyUnknown}.`);
   return Object.defineProperty({ input }, "firstInput", {
     // not enumerable, so that the context can be copied
     get() {

@@ -23,7 +23,7 @@ export class Refusal extends Error {
 }
 
 /** Returns the answer of an invocation that has not learnt whether there is work. */
-export const tooLate = () => new Refusal(503, "the cluster has not answered within workMs");
+export const tooLate = () => new Refusal(503, "the cluster has not responded within workMs");
 
 /**
  * Returns the answer to a webhook.
@@ -128,7 +128,7 @@ export class Wakes {
  * @param {{ agent?: string, prefix: string }} served
  */
 function checkRuns(ready, { agent, prefix }) {
-  if (!ready) throw new Refusal(400, "the subscription watches streams. Give it the member `ready`");
+  if (!ready) throw new Refusal(400, "the subscription watches streams. Give it the field `ready`");
   const wanted = ready.prefix ?? "";
   if (ready.agent === agent && (wanted.startsWith(prefix) || prefix.startsWith(wanted))) return;
   throw new Refusal(

@@ -87,7 +87,7 @@ export class Claims {
       } catch (error) {
         if (signal.aborted) return;
         if (this.#aboveChars || !hasCode(error, "upgrade_pending")) throw error;
-        if (!warned) console.warn(`runlog: ${error.message}. Until then, this process answers no runs.`);
+        if (!warned) console.warn(`runlog: ${error.message}. Until then, this process serves no runs.`);
       }
     }
   }

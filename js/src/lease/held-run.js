@@ -163,7 +163,7 @@ export class Hold {
 
   /** Ends those requests. */
   abandon() {
-    this.#abandon.abort(new RunlogError("unreachable", "the cluster has not answered within the time of the drain"));
+    this.#abandon.abort(new RunlogError("unreachable", "the cluster has not responded within the time of the drain"));
   }
 
   /** Whether an append is in progress. */

@@ -76,7 +76,7 @@ function fetchWith(taker, options) {
     const { request = readRetrieval(steps, input, given), init, isUnread } = await readRequest(input, given);
     if (isUnread && !scope.outer)
       return mistake(
-        "the durable fetch cannot store this API of Bedrock, so a new host would get another answer. Call it inside run.step with fetchFor(step), or use Anthropic's Messages without a stream",
+        "the durable fetch cannot store this API of Bedrock, so a new host would get another reply. Call it inside run.step with fetchFor(step), or use Anthropic's Messages without a stream",
       );
     if (isUnread) fetchUseOf(steps).hasRequest = true;
     if (!request) return send(init);

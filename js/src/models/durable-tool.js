@@ -269,7 +269,7 @@ function takeEarlier({ steps, scope }, { id, hasBegun, payloads, question = "app
   if (isNew && isTied) return undefined;
   if (isNew && !payloads.every(approves))
     warnOnce(
-      'a tool runs after an answer that is neither { approved: true } nor a refusal. To reject such answers, give run.interrupt the option expects: "approval"',
+      'a tool runs after a decision that is neither { approved: true } nor a refusal. To reject such decisions, give run.interrupt the option expects: "approval"',
     );
   steps.toolPlaces.set(id, scope.prefix);
   callsOf(scope).begun.add(id);
@@ -304,7 +304,7 @@ function likeliest(calls, given) {
   const best = bestFor(given, groups.find(({ length }) => length > 0) ?? []);
   if (best.length === 0 && calls.some(({ question }) => question === "approved")) {
     warnOnce(
-      "a tool has other arguments than its approved call, so that call gets no result. To answer it, pass { toolCallId } after the arguments",
+      "a tool has other arguments than its approved call, so that call gets no result. To give it the result, pass { toolCallId } after the arguments",
     );
   }
   return best;

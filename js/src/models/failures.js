@@ -96,7 +96,7 @@ export function throwErrorIn(frame) {
     frame.response?.error ||
     choice?.error ||
     (frame.type === "error" && frame) ||
-    (hasFailed && "the provider reports that the answer has failed");
+    (hasFailed && "the provider reports that the reply has failed");
   if (!found) return;
   const error = typeof found === "object" ? found : { message: String(found) };
   const status = /^[45]\d\d$/.test(error.code)
@@ -131,7 +131,7 @@ export function understood(read) {
     return read();
   } catch (error) {
     throw error instanceof TypeError
-      ? unanswered(`runlog cannot read this answer: ${error.message}`, 502, false)
+      ? unanswered(`runlog cannot read this reply: ${error.message}`, 502, false)
       : error;
   }
 }

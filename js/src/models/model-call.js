@@ -183,7 +183,7 @@ export class ModelCall {
     const timer =
       timeoutMs &&
       setTimeout(
-        () => stop.abort(unanswered(`the model has not answered within ${timeoutMs} ms`, 504)),
+        () => stop.abort(unanswered(`the model has not responded within ${timeoutMs} ms`, 504)),
         Math.min(timeoutMs, longestTimerMs),
       );
     // The log drops one that it has.
@@ -234,7 +234,7 @@ export class ModelCall {
       speaker && pairingOf(steps).unanswered,
       () => earlierCallsOf(steps),
     );
-    if (this.#stream && !answer.frames) throw new Error("the answer is no stream, unlike that of an earlier attempt");
+    if (this.#stream && !answer.frames) throw new Error("the reply is no stream, unlike that of an earlier attempt");
     const body = bodyOf(request, answer);
     const calls = callsIn(request, answer);
     if (isUnfinished(request, answer.body)) {
@@ -295,7 +295,7 @@ export class ModelCall {
       link ? [link.message || textOf(link)] : [],
     );
     const failure =
-      error instanceof ModelError ? error : unanswered(`no whole answer from the model: ${reasons.join(": ")}`);
+      error instanceof ModelError ? error : unanswered(`no whole reply from the model: ${reasons.join(": ")}`);
     failure.message = withoutKeys(failure.message, this.#request);
     return Object.assign(failure, this.#head && { code: brokeOffCode, requestId: Object.values(this.#head)[0] });
   }

@@ -107,8 +107,8 @@ export async function readAnswer(request, response, step, speaker, taken = new S
     if (!isUnfinished(request, whole)) countTokens(step, request, whole);
     if (!request.retrieves) throwErrorIn(whole); // the program expects a response that has failed in the background
     if (!format.isAnswer(whole) && whole.usage)
-      throw unanswered(`runlog cannot read this answer in the format ${format.name}`, 502, false);
-    if (!format.isAnswer(whole)) throw new Error("the body is not the answer of a model");
+      throw unanswered(`runlog cannot read this reply in the format ${format.name}`, 502, false);
+    if (!format.isAnswer(whole)) throw new Error("the body is not the reply of a model");
     answer.body = whole;
     if (!isUnfinished(request, whole)) for (const piece of format.piecesOf(whole)) speaker?.say(piece);
   } else {
@@ -211,7 +211,7 @@ async function joined(request, frames, sent, step, speaker) {
   } finally {
     countTokens(step, request, request.format.bodyOf(joiner.frames)); // half an answer has a price, too
   }
-  if (!joiner.isComplete(request.body, isDone)) throw new Error("the stream has ended before the answer");
+  if (!joiner.isComplete(request.body, isDone)) throw new Error("the stream has ended before the reply");
   return joiner.frames;
 }
 

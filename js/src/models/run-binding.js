@@ -73,7 +73,7 @@ export function warnIfUnbound(caller) {
         `a model or a durable tool was called outside all runs, although an agent works in this process. That call is no step. ${advice}`,
       );
     return warnOnce(
-      `several runs are open, and durableFetch or a durable tool takes its run from the async context. Behind a shared queue, one user can get the answer of another. ${advice}`,
+      `several runs are open, and durableFetch or a durable tool takes its run from the async context. Behind a shared queue, one user can get the reply of another. ${advice}`,
     );
   }
 }

@@ -216,7 +216,7 @@ class Names {
       if (fit(own, owner) > right || (isRival && likeness < byAllButTimes)) throw this.#diverge(own);
       if (isRival && likeness === byAllButTimes) {
         warnOnce(
-          "several requests to a model differ only in their times, so a new host has given them the stored answers in their order. If that order can change, put each into a step with its own name",
+          "several requests to a model differ only in their times, so a new host has given them the stored replies in their order. If that order can change, put each into a step with its own name",
         );
       }
     }
@@ -254,7 +254,7 @@ class Names {
       this.#scope,
       "steps_diverged",
       "Several calls of a model have the same last user message, and their prompts have changed since an earlier host sent them. " +
-        `This host cannot tell which answer belongs to ${this.#scope.prefix}${nameOf(own)}. Put each call or branch into a step with its own name.`,
+        `This host cannot tell which reply belongs to ${this.#scope.prefix}${nameOf(own)}. Put each call or branch into a step with its own name.`,
     );
   }
 }

@@ -85,7 +85,7 @@ export async function checkQuestions(nodes, hold, notes, made) {
     );
   if (!question) return;
   warnOnce(
-    `the question ${question.id} names the tool call ${question.toolCallId}, which was not made. The tool can have its effect twice if the question opens again. Call step.toolCall before you ask.`,
+    `the interrupt ${question.id} names the tool call ${question.toolCallId}, which was not made. The tool can have its effect twice if the interrupt opens again. Call step.toolCall before you ask.`,
     "an unknown call",
   );
 }

@@ -524,13 +524,13 @@ export class Steps {
     if (asked.some(expectsApproval))
       await this.#options.level.need(
         lifetimesLevel,
-        "a question that expects an approval",
+        "an interrupt that expects an approval",
         this.#hold.signal,
         Infinity,
       );
     if (asked.some(isRestricted))
       // An older node lets everybody answer.
-      await this.#options.level.need(retriesLevel, "a question that needs write", this.#hold.signal, Infinity);
+      await this.#options.level.need(retriesLevel, "an interrupt that needs write", this.#hold.signal, Infinity);
     return finishedEvent(this.#hold, this.#root.notes, this.usage);
   }
 

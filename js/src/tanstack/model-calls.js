@@ -160,7 +160,7 @@ export class ModelCalls {
       }
       if (!failure && !chunks.some(isEnd)) {
         // the form in which TanStack's adapters for OpenAI report this
-        const error = new Error("the answer of the model ended before it was complete");
+        const error = new Error("the reply of the model ended before it was complete");
         const code = "incomplete-stream";
         failure = {
           error,

@@ -78,7 +78,7 @@ async function tryPoints(run, concurrency, status) {
   const first = await run();
   const { last } = first.report;
   if (status !== undefined && last.status !== status) {
-    const why = last.status === "waiting" ? "It asks a question. Pass answer." : (last.error ?? "");
+    const why = last.status === "waiting" ? "It ends with an interrupt. Pass answer." : (last.error ?? "");
     throw new Error(
       `Without a crash, ${last.who || "the run"} ends as ${last.status}, not as ${status}.\n${why}`.trimEnd(),
     );

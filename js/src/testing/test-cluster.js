@@ -110,7 +110,7 @@ export async function jump(url, ms) {
   const response = await directFetch(`${url}/v1/test/skip`, { method: "POST", body: JSON.stringify({ ms }) });
   if (!response.ok) throw await problemOf(response);
   const { now, warning } = await response.json();
-  if (typeof now !== "number") throw new Error("the answer is not from runlog");
+  if (typeof now !== "number") throw new Error("the response is not from runlog");
   if (warning) console.warn(`runlog: ${warning}`);
   return now;
 }

@@ -111,7 +111,7 @@ function inRun(got, wanted, there) {
     got.questions.length === wanted.questions.length && without(got.questions, wanted.questions).length === 0;
   return asksTheSame
     ? undefined
-    : `The questions are ${shown(got.questions)}, but ${shown(wanted.questions)} ${there}.`;
+    : `The interrupts are ${shown(got.questions)}, but ${shown(wanted.questions)} ${there}.`;
 }
 
 /** @type {typeof differenceOf} */

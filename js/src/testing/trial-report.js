@@ -112,7 +112,7 @@ export async function reportOf(trial, runs) {
 function nameOf(trial, run, runs) {
   const thread = runs.filter(({ threadId }) => threadId === run.threadId);
   const answers = thread.findIndex(({ runId }) => runId === run.runId);
-  const after = answers > 0 ? ` after answer ${answers}` : "";
+  const after = answers > 0 ? ` after decision ${answers}` : "";
   if (run.threadId === trial.threadId) return after && `the run${after}`;
   const input = trial.seen.get(thread[0].runId)?.input ?? {};
   const text = JSON.stringify(input, (name, value) => (["runId", "threadId"].includes(name) ? undefined : value));

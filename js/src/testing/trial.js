@@ -162,7 +162,7 @@ export class Trial {
     );
     if (unserved) return `It waits for a child of the agent "${unserved.agent}". Add that to agents.`;
     if (runs.some(({ pendingInterrupts }) => pendingInterrupts))
-      return `It waits for the answer to a question.${this.#subject.answer ? "" : " Pass answer."}`;
+      return `It waits for a decision on an interrupt.${this.#subject.answer ? "" : " Pass answer."}`;
     return this.log._leases.all.some(({ waits }) => waits?.open.some(({ message }) => message))
       ? "It waits for a message."
       : "It waits for a child that cannot begin.";

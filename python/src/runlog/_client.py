@@ -737,9 +737,9 @@ class Client:
 
         `thread_id` selects those of one thread, and `agent` those that the runs of an agent have asked.
         """
-        await self._levels.require(DAILY_WORK, "a request for the list of questions")
+        await self._levels.require(DAILY_WORK, "a request for the list of interrupts")
         if thread_id is not None or agent is not None:
-            await self._levels.require(ENDINGS, "the thread or the agent in a request for questions")
+            await self._levels.require(ENDINGS, "the thread or the agent in a request for interrupts")
         query = self._tenant.selection(prefix, thread_id) | {"status": status, "agent": name_of_agent(agent)}
         async for interrupt in self._list("interrupts", Filter(), query):
             yield interrupt
@@ -1003,7 +1003,7 @@ def _checked_grant(grant: Grant) -> dict[str, Any]:
     check_names("a grant", grant, Grant.__annotations__)
     check_names("the `runs` of a grant", fixed := grant.get("runs", {}), FixedValues.__annotations__)
     if None in (*grant.values(), *fixed.values()):
-        raise TypeError("a member of a grant is None, so the ticket would not restrict it")
+        raise TypeError("a field of a grant is None, so the ticket would not restrict it")
     return dict(grant)
 
 

@@ -73,7 +73,7 @@ def result_event(call_id: str, content: str | list[Json], metadata: Json | None 
 def needs_metadata(needs: str | None) -> Json:
     """Returns the metadata of a question for the option `needs`."""
     if needs not in (None, "write"):
-        raise ValueError(f'a question can need only the permission "write", not {needs!r}')
+        raise ValueError(f'an interrupt can need only the permission "write", not {needs!r}')
     return {NEEDS: needs} if needs else {}
 
 

@@ -17,7 +17,7 @@ from ._wakes import Refusal, Wake, require_cryptography
 LONGEST_INVOCATION = 3600.0
 """For so long, the cluster waits for the answer to a wake."""
 
-_TOO_LATE = "the cluster has not answered within the time for the work"
+_TOO_LATE = "the cluster has not responded within the time for the work"
 
 
 class WakeAnswer(NamedTuple):
@@ -81,5 +81,5 @@ class WakeHandler:
     async def _take(self, wake: Wake, session: Session, invocation: Session) -> None:
         await session.wakes.check(wake, invocation.nodes)
         wake.check_runs(self._agent, self._prefix)
-        await invocation.levels.require(JOBS, "that a handler needs long for its answer")
+        await invocation.levels.require(JOBS, "that a handler needs long for its response")
         session.wakes.take(wake)

@@ -221,9 +221,9 @@ class Hosting:
         event = finished_event(hold.run_id, hold.thread_id, execution.notes) | self._usage()
         interrupts = event["outcome"]["interrupts"] if "outcome" in event else []
         if any(EXPECTS in interrupt.get("metadata", ()) for interrupt in interrupts):
-            await self._host.levels.require(LIFETIMES, "what a question expects", patience=hold.patience)
+            await self._host.levels.require(LIFETIMES, "what an interrupt expects", patience=hold.patience)
         if any(NEEDS in interrupt.get("metadata", ()) for interrupt in interrupts):
-            await self._host.levels.require(DAILY_WORK, "who may answer a question", patience=hold.patience)
+            await self._host.levels.require(DAILY_WORK, "who may resume an interrupt", patience=hold.patience)
         is_stored = execution.result_is_stored and not interrupts
         returned = written_result(execution.for_caller(result), execution.declared) if is_stored else None
         unset = unset_of_result(execution.for_caller(result), execution.declared) if returned is not None else []

@@ -137,11 +137,11 @@ class Run(Generic[RunInput]):
         if not declared or not journal.has_answers:
             return self._with_own_unset(read_input(self._input, declared))
         if journal.first_input is None:
-            logger.warning("the input of run %s has only the members of the answer: %s", self.run_id, _WHY_UNKNOWN)
+            logger.warning("the input of run %s has only the fields of the decision: %s", self.run_id, _WHY_UNKNOWN)
             try:
                 return self._with_own_unset(read_input(self._input, declared))
             except TypeError as error:
-                raise TypeError(f"the input has only the members of the answer: {_WHY_UNKNOWN}. So {error}") from error
+                raise TypeError(f"the input has only the fields of the decision: {_WHY_UNKNOWN}. So {error}") from error
         inherited = {name: part for name, part in journal.first_input.items() if name != "messages"}
         value = read_input(copy.deepcopy(inherited) | self._input, declared)
         restore_input(value, journal.first_input, journal.first_unset, without={*self._input, "messages"})

@@ -125,7 +125,7 @@ class Serving:
         try:
             outcome = await self._host(hold)
         except RunlogError as error:
-            logger.error("cannot answer run %s: %s", hold.run_id, error)
+            logger.error("cannot serve run %s: %s", hold.run_id, error)
             return
         if hold.probe.is_test:
             hold.probe.ended(outcome.error)

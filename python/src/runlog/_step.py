@@ -235,7 +235,7 @@ class Step:
             if name not in _USAGE:
                 if (meant := meant_by(name, _USAGE, closeness=0.9)) and meant not in given:
                     check_names("usage", [name], _USAGE)
-                warn_once("usage has no member %r, so statistics do not count it", name)
+                warn_once("usage has no field %r, so statistics do not count it", name)
         self._work.count(given)
 
     def emit(self, *events: dict[str, Any]) -> None:

@@ -95,7 +95,7 @@ def written_input(input: Any, agent: AnyAgent | None) -> Any:
         return input
     place = f"the input of {agent.name}"
     if not isinstance(data := _written(input, place), dict):
-        raise TypeError(f"{place} must have members, but its class is {type(input).__name__}")
+        raise TypeError(f"{place} must have fields, but its class is {type(input).__name__}")
     is_answer = bool(data.get("resume"))  # it need not be complete
     check_arrival(input, data, agent._input, place, must_fit=not is_answer)
     return data

@@ -75,7 +75,7 @@ class Wake:
     def check_runs(self, agent: str | None, prefix: str) -> None:
         """Refuses the wake of a subscription whose runs the handler would never get."""
         if (ready := json.loads(self.body).get("ready")) is None:
-            raise Refusal(400, "the subscription watches streams. Give it the member `ready`")
+            raise Refusal(400, "the subscription watches streams. Give it the field `ready`")
         wanted = ready.get("prefix", "")
         if ready.get("agent") != agent or not (wanted.startswith(prefix) or prefix.startswith(wanted)):
             served = {"agent": agent, "prefix": prefix}

@@ -239,7 +239,7 @@ async def test_status_and_metadata_apply_after_an_answer() -> None:
 
     options: dict[str, Any] = {"status": "completed", "metadata": {"user": "ann"}}
     await crash_test(lambda _: agent, answer=lambda _: True, **options)
-    with pytest.raises(CrashTestFailed, match=r"after answer 1 ends as failed, not as completed.\n.*no money"):
+    with pytest.raises(CrashTestFailed, match=r"after decision 1 ends as failed, not as completed.\n.*no money"):
         await crash_test(lambda _: agent, answer=lambda _: False, **options)
     with pytest.raises(CrashTestFailed, match="Pass answer"):
         await crash_test(lambda _: agent, **options)

@@ -105,7 +105,7 @@ async def test_a_broken_stream_is_withdrawn_and_asked_again(stage: Stage, fault:
 
 async def test_a_model_that_always_streams_fails_with_half_an_answer(stage: Stage) -> None:
     outcome = await stage.turn(runs(create_agent(Provider("ends").model(streaming=True))), status="failed")
-    assert ("before its answer was complete" in str(outcome.error), await stage.messages("assistant")) == (True, [])
+    assert ("before its reply was complete" in str(outcome.error), await stage.messages("assistant")) == (True, [])
 
 
 async def test_each_prompt_begins_with_the_one_before(stage: Stage) -> None:

@@ -192,7 +192,7 @@ async def test_timers_can_reverse_two_changed_requests(
 
     run_id = await stage.ask()
     await release_after(stage, agent, run_id)
-    assert "cannot tell their answers apart" in (await stage.take(agent, run_id, "failed")).error.detail
+    assert "cannot tell their replies apart" in (await stage.take(agent, run_id, "failed")).error.detail
     assert len(model.requests()) == len(before)
 
 

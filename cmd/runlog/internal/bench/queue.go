@@ -62,7 +62,7 @@ func (c *queueCmd) Run(ctx context.Context, t *cli.Terminal) error {
 		} else if err == nil {
 			fmt.Fprintf(tw, "%s\t%s\t%s\t%s\n", grouped(p.Tenants), map[bool]string{false: "none", true: "one a run"}[p.Limits], p.Any.cells(), p.WithPrefix.cells())
 			if p.Place > 0 {
-				fmt.Fprintf(tw, "\nWith all places full of one tenant's backlog, another tenant's run got free place number %d.\n", p.Place)
+				fmt.Fprintf(tw, "\nWith all slots full of one tenant's backlog, another tenant's run got free slot number %d.\n", p.Place)
 			}
 		}
 		if err != nil {

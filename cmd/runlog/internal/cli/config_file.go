@@ -77,7 +77,7 @@ func (r *fileResolver) Validate(app *kong.Application) error {
 		return err
 	}
 	if folder, ok := r.values["secure"]; ok && folder == nil {
-		return fmt.Errorf("%s: \"secure\" is null; that must not turn access control off. Name the folder, or remove the member", r.path)
+		return fmt.Errorf("%s: \"secure\" is null; that must not turn access control off. Name the folder, or remove the field", r.path)
 	}
 	for key := range r.values {
 		if !known[key] || key == "config" {

@@ -71,7 +71,7 @@ func (d *stage) takenOver(ctx context.Context) error {
 	}
 
 	paused := demoRun{id: "paused", thread: "t-paused", window: demoWindow}
-	d.heading("A host is paused in the middle of an answer, and wakes when another has finished its run")
+	d.heading("A host is paused in the middle of a reply, and wakes when another has finished its run")
 	if a, err = d.untilStep(ctx, paused, "host C", didAnswer); err != nil {
 		return err
 	}
@@ -81,7 +81,7 @@ func (d *stage) takenOver(ctx context.Context) error {
 	if err := a.signal(syscall.SIGCONT); err != nil {
 		return err
 	}
-	d.say(a.name, "wakes (SIGCONT) and continues its answer")
+	d.say(a.name, "wakes (SIGCONT) and continues its reply")
 	if err := d.until(ctx, "the refusal of the paused host", a.has(wasFenced)); err != nil {
 		return err
 	}

@@ -25,7 +25,7 @@ type HostCommand struct {
 	Holder     event.HolderID `required:""`
 	Journal    string         `help:"Deprecated: leave it out. The run itself has all that the next host needs."`
 	TakeOver   bool           `help:"Take the run over from another host, and continue it."`
-	Next       bool           `help:"Answer the second question of the script."`
+	Next       bool           `help:"Reply to the second user message of the script."`
 	StaysIn    string         `help:"The step that does not end before SIGCONT: tool or answer. So the host is still in it when it is killed or paused."`
 	LeaseMs    int64          `default:"1500"`
 	TakeoverMs int64

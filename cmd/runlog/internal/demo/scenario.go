@@ -260,7 +260,7 @@ func (d *stage) strike(ctx context.Context, h *demoHost, s syscall.Signal) error
 	}
 	when := " while " + toolName + " runs"
 	if h.has(didAnswer)() {
-		when = " while its model answers"
+		when = " while its model replies"
 	}
 	d.say(h.name, how+when)
 	return nil

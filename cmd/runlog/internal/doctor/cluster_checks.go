@@ -43,7 +43,7 @@ func (e *Examination) Cluster(ctx context.Context, silence Level) {
 	best := views.Best(e.node.clusterID)
 	if len(best.Cluster.Nodes) == 0 {
 		r.add(silence, "cluster", "start the node that has the data, and check its --data. Only a new cluster needs --bootstrap",
-			"all nodes that answer are empty, and wait for a cluster")
+			"all nodes that respond are empty, and wait for a cluster")
 		return
 	}
 	Cluster(r, &best.Cluster, e.Starting)
@@ -135,7 +135,7 @@ func (e *Examination) adviseOnSilence(err error) string {
 	case answer.Code == "forbidden":
 		return "the nodes run, but this key may not see the cluster. Use a key with observe: runlog key create doctor --may observe -o doctor.json"
 	}
-	return "a server answers, but rejects the request. Check that this is the address of a node: curl -v " + e.Servers[0] + "/v1/cluster"
+	return "a server responds, but rejects the request. Check that this is the address of a node: curl -v " + e.Servers[0] + "/v1/cluster"
 }
 
 // settings examines the archive and the pauses, which needs a leader.
@@ -165,7 +165,7 @@ func (e *Examination) members(ctx context.Context, views census.Census, best cli
 			continue
 		}
 		if answer < 0 && slices.Contains(e.misleading, url) {
-			notChecked(&e.Report, n.ID, url, errors.New("another node answers there"))
+			notChecked(&e.Report, n.ID, url, errors.New("another node responds there"))
 			continue
 		}
 		given := slices.ContainsFunc(views.Failed, func(v client.ClusterView) bool { return v.Server == url })
@@ -185,5 +185,5 @@ func (e *Examination) members(ctx context.Context, views census.Census, best cli
 // notChecked reports a member that only its peers can reach.
 func notChecked(r *Report, id, url string, why error) {
 	r.add(Warning, "node "+id, "add an address of "+id+" to --server, or run doctor in the network of the nodes",
-		"not checked: it answers the other nodes, but this machine does not reach it at %s: %v", url, why)
+		"not checked: it responds to the other nodes, but this machine does not reach it at %s: %v", url, why)
 }

@@ -21,7 +21,7 @@ func Cluster(r *Report, c *client.Cluster, starting string) {
 	outage := outageLevel(c, starting)
 	if c.Leader == "" {
 		r.add(outage, "leader", "start a majority of the nodes, then run: runlog cluster status",
-			"the cluster has no leader, as far as the nodes that answer know. Nothing can be written through them")
+			"the cluster has no leader, as far as the nodes that respond know. Nothing can be written through them")
 	} else {
 		r.ok("leader", "%s leads cluster %s", c.Leader, c.ClusterID)
 	}
@@ -30,13 +30,13 @@ func Cluster(r *Report, c *client.Cluster, starting string) {
 		subject := "node " + n.ID
 		switch {
 		case n.Role == "unreachable" && n.ID != starting:
-			r.add(outage, subject, "on "+n.ID+": sudo systemctl status runlog", "does not answer the other nodes at %s", n.Raft)
+			r.add(outage, subject, "on "+n.ID+": sudo systemctl status runlog", "does not respond to the other nodes at %s", n.Raft)
 		case n.Role == "stranger":
 			next := "check its --data. If the right directory is lost: runlog cluster remove " + n.ID + ", then start it with --join"
 			if c.Leader == "" {
 				next += ". If a majority of the directories is lost, copy the remaining one as a backup. Then runlog cluster recover continues with it, and can lose the last writes"
 			}
-			r.add(Problem, subject, next, "answers with another data directory than the cluster knows")
+			r.add(Problem, subject, next, "responds with another data directory than the cluster knows")
 		}
 		if n.AdvertisedRaft != "" && len(c.Nodes) > 1 {
 			// A name and its IP address both work. If the stored one does not, the views of the other nodes show a problem.
@@ -143,7 +143,7 @@ func Ready(ctx context.Context, r *Report, hc *http.Client, url string, outage L
 		} `json:"checks"`
 	}
 	if err := json.NewDecoder(resp.Body).Decode(&body); err != nil || len(body.Checks) == 0 {
-		return fmt.Errorf("the answer with status %d is not that of a node", resp.StatusCode)
+		return fmt.Errorf("the response with status %d is not that of a node", resp.StatusCode)
 	}
 	for _, c := range body.Checks {
 		if !c.OK {

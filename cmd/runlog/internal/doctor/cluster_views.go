@@ -77,7 +77,7 @@ func Failures(r *Report, failed []client.ClusterView, best *client.Cluster) {
 			continue
 		}
 		if dial, ok := errors.AsType[*net.OpError](v.Err); ok && dial.Op == "dial" {
-			r.add(Warning, v.Server, "start the node, and read its log. If it was removed, take its address from the list", "no node answers: %v", v.Err)
+			r.add(Warning, v.Server, "start the node, and read its log. If it was removed, take its address from the list", "no node responds: %v", v.Err)
 			continue
 		}
 		r.add(Problem, v.Server, cmp.Or(cli.Distrust(v.Err), "curl -v "+v.Server+"/v1/cluster"), "the server does not say to which cluster it belongs: %v", v.Err)

@@ -63,7 +63,7 @@ func TestFailures(t *testing.T) {
 	Failures(&r, []client.ClusterView{
 		{Server: "http://n3:1", Err: down}, {Server: "http://gone:1", Err: down}, {Server: "https://foreign:1", Err: x509.UnknownAuthorityError{}},
 	}, &best.Cluster)
-	expect(t, &r, Warning, "no node answers")
+	expect(t, &r, Warning, "no node responds")
 	expect(t, &r, Problem, "does not say to which cluster")
 }
 

@@ -134,7 +134,7 @@ func TestPeers(t *testing.T) {
 		"noname:1":  {raftlog.Greeting{}, &net.DNSError{Name: "noname", Err: "no such host"}, Warning, "has no address"},
 		"silent:1":  {raftlog.Greeting{}, context.DeadlineExceeded, Warning, "firewall"},
 		"foreign:1": {raftlog.Greeting{}, x509.UnknownAuthorityError{}, Problem, "does not trust the one at foreign:1"},
-		"http:1":    {raftlog.Greeting{}, errors.New("gob: unknown type id"), Problem, "does not answer like a node"},
+		"http:1":    {raftlog.Greeting{}, errors.New("gob: unknown type id"), Problem, "does not respond like a node"},
 	}
 	for addr, want := range answers {
 		var r Report
@@ -197,7 +197,7 @@ func TestCluster(t *testing.T) {
 	expect(t, &r, Problem, "no leader")
 	expect(t, &r, Warning, "holds the cluster at level 11")
 	expect(t, &r, Problem, "0.0.0.0:1")
-	expect(t, &r, Problem, "does not answer the other nodes at b:1")
+	expect(t, &r, Problem, "does not respond to the other nodes at b:1")
 	expect(t, &r, Warning, "[::]:1")
 	expect(t, &r, Problem, "another data directory")
 	expect(t, &r, Problem, "differ at entry 7")

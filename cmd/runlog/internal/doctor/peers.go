@@ -90,9 +90,9 @@ func peer(r *Report, m datadir.Member, theirs raftlog.Greeting, err error, mine 
 		r.add(Problem, subject, "runlog secure pki, then copy the folder of each node to it again", "this node does not trust the one at %s: %v", m.Raft, err)
 	case err != nil && !errors.As(err, new(net.Error)):
 		r.add(Problem, subject, "correct the address of "+m.ID+": in --bootstrap, its Raft address comes before its HTTP address",
-			"the program at %s does not answer like a node: %v", m.Raft, err)
+			"the program at %s does not respond like a node: %v", m.Raft, err)
 	case err != nil:
-		r.add(silence, subject, "nc -vz "+host+" "+port, "no node answers at %s. Is a firewall between the machines? %v", m.Raft, err)
+		r.add(silence, subject, "nc -vz "+host+" "+port, "no node responds at %s. Is a firewall between the machines? %v", m.Raft, err)
 	case theirs.NodeID != m.ID:
 		r.add(Problem, subject, "correct the address in --bootstrap, or run: runlog cluster add "+m.ID, "the node at %s is %s, not %s", m.Raft, theirs.NodeID, m.ID)
 	case theirs.Stranger:
@@ -105,8 +105,8 @@ func peer(r *Report, m datadir.Member, theirs raftlog.Greeting, err error, mine 
 	case theirs.Refused != "":
 		r.add(Problem, subject, "runlog cluster status", "%s rejects this node: %s", m.ID, theirs.Refused)
 	case theirs.Version != "" && theirs.Version != mine.Version:
-		r.add(Warning, subject, "finish the upgrade: install the same version on all nodes", "answers at %s. Its version is %s, and this program's is %s", m.Raft, theirs.Version, mine.Version)
+		r.add(Warning, subject, "finish the upgrade: install the same version on all nodes", "responds at %s. Its version is %s, and this program's is %s", m.Raft, theirs.Version, mine.Version)
 	default:
-		r.ok(subject, "%s", strings.TrimSpace("answers at "+m.Raft+". "+theirs.Version))
+		r.ok(subject, "%s", strings.TrimSpace("responds at "+m.Raft+". "+theirs.Version))
 	}
 }

@@ -174,7 +174,7 @@ func TestWildFiles(t *testing.T) {
 		problems := []string{"line 4: the event is cut short; nothing", "the file has no event", "no such file", "is a folder", `line 3: runs "outer" and "inner" write`}
 		s.load("", files, append(problems, "3 main t []", `3 sub t [it is inside run "main"`, "2 late t [2 events after the end of the run left out, from line 3]",
 			"3 twice t [it is lenient, because it breaks the strict grammar: line 2: ", "2 open t [it has no end", "2 next t []",
-			"2 asks t []", "2 answers t []", `2 again t [it answers interrupt "i"`)...)
+			"2 asks t []", "2 answers t []", `2 again t [it resumes interrupt "i"`)...)
 		again := append(problems, "0 main", "0 sub", "0 late", "0 twice", "0 open", "0 next", "0 asks", "0 answers", "0 again")
 		s.load("", files, again...)
 		time.Sleep(5 * time.Second)

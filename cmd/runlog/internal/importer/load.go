@@ -122,7 +122,7 @@ func (l *load) append(ctx context.Context, run event.Run, events []event.Event) 
 			at, l.result.Added = done.Tail, l.result.Added+len(batch)
 		case errors.As(err, &question) && question.Status == event.InterruptReplaced && changeStart(batch, withoutAskers):
 		case errors.As(err, &question) && changeStart(batch, withoutAnswers):
-			l.note("it answers interrupt %q, which is not pending: input.resume was stored as input.recordedResume", question.InterruptID)
+			l.note("it resumes interrupt %q, which is not pending: input.resume was stored as input.recordedResume", question.InterruptID)
 		case errors.As(err, &invalid) && invalid.Index < len(batch):
 			return &eventfile.LineError{Line: l.rec.events[int(at)+invalid.Index].Line, Err: errors.New(invalid.Reason)}
 		default:

@@ -125,7 +125,7 @@ func (c *Conn) answer() error {
 		return nil // never has a body, whatever the header says
 	case length < 0:
 		c.Close()
-		return errors.New("the answer has no Content-Length")
+		return errors.New("the response has no Content-Length")
 	case status/100 == 2:
 		_, err = c.r.Discard(length)
 		return err

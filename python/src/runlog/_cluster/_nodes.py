@@ -350,7 +350,7 @@ def _may_be_carried_out(status: int) -> bool:
 
 
 def _unreachable(url: str, error: NoAnswer) -> RunlogError:
-    failure = RunlogError("unreachable", f"{url} does not answer: {error}")
+    failure = RunlogError("unreachable", f"{url} does not respond: {error}")
     failure.__cause__ = error
     return failure
 

@@ -63,5 +63,5 @@ def problem_of(answer: Answer, body: bytes) -> RunlogError:
         return RunlogError(problem["code"], problem.get("detail") or problem.get("title", ""), problem)
     location = answer.header(b"location").partition("?")[0]
     text = f"redirect to {location}" if location else " ".join(body[:2000].decode(errors="replace").split())[:200]
-    detail = f"the answer of {answer.node} is not from a runlog node: {answer.status} {text}"
+    detail = f"the response of {answer.node} is not from a runlog node: {answer.status} {text}"
     return RunlogError("unreachable", detail.strip())

@@ -69,7 +69,9 @@ def check_pause(scope: str, begun: Collection[str]) -> None:
     """Warns if a node or a tool of a graph pauses for a question after it has called a step."""
     inside = (name.removeprefix(f"{scope}/") for name in begun if name.startswith(f"{scope}/"))
     if step := next((name for name in inside if "/" not in name and not name.startswith(("%", "tool:"))), None):
-        warn_once("the step %s stands before an interrupt(), so the run with the answer calls its function again", step)
+        warn_once(
+            "the step %s stands before an interrupt(), so the run with the decision calls its function again", step
+        )
 
 
 def check_questions(notes: list[Json], calls: Collection[str], messages: list[Json]) -> None:
@@ -79,8 +81,8 @@ def check_questions(notes: list[Json], calls: Collection[str], messages: list[Js
         earlier = (call.get("id") for message in messages for call in message.get("toolCalls") or ())
         if call_id and call_id not in calls and call_id not in earlier:
             warn_once(
-                "the question %s names the tool call %s, which was not made. The tool can have its effect twice if "
-                "the question opens again. Call step.tool_call before you ask",
+                "the interrupt %s names the tool call %s, which was not made. The tool can have its effect twice if "
+                "the interrupt opens again. Call step.tool_call before you ask",
                 question["id"],
                 call_id,
             )

@@ -139,7 +139,7 @@ class Waits:
                 finally:
                     timer.cancel()
         except Exception as error:  # the steps would wait for ever
-            self._hold.stop(RunlogError("unreachable", f"a node has given a wrong answer: {describe(error)}"))
+            self._hold.stop(RunlogError("unreachable", f"a node has given a wrong response: {describe(error)}"))
 
     async def _look(self) -> float:
         """Does what is due, and returns the seconds after which that is needed again."""

@@ -113,7 +113,7 @@ def _compare_members(sent: Any, got: Any, named: list[type], place: Place) -> No
         if is_for_constructor and (name not in arrived or not _has_objects(part)):
             continue  # the class may rename, drop or change it, because it sees it for the first time
         if name not in arrived:
-            raise _changed(f"a member of {place}")
+            raise _changed(f"a field of {place}")
         _compare(part, arrived[name], classes_in(fields[name]) if name in fields else named, Part(place, f".{name}"))
     if type(sent) is type(got) and len(arrived) != len(_members_of(sent) or {}):
         raise _changed(place)

@@ -42,7 +42,7 @@ class Streams(BaseCallbackHandler):
         elif chunk.message.response_metadata.get("model_provider") in _PROVIDERS:
             self._is_whole.setdefault(run_id, False)
         if getattr(chunk.message, "chunk_position", None) == "last" and not self._is_whole.get(run_id, True):
-            raise StreamEndedEarly("the model's stream ended before its answer was complete")
+            raise StreamEndedEarly("the model's stream ended before its reply was complete")
 
     def on_llm_end(self, response: Any, *, run_id: uuid.UUID, **_: Any) -> None:
         self.begun.discard(run_id)

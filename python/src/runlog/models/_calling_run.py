@@ -37,7 +37,7 @@ def _warn_of_other_agents(own: Hold | None) -> None:
     if all(other is own or other.is_named for other in working_runs.copy()):
         return
     if own:
-        warn_once("a model or a tool is unbound beside other runs. A shared queue can mix up their answers. %s", ADVICE)
+        warn_once("a model or a tool is unbound beside other runs. A shared queue can mix up their replies. %s", ADVICE)
     else:
         warn_once("a model or a tool outside all runs is no step, although an agent works in this process. %s", ADVICE)
 

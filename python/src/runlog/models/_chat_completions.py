@@ -98,7 +98,7 @@ class Chat(Wire):
 
     def error_in(self, frame: Json) -> Any:
         failed = (choice for choice in objects_in(frame.get("choices")) if choice.get("finish_reason") == "error")
-        return frame.get("error") or next((choice.get("error") or "the answer has failed" for choice in failed), None)
+        return frame.get("error") or next((choice.get("error") or "the reply has failed" for choice in failed), None)
 
     def _has_usage_chunk(self) -> bool:
         """Whether the request asks for a last chunk with only the usage. If not, each chunk must have a choice."""

@@ -103,7 +103,7 @@ class Reception:
                 self.wire.take_whole(body if self._request.retrieves else self._checked(body))
             return {"body": body}
         if not self.wire.is_complete():
-            raise unanswered(self._request, "the answer of the provider has ended before it was complete")
+            raise unanswered(self._request, "the reply of the provider has ended before it was complete")
         return {"frames": self.wire.joined()}
 
     def _remove_echoes(self, stored: Json) -> list[str]:
@@ -143,9 +143,9 @@ class Reception:
             yield
         except (ValueError, TypeError, LookupError, AttributeError, RecursionError) as error:
             if is_answer and not isinstance(error, json.JSONDecodeError | BrokenStream):
-                reason = f"runlog cannot read this answer in the format {self.wire.name} ({describe(error)})"
+                reason = f"runlog cannot read this reply in the format {self.wire.name} ({describe(error)})"
                 raise unanswered(self._request, reason, is_transient=False) from None
-            reason = f"the answer is cut off, or is not in the format {self.wire.name} ({describe(error)})"
+            reason = f"the reply is cut off, or is not in the format {self.wire.name} ({describe(error)})"
             raise unanswered(self._request, reason) from None
 
 

@@ -117,7 +117,7 @@ def _context_of(place: Run[Any] | Step | None) -> Context:
         context = (own if is_in_own_run else agent).copy()
         context.run(current_attempt.set, place._work)
     else:
-        raise TypeError(f"the place of a transport or a function is a run or a step, not {type(place).__name__}")
+        raise TypeError(f"the scope of a transport or a function is a run or a step, not {type(place).__name__}")
     is_there = all(caller.get(one) is context.get(one) for one in (run_of_agent, current_attempt, current_framework))
     return caller if is_there else context
 

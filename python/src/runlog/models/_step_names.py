@@ -27,7 +27,7 @@ _MOMENT = 0.02  # the same, when it is known that requests change in this way
 _QUESTION, _WORDS, _ALL_BUT_TIMES = 1, 2, 3  # results of `_fit`
 _AMBIGUOUS = (
     "Several requests to a model have the same last user message, and their prompts have changed since an earlier "
-    "host sent them. So this host cannot tell their answers apart. "
+    "host sent them. So this host cannot tell their replies apart. "
     "Put each call or branch into its own step with run.step."
 )
 
@@ -79,7 +79,7 @@ class Names:
             if is_rival and likeness == _ALL_BUT_TIMES:
                 warn_once(
                     "several requests to a model differ only in their times, so a new host has given them the stored "
-                    "answers in their order. If that order can change, put each into its own step"
+                    "replies in their order. If that order can change, put each into its own step"
                 )
 
     async def _let_siblings_choose(self, request: Digests) -> None:

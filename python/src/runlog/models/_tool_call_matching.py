@@ -103,8 +103,8 @@ def _take_earlier(execution: Execution, use: Use, best: list[EarlierCall], free:
     if is_new and _differ(best):
         return use.own_step, None
     if is_new and call.id in execution.shared(EarlierCalls).unclear:
-        advice = 'To reject such answers, give run.interrupt the option expects="approval"'
-        warn_once('a tool runs after an answer that is neither {"approved": True} nor a refusal. %s', advice)
+        advice = 'To reject such decisions, give run.interrupt the option expects="approval"'
+        warn_once('a tool runs after a decision that is neither {"approved": True} nor a refusal. %s', advice)
     scopes.take(call.step)
     scopes.call_ids.add(call.id)
     return call.step, call.id

@@ -31,7 +31,7 @@ _RETRY: Retry = {"attempts": 5, "delay": 0.5}
 _AnyTransport: Any = object  # type checkers must accept it as each of the four kinds of transports
 
 
-@deprecated("Use transport_for(run). Behind a shared queue, DurableTransport can give one user the answer of another.")
+@deprecated("Use transport_for(run). Behind a shared queue, DurableTransport can give one user the reply of another.")
 @with_checked_methods
 class DurableTransport(_AnyTransport):  # type: ignore[misc]
     """Makes each request to a model a step. Create it with `transport_for`.
@@ -170,7 +170,7 @@ def _read(run: Run[Any], request: Any, content: bytes) -> tuple[Any, ModelReques
         if is_unread(request, content) and not context_of_caller().run(run._execution.scopes.attempt):
             raise RunlogError(
                 "bad_request",
-                "the transport cannot store this API of Bedrock, so a new host would get another answer. "
+                "the transport cannot store this API of Bedrock, so a new host would get another reply. "
                 "Call it inside run.step with transport_for(step), or use Anthropic's Messages without a stream.",
             )
         return request, None

@@ -47,7 +47,7 @@ class Stream:
             chunk_reader.reset(token)
         if self.end is None:
             self.is_broken = True
-            raise ModelBehaviorError("the model's stream ended before its answer was complete")
+            raise ModelBehaviorError("the model's stream ended before its reply was complete")
         response = self.end.response
         model, output = getattr(response, "model", ""), response.output or self._items
         return answer_value(response.id, model, output, response.usage) | turn_of(turn_decision(self.end))
@@ -70,7 +70,7 @@ class Stream:
             error = event if event.type == "error" else event.response.error
             self.is_broken = getattr(error, "code", None) in _PASSING
             reason = event.message if event.type == "error" else error
-            raise ModelBehaviorError(f"the model's answer ended with {event.type}: {reason}")
+            raise ModelBehaviorError(f"the model's reply ended with {event.type}: {reason}")
 
     def _add_chunk(self, chunk: Any) -> None:
         """Some providers send no reason for the end, but a last chunk that has only the tokens."""

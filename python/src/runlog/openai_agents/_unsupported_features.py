@@ -46,7 +46,7 @@ def check_run(agent: Agent[Any], config: RunConfig, options: Mapping[str, Any], 
             "final output, and `to_state().checkpoint_reason` says why"
         )
     if isinstance(options.get("input"), RunState):
-        reasons.append("the input is a RunState. Answer approvals with the `resume` of the next run")
+        reasons.append("the input is a RunState. Decide approvals with the `resume` of the next run")
     if any(map(_may_ask, team)):  # the SDK finds the agents of a stored state by their names
         names = Counter(one.name for one in team)
         reasons += [

@@ -103,7 +103,7 @@ class _CrashTest:
     async def run(self, concurrency: int, status: _Status | None) -> int:
         first, wanted = await self._undisturbed()
         if status not in (None, (last := wanted.last).status):
-            why = "It asks a question. Pass answer." if last.status == "waiting" else last.error
+            why = "It ends with an interrupt. Pass answer." if last.status == "waiting" else last.error
             outcome = f"{last.who or 'the run'} ends as {last.status}, not as {status}"
             raise CrashTestFailed(f"Without a crash, {outcome}.\n{why}".rstrip())
         second, other = await self._undisturbed()

@@ -128,7 +128,7 @@ class Trial:
                 which = f'of the agent "{run["agent"]}"' if run.get("agent") else "whose agent is None"
                 return f"It waits for a child {which}. Add that to agents."
         if any(run.get("pendingInterrupts") for run in self.runs):
-            return "It waits for the answer to a question." + ("" if self._subject.answer else " Pass answer.")
+            return "It waits for a decision on an interrupt." + ("" if self._subject.answer else " Pass answer.")
         return f"It waits {self.place()}."
 
     def place(self) -> str:

@@ -63,7 +63,7 @@ def _in_run(got: RunReport, wanted: RunReport, there: str) -> str | None:
     if text := _in_transcript(got, wanted, there):
         return text
     if _without(got.questions, wanted.questions) or _without(wanted.questions, got.questions):
-        return f"The questions are {_shown(got.questions)}, but {_shown(wanted.questions)} {there}."
+        return f"The interrupts are {_shown(got.questions)}, but {_shown(wanted.questions)} {there}."
     return None
 
 

@@ -86,7 +86,7 @@ async def report_of(trial: Trial) -> Report:
 
 def _name_of(trial: Trial, run: Json, ids: re.Pattern[str]) -> str:
     thread = [one["runId"] for one in trial.runs if one["threadId"] == run["threadId"]]
-    after = f" after answer {answers}" if (answers := thread.index(run["runId"])) else ""
+    after = f" after decision {answers}" if (answers := thread.index(run["runId"])) else ""
     if run["threadId"] == trial.thread_id:
         return after and f"the run{after}"
     input = {name: one for name, one in trial.inputs.get(thread[0], {}).items() if name not in ("runId", "threadId")}
