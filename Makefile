@@ -78,10 +78,10 @@ lint: ## vet, staticcheck, gofmt
 	go tool staticcheck -tags e2e,soak ./...
 	@test -z "$$(gofmt -l .)" || { gofmt -l .; exit 1; }
 
-cover: ## test coverage by package. For the packages in fsm, the tests of all of them count
-	go test -tags check -cover $$(go list ./... | grep -Ev '/fsm(/|$$)')
+cover: ## test coverage by package. In fsm and gateway, the tests of all their packages count
+	go test -tags check -cover $$(go list ./... | grep -Ev '/(fsm|gateway)(/|$$)')
 	dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && \
-		go test -tags check -coverpkg ./fsm/... ./fsm/... -args -test.gocoverdir="$$dir" && go tool covdata percent -i "$$dir"
+		go test -tags check -coverpkg ./fsm/...,./gateway/... ./fsm/... ./gateway/... -args -test.gocoverdir="$$dir" && go tool covdata percent -i "$$dir"
 
 cluster: ## three nodes on this machine, until Ctrl-C
 	go run $(QUICK) $(TOOLS) ./cmd/runlog dev

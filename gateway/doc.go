@@ -22,6 +22,8 @@
 //   - flow limits what clients can use: memory, open tails, and the time of slow readers
 //   - attachment and known leave out the files and the messages that a reader has
 //
+// The tests of the API are in internal/apitest.
+//
 // The [Log] sends each write to the leader, so any node accepts any write. Reads and tails are answered from this
 // node's own state.
 package gateway

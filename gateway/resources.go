@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"net/http"
 	"slices"
 
 	"github.com/runlog/runlog/gateway/access"
@@ -10,11 +11,11 @@ import (
 	"github.com/runlog/runlog/gateway/attachment"
 	"github.com/runlog/runlog/gateway/claims"
 	"github.com/runlog/runlog/gateway/flow"
+	"github.com/runlog/runlog/gateway/internal/inspect"
 	"github.com/runlog/runlog/gateway/internal/review"
 	"github.com/runlog/runlog/gateway/leases"
 	"github.com/runlog/runlog/gateway/replay"
 	"github.com/runlog/runlog/gateway/replica"
-	"github.com/runlog/runlog/gateway/request"
 	"github.com/runlog/runlog/gateway/runs"
 	"github.com/runlog/runlog/gateway/schedules"
 	"github.com/runlog/runlog/gateway/search"
@@ -27,8 +28,10 @@ import (
 )
 
 // resource is a part of the API with its own routes and handlers.
-type resource interface {
-	Routes(request.Router)
+type resource = inspect.Resource
+
+func init() {
+	inspect.Resources = func(g http.Handler) []resource { return g.(*Gateway).resources }
 }
 
 // resources returns the resources of a node. Each one gets only the parts of the node that it needs.

@@ -1,19 +1,30 @@
 package gateway
 
 import (
-	"context"
 	"errors"
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"net/http"
+	"net/http/httptest"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/gin-gonic/gin"
 
-	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway/request"
 )
+
+// withoutNode returns a gateway for tests of the router, whose requests never reach a node.
+func withoutNode(t *testing.T) *Gateway {
+	t.Helper()
+	g, err := New(Config{Log: struct{ Log }{}, Reader: struct{ Reader }{}, Cluster: struct{ Cluster }{}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return g
+}
 
 // Handlers never choose the status of an error. Only the code for the problem table and the readiness check
 // do.
@@ -49,46 +60,32 @@ func TestStatusesComeFromTheTable(t *testing.T) {
 	}
 }
 
-func TestUnknownRoutes(t *testing.T) {
-	t.Parallel()
-	h := start(t)
-	for _, path := range []string{"/v2", "/v1/runs/r/nothing", "/v1/runs/", "/v1/runs/r/events/", "/v1//runs", "/v1/runs/r/events/../../x"} {
-		h.problem(404, "not_found", "GET", path, "")
-	}
-	for path, methods := range map[string][]string{"/v1/runs": {"GET", "POST"}, "/v1/runs/r": {"DELETE", "GET", "PATCH"}, "/v1/cluster": {"GET"}} {
-		r := h.problem(405, "method_not_allowed", "PUT", path, "x")
-		for _, m := range methods {
-			if !strings.Contains(r.header.Get("Allow"), m) {
-				t.Errorf("%s: Allow %q lacks %s", path, r.header.Get("Allow"), m)
-			}
-		}
-	}
-}
-
-type panickingFinder struct{ Finder }
-
-func (panickingFinder) ThreadSummary(context.Context, event.ThreadID) (event.Summary, error) {
-	panic("secret")
-}
-
-// The summaries of threads are computed in other goroutines. A panic there also ends only its request.
-func TestPanicInASummaryIsAnswered(t *testing.T) {
-	t.Parallel()
-	h := start(t, func(c *Config) { c.Finder = panickingFinder{c.Finder} })
-	h.run("r")
-	if r := h.problem(500, "internal", "GET", "/v1/threads?summary=true", ""); strings.Contains(string(r.body), "goroutine") {
-		t.Errorf("answer %s", r)
-	}
-}
-
 // A handler that panics ends only its own request, and the client does not learn the reason.
-func TestPanicIsAnswered(t *testing.T) {
+func TestPanicBecomesAProblem(t *testing.T) {
 	t.Parallel()
-	h := start(t)
-	e := h.gw.plain.(*gin.Engine)
-	e.GET("/panic", h.gw.handle("panic", func(*gin.Context) error { panic("secret") }))
-	r := h.problem(500, "internal", "GET", "/panic", "")
-	if strings.Contains(string(r.body), "secret") {
-		t.Errorf("answer %s", r)
+	g := withoutNode(t)
+	g.plain.(*gin.Engine).GET("/panic", g.handle("panic", func(*gin.Context) error { panic("secret") }))
+	w := httptest.NewRecorder()
+	g.ServeHTTP(w, httptest.NewRequest("GET", "/panic", http.NoBody))
+	body := w.Body.String()
+	isProblem := w.Code == 500 && w.Header().Get("Content-Type") == "application/problem+json" && strings.Contains(body, `"code":"internal"`)
+	if !isProblem || strings.Contains(body, "secret") {
+		t.Errorf("response %d %v %s", w.Code, w.Header(), body)
+	}
+}
+
+// undeclared has a route without a need.
+type undeclared struct{}
+
+func (undeclared) Routes(route request.Router) {
+	route("GET", "/v1/new", nil, func(*gin.Context) error { return nil })
+}
+
+func TestNodeDoesNotStartWithAnUndeclaredRoute(t *testing.T) {
+	t.Parallel()
+	g := withoutNode(t)
+	g.resources = append(g.resources, undeclared{})
+	if _, err := g.newEngine(); err == nil || !strings.Contains(err.Error(), "GET /v1/new") {
+		t.Errorf("%v", err)
 	}
 }

@@ -79,6 +79,7 @@ plan_go() { # file
   plan test_go "$(nearest "$1" '*_test.go')"
   # The tests of these packages cover the packages below them.
   [[ ! $1 =~ ^(fsm|gateway|raftlog|projection)/ || $1 = *_test.go ]] || plan test_go "${1%%/*}"
+  [[ $1 != gateway/* || $1 = *_test.go ]] || plan test_go gateway/internal/apitest
   plan test_go internal/test/arch
   [[ $1 = *_test.go || $1 = */testdata ]] || plan go build ./... # other packages can use a changed name
 }
@@ -144,7 +145,7 @@ plan_file() {
     plan_go "${1/\/testdata\/*//testdata}"
     check_go_tests "$1"
     ;;
-  docs/openapi.*) plan go test ./gateway -run OpenAPI ;;
+  docs/openapi.*) plan go test ./gateway/internal/apitest -run OpenAPI ;;
   *.md | docs/*) plan test_go docs ;;
   python/requirements/*)
     plan python/check lint

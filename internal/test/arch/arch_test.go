@@ -95,6 +95,7 @@ var parts = map[string][]string{
 	"gateway/known":      {},
 
 	"gateway/internal/absent":   {"event"},
+	"gateway/internal/inspect":  {"gateway/request"},
 	"gateway/internal/prefer":   {},
 	"gateway/internal/manual":   {"docs", "js", "python"},
 	"gateway/internal/review":   {"event", "gateway/flow", "gateway/replica"},

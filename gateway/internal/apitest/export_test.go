@@ -1,0 +1,41 @@
+package apitest
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestExport(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	h.append("é a", `{"type":"RUN_STARTED","threadId":"t","input":{"messages":[{"id":"s","role":"system","content":"Be brief."},{"id":"u","role":"user","content":"Hi"}]}}`,
+		said("m1", "Hello"), finished())
+	for path, want := range map[string]string{
+		"/v1/threads/t/envelope?format=openai":       `"messages":[{"role":"system","content":"Be brief."},{"role":"user","content":"Hi"},{"role":"assistant","content":"Hello"}],"kept":3,"omitted":0}`,
+		"/v1/threads/t/envelope?format=anthropic":    `"system":"Be brief.","messages":[{"role":"user","content":[{"type":"text","text":"Hi"}]},{"role":"assistant","content":[{"type":"text","text":"Hello"}]}],"kept":3,"omitted":0}`,
+		"/v1/threads/none/envelope?format=anthropic": `"format":"anthropic","messages":[],"kept":0,"omitted":0}`,
+		"/v1/threads/t/markdown":                     "# Thread `t`\n\n## System\n\nBe brief.\n\n## User\n\nHi\n\n## Assistant\n\nHello\n",
+		"/v1/runs/%C3%A9%20a/markdown?at=1":          "# Run `é a`\n\n## System\n\nBe brief.\n\n## User\n\nHi\n",
+	} {
+		if r := h.must(200, "GET", path, ""); !strings.HasSuffix(string(r.body), want) {
+			t.Errorf("%s: got %s", path, r.body)
+		}
+	}
+	h.get("/v1/runs/%C3%A9%20a/markdown").want(t, "Content-Type", "text/markdown; charset=utf-8", "Content-Disposition", "attachment; filename*=utf-8''%C3%A9-a.md")
+	h.problem(404, "run_not_found", "GET", "/v1/runs/none/markdown", "")
+}
+
+func TestEnvelopeUpToAQuestion(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	for _, n := range []string{"1", "2", "3"} {
+		h.append("r"+n, `{"type":"RUN_STARTED","threadId":"t","input":{"messages":[{"id":"u`+n+`","role":"user","content":"Q`+n+`"}]}}`, said("m"+n, "A"+n), finished())
+	}
+	h.append("foreign", `{"type":"RUN_STARTED","threadId":"other"}`)
+	want := `"messages":[{"role":"user","content":"Q1"},{"role":"assistant","content":"A1"},{"role":"user","content":"Q2"}],"kept":3,"omitted":0,"offset":1}`
+	if r := h.must(200, "GET", "/v1/threads/t/envelope?format=openai&head=r2&at=1", ""); !strings.HasSuffix(string(r.body), want) {
+		t.Errorf("got %s", r.body)
+	}
+	h.problem(400, "bad_request", "GET", "/v1/threads/t/envelope?at=1", "")
+	h.problem(404, "run_not_found", "GET", "/v1/threads/t/envelope?head=foreign&at=1", "")
+}

@@ -1,0 +1,104 @@
+package apitest
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/runlog/runlog/event"
+	"github.com/runlog/runlog/gateway"
+	"github.com/runlog/runlog/raftlog"
+)
+
+// keyed creates a run with an Idempotency-Key, and returns its id.
+func (h *harness) keyed(key, thread string, as ...string) string {
+	h.t.Helper()
+	body := `{"threadId":"` + thread + `"}`
+	if thread == "" {
+		body = "{}"
+	}
+	return h.must(201, "POST", "/v1/runs", body, append([]string{"Idempotency-Key", key}, as...)...).json(h.t, "runId").(string)
+}
+
+func TestKeysOfAnOpenNodeBelongToTheTenant(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	ids := map[string]bool{}
+	for range 2 {
+		for _, thread := range []string{"acme:1", "beta:1", "1"} {
+			ids[h.keyed("m1", thread)] = true
+		}
+	}
+	if len(ids) != 3 {
+		t.Errorf("three tenants have the runs %v", ids)
+	}
+	h.must(201, "POST", "/v1/runs", `{"runId":"acme:m2","threadId":"acme:1"}`)
+	for key, body := range map[string]string{"m1": `{"threadId":"acme:2"}`, "m2": `{"runId":"acme:m2","threadId":"acme:2"}`} {
+		r := h.problem(409, "run_exists", "POST", "/v1/runs", body, "Idempotency-Key", key)
+		if h.has(r, "run.threadId", `"acme:1"`); !strings.Contains(r.json(t, "detail").(string), "Idempotency-Key is in use") {
+			t.Error(r)
+		}
+	}
+}
+
+func TestKeysOfAPageBelongToItsThread(t *testing.T) {
+	t.Parallel()
+	root := event.NewAccessKey()
+	h := start(t, secured(root))
+	backend, page := bearer(root.Text()), bearer(ticketOf(t, root, `[{"may":["create"],"prefix":"acme:"}]`))
+	ids := map[string]bool{}
+	for range 2 {
+		for _, id := range []string{h.keyed("daily", "acme:1", page...), h.keyed("daily", "acme:1", backend...), h.keyed("daily", "acme:2", page...), h.keyed("daily", "", page...)} {
+			ids[id] = true
+		}
+	}
+	if len(ids) != 4 {
+		t.Errorf("four scopes have the runs %v", ids)
+	}
+}
+
+func TestRepetitionAcrossTheUpgrade(t *testing.T) {
+	t.Parallel()
+	root := event.NewAccessKey()
+	page := bearer(ticketOf(t, root, `[{"may":["create"],"prefix":"acme:"}]`))
+	for name, c := range map[string]struct {
+		config []func(*gateway.Config)
+		as     []string
+		other  string // a thread in another scope
+	}{
+		"open":    {other: "beta:1"},
+		"backend": {[]func(*gateway.Config){secured(root)}, bearer(root.Text()), "beta:1"},
+		"page":    {[]func(*gateway.Config){secured(root)}, page, "acme:2"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n := newNode(t, event.LevelRetries)
+			h := serve(t, n, c.config...)
+			first, alone, deleted := h.keyed("k", "acme:1", c.as...), h.keyed("alone", "", c.as...), event.RunID(h.keyed("deleted", "acme:1", c.as...))
+			n.commit(event.CancelRun{Run: deleted})
+			n.commit(event.DeleteRun{Run: deleted})
+
+			// This attempt reaches the log only after the upgrade and after its repetition.
+			var late event.Command
+			n.disturb = func(cmd event.Command) (bool, error) { late = cmd; return false, raftlog.ErrOutcomeUnknown }
+			h.problem(504, "outcome_unknown", "POST", "/v1/runs", `{"threadId":"acme:late"}`, append([]string{"Idempotency-Key", "late"}, c.as...)...)
+			// The upgrade comes between the choice of this request's id and its command.
+			n.disturb = func(event.Command) (bool, error) {
+				n.commit(event.RaiseLevel{Level: event.LevelEndings})
+				return true, nil
+			}
+			during := h.keyed("during", "acme:1", c.as...)
+			n.disturb = nil
+
+			if h.keyed("k", "acme:1", c.as...) != first || h.keyed("alone", "", c.as...) != alone || h.keyed("during", "acme:1", c.as...) != during {
+				t.Error("a repetition has made a second run")
+			}
+			h.problem(410, "run_deleted", "POST", "/v1/runs", `{"threadId":"acme:1"}`, append([]string{"Idempotency-Key", "deleted"}, c.as...)...)
+			if h.keyed("k", c.other, c.as...) == first {
+				t.Error("another scope has got the run")
+			}
+			h.keyed("late", "acme:late", c.as...)
+			n.apply(late)
+			h.has(h.get("/v1/threads/acme:late", c.as...), "runs.#", "1")
+		})
+	}
+}

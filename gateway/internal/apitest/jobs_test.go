@@ -1,0 +1,161 @@
+package apitest
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/tidwall/gjson"
+
+	"github.com/runlog/runlog/event"
+)
+
+// jobThread creates runs in a thread. A run and its interrupt have the same id.
+type jobThread struct {
+	h  *harness
+	id string
+}
+
+const asJob = `"newBranch":true,`
+
+func saying(id string) string {
+	return fmt.Sprintf(`"input":{"messages":[{"id":"rules","role":"system","content":"s"},{"id":%q,"role":"user","content":"Refund"}]}`, id)
+}
+
+// ask plays a run that asks for an approval.
+func (th jobThread) ask(run, fields string, headers ...string) {
+	id := th.id + "-" + run
+	th.h.must(201, "POST", "/v1/runs", fmt.Sprintf(`{"runId":%q,"threadId":%q,%s}`, id, th.id, fields), headers...)
+	th.h.must(200, "POST", "/v1/runs/"+id+"/events", callOf(id, "refund", "{}")+askAbout(id, id))
+}
+
+// decide creates a run with a decision, and checks which run it follows.
+func (th jobThread) decide(run, asker, decision, fields, wantParent string) {
+	th.h.t.Helper()
+	const form = `{"runId":"%[1]s-%[2]s","threadId":%[1]q,%[5]s"input":{"resume":[{"interruptId":"%[1]s-%[3]s",%[4]s}]}}`
+	created := th.h.must(201, "POST", "/v1/runs", fmt.Sprintf(form, th.id, run, asker, decision, fields))
+	if wantParent != "" {
+		wantParent = th.id + "-" + wantParent
+	}
+	first := th.h.must(200, "GET", "/v1/runs/"+th.id+"-"+run+"/events", "")
+	if gjson.GetBytes(created.body, "parentRunId").Str != wantParent || gjson.GetBytes(first.body, "events.0.event.parentRunId").Str != wantParent {
+		th.h.t.Errorf("%s must follow %q: %s\n%s", run, wantParent, created, first)
+	}
+}
+
+func (th jobThread) end(run, last string) {
+	th.h.must(200, "POST", "/v1/runs/"+th.id+"-"+run+"/events", last)
+}
+
+func TestDecisionReturnsToItsJob(t *testing.T) {
+	t.Parallel()
+	th := jobThread{start(t), "t"}
+	th.ask("a", asJob+saying("a"))
+	th.ask("b", asJob+`"onBusy":"enqueue",`+saying("b"))
+	th.ask("b2", saying("b2"))
+	th.ask("c", asJob+`"input":{"order":3}`)
+	th.ask("d", asJob+`"input":{"order":4}`)
+
+	th.decide("failed", "a", approved, "", "a")
+	th.end("failed", turnFails)
+	th.decide("again", "a", approved, "", "failed")
+	th.decide("queued", "b", approved, `"onBusy":"enqueue",`, "b2")
+	th.decide("behind", "b2", approved, `"onBusy":"enqueue",`, "queued")
+	th.decide("denied", "c", `"status":"resolved","payload":false`, "", "c")
+	th.decide("chosen", "d", approved, `"parentRunId":"t-a",`, "a")
+}
+
+func TestJobsOutlastTheirFirstRuns(t *testing.T) {
+	t.Parallel()
+	th := jobThread{start(t), "t"}
+	th.ask("a", asJob+saying("a"))
+	th.ask("b", asJob+saying("b"))
+	th.decide("paid", "a", approved, "", "a")
+	th.end("paid", turnEnds)
+	th.ask("c", asJob+saying("c"))
+	th.ask("d", asJob+saying("d"))
+	for _, run := range []string{"a", "b"} {
+		th.h.must(204, "DELETE", "/v1/runs/t-"+run, "")
+	}
+	th.decide("later", "c", approved, "", "c")
+}
+
+func TestDecisionDoesNotReturnToAReplacedRun(t *testing.T) {
+	t.Parallel()
+	h := start(t)
+	for name, edit := range map[string]string{
+		"same-message": saying("a"),
+		"submit":       `"onBusy":"interrupt",` + saying("b"),
+		"transport":    `"onBusy":"reject",` + saying("b"),
+		"route":        `"onBusy":"enqueue","input":{"messages":[{"id":"b","role":"user","content":"x","metadata":{"ai-sdk":{"answerId":"r"}}}]}`,
+		"cancels":      `"input":{"resume":[{"interruptId":"cancels-first","status":"cancelled"}]}`,
+	} {
+		th := jobThread{h, name}
+		th.ask("first", asJob+saying("first"))
+		th.ask("a", asJob+saying("a"))
+		th.ask("edit", asJob+edit)
+		th.ask("c", asJob+saying("c"))
+		th.decide("replaced", "a", approved, "", "")
+		th.decide("replacement", "edit", approved, "", "edit")
+	}
+
+	chat := jobThread{h, "chat"}
+	chat.ask("a", saying("a"))
+	chat.ask("b", asJob+saying("b"))
+	chat.ask("c", asJob+saying("c"))
+	chat.decide("first", "a", approved, "", "")
+	chat.decide("second", "b", approved, "", "")
+
+	inner := jobThread{h, "inner"}
+	inner.ask("a", asJob+saying("a"))
+	inner.ask("turn", saying("turn"))
+	inner.ask("edit", `"parentRunId":"inner-a",`+saying("edit"))
+	inner.ask("b", asJob+saying("b"))
+	inner.decide("replaced", "turn", approved, "", "")
+	inner.decide("kept", "a", approved, "", "edit")
+
+	unmarked := jobThread{h, "unmarked"} // as an older node creates it
+	unmarked.ask("a", asJob+saying("a"))
+	h.must(200, "POST", "/v1/runs/b/events", `{"type":"RUN_STARTED","threadId":"unmarked","parentRunId":"b"}`+turnEnds)
+	unmarked.decide("replaced", "a", approved, "", "")
+}
+
+func TestMarksOfRequests(t *testing.T) {
+	t.Parallel()
+	root := event.NewAccessKey()
+	h := start(t, secured(root))
+	asRoot := bearer(root.Text())
+	asPage := bearer(ticketOf(t, root, `[{"may":["create"],"prefix":""}]`))
+	asFixed := bearer(ticketOf(t, root, `[{"may":["create"],"prefix":"","runs":{"onBusy":"allow"}}]`))
+	asFixedRoute := bearer(ticketOf(t, root, `[{"may":["create","write"],"prefix":"","runs":{"onBusy":"allow"}}]`))
+	atLevel := func(level string) []string { return append([]string{"Runlog-Client-Level", level}, asRoot...) }
+	const edit = `"resume":[{"interruptId":"q","status":"resolved","payload":{"approved":true,"editedArgs":{"euros":1}}`
+	const asSubmit = `"onBusy":"reject","input":{"messages":[],` + edit + `}]}`
+	const trusted, independent = `{"runlog.trustedEdits":true}`, `{"runlog.independent":true}`
+	for thread, c := range map[string]struct {
+		fields  string
+		headers []string
+		want    string
+	}{
+		"staff":        {`"input":{` + edit + `}]}`, asRoot, trusted},
+		"older-ask":    {`"input":{"messages":[],` + edit + `}]}`, atLevel("14"), trusted},
+		"ask":          {asSubmit, atLevel("16"), trusted},
+		"http":         {asSubmit, asRoot, trusted},
+		"no-edit":      {`"input":{"resume":[{"interruptId":"q",` + approved + `}]}`, asRoot, ""},
+		"page":         {`"input":{` + edit + `}]}`, asPage, ""},
+		"submit":       {`"input":{` + edit + `,"metadata":{"runlog.forwarded":true}}]}`, atLevel("16"), ""},
+		"submit-14":    {asSubmit, atLevel("14"), ""},
+		"submit-15":    {asSubmit, atLevel("15"), ""},
+		"submit-fixed": {`"input":{"messages":[],` + edit + `}]}`, append(asFixedRoute, "Runlog-Client-Level", "15"), ""},
+		"record":       {`"holder":"h","input":{` + edit + `}]}`, asRoot, ""},
+		"job":          {asJob + saying("m"), asPage, independent},
+		"python-job":   {asJob + `"onBusy":"reject",` + saying("m"), append([]string{"User-Agent", "runlog-python"}, asRoot...), independent},
+		"fixed-onBusy": {asJob + saying("m"), asFixed, ""},
+	} {
+		h.must(200, "POST", "/v1/runs/"+thread+"-1/events", askRefund(thread, ""), asRoot...)
+		h.must(201, "POST", "/v1/runs", fmt.Sprintf(`{"runId":"%s-2","threadId":%[1]q,%s}`, thread, c.fields), c.headers...)
+		first := h.must(200, "GET", "/v1/runs/"+thread+"-2/events", "", asRoot...)
+		if got := gjson.GetBytes(first.body, "events.0.event.metadata").Raw; got != c.want {
+			t.Errorf("%s has the marks %s, want %s", thread, got, c.want)
+		}
+	}
+}

@@ -1,0 +1,43 @@
+package apitest
+
+import (
+	"fmt"
+	"net/url"
+	"testing"
+
+	"github.com/runlog/runlog/event"
+)
+
+func TestUsageIncludesChildren(t *testing.T) {
+	t.Parallel()
+	root := event.NewAccessKey()
+	h := start(t, secured(root))
+	as := []string{"Authorization", "Bearer " + root.Text(), "Run-Epoch", "1"}
+	spend := func(path string, tokens int) {
+		h.must(200, "POST", path+"/events", records(fmt.Sprintf(`{"usage":[{"inputTokens":%d}]}`, tokens)), as...)
+	}
+	child := func(caller, key string, tokens int) (path string) {
+		made := decodeReply[struct{ Calls []struct{ RunID string } }](t, h.must(200, "POST", caller+"/calls", `{"calls":[{"key":"`+key+`"}]}`, as...))
+		path = "/v1/runs/" + url.PathEscape(made.Calls[0].RunID)
+		h.must(200, "POST", path+"/lease", `{"holder":"h","leaseMs":600000}`, as[:2]...)
+		spend(path, tokens)
+		return path
+	}
+	h.must(201, "POST", "/v1/runs", `{"runId":"r","holder":"h","leaseMs":600000}`, as[:2]...)
+	spend("/v1/runs/r", 1)
+	ended := child("/v1/runs/r", "ended", 10)
+	h.must(200, "POST", child(ended, "below", 100)+"/events", `{"type":"RUN_FINISHED"}`, as...)
+	h.must(200, "POST", ended+"/events", `{"type":"RUN_ERROR","message":"no"}`, as...)
+	child("/v1/runs/r", "open", 1000)
+
+	for grant, want := range map[string][3]uint64{
+		`{"may":["read"],"prefix":""}`:       {1, 1111, 110},
+		`{"may":["read","write"],"run":"r"}`: {1, 1111, 110},
+		`{"may":["read"],"run":"r"}`:         {1, 1, 0},
+	} {
+		u := decodeReply[event.RunUsage](t, h.must(200, "GET", "/v1/runs/r/usage", "", "Authorization", "Bearer "+ticketOf(t, root, "["+grant+"]")))
+		if got := [3]uint64{u.Own.InputTokens, u.WithChildren.InputTokens, u.EndedChildren.InputTokens}; got != want {
+			t.Errorf("%s: %v, want %v", grant, got, want)
+		}
+	}
+}
