@@ -13,9 +13,9 @@ import (
 type declarations map[string][]string
 
 var (
-	jsSharedList = regexp.MustCompile(`(?m)^const (\w+) = .*\((\[.*\])\);$`)
+	jsSharedList = regexp.MustCompile(`(?m)^const (\w+) = .*\((\[[^\]]*\])\);$`)
 	jsTable      = regexp.MustCompile(`(?s)export const optionNames = .*?\n\}`)
-	jsRow        = regexp.MustCompile(`(?m)^  "?(\w[\w ]*)"?(?:: (.*))?,$`)
+	jsRow        = regexp.MustCompile(`(?m)^  "?(\w[\w ]*)"?(?:: (\[[^\]]*\]|.*))?,$`)
 	jsItem       = regexp.MustCompile(`"\w+"|\w+`)
 
 	pythonFunction = regexp.MustCompile(`(?s)def (\w+)\((.*?)\) ->`)

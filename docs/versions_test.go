@@ -72,10 +72,10 @@ func TestInstallLinesNameTestedVersions(t *testing.T) {
 func TestAdaptersWarnOutsideTestedVersions(t *testing.T) {
 	oldest, newest := locked(t, "oldest"), locked(t, "newest")
 	for _, adapter := range []string{"langgraph", "openai_agents"} {
-		declared := adapterRange.FindStringSubmatch(page(t, root+"/python/src/runlog/"+adapter+"/_private.py"))
+		declared := adapterRange.FindStringSubmatch(page(t, root+"/python/src/runlog/"+adapter+"/_private_api.py"))
 		name, first, last := declared[1], declared[2], declared[3]
 		if !strings.HasPrefix(oldest[name], first+".") || !strings.HasPrefix(newest[name], last+".") {
-			t.Errorf("%s/_private.py has %s, but the tests use %s and %s", adapter, declared[0], oldest[name], newest[name])
+			t.Errorf("%s/_private_api.py has %s, but the tests use %s and %s", adapter, declared[0], oldest[name], newest[name])
 		}
 	}
 }
