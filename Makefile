@@ -72,11 +72,12 @@ bench-archive: build ## compare appends without and with the archive (FOR=10m fo
 bench-search: build ## measure searches in recorded runs (RECORDED=runs.ndjson RUNS=20000 DATA=dir ARCHIVED=1)
 	bin/runlog bench search $(RECORDED) --runs $(or $(RUNS),20000) $(if $(DATA),--data $(DATA)) $(if $(ARCHIVED),--archived)
 
-lint: ## vet, staticcheck, gofmt
+lint: ## vet, staticcheck, gofmt, Prettier
 	go vet -tags e2e,soak ./...
 	conformance/go-chat/run --lint
 	go tool staticcheck -tags e2e,soak ./...
 	@test -z "$$(gofmt -l .)" || { gofmt -l .; exit 1; }
+	scripts/prettier.sh --check
 
 cover: ## test coverage by package. In fsm and gateway, the tests of all their packages count
 	go test -tags check -cover $$(go list ./... | grep -Ev '/(fsm|gateway)(/|$$)')

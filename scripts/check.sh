@@ -12,6 +12,7 @@ cd "$(dirname "$0")/.."
 
 commands=()
 untested=()
+to_format=() # JavaScript and TypeScript
 
 # plan adds a command, unless it is planned already.
 plan() {
@@ -181,8 +182,10 @@ base=$(git merge-base "${1:-main}" HEAD) || {
 }
 while IFS= read -r -d '' file; do
   plan_file "$file"
+  [[ ! $file =~ \.(m?js|jsx|tsx?)$ || $file = ui/libraries/* || ! -f $file ]] || to_format+=("$file")
   plan_declarations "$file"
 done < <(git diff -z --name-only --no-renames "$base" && git ls-files -z --others --exclude-standard)
+[ ${#to_format[@]} = 0 ] || plan scripts/prettier.sh --check "${to_format[@]}"
 if [ ${#commands[@]} = 0 ] && [ ${#untested[@]} = 0 ]; then
   echo "nothing was checked. If your change is already committed on main, run: make check BASE=HEAD~1"
   exit

@@ -9,6 +9,7 @@ export default [
       "no-empty": ["error", { allowEmptyCatch: true }],
       "no-unused-vars": ["error", { varsIgnorePattern: "^_" }],
       eqeqeq: "error",
+      "one-var": ["error", "never"],
     },
   },
   { files: ["tests/*.js", "*.test.js", "**/*.mjs"], languageOptions: { globals: globals.node } },

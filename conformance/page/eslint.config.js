@@ -11,6 +11,7 @@ export default [
       "no-unused-vars": ["error", { argsIgnorePattern: "^_" }],
       "no-control-regex": "off",
       eqeqeq: "error",
+      "one-var": ["error", "never"],
       "prefer-const": "error",
     },
   },
