@@ -8,7 +8,7 @@ import (
 
 // The transcript contains everything that the run contains. This includes data that the published client ignores or
 // fails at, which can be in lenient runs and in logs of older versions.
-func TestWhatIsHeldIsShown(t *testing.T) {
+func TestTranscriptHasAllThatTheRunHas(t *testing.T) {
 	t.Parallel()
 	const call = `{"type":"TOOL_CALL_START","toolCallId":"c","toolCallName":"f"}`
 	const called = `{"id":"c","role":"assistant","toolCalls":[{"id":"c","type":"function","function":{"name":"f","arguments":""}}]}`

@@ -5,6 +5,10 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
+// AG-UI has a short form for streamed texts and tool calls: *_CHUNK events instead of START, CONTENT and END. The first chunk
+// opens a stream, later ones can omit its id, and most other events of the same agent end it. This file tracks those streams,
+// so that the folds can treat chunks like the long form.
+
 // streamKind is the kind of a chunk stream. The numbers are persisted.
 type streamKind uint8
 
@@ -14,37 +18,37 @@ const (
 	streamReasoning streamKind = 3
 )
 
-// lane is the chunk stream that one sender has open: the run's agent or a subagent. Values are JSON strings with
-// quotes, or "" if absent.
-type lane struct {
-	owner  string // key of subagentRunId; absentID for the run's own agent
-	sub    string // subagentRunId
-	kind   streamKind
-	id     string // messageId or toolCallId
-	key    string // key of id
-	role   string // text: as in the first chunk, "\"assistant\"" by default
-	name   string // text: name; tool: toolCallName
-	parent string // tool: parentMessageId
+// chunkStream is the stream that one agent has open: the run's own agent or a subagent. Each has at most one. Values are JSON
+// strings with quotes, or "" if absent. A key is the decoded text of such a string: see [keyOf].
+type chunkStream struct {
+	owner    string // key of subagentRunId; absentID for the run's own agent
+	subagent string // subagentRunId
+	kind     streamKind
+	id       string // messageId or toolCallId
+	key      string // key of id
+	role     string // text: as in the first chunk, "\"assistant\"" by default
+	name     string // text: name; tool: toolCallName
+	parent   string // tool: parentMessageId
 }
 
-// lanes expands *_CHUNK events like the client's transformChunks: one stream for each lane, in the order in which they
-// were opened. Where the client would fail, reject is set, and the event is ignored.
-type lanes struct {
-	open   []*lane
-	closed []*lane // in the current step; reused
+// chunkStreams expands *_CHUNK events like transformChunks of the published client. Where that client would fail, the event is
+// ignored: see [expansion.reject].
+type chunkStreams struct {
+	open   []*chunkStream // in the order in which they were opened
+	closed []*chunkStream // by the current event; the slice is reused
 }
 
-// step is the meaning of one event after chunks are expanded.
-type step struct {
-	closed  []*lane // streams that end before the event takes effect; valid until the next step
-	lane    *lane   // for a chunk: its stream
-	start   bool    // the chunk opens its stream
-	content bool    // the chunk has content, which can be empty
-	reject  bool
+// expansion says what one event means for the chunk streams.
+type expansion struct {
+	closed  []*chunkStream // streams that end before the event takes effect; valid until the next event
+	stream  *chunkStream   // for a chunk: its stream
+	start   bool           // the chunk opens its stream
+	content bool           // the chunk has content, which can be empty
+	reject  bool           // the event is a chunk that the client cannot assign to a stream
 }
 
-// take processes f and returns its meaning.
-func (l *lanes) take(f *fields) step {
+// apply processes an event, and returns what it means for the streams.
+func (l *chunkStreams) apply(f *eventFields) expansion {
 	l.closed = l.closed[:0]
 	switch f.typ {
 	case event.TypeTextMessageChunk:
@@ -55,14 +59,14 @@ func (l *lanes) take(f *fields) step {
 		return l.chunk(f, streamReasoning, fMessageID)
 	}
 	if len(l.open) == 0 {
-		return step{}
+		return expansion{}
 	}
 	switch f.typ {
 	case event.TypeRunStarted, event.TypeRunFinished, event.TypeRunError, event.TypeMessagesSnapshot:
 		l.closed = append(l.closed, l.open...)
 		l.open = l.open[:0]
 	case event.TypeRaw, event.TypeActivitySnapshot, event.TypeActivityDelta,
-		event.TypeReasoningEncryptedValue, event.TypeSubagentStarted:
+		event.TypeReasoningEncryptedValue, event.TypeSubagentStarted: // these end no stream
 	case event.TypeSubagentFinished, event.TypeSubagentError:
 		if f.has(fSubagent) {
 			l.close(f.key(fSubagent))
@@ -70,74 +74,75 @@ func (l *lanes) take(f *fields) step {
 	default:
 		l.close(f.key(fSubagent))
 	}
-	return step{closed: l.closed}
+	return expansion{closed: l.closed}
 }
 
-func (l *lanes) chunk(f *fields, kind streamKind, idField field) step {
-	owner, ok := l.resolve(f, kind, idField)
+// chunk continues the stream of a chunk, or opens a new one. idField is the field with the id of its message or call.
+func (l *chunkStreams) chunk(f *eventFields, kind streamKind, idField field) expansion {
+	owner, ok := l.agentOfChunk(f, kind, idField)
 	if !ok {
-		return step{reject: true}
+		return expansion{reject: true}
 	}
 	content := f.has(fDelta) || (f.has(fRawEvent) && !scan.IsNull(f.get(fRawEvent)))
-	if ln := l.of(owner); ln != nil && ln.kind == kind &&
-		(!f.has(idField) || string(f.key(idField)) == ln.key) {
-		return step{lane: ln, content: content || f.has(fMetadata)}
+	if stream := l.ofAgent(owner); stream != nil && stream.kind == kind &&
+		(!f.has(idField) || string(f.key(idField)) == stream.key) {
+		return expansion{stream: stream, content: content || f.has(fMetadata)}
 	}
 	if !f.has(idField) || (kind == streamTool && !f.has(fToolCallName)) {
-		return step{reject: true} // "First …_CHUNK must have …"
+		return expansion{reject: true} // the client's error is "First …_CHUNK must have …"
 	}
 	l.close(owner)
-	ln := opener(f, kind, idField)
-	l.open = append(l.open, ln)
-	return step{closed: l.closed, lane: ln, start: true, content: content}
+	stream := newChunkStream(f, kind, idField)
+	l.open = append(l.open, stream)
+	return expansion{closed: l.closed, stream: stream, start: true, content: content}
 }
 
-// opener returns the stream that a first chunk opens.
-func opener(f *fields, kind streamKind, idField field) *lane {
-	ln := &lane{
-		owner: string(f.key(fSubagent)), sub: string(f.get(fSubagent)),
+// newChunkStream returns the stream that a first chunk opens.
+func newChunkStream(f *eventFields, kind streamKind, idField field) *chunkStream {
+	stream := &chunkStream{
+		owner: string(f.key(fSubagent)), subagent: string(f.get(fSubagent)),
 		kind: kind, id: string(f.get(idField)), key: string(f.key(idField)),
 	}
 	switch kind {
 	case streamText:
-		ln.role, ln.name = `"assistant"`, string(f.get(fName))
+		stream.role, stream.name = `"assistant"`, string(f.get(fName))
 		if f.has(fRole) {
-			ln.role = string(f.get(fRole))
+			stream.role = string(f.get(fRole))
 		}
 	case streamTool:
-		ln.name, ln.parent = string(f.get(fToolCallName)), string(f.get(fParentMessageID))
+		stream.name, stream.parent = string(f.get(fToolCallName)), string(f.get(fParentMessageID))
 	}
-	return ln
+	return stream
 }
 
-// resolve returns the key of the lane to which a chunk belongs. It returns false if there is none or if it is
-// ambiguous.
-func (l *lanes) resolve(f *fields, kind streamKind, idField field) (owner []byte, ok bool) {
-	tag := f.key(fSubagent)
+// agentOfChunk returns the key of the agent to whose stream a chunk belongs. It returns false if the chunk names another agent
+// than its stream has, or if it names nothing and several subagents have such a stream.
+func (l *chunkStreams) agentOfChunk(f *eventFields, kind streamKind, idField field) (owner []byte, ok bool) {
+	subagent := f.key(fSubagent)
 	if f.has(idField) {
 		id := f.key(idField)
-		for _, ln := range l.open {
-			if ln.kind == kind && ln.key == string(id) {
-				return []byte(ln.owner), !f.has(fSubagent) || string(tag) == ln.owner
+		for _, stream := range l.open {
+			if stream.kind == kind && stream.key == string(id) {
+				return []byte(stream.owner), !f.has(fSubagent) || string(subagent) == stream.owner
 			}
 		}
-		return tag, true
+		return subagent, true
 	}
 	if f.has(fSubagent) {
-		return tag, true
+		return subagent, true
 	}
-	var only *lane
-	for _, ln := range l.open {
-		if ln.kind != kind {
+	var only *chunkStream
+	for _, stream := range l.open {
+		if stream.kind != kind {
 			continue
 		}
-		if ln.owner == absentID {
+		if stream.owner == absentID {
 			return absentKey, true
 		}
 		if only != nil {
 			ok = true // a second one: ambiguous, unless the run's own agent has one
 		}
-		only = ln
+		only = stream
 	}
 	switch {
 	case ok:
@@ -148,35 +153,36 @@ func (l *lanes) resolve(f *fields, kind streamKind, idField field) (owner []byte
 	return absentKey, true
 }
 
-// agrees reports whether a continuing chunk has the same fields as the first one, or omits them. The client stops at a
-// chunk with other values. Here the values of the first chunk count.
-func (ln *lane) agrees(f *fields) bool {
-	same := func(n field, was string) bool {
-		return !f.has(n) || (was != "" && string(f.key(n)) == keyOf(was))
+// matchesFirstChunk reports whether a continuing chunk has the same fields as the first one, or omits them. The client stops at a
+// chunk with other values. In the folds, the values of the first chunk count.
+func (stream *chunkStream) matchesFirstChunk(f *eventFields) bool {
+	same := func(n field, first string) bool {
+		return !f.has(n) || (first != "" && string(f.key(n)) == keyOf(first))
 	}
-	switch ln.kind {
+	switch stream.kind {
 	case streamText:
-		return same(fRole, ln.role) && same(fName, ln.name)
+		return same(fRole, stream.role) && same(fName, stream.name)
 	case streamTool:
-		return same(fToolCallName, ln.name) && same(fParentMessageID, ln.parent)
+		return same(fToolCallName, stream.name) && same(fParentMessageID, stream.parent)
 	}
 	return true
 }
 
-func (l *lanes) of(owner []byte) *lane {
-	for _, ln := range l.open {
-		if ln.owner == string(owner) {
-			return ln
+// ofAgent returns the open stream of an agent, or nil.
+func (l *chunkStreams) ofAgent(owner []byte) *chunkStream {
+	for _, stream := range l.open {
+		if stream.owner == string(owner) {
+			return stream
 		}
 	}
 	return nil
 }
 
-// close ends the lane's stream if one is open.
-func (l *lanes) close(owner []byte) {
-	for i, ln := range l.open {
-		if ln.owner == string(owner) {
-			l.closed = append(l.closed, ln)
+// close ends the agent's stream if one is open.
+func (l *chunkStreams) close(owner []byte) {
+	for i, stream := range l.open {
+		if stream.owner == string(owner) {
+			l.closed = append(l.closed, stream)
 			l.open = append(l.open[:i], l.open[i+1:]...)
 			return
 		}

@@ -8,45 +8,47 @@ import (
 	"github.com/runlog/runlog/projection/export"
 )
 
-// Content parts (images, documents …) as a transcript shows them. The results of tools are converted to parts,
-// attachments of clients before AG-UI 1.0 get the current form, and unknown members are dropped. A part of an unknown
-// type is kept as it was sent, while the published client ignores it.
+// The content of a message can be a list of parts: texts, images, documents and so on. This file brings such a list into the
+// form that transcripts have. The results of tools are converted to parts, attachments of clients before AG-UI 1.0 get the
+// current form, and unknown fields are dropped. A part of an unknown type is kept as it was sent, while the published client
+// ignores it.
 
-// partMembers lists the members that a part or a source can have: 's' is an optional string, 'S' a required one, 'v'
+// partFields lists the fields that a part or a source can have: 's' is an optional string, 'S' a required one, 'v'
 // any value except null, 'O' the required source.
-var partMembers = map[string]map[string]byte{
+var partFields = map[string]map[string]byte{
 	"text":     {"type": 's', "id": 's', "text": 'S', "metadata": 'v'},
-	"image":    mediaMembers,
-	"audio":    mediaMembers,
-	"video":    mediaMembers,
-	"document": mediaMembers,
+	"image":    mediaFields,
+	"audio":    mediaFields,
+	"video":    mediaFields,
+	"document": mediaFields,
 }
 
-var mediaMembers = map[string]byte{"type": 's', "id": 's', "source": 'O', "metadata": 'v'}
+var mediaFields = map[string]byte{"type": 's', "id": 's', "source": 'O', "metadata": 'v'}
 
-var sourceMembers = map[string]map[string]byte{
+// sourceFields is like partFields for the source of an attachment.
+var sourceFields = map[string]map[string]byte{
 	"data": {"type": 's', "value": 'S', "mimeType": 'S'},
 	"url":  {"type": 's', "value": 'S', "mimeType": 's'},
 	"file": {"type": 's', "value": 'S', "provider": 's', "mimeType": 's'},
 }
 
-// verdict is the result of the enforcement for one value.
-type verdict uint8
+// partCheck is the result of checking a part or a source against its allowed fields.
+type partCheck uint8
 
 const (
-	keep verdict = iota
-	drop         // its type is unknown
-	fail         // it is malformed
+	partValid     partCheck = iota
+	partUnknown             // its type is unknown, so it stays as it was sent
+	partMalformed           // it becomes a text part with its JSON
 )
 
-// shownParts returns an array of content parts in the form that transcripts show.
-func shownParts(raw []byte) []byte {
+// normalizedParts returns an array of content parts in the form that transcripts have.
+func normalizedParts(raw []byte) []byte {
 	raw = event.ContentParts(raw)
 	out := append(make([]byte, 0, len(raw)), '[')
-	attached := attachments{list: raw}
+	upgrader := binaryPartUpgrader{list: raw}
 	it := scan.Elements(raw)
 	for v, ok := it.Next(); ok; v, ok = it.Next() {
-		if upgraded, old := attached.upgrade(v); old {
+		if upgraded, isBinary := upgrader.upgrade(v); isBinary {
 			if v = upgraded; v == nil {
 				continue
 			}
@@ -54,46 +56,47 @@ func shownParts(raw []byte) []byte {
 		if len(out) > 1 {
 			out = append(out, ',')
 		}
-		mark := len(out)
-		var verd verdict
-		switch out, verd = cleanUnion(out, v, partMembers); verd {
-		case drop:
-			out = append(out[:mark], v...)
-		case fail:
-			out = append(append(append(out[:mark], `{"type":"text","text":`...), quote(string(v))...), '}')
+		start := len(out)
+		var check partCheck
+		switch out, check = appendTypedObject(out, v, partFields); check {
+		case partUnknown:
+			out = append(out[:start], v...)
+		case partMalformed:
+			out = append(append(append(out[:start], `{"type":"text","text":`...), quote(string(v))...), '}')
 		}
 	}
 	return append(out, ']')
 }
 
-// cleanUnion appends raw, an object whose kind is in its "type", without the members that this kind does not have.
-func cleanUnion(dst, raw []byte, kinds map[string]map[string]byte) ([]byte, verdict) {
+// appendTypedObject appends an object with only the fields that kinds allows for its "type".
+func appendTypedObject(dst, raw []byte, kinds map[string]map[string]byte) ([]byte, partCheck) {
 	if !scan.IsObject(raw) {
-		return dst, fail
+		return dst, partMalformed
 	}
 	typ := scan.Member(raw, "type")
 	if !scan.IsString(typ) {
-		return dst, drop
+		return dst, partUnknown
 	}
 	allowed, ok := kinds[string(keyBytes(typ))]
 	if !ok {
-		return dst, drop
+		return dst, partUnknown
 	}
-	for name, kind := range allowed { // the order does not matter, only which members are there
+	for name, kind := range allowed { // the order does not matter, only which fields are there
 		if (kind == 'S' || kind == 'O') && scan.Member(raw, name) == nil {
-			return dst, fail
+			return dst, partMalformed
 		}
 	}
-	return cleanMembers(dst, raw, allowed)
+	return appendAllowedFields(dst, raw, allowed)
 }
 
-func cleanMembers(dst, raw []byte, allowed map[string]byte) ([]byte, verdict) {
+// appendAllowedFields appends an object with only the allowed fields, and checks their values.
+func appendAllowedFields(dst, raw []byte, allowed map[string]byte) ([]byte, partCheck) {
 	dst = append(dst, '{')
 	it := scan.Members(raw)
 	for {
 		name, v, ok := it.Next()
 		if !ok {
-			return append(dst, '}'), keep
+			return append(dst, '}'), partValid
 		}
 		kind := allowed[string(scan.Text(name))]
 		switch kind {
@@ -101,20 +104,20 @@ func cleanMembers(dst, raw []byte, allowed map[string]byte) ([]byte, verdict) {
 			continue
 		case 's', 'v':
 			if scan.IsNull(v) {
-				continue // an optional member that is null, as producers older than 1.0 write it
+				continue // an optional field that is null, as producers older than 1.0 write it
 			}
 		}
 		if (kind == 's' || kind == 'S') && !scan.IsString(v) {
-			return dst, fail
+			return dst, partMalformed
 		}
-		dst = appendName(dst, string(name))
+		dst = appendFieldName(dst, string(name))
 		if kind != 'O' {
 			dst = append(dst, v...)
 			continue
 		}
-		var verd verdict
-		if dst, verd = cleanUnion(dst, v, sourceMembers); verd != keep {
-			return dst, verd
+		var check partCheck
+		if dst, check = appendTypedObject(dst, v, sourceFields); check != partValid {
+			return dst, check
 		}
 	}
 }
@@ -133,12 +136,12 @@ func (m *message) contentParts() (parts []json.RawMessage) {
 
 // withParts returns a copy with another content.
 func (m *message) withParts(parts []json.RawMessage) *message {
-	own := *m
-	own.kind, own.text, own.hash = contentJSON, export.AppendArray(nil, parts), 0
-	return &own
+	copied := *m
+	copied.kind, copied.text, copied.hash = contentJSON, export.AppendArray(nil, parts), 0
+	return &copied
 }
 
-// textPart takes a JSON string.
+// textPart returns a content part with a text. text must be a JSON string.
 func textPart(text string) json.RawMessage { return []byte(`{"type":"text","text":` + text + `}`) }
 
 func isAttachment(part json.RawMessage) bool { return scan.Member(part, "source") != nil }

@@ -7,7 +7,9 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// field is the number of an event member that at least one fold reads.
+// Each fold begins by parsing an event. The parser decodes nothing: in one pass, it finds where the fields are that folds read.
+
+// field is the number of an event's field that at least one fold reads.
 type field uint8
 
 const (
@@ -49,16 +51,16 @@ const (
 	fieldCount
 )
 
-// fields is a parsed event: its type, and the positions of its members in raw. If a member is absent or null, its range
-// is empty. If a name appears more than once, the last member counts, as in JSON.parse.
-type fields struct {
+// eventFields is a parsed event: its type, and the positions of its fields in raw. If a field is absent or null, its range
+// is empty. If a name appears more than once, the last one counts, as in JSON.parse.
+type eventFields struct {
 	raw []byte
 	typ event.Type
 	at  [fieldCount]struct{ from, to uint32 }
 }
 
-// get returns the member's JSON value, or nil when it is absent.
-func (f *fields) get(n field) []byte {
+// get returns the field's JSON value, or nil when it is absent.
+func (f *eventFields) get(n field) []byte {
 	r := f.at[n]
 	if r.to == 0 {
 		return nil
@@ -66,10 +68,10 @@ func (f *fields) get(n field) []byte {
 	return f.raw[r.from:r.to]
 }
 
-func (f *fields) has(n field) bool { return f.at[n].to != 0 }
+func (f *eventFields) has(n field) bool { return f.at[n].to != 0 }
 
-// body returns the text between the quotes of a string member, or nil if it is absent.
-func (f *fields) body(n field) []byte {
+// body returns the text between the quotes of a string field, or nil if it is absent.
+func (f *eventFields) body(n field) []byte {
 	v := f.get(n)
 	if len(v) < 2 {
 		return nil
@@ -77,13 +79,13 @@ func (f *fields) body(n field) []byte {
 	return v[1 : len(v)-1]
 }
 
-// key returns the decoded text of a string member, or absentID if the member is absent.
-func (f *fields) key(n field) []byte { return keyBytes(f.get(n)) }
+// key returns the decoded text of a string field, or absentID if the field is absent.
+func (f *eventFields) key(n field) []byte { return keyBytes(f.get(n)) }
 
-// parse parses raw. It returns false for events that no fold can use: unknown types, and events without the members
+// parse parses raw. It returns false for events that no fold can use: unknown types, and events without the fields
 // that say what they are about. Lenient runs and old logs contain events at which the published client fails. From
 // these, parse reads as much as possible.
-func (f *fields) parse(raw []byte) bool {
+func (f *eventFields) parse(raw []byte) bool {
 	if !f.scan(raw) {
 		return false
 	}
@@ -99,8 +101,9 @@ func (f *fields) parse(raw []byte) bool {
 	return f.typ != event.TypeUnknown && f.wellFormed()
 }
 
-func (f *fields) scan(raw []byte) bool {
-	*f = fields{raw: raw}
+// scan finds the fields of an object. It returns false if raw is not a complete object.
+func (f *eventFields) scan(raw []byte) bool {
+	*f = eventFields{raw: raw}
 	m := scan.Members(raw)
 	for {
 		name, value, ok := m.Next()
@@ -112,7 +115,7 @@ func (f *fields) scan(raw []byte) bool {
 		}
 		n := fieldOf(name)
 		if n < fieldCount && scan.IsNull(value) && n != fSnapshot {
-			f.forget(n) // producers write null for an absent member
+			f.drop(n) // producers write null for an absent field
 		} else if n < fieldCount {
 			// value is a slice of raw, so its capacity shows where it starts.
 			from := cap(raw) - cap(value)
@@ -121,6 +124,7 @@ func (f *fields) scan(raw []byte) bool {
 	}
 }
 
+// fieldOf returns the number of the field with this name, or fieldCount if no fold reads it.
 func fieldOf(name []byte) field {
 	switch string(name) {
 	case "type":

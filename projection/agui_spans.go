@@ -6,42 +6,46 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// spanKind is the kind of a span, which has a start and an end. The numbers are persisted.
+// A span is something with a start event and an end event: a message, a tool call, a step or a subagent. The transcript tracks
+// the open spans, because a client that joins in the middle of a run must get their start events first.
+
+// spanKind is the kind of a span. The numbers are persisted.
 type spanKind uint8
 
 const (
 	spanText          spanKind = 1
 	spanCall          spanKind = 2
 	spanReasoning     spanKind = 3 // a reasoning message
-	spanReasoningSpan spanKind = 4
+	spanReasoningSpan spanKind = 4 // from REASONING_START to REASONING_END
 	spanStep          spanKind = 5
 	spanSubagent      spanKind = 6
 	// 7 and 8 were used for THINKING_* events, which now count as reasoning.
 )
 
+// spanKey identifies a span in its run.
 type spanKey struct {
 	kind  spanKind
 	owner string // of a step: key of its subagentRunId
 	id    string
 }
 
-// span is something open in the run. A client that joins now must get its start event.
+// span is an open span, or a subagent that has finished.
 type span struct {
 	seq   uint64 // order of opening
-	start string // the event that opens it, without members that must not be sent twice (metadata, rawEvent)
+	start string // the event that opens it, without fields that must not be sent twice (metadata, rawEvent)
 	end   string // for a finished subagent: the event that ended it; its id stays used
 }
 
-// spans contains what is open for the client's verifier, except chunk streams, which are in lanes.
+// spans contains what the client's verifier regards as open. Chunk streams are not here, but in [chunkStreams].
 type spans struct {
 	open  map[spanKey]*span
-	seq   uint64
-	bytes int
+	seq   uint64 // of the next span
+	bytes int    // estimated serialised size
 }
 
 func (s *spans) reset() { *s = spans{open: make(map[spanKey]*span)} }
 
-// startFields lists the members of a start event that a joining client needs.
+// startFields lists the fields of a start event that a joining client needs.
 var startFields = []struct {
 	n    field
 	name string
@@ -52,7 +56,8 @@ var startFields = []struct {
 	{fParentToolCall, "parentToolCallId"},
 }
 
-func (s *spans) take(f *fields) {
+// apply opens or closes the span of an event.
+func (s *spans) apply(f *eventFields) {
 	switch f.typ {
 	case event.TypeRunStarted, event.TypeRunFinished, event.TypeRunError:
 		s.reset()
@@ -83,19 +88,19 @@ func (s *spans) take(f *fields) {
 	}
 }
 
-func (s *spans) start(f *fields, key spanKey) {
-	was := s.open[key]
-	if was != nil && key.kind != spanCall {
+func (s *spans) start(f *eventFields, key spanKey) {
+	existing := s.open[key]
+	if existing != nil && key.kind != spanCall {
 		return
 	}
 	b := append([]byte(`{"type":"`), f.typ.String()...)
 	b = append(b, '"')
 	for _, sf := range startFields {
-		b = appendMember(b, sf.name, string(f.get(sf.n)))
+		b = appendField(b, sf.name, string(f.get(sf.n)))
 	}
-	if was != nil { // a call that is started again can have another name
-		s.bytes += len(b) + 1 - len(was.start)
-		was.start = string(append(b, '}'))
+	if existing != nil { // a call that is started again can have another name
+		s.bytes += len(b) + 1 - len(existing.start)
+		existing.start = string(append(b, '}'))
 		return
 	}
 	s.put(key, &span{seq: s.seq, start: string(append(b, '}'))})
@@ -120,10 +125,10 @@ func (s *spans) end(key spanKey) {
 
 // endSubagent records the end. Another subagent can still name this one as its parent, and the verifier accepts only a
 // parent that was started.
-func (s *spans) endSubagent(f *fields) {
+func (s *spans) endSubagent(f *eventFields) {
 	key := spanKey{spanSubagent, "", string(f.key(fSubagent))}
 	if sp := s.open[key]; sp != nil && sp.end == "" {
-		sp.end = string(appendMember([]byte(`{"type":"SUBAGENT_FINISHED"`), "subagentRunId", string(f.get(fSubagent)))) + "}"
+		sp.end = string(appendField([]byte(`{"type":"SUBAGENT_FINISHED"`), "subagentRunId", string(f.get(fSubagent)))) + "}"
 		s.bytes += len(sp.end)
 	}
 }

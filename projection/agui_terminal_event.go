@@ -10,7 +10,7 @@ import (
 // of a RUN_FINISHED. Values that are absent, null or malformed are nil. For an event of another type, all values are
 // nil. The results alias raw.
 func Terminal(raw []byte) (err *event.RunError, outcome, usage, result json.RawMessage) {
-	var f fields
+	var f eventFields
 	if !f.parse(raw) {
 		return nil, nil, nil, nil
 	}

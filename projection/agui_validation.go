@@ -7,98 +7,100 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// The checks for the members that the folds read. Strict runs contain only what the published client accepts. In
-// lenient runs and in old logs, a member of the wrong form counts as absent. If an event then does not say what it is
+// This file checks the fields that the folds read. Strict runs contain only what the published client accepts. In
+// lenient runs and in old logs, a field of the wrong form counts as absent. If an event then does not say what it is
 // about, it is ignored.
 
+// Sets of string fields, with one bit for each [field].
 const (
-	sText      = 1<<fMessageID | 1<<fSubagent
-	sTool      = 1<<fToolCallID | 1<<fSubagent
-	sToolOpen  = sTool | 1<<fToolCallName | 1<<fParentMessageID
-	sAnyDelta  = 1 << fDelta
-	sRoleName  = 1<<fRole | 1<<fName
-	sActivity  = sText | 1<<fActivityType
-	sEncrypted = 1<<fSubtype | 1<<fEntityID | 1<<fEncryptedValue | 1<<fSubagent
-	sSubagent  = 1<<fSubagent | 1<<fName | 1<<fDescription | 1<<fParentSubagent | 1<<fParentToolCall | 1<<fParentMessageID
+	textStrings      = 1<<fMessageID | 1<<fSubagent
+	toolStrings      = 1<<fToolCallID | 1<<fSubagent
+	toolStartStrings = toolStrings | 1<<fToolCallName | 1<<fParentMessageID
+	deltaString      = 1 << fDelta
+	roleAndName      = 1<<fRole | 1<<fName
+	activityStrings  = textStrings | 1<<fActivityType
+	encryptedStrings = 1<<fSubtype | 1<<fEntityID | 1<<fEncryptedValue | 1<<fSubagent
+	subagentStrings  = 1<<fSubagent | 1<<fName | 1<<fDescription | 1<<fParentSubagent | 1<<fParentToolCall | 1<<fParentMessageID
 
-	// sNeeded contains the strings without which an event has no meaning.
-	sNeeded = 1<<fMessageID | 1<<fToolCallID | 1<<fDelta | 1<<fStepName | 1<<fSubtype | 1<<fEntityID | 1<<fEncryptedValue
+	// requiredStrings contains the strings without which an event has no meaning.
+	requiredStrings = 1<<fMessageID | 1<<fToolCallID | 1<<fDelta | 1<<fStepName | 1<<fSubtype | 1<<fEntityID | 1<<fEncryptedValue
 )
 
-// stringFields lists, for each event type, the members that are strings.
+// stringFields lists, for each event type, the fields that are strings.
 var stringFields = [...]uint64{
 	event.TypeStepStarted:             1<<fStepName | 1<<fSubagent,
 	event.TypeStepFinished:            1<<fStepName | 1<<fSubagent,
-	event.TypeTextMessageStart:        sText | sRoleName,
-	event.TypeTextMessageContent:      sText | sAnyDelta,
-	event.TypeTextMessageEnd:          sText,
-	event.TypeTextMessageChunk:        sText | sRoleName | sAnyDelta,
-	event.TypeToolCallStart:           sToolOpen,
-	event.TypeToolCallArgs:            sTool | sAnyDelta,
-	event.TypeToolCallEnd:             sTool,
-	event.TypeToolCallChunk:           sToolOpen | sAnyDelta,
-	event.TypeToolCallResult:          sText | sTool | 1<<fRole,
+	event.TypeTextMessageStart:        textStrings | roleAndName,
+	event.TypeTextMessageContent:      textStrings | deltaString,
+	event.TypeTextMessageEnd:          textStrings,
+	event.TypeTextMessageChunk:        textStrings | roleAndName | deltaString,
+	event.TypeToolCallStart:           toolStartStrings,
+	event.TypeToolCallArgs:            toolStrings | deltaString,
+	event.TypeToolCallEnd:             toolStrings,
+	event.TypeToolCallChunk:           toolStartStrings | deltaString,
+	event.TypeToolCallResult:          textStrings | toolStrings | 1<<fRole,
 	event.TypeStateSnapshot:           1 << fSubagent,
 	event.TypeStateDelta:              1 << fSubagent,
-	event.TypeActivitySnapshot:        sActivity,
-	event.TypeActivityDelta:           sActivity,
-	event.TypeReasoningStart:          sText,
-	event.TypeReasoningEnd:            sText,
-	event.TypeReasoningMessageStart:   sText,
-	event.TypeReasoningMessageContent: sText | sAnyDelta,
-	event.TypeReasoningMessageEnd:     sText,
-	event.TypeReasoningMessageChunk:   sText | sAnyDelta,
-	event.TypeReasoningEncryptedValue: sEncrypted,
+	event.TypeActivitySnapshot:        activityStrings,
+	event.TypeActivityDelta:           activityStrings,
+	event.TypeReasoningStart:          textStrings,
+	event.TypeReasoningEnd:            textStrings,
+	event.TypeReasoningMessageStart:   textStrings,
+	event.TypeReasoningMessageContent: textStrings | deltaString,
+	event.TypeReasoningMessageEnd:     textStrings,
+	event.TypeReasoningMessageChunk:   textStrings | deltaString,
+	event.TypeReasoningEncryptedValue: encryptedStrings,
 	event.TypeCustom:                  1 << fSubagent,
-	event.TypeSubagentStarted:         sSubagent,
+	event.TypeSubagentStarted:         subagentStrings,
 	event.TypeSubagentFinished:        1 << fSubagent,
 	event.TypeSubagentError:           1 << fSubagent,
 
 	event.TypeThinkingStart:              1 << fSubagent,
 	event.TypeThinkingEnd:                1 << fSubagent,
 	event.TypeThinkingTextMessageStart:   1 << fSubagent,
-	event.TypeThinkingTextMessageContent: 1<<fSubagent | sAnyDelta,
+	event.TypeThinkingTextMessageContent: 1<<fSubagent | deltaString,
 	event.TypeThinkingTextMessageEnd:     1 << fSubagent,
 }
 
-func (f *fields) wellFormed() bool {
+// wellFormed drops the fields of the wrong form, and reports whether a fold can still use the event.
+func (f *eventFields) wellFormed() bool {
 	if int(f.typ) < len(stringFields) {
-		for want := stringFields[f.typ]; want != 0; want &= want - 1 {
+		for want := stringFields[f.typ]; want != 0; want &= want - 1 { // for each bit that is set
 			n := field(bits.TrailingZeros64(want))
 			if !f.has(n) || scan.IsString(f.get(n)) {
 				continue
 			}
-			if sNeeded&(1<<n) != 0 {
+			if requiredStrings&(1<<n) != 0 {
 				return false
 			}
-			f.forget(n)
+			f.drop(n)
 		}
 	}
 	if f.has(fMetadata) && !scan.IsObject(f.get(fMetadata)) {
-		f.forget(fMetadata)
+		f.drop(fMetadata)
 	}
 	return f.wellFormedValues()
 }
 
-// forget makes a member absent.
-func (f *fields) forget(n field) { f.at[n].from, f.at[n].to = 0, 0 }
+// drop makes a field absent.
+func (f *eventFields) drop(n field) { f.at[n].from, f.at[n].to = 0, 0 }
 
-// wellFormedValues checks the members that are not simply strings.
-func (f *fields) wellFormedValues() bool {
+// wellFormedValues checks the fields that are not simply strings.
+func (f *eventFields) wellFormedValues() bool {
 	switch f.typ {
 	case event.TypeTextMessageContent, event.TypeReasoningMessageContent, event.TypeThinkingTextMessageContent, event.TypeToolCallArgs:
 		return f.has(fDelta)
 	case event.TypeTextMessageStart, event.TypeTextMessageChunk:
 		if f.has(fRole) && textRole(f.body(fRole)) == roleNone {
-			f.forget(fRole) // it is streamed like an assistant's message
+			f.drop(fRole) // it is streamed like an assistant's message
 		}
 	case event.TypeStateSnapshot:
 		return f.has(fSnapshot)
 	case event.TypeActivitySnapshot:
 		return scan.IsObject(f.get(fContent))
 	case event.TypeReasoningEncryptedValue:
-		sub := string(f.key(fSubtype))
-		return f.has(fEncryptedValue) && (sub == "tool-call" || sub == "message")
+		subtype := string(f.key(fSubtype))
+		return f.has(fEncryptedValue) && (subtype == "tool-call" || subtype == "message")
 	}
 	return true
 }

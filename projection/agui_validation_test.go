@@ -13,23 +13,23 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// anyMember draws the name of one of an event's members.
-func anyMember(t *rapid.T, raw []byte) string {
+// anyField draws the name of one of an event's fields.
+func anyField(t *rapid.T, raw []byte) string {
 	names := gjson.GetBytes(raw, "@keys").Array()
 	slices.Reverse(names) // rapid prefers the first ones, and an event without its type is only ignored
 	return rapid.SampledFrom(names).Draw(t, "member").Str
 }
 
-// Whatever values the members of events have, all folds are JSON and can continue from a checkpoint. A client that
+// Whatever values the fields of events have, all folds are JSON and can continue from a checkpoint. A client that
 // joins gets only events that it can read.
-func TestMembersOfTheWrongForm(t *testing.T) {
+func TestFieldsOfTheWrongForm(t *testing.T) {
 	t.Parallel()
 	values := rapid.SampledFrom([]string{`{"a":"b"}`, `null`, `["a"]`, `123`, `""`, `true`})
 	rapid.Check(t, func(t *rapid.T) {
 		run := anyRun(t)
 		for i, r := range run {
 			if rapid.Bool().Draw(t, "wrong") {
-				run[i].Raw = replaceMember(r.Raw, anyMember(t, r.Raw), []byte(values.Draw(t, "value")))
+				run[i].Raw = replaceField(r.Raw, anyField(t, r.Raw), []byte(values.Draw(t, "value")))
 			}
 		}
 		cut := rapid.IntRange(0, len(run)).Draw(t, "cut")
@@ -56,7 +56,7 @@ func TestMembersOfTheWrongForm(t *testing.T) {
 	})
 }
 
-// A member that is null counts as absent, except for the state. As in JSON.parse, the last member with a name counts,
+// A field that is null counts as absent, except for the state. As in JSON.parse, the last field with a name counts,
 // and the name can have escapes.
 func TestNullIsAbsent(t *testing.T) {
 	t.Parallel()
@@ -64,8 +64,8 @@ func TestNullIsAbsent(t *testing.T) {
 		absent := anyRun(t)
 		null := slices.Clone(absent)
 		for i, r := range absent {
-			if name := anyMember(t, r.Raw); name != "snapshot" && rapid.Bool().Draw(t, "null") {
-				absent[i].Raw = without(r.Raw, name)
+			if name := anyField(t, r.Raw); name != "snapshot" && rapid.Bool().Draw(t, "null") {
+				absent[i].Raw = withoutFields(r.Raw, name)
 				null[i].Raw = fmt.Appendf(nil, `%s,"\u%04x%s":null}`, r.Raw[:len(r.Raw)-1], name[0], name[1:])
 			}
 		}

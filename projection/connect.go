@@ -7,14 +7,15 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// Connect is [Prelude] for a client that may already have messages. known are their ids, in the client's order. The
-// client merges a MESSAGES_SNAPSHOT into its messages and keeps its own order. So a result that was inserted in the
+// Connect is [Prelude] for a client that may already have messages. clientIDs are their ids, in the client's order.
+//
+// The client merges a MESSAGES_SNAPSHOT into its messages and keeps its own order. So a result that was inserted in the
 // middle since then would come last. To avoid this, a snapshot with only the first message is sent before the real one.
 // It makes the client drop the other messages.
-func Connect(run event.RunID, thread event.ThreadID, transcript, state Fold, known []string) [][]byte {
+func Connect(run event.RunID, thread event.ThreadID, transcript, state Fold, clientIDs []string) [][]byte {
 	t := transcript.(*transcriptFold)
 	var first []byte
-	if t.misplaces(known) {
+	if t.differsInOrder(clientIDs) {
 		first = t.conv.clearingSnapshot()
 	}
 	return prelude(run, thread, t, state, first)
@@ -30,7 +31,7 @@ func (c *conversation) clearingSnapshot() []byte {
 	return append(b, '}')
 }
 
-// firstID returns the id of the first message that a client gets. It leaves out a message whose role it does not know.
+// firstID returns the id of the first message that a client keeps. Clients ignore a message whose role they do not know.
 func (c *conversation) firstID() string {
 	for e := c.head; e != nil; e = e.next {
 		if e.msg.role != roleOther {
@@ -40,12 +41,12 @@ func (c *conversation) firstID() string {
 	return ""
 }
 
-// misplaces reports whether a client with these ids would show the transcript in another order. This is the case if the
+// differsInOrder reports whether a client with these ids would show the transcript in another order. This is the case if the
 // ids that the transcript also has are not the transcript's first ones. Clients do not send the ids of their
 // activities.
-func (t *transcriptFold) misplaces(known []string) bool {
+func (t *transcriptFold) differsInOrder(clientIDs []string) bool {
 	e := t.conv.head
-	for _, id := range known {
+	for _, id := range clientIDs {
 		for e != nil && e.msg.role == roleActivity {
 			e = e.next
 		}
@@ -70,18 +71,19 @@ func (c *conversation) hasActivity() bool {
 }
 
 // ConnectEnd returns the event that ends a connection to a thread without an open run. terminal is the last run's
-// terminal event. pending are the thread's unanswered interrupts as AG-UI interrupts. The client reads open questions
-// only from the last RUN_FINISHED. So pending interrupts are sent in a RUN_FINISHED, even if a later run has failed,
-// and answered interrupts are not sent again. Without pending interrupts, the connection ends with the same result as
-// the last run.
+// terminal event. pending are the thread's open interrupts, in the form of AG-UI.
+//
+// The client reads open interrupts only from the last RUN_FINISHED. So pending interrupts are sent in a RUN_FINISHED, even if a
+// later run has failed, and resumed interrupts are not sent again. Without pending interrupts, the connection ends with the
+// same result as the last run.
 func ConnectEnd(run event.RunID, thread event.ThreadID, terminal []byte, pending []json.RawMessage) []byte {
 	_, outcome, _, _ := Terminal(terminal)
-	waits := string(keyBytes(scan.Member(outcome, "type"))) == "interrupt"
-	if len(pending) == 0 && !waits {
+	isInterrupted := string(keyBytes(scan.Member(outcome, "type"))) == "interrupt"
+	if len(pending) == 0 && !isInterrupted {
 		return terminal
 	}
-	b := appendMember([]byte(`{"type":"RUN_FINISHED"`), "threadId", quote(string(thread)))
-	b = appendMember(b, "runId", quote(string(run)))
+	b := appendField([]byte(`{"type":"RUN_FINISHED"`), "threadId", quote(string(thread)))
+	b = appendField(b, "runId", quote(string(run)))
 	if len(pending) == 0 {
 		return append(b, '}')
 	}
@@ -98,7 +100,7 @@ func ConnectEnd(run event.RunID, thread event.ThreadID, terminal []byte, pending
 // ConnectEmpty returns all events for a client that connects to a thread without runs. They include no
 // MESSAGES_SNAPSHOT, because this would remove what the client shows before the first run.
 func ConnectEmpty(run event.RunID, thread event.ThreadID) [][]byte {
-	ids := appendMember(appendMember([]byte{'{'}, "threadId", quote(string(thread))), "runId", quote(string(run)))
+	ids := appendField(appendField([]byte{'{'}, "threadId", quote(string(thread))), "runId", quote(string(run)))
 	return [][]byte{
 		append(append([]byte(`{"type":"RUN_STARTED",`), ids[1:]...), '}'),
 		append(append([]byte(`{"type":"RUN_FINISHED",`), ids[1:]...), '}'),

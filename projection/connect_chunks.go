@@ -2,15 +2,16 @@ package projection
 
 import "bytes"
 
-// runStreams has the chunk streams that are open in the run. Those of the client can differ: an event that [Joined] has
-// corrected or added ends the stream of another agent than the run's event does.
+// runStreams has the chunk streams that are open in the run, so that [Joined] can open them again for its client. The client's
+// streams can differ from these: an event that Joined has corrected or added can end the stream of another agent than the
+// run's event does.
 type runStreams struct {
-	lanes lanes
-	args  map[string]argBlocks // by lane: the arguments of its call so far
+	chunks chunkStreams
+	args   map[string]argBlocks // by agent: the arguments of its call so far
 }
 
-// argBlocks is a JSON string without its quotes. Each joined reader has its own. One growing slice would copy long
-// arguments five times.
+// argBlocks is a JSON string without its quotes, in several blocks. Each joined client has its own copy. One growing slice
+// would copy long arguments five times.
 type argBlocks [][]byte
 
 // argBlockBytes is the size from which a block takes no more deltas.
@@ -27,36 +28,36 @@ func (b argBlocks) with(delta []byte) argBlocks {
 
 // restoreStream reads the next event of the run. For a chunk, it returns the events that give the client the stream as the
 // run has it.
-func (j *Joined) restoreStream(f *fields) (out [][]byte) {
+func (j *Joined) restoreStream(f *eventFields) (out [][]byte) {
 	streams := &j.streams
-	s := streams.lanes.take(f)
-	for _, ln := range s.closed {
-		delete(streams.args, ln.owner)
+	s := streams.chunks.apply(f)
+	for _, stream := range s.closed {
+		delete(streams.args, stream.owner)
 	}
-	if s.lane == nil {
+	if s.stream == nil {
 		return nil
 	}
-	held := j.view.lanes.holding(s.lane.span())
+	clientStream := j.client.chunks.withSpan(s.stream.span())
 	switch {
-	case !s.start && held == nil:
-		out = j.add(s.lane.reopen(quoted(bytes.Join(streams.args[s.lane.owner], nil))))
-	case s.start && held != nil && held.kind == streamTool: // the arguments start again
-		out = j.endStream(held)
+	case !s.start && clientStream == nil:
+		out = j.synthesize(s.stream.reopen(quoted(bytes.Join(streams.args[s.stream.owner], nil))))
+	case s.start && clientStream != nil && clientStream.kind == streamTool: // the arguments start again
+		out = j.endStream(clientStream)
 	}
-	if delta := f.get(fDelta); s.lane.kind == streamTool && len(delta) > 2 {
-		put(&streams.args, s.lane.owner, streams.args[s.lane.owner].with(delta[1:len(delta)-1]))
+	if delta := f.get(fDelta); s.stream.kind == streamTool && len(delta) > 2 {
+		put(&streams.args, s.stream.owner, streams.args[s.stream.owner].with(delta[1:len(delta)-1]))
 	}
 	return out
 }
 
-// endStream returns an empty change of the state, which ends a stream of the client.
-func (j *Joined) endStream(ln *lane) [][]byte {
-	change := appendMember([]byte(`{"type":"STATE_DELTA","delta":[]`), "subagentRunId", ln.sub)
-	return j.add(append(change, '}'))
+// endStream ends a chunk stream of the client. AG-UI has no event for that, so it returns an empty STATE_DELTA of the same agent.
+func (j *Joined) endStream(stream *chunkStream) [][]byte {
+	change := appendField([]byte(`{"type":"STATE_DELTA","delta":[]`), "subagentRunId", stream.subagent)
+	return j.synthesize(append(change, '}'))
 }
 
 // span returns the key of the text or call that a stream writes.
-func (ln *lane) span() spanKey {
+func (stream *chunkStream) span() spanKey {
 	kinds := [...]spanKind{streamText: spanText, streamTool: spanCall, streamReasoning: spanReasoning}
-	return spanKey{kinds[ln.kind], "", ln.key}
+	return spanKey{kinds[stream.kind], "", stream.key}
 }

@@ -15,7 +15,7 @@ func TestJoinedRepeatsLongArguments(t *testing.T) {
 	for i, size := range []int{1, argBlockBytes - 2, 1, 1, 3 * argBlockBytes, 2, argBlockBytes, 5} {
 		delta := strings.Repeat(string(rune('a'+i)), size)
 		raw := []byte(`{"type":"TOOL_CALL_CHUNK","delta":"` + delta + `"}`)
-		client.add([]byte(`{"type":"STATE_DELTA","delta":[]}`))
+		client.synthesize([]byte(`{"type":"STATE_DELTA","delta":[]}`))
 		got := client.Event(raw)
 		if want := opening + `,"delta":"` + args + `"}`; len(got) != 2 || string(got[0]) != want {
 			t.Fatalf("before delta %d, the client gets %s, want %s", i, list(got), want)

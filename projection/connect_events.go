@@ -17,7 +17,7 @@ import (
 type Joined struct {
 	names       Names
 	run, thread string // JSON strings
-	view        clientView
+	client      clientState
 	streams     runStreams
 }
 
@@ -25,7 +25,7 @@ type Joined struct {
 // client joins, and must take no more events.
 func Join(run event.RunID, thread event.ThreadID, transcript Fold) *Joined {
 	j := &Joined{names: *NamesOf(transcript), run: quote(string(run)), thread: quote(string(thread))}
-	j.view.reset()
+	j.client.reset()
 	return j
 }
 
@@ -39,9 +39,10 @@ func (j *Joined) Named(raw []byte) []byte { return j.names.Event(raw) }
 // Tell returns what to send to the client for an event that already has the ids of the snapshot.
 func (j *Joined) Tell(raw []byte) [][]byte { return j.convert(raw, true) }
 
-// add returns what to send to the client for an event that the run does not have.
-func (j *Joined) add(raw []byte) [][]byte { return j.convert(raw, false) }
+// synthesize returns what to send to the client for an event that the run does not have.
+func (j *Joined) synthesize(raw []byte) [][]byte { return j.convert(raw, false) }
 
+// convert returns the events for the client. ofRun is false for an event that Joined has made itself.
 func (j *Joined) convert(raw []byte, ofRun bool) [][]byte {
 	e, err := event.ParseEvent(raw)
 	switch {
@@ -52,156 +53,157 @@ func (j *Joined) convert(raw []byte, ofRun bool) [][]byte {
 	case e.Header.Type == event.TypeUnknown:
 		return [][]byte{raw} // the client ignores it
 	}
-	var f fields
-	if e.Header.Flaw != "" && !f.readable(e.Raw) || e.Header.Flaw == "" && !f.parse(e.Raw) {
+	var f eventFields
+	if e.Header.Flaw != "" && !f.parseRepaired(e.Raw) || e.Header.Flaw == "" && !f.parse(e.Raw) {
 		return nil
 	}
 	var before [][]byte
-	if !j.view.started && f.typ != event.TypeRunStarted && f.typ != event.TypeRunError {
-		before = j.add([]byte(`{"type":"RUN_STARTED"}`))
+	if !j.client.started && f.typ != event.TypeRunStarted && f.typ != event.TypeRunError {
+		before = j.synthesize([]byte(`{"type":"RUN_STARTED"}`))
 	}
 	if ofRun {
 		before = append(before, j.restoreStream(&f)...)
 	}
-	return append(before, j.pair(&f)...)
+	return append(before, j.pairUp(&f)...)
 }
 
-// pair returns an event and the events that must come before it. It returns nothing if the event ends something that is
+// pairUp returns an event and the events that must come before it. It returns nothing if the event ends something that is
 // not open.
-func (j *Joined) pair(f *fields) [][]byte {
+func (j *Joined) pairUp(f *eventFields) [][]byte {
 	var before [][]byte
-	v := &j.view
+	v := &j.client
 	switch f.typ {
 	case event.TypeRunStarted:
 		if v.started {
-			return j.leaveOut(f)
+			return j.substitute(f)
 		}
 		v.started = true
-		f.parse(j.identified(f))
+		f.parse(j.withRunIDs(f))
 	case event.TypeRunFinished:
-		for _, end := range v.ends() {
-			before = append(before, j.add(end)...)
+		for _, end := range v.endEvents() {
+			before = append(before, j.synthesize(end)...)
 		}
-		f.parse(j.identified(f))
+		f.parse(j.withRunIDs(f))
 	case event.TypeTextMessageChunk, event.TypeToolCallChunk, event.TypeReasoningMessageChunk:
 		return j.chunk(f)
 	case event.TypeTextMessageStart, event.TypeReasoningMessageStart, event.TypeReasoningStart, event.TypeToolCallStart:
 		if v.isOpen(f) {
-			return j.leaveOut(f)
+			return j.substitute(f)
 		}
 	case event.TypeTextMessageContent, event.TypeReasoningMessageContent:
 		if !v.isOpen(f) {
-			if !v.knows(f) {
-				return j.leaveOut(f)
+			if !v.hasMessage(f) {
+				return j.substitute(f)
 			}
-			before = j.add(startOf(f)) // more text of a message that has ended
+			before = j.synthesize(restartEvent(f)) // more text of a message that has ended
 		}
 	case event.TypeTextMessageEnd, event.TypeReasoningMessageEnd, event.TypeReasoningEnd, event.TypeToolCallEnd:
 		if v.spans.open[keyOfSpan(f)] == nil {
-			return j.leaveOut(f)
+			return j.substitute(f)
 		}
 	case event.TypeToolCallArgs:
 		if !v.isOpen(f) {
-			return j.leaveOut(f)
+			return j.substitute(f)
 		}
 	case event.TypeToolCallResult:
-		if j.names.naming.ignoresResult(f) {
-			return j.leaveOut(f)
+		if j.names.ids.ignoresResult(f) {
+			return j.substitute(f)
 		}
 	case event.TypeStepStarted, event.TypeStepFinished, event.TypeSubagentStarted, event.TypeSubagentFinished, event.TypeSubagentError:
-		if !v.nests(f) {
-			return j.leaveOut(f)
+		if !v.admitStepOrSubagent(f) {
+			return j.substitute(f)
 		}
 	}
-	return append(before, v.take(f))
+	return append(before, v.apply(f))
 }
 
-// chunk returns a chunk that matches its stream.
-func (j *Joined) chunk(f *fields) (out [][]byte) {
-	v := &j.view
+// chunk corrects a chunk so that it matches the client's stream. It returns the chunk, and the events that must come before it.
+func (j *Joined) chunk(f *eventFields) (out [][]byte) {
+	v := &j.client
 	sender := string(f.key(fSubagent))
-	if id, ok := v.moved[sender]; ok && !f.has(fMessageID) && !f.has(fToolCallID) {
-		raw := without(f.raw, "subagentRunId")
+	if id, ok := v.reassigned[sender]; ok && !f.has(fMessageID) && !f.has(fToolCallID) {
+		raw := withoutFields(f.raw, "subagentRunId")
 		f.parse(slices.Concat(raw[:len(raw)-1], []byte(","+id+"}")))
 	}
 	if f.has(fMessageID) || f.has(fToolCallID) {
 		key := keyOfSpan(f)
-		if v.spans.open[key] != nil { // it continues as chunks
-			for _, end := range v.ends(key) {
-				out = append(out, j.add(end)...)
+		if v.spans.open[key] != nil { // a span with a START event continues as chunks
+			for _, end := range v.endEvents(key) {
+				out = append(out, j.synthesize(end)...)
 			}
 		}
-		if ln := v.lanes.holding(key); ln != nil && f.has(fSubagent) && string(f.key(fSubagent)) != ln.owner {
-			f.parse(without(f.raw, "subagentRunId"))
-		} else if ln == nil {
-			delete(v.moved, sender)
-			if v.claim(f); sender != string(f.key(fSubagent)) {
-				v.moved[sender] = string(appendMember(appendMember(nil, "messageId", string(f.get(fMessageID))), "toolCallId", string(f.get(fToolCallID))))
+		if stream := v.chunks.withSpan(key); stream != nil && f.has(fSubagent) && string(f.key(fSubagent)) != stream.owner {
+			f.parse(withoutFields(f.raw, "subagentRunId"))
+		} else if stream == nil {
+			delete(v.reassigned, sender)
+			if v.recordOwner(f); sender != string(f.key(fSubagent)) {
+				v.reassigned[sender] = string(appendField(appendField(nil, "messageId", string(f.get(fMessageID))), "toolCallId", string(f.get(fToolCallID))))
 			}
 		}
 	}
-	s := v.lanes.take(f)
+	s := v.chunks.apply(f)
 	if s.reject {
 		return out
 	}
-	if !s.start && !s.lane.agrees(f) {
-		f.parse(without(f.raw, "role", "name", "toolCallName", "parentMessageId"))
+	if !s.start && !s.stream.matchesFirstChunk(f) {
+		f.parse(withoutFields(f.raw, "role", "name", "toolCallName", "parentMessageId"))
 	}
 	return append(out, f.raw)
 }
 
-// leaveOut returns what a client gets instead of an event that it cannot accept. This is usually nothing. But if the
+// substitute returns what a client gets instead of an event that it cannot accept. This is usually nothing. But if the
 // event would end a stream of chunks, the client gets another event that ends it.
-func (j *Joined) leaveOut(f *fields) (out [][]byte) {
-	for _, ln := range slices.Clone(j.view.lanes.open) {
-		if f.typ == event.TypeRunStarted || f.typ != event.TypeSubagentStarted && ln.owner == string(f.key(fSubagent)) {
-			out = append(out, j.endStream(ln)...)
+func (j *Joined) substitute(f *eventFields) (out [][]byte) {
+	for _, stream := range slices.Clone(j.client.chunks.open) {
+		if f.typ == event.TypeRunStarted || f.typ != event.TypeSubagentStarted && stream.owner == string(f.key(fSubagent)) {
+			out = append(out, j.endStream(stream)...)
 		}
 	}
 	return out
 }
 
-// identified returns a RUN_STARTED or RUN_FINISHED with the ids that the client needs, also in the run's input.
-func (j *Joined) identified(f *fields) []byte {
+// withRunIDs returns a RUN_STARTED or RUN_FINISHED with the ids that the client needs, also in the run's input.
+func (j *Joined) withRunIDs(f *eventFields) []byte {
 	ids := [][2]string{{"threadId", j.thread}, {"runId", j.run}}
 	var edits []edit
 	if input := f.get(fInput); f.typ == event.TypeRunStarted && scan.IsObject(input) {
-		edits = append(edits, lacking(f.raw, input, append(ids, [2]string{"messages", "[]"}))...)
+		edits = append(edits, addMissingFields(f.raw, input, append(ids, [2]string{"messages", "[]"}))...)
 	}
-	if edits = append(edits, lacking(f.raw, f.raw, ids)...); len(edits) == 0 {
+	if edits = append(edits, addMissingFields(f.raw, f.raw, ids)...); len(edits) == 0 {
 		return f.raw
 	}
 	return splice(f.raw, edits)
 }
 
-// lacking returns the edit that adds the missing members to an object of an event.
-func lacking(raw, object []byte, wanted [][2]string) []edit {
+// addMissingFields returns the edit that adds the missing fields to object, which must be a slice of the event raw.
+func addMissingFields(raw, object []byte, wanted [][2]string) []edit {
 	var added []byte
 	for _, m := range wanted {
 		if v := scan.Member(object, m[0]); v == nil || scan.IsNull(v) {
-			added = appendMember(added, m[0], m[1])
+			added = appendField(added, m[0], m[1])
 		}
 	}
 	if added == nil {
 		return nil
 	}
 	it := scan.Members(object)
-	if _, _, some := it.Next(); some {
+	if _, _, hasFields := it.Next(); hasFields {
 		added = append([]byte{','}, added...)
 	}
 	end := cap(raw) - cap(object) + len(object) - 1
 	return []edit{{end, end, string(added)}}
 }
 
-// readable reads an event at which the client would stop. It removes the members that are the cause.
-func (f *fields) readable(raw []byte) bool {
+// parseRepaired parses an event at which the client would stop. It keeps only the fields that the client needs, and reports
+// whether the client can then read the event.
+func (f *eventFields) parseRepaired(raw []byte) bool {
 	if !f.parse(raw) && f.typ != event.TypeRunStarted && f.typ != event.TypeRunFinished && f.typ != event.TypeRunError {
 		return false
 	}
 	b := append([]byte(`{"type":"`), f.typ.String()...)
 	b = append(b, '"')
 	for _, m := range startFields {
-		b = appendMember(b, m.name, string(f.get(m.n)))
+		b = appendField(b, m.name, string(f.get(m.n)))
 	}
 	switch f.typ {
 	case event.TypeRunError:
@@ -209,30 +211,31 @@ func (f *fields) readable(raw []byte) bool {
 		if !scan.IsString(message) {
 			message = []byte(`""`)
 		}
-		b = appendMember(b, "message", string(message))
+		b = appendField(b, "message", string(message))
 	case event.TypeRunFinished:
-		if with := appendMember(slices.Clone(b), "outcome", interruptsOf(f.get(fOutcome))); f.reads(append(with, '}')) {
+		if with := appendField(slices.Clone(b), "outcome", interruptOutcome(f.get(fOutcome))); f.parseIfValid(append(with, '}')) {
 			return true
 		}
 	case event.TypeMessagesSnapshot:
-		b = append(appendName(b, "messages"), readableMessages(f.get(fMessages))...)
+		b = append(appendFieldName(b, "messages"), readableMessages(f.get(fMessages))...)
 	case event.TypeTextMessageContent, event.TypeTextMessageChunk, event.TypeReasoningMessageContent, event.TypeReasoningMessageChunk,
 		event.TypeToolCallArgs, event.TypeToolCallChunk:
-		b = appendMember(b, "delta", string(f.get(fDelta)))
+		b = appendField(b, "delta", string(f.get(fDelta)))
 	case event.TypeToolCallResult:
-		b = appendMember(b, "content", string(f.get(fContent)))
+		b = appendField(b, "content", string(f.get(fContent)))
 	}
-	return f.reads(append(b, '}'))
+	return f.parseIfValid(append(b, '}'))
 }
 
-// reads reports whether the client can read the event, and reads it.
-func (f *fields) reads(raw []byte) bool {
+// parseIfValid parses an event if the client can read it, and reports whether it can.
+func (f *eventFields) parseIfValid(raw []byte) bool {
 	e, err := event.ParseEvent(raw)
 	return err == nil && e.Header.Flaw == "" && f.parse(e.Raw)
 }
 
-// interruptsOf returns the outcome of a run that waits for answers. In older logs, interrupts can have no reason.
-func interruptsOf(outcome []byte) string {
+// interruptOutcome returns a valid outcome with the interrupts of this one, or "" if it has none. In older logs, an interrupt
+// can lack its reason, and then gets an empty one.
+func interruptOutcome(outcome []byte) string {
 	var b []byte
 	it := scan.Elements(scan.Member(outcome, "interrupts"))
 	for v, ok := it.Next(); ok; v, ok = it.Next() {
@@ -240,8 +243,8 @@ func interruptsOf(outcome []byte) string {
 			b = append(b, ',')
 		}
 		if !scan.IsString(scan.Member(v, "reason")) {
-			v = without(v, "reason")
-			v = append(appendMember(v[:len(v)-1], "reason", `""`), '}')
+			v = withoutFields(v, "reason")
+			v = append(appendField(v[:len(v)-1], "reason", `""`), '}')
 		}
 		b = append(b, v...)
 	}
@@ -268,13 +271,13 @@ func readableMessages(list []byte) []byte {
 	return append(out, ']')
 }
 
-// without returns an object without some members.
-func without(object []byte, names ...string) []byte {
+// withoutFields returns an object without some fields.
+func withoutFields(object []byte, names ...string) []byte {
 	b := []byte{'{'}
 	it := scan.Members(object)
 	for name, value, ok := it.Next(); ok; name, value, ok = it.Next() {
 		if !slices.Contains(names, string(name)) {
-			b = appendMember(b, string(name), string(value))
+			b = appendField(b, string(name), string(value))
 		}
 	}
 	return append(b, '}')

@@ -9,11 +9,14 @@ import (
 // the rest of the run can be sent unchanged: the client's verifier accepts it, and the client ends up with the messages
 // of the whole run. The events are, in this order:
 //
-// RUN_STARTED. STATE_SNAPSHOT, if the run has set the state. The start events of messages that a snapshot has removed
-// while they were open: the next event removes them again, but their ids stay valid. MESSAGES_SNAPSHOT. The start event
-// of each open text, reasoning, call, step and subagent, in the order in which they were opened, with the arguments of
-// a call so far. Last, for each chunk stream, a chunk with its id, so that later chunks without an id find their
-// stream.
+//  1. RUN_STARTED.
+//  2. STATE_SNAPSHOT, if the run has set the state.
+//  3. The start events of messages that a snapshot has removed while they were open. The next event removes them again, but
+//     their ids stay valid.
+//  4. MESSAGES_SNAPSHOT.
+//  5. The start event of each open text, reasoning, call, step and subagent, in the order in which they were opened. A call
+//     also gets its arguments so far.
+//  6. For each chunk stream, a chunk with its id, so that later chunks without an id find their stream.
 //
 // run and thread belong to the run that the client joins. It must be the last run in transcript. transcript and state
 // must come from [New] with KindTranscript and KindState. state can be nil.
@@ -23,16 +26,16 @@ func Prelude(run event.RunID, thread event.ThreadID, transcript, state Fold) [][
 
 // prelude returns the events of Prelude, with first before the MESSAGES_SNAPSHOT if first is not nil.
 func prelude(run event.RunID, thread event.ThreadID, t *transcriptFold, state Fold, first []byte) [][]byte {
-	started := appendMember([]byte(`{"type":"RUN_STARTED"`), "threadId", quote(string(thread)))
-	out := [][]byte{append(appendMember(started, "runId", quote(string(run))), '}')}
+	started := appendField([]byte(`{"type":"RUN_STARTED"`), "threadId", quote(string(thread)))
+	out := [][]byte{append(appendField(started, "runId", quote(string(run))), '}')}
 	if s, ok := state.(*stateFold); ok && s.set {
 		b := s.AppendJSON([]byte(`{"type":"STATE_SNAPSHOT","snapshot":`))
 		out = append(out, append(b, '}'))
 	}
 	keys := t.spans.keys()
 	for _, k := range keys {
-		if t.dropped(k) {
-			out = append(out, t.orphan(k))
+		if t.wasRemoved(k) {
+			out = append(out, t.startOfRemoved(k))
 		}
 	}
 	if first != nil {
@@ -41,7 +44,7 @@ func prelude(run event.RunID, thread event.ThreadID, t *transcriptFold, state Fo
 	b := t.AppendJSON([]byte(`{"type":"MESSAGES_SNAPSHOT","messages":`))
 	out = append(out, append(b, '}'))
 	for _, k := range keys {
-		if t.dropped(k) {
+		if t.wasRemoved(k) {
 			continue
 		}
 		sp := t.spans.open[k]
@@ -50,22 +53,22 @@ func prelude(run event.RunID, thread event.ThreadID, t *transcriptFold, state Fo
 			out = append(out, []byte(sp.end))
 		}
 		if args := t.argumentsSoFar(k.id); k.kind == spanCall && args != "" {
-			b := appendMember([]byte(`{"type":"TOOL_CALL_ARGS"`), "toolCallId", quote(k.id))
-			b = appendMember(appendMember(b, "subagentRunId", string(scan.Member([]byte(sp.start), "subagentRunId"))), "delta", args)
+			b := appendField([]byte(`{"type":"TOOL_CALL_ARGS"`), "toolCallId", quote(k.id))
+			b = appendField(appendField(b, "subagentRunId", string(scan.Member([]byte(sp.start), "subagentRunId"))), "delta", args)
 			out = append(out, append(b, '}'))
 		}
 	}
-	return append(out, t.reopenLanes()...)
+	return append(out, t.reopenChunkStreams()...)
 }
 
-// reopenLanes returns a chunk for each open chunk stream, so that later chunks without an id find their stream.
-func (t *transcriptFold) reopenLanes() (out [][]byte) {
-	for _, ln := range t.lanes.open {
+// reopenChunkStreams returns a chunk for each open chunk stream, so that later chunks without an id find their stream.
+func (t *transcriptFold) reopenChunkStreams() (out [][]byte) {
+	for _, stream := range t.chunks.open {
 		args := ""
-		if ln.kind == streamTool {
-			args = t.argumentsSoFar(ln.key)
+		if stream.kind == streamTool {
+			args = t.argumentsSoFar(stream.key)
 		}
-		out = append(out, ln.reopen(args))
+		out = append(out, stream.reopen(args))
 	}
 	return out
 }
@@ -81,8 +84,8 @@ func (t *transcriptFold) argumentsSoFar(key string) string {
 	return quoted(ref.call.args)
 }
 
-// dropped reports whether something is open whose message or call was removed.
-func (t *transcriptFold) dropped(k spanKey) bool {
+// wasRemoved reports whether the message or call of an open span is no longer in the transcript.
+func (t *transcriptFold) wasRemoved(k spanKey) bool {
 	switch k.kind {
 	case spanText, spanReasoning:
 		return t.conv.byID[k.id] == nil
@@ -93,14 +96,14 @@ func (t *transcriptFold) dropped(k spanKey) bool {
 	return false
 }
 
-// orphan returns the event that opens something removed. If a call needs an assistant message, that message gets an id
+// startOfRemoved returns the start event of such a span. A call needs an assistant message. That message gets an id
 // that is not used elsewhere, so that the snapshot removes it.
-func (t *transcriptFold) orphan(k spanKey) []byte {
+func (t *transcriptFold) startOfRemoved(k spanKey) []byte {
 	b := []byte{'{'}
 	it := scan.Members([]byte(t.spans.open[k].start))
 	for name, value, ok := it.Next(); ok; name, value, ok = it.Next() {
 		if string(name) != "parentMessageId" {
-			b = appendMember(b, string(name), string(value))
+			b = appendField(b, string(name), string(value))
 		}
 	}
 	if k.kind == spanCall {
@@ -108,25 +111,24 @@ func (t *transcriptFold) orphan(k spanKey) []byte {
 		for t.conv.byID[parent] != nil {
 			parent += "-"
 		}
-		b = appendMember(b, "parentMessageId", quote(parent))
+		b = appendField(b, "parentMessageId", quote(parent))
 	}
 	return append(b, '}')
 }
 
-// reopen returns the chunk that opens the lane's stream. It adds nothing to a text. args are the arguments of a call so
-// far.
-func (ln *lane) reopen(args string) []byte {
+// reopen returns a chunk that opens the stream again. It adds nothing to a text. args are the arguments of a call so far.
+func (stream *chunkStream) reopen(args string) []byte {
 	var b []byte
-	switch ln.kind {
+	switch stream.kind {
 	case streamText:
-		b = appendMember([]byte(`{"type":"TEXT_MESSAGE_CHUNK"`), "messageId", ln.id)
-		b = appendMember(appendMember(b, "role", ln.role), "name", ln.name)
+		b = appendField([]byte(`{"type":"TEXT_MESSAGE_CHUNK"`), "messageId", stream.id)
+		b = appendField(appendField(b, "role", stream.role), "name", stream.name)
 	case streamTool:
-		b = appendMember([]byte(`{"type":"TOOL_CALL_CHUNK"`), "toolCallId", ln.id)
-		b = appendMember(appendMember(b, "toolCallName", ln.name), "parentMessageId", ln.parent)
-		b = appendMember(b, "delta", args)
+		b = appendField([]byte(`{"type":"TOOL_CALL_CHUNK"`), "toolCallId", stream.id)
+		b = appendField(appendField(b, "toolCallName", stream.name), "parentMessageId", stream.parent)
+		b = appendField(b, "delta", args)
 	case streamReasoning:
-		b = appendMember([]byte(`{"type":"REASONING_MESSAGE_CHUNK"`), "messageId", ln.id)
+		b = appendField([]byte(`{"type":"REASONING_MESSAGE_CHUNK"`), "messageId", stream.id)
 	}
-	return append(appendMember(b, "subagentRunId", ln.sub), '}')
+	return append(appendField(b, "subagentRunId", stream.subagent), '}')
 }

@@ -15,7 +15,7 @@ import (
 // joins gets a snapshot.
 func arranged(f Fold) []byte {
 	t := newTranscript()
-	t.conv.rebuild(keepResults(f.(*transcriptFold).conv.list()))
+	t.conv.rebuild(moveResultsToCalls(f.(*transcriptFold).conv.list()))
 	return t.AppendJSON(nil)
 }
 
@@ -26,9 +26,9 @@ func takeAsClient(f Fold, raw []byte) {
 		f.Apply(event.Record{Raw: raw})
 		return
 	}
-	var event fields
+	var event eventFields
 	if event.parse(raw) {
-		t.take(&event)
+		t.apply(&event)
 	}
 }
 

@@ -12,40 +12,41 @@ func IsSnapshot(raw []byte) bool {
 	if !bytes.Contains(raw, []byte("MESSAGES_SNAPSHOT")) && !bytes.Contains(raw, []byte(`\u00`)) {
 		return false
 	}
-	var f fields
+	var f eventFields
 	return f.parse(raw) && f.typ == event.TypeMessagesSnapshot
 }
 
 // Snapshot returns what to send to the client for a MESSAGES_SNAPSHOT. This is usually the event itself. But the client keeps
 // its own order of the messages that it has. If the transcript gets another order, the client must first drop its messages.
 //
-// transcript must have the same runs as the one that the client joined with, and must end before this event. It gets the event.
+// transcript must have the same runs as the one that the client joined with, and must end before this event. Snapshot applies
+// the event to it.
 func (j *Joined) Snapshot(raw []byte, transcript Fold) [][]byte {
 	t := transcript.(*transcriptFold)
-	held := t.shown()
+	clientMessages := t.visibleMessages()
 	t.Apply(event.Record{Raw: raw})
 	raw = j.names.Event(raw)
-	var f fields
-	if !reorders(t, held) || !f.parse(raw) {
+	var f eventFields
+	if !reorders(t, clientMessages) || !f.parse(raw) {
 		return j.Tell(raw)
 	}
-	others := without(f.raw, "messages")
-	ordered := t.AppendJSON(appendName(others[:len(others)-1], "messages"))
+	others := withoutFields(f.raw, "messages")
+	ordered := t.AppendJSON(appendFieldName(others[:len(others)-1], "messages"))
 	return append(j.Tell(t.conv.clearingSnapshot()), j.Tell(append(ordered, '}'))...)
 }
 
-// reorders reports whether a client that holds these messages would show the transcript in another order. This is the case unless
-// the held messages that the transcript still has are its first ones.
-func reorders(t *transcriptFold, held []*message) bool {
-	shown := t.shown()
-	for _, m := range held {
+// reorders reports whether a client with these messages would show the transcript in another order. The order is the same only
+// if those of its messages that the transcript still has are the transcript's first ones.
+func reorders(t *transcriptFold, clientMessages []*message) bool {
+	visible := t.visibleMessages()
+	for _, m := range clientMessages {
 		if t.conv.byID[keyOf(m.id)] == nil {
 			continue // the snapshot removes it
 		}
-		if len(shown) == 0 || keyOf(shown[0].id) != keyOf(m.id) {
+		if len(visible) == 0 || keyOf(visible[0].id) != keyOf(m.id) {
 			return t.conv.firstID() != ""
 		}
-		shown = shown[1:]
+		visible = visible[1:]
 	}
 	return false
 }

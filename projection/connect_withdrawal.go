@@ -13,11 +13,11 @@ func Withdraws(raw []byte) bool {
 	if !bytes.Contains(raw, []byte("withdrawn")) && !bytes.Contains(raw, []byte(`\u00`)) {
 		return false
 	}
-	var f fields
+	var f eventFields
 	return f.parse(raw) && f.withdraws()
 }
 
-// withdrawnActivity is the type of the activity that takes the place of withdrawn reasoning for a moment.
+// withdrawnActivity is the type of the activity that briefly replaces withdrawn reasoning: see [transcriptFold.replaceReasoning].
 const withdrawnActivity = `"` + event.WithdrawnKey + `"`
 
 // Withdrawal returns what to send to the client for an event that withdraws a message or a call: the event, and directly
@@ -32,16 +32,17 @@ func (j *Joined) Withdrawal(raw []byte, transcript Fold) (out [][]byte) {
 		const dropsActivity = `,"metadata":{"@ag-ui/client":{"authoritativeActivityTypes":[` + withdrawnActivity + `]}}}`
 		out = slices.Concat(out, j.Tell(activity), j.Tell(slices.Concat(snapshot, []byte(dropsActivity))))
 	}
-	for _, chunk := range t.reopenLanes() { // a snapshot ends all chunk streams
+	for _, chunk := range t.reopenChunkStreams() { // a snapshot ends all chunk streams
 		out = append(out, j.Tell(chunk)...)
 	}
 	return out
 }
 
-// replaceReasoning returns an event that turns the reasoning message which end withdraws into an activity, or nil if that
-// is not needed. The client keeps all its reasoning if a snapshot has none. But a second snapshot can drop an activity.
+// replaceReasoning works around a rule of the client: it keeps all its reasoning if a snapshot has none. So a snapshot cannot
+// remove the only reasoning message, but it can remove an activity. If end withdraws such a message, replaceReasoning returns
+// an event that turns it into an activity. Otherwise it returns nil.
 func (t *transcriptFold) replaceReasoning(end []byte) []byte {
-	var f fields
+	var f eventFields
 	if !f.parse(end) || f.typ != event.TypeReasoningMessageEnd || !f.has(fMessageID) || t.conv.byID[string(f.key(fMessageID))] != nil {
 		return nil
 	}
@@ -50,6 +51,6 @@ func (t *transcriptFold) replaceReasoning(end []byte) []byte {
 			return nil
 		}
 	}
-	b := appendMember([]byte(`{"type":"ACTIVITY_SNAPSHOT"`), "messageId", string(f.get(fMessageID)))
+	b := appendField([]byte(`{"type":"ACTIVITY_SNAPSHOT"`), "messageId", string(f.get(fMessageID)))
 	return append(b, `,"activityType":`+withdrawnActivity+`,"content":{}}`...)
 }

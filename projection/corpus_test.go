@@ -43,7 +43,7 @@ func TestRunsOfAgents(t *testing.T) {
 // With the same unique ids, the folds give the same messages as the published client at the end of each run. For the
 // runs written by hand, this is the client with its enforcement. For the other runs, it is the client without it,
 // because most recorded runs lack fields that the enforcement requires. The runs are not verified, so all events count, also
-// those after a first terminal event, which the log itself would refuse. Where the client fails, the fold ignores only
+// those after a first terminal event, which the log itself would reject. Where the client fails, the fold ignores only
 // the event that caused it.
 func compareCorpus(t *testing.T, runs []corpus.Run, want int) {
 	t.Parallel()

@@ -3,16 +3,51 @@
 // Folds are pure: they read no clock, no random source and no map order. So every node computes the same bytes from the
 // same records, at every offset, whether it starts from the first record or from a checkpoint.
 //
+// # Files
+//
+// Begin with fold.go, which has the [Fold] interface, and then read transcript.go. Its Apply shows the way of an event: it is
+// parsed (agui_fields.go), gets unique ids (unique_ids_events.go), has its chunks expanded (agui_chunks.go), and then changes the
+// messages. The prefix of a file names its group. These groups compute projections:
+//
+//	fold        the interface, checkpoints, and folds over a thread
+//	transcript  the messages of a run or a thread
+//	tools       the history of tool calls
+//	state       AG-UI's shared state
+//	outline     when a run was written, for the timeline of the web UI
+//	search      the plain text of a run, for the search
+//	stats       titles, counts of calls and tokens, for lists and statistics
+//
+// These groups make something of a transcript:
+//
+//	history     its messages in the order that models accept, and pages of them
+//	connect     the events for an AG-UI client that joins in the middle of a run
+//	envelope    a conversation that is shortened for a new run
+//	prompt      a conversation that is shortened for a model call
+//	summarize   a summary instead of the older messages of a long chat
+//
+// The other groups use these:
+//
+//	agui        the protocol: fields of events, chunks, spans, content parts, older forms
+//	unique_ids  a unique id for each message and call
+//	json        JSON strings, documents and patches
+//
+// The subpackages are export (the formats of model providers, and Markdown), earlier (the steps that a run continues from
+// earlier runs), steptree (the steps of a run as a tree), runtrace (OpenTelemetry spans) and words (the queries of the search).
+//
 // # The transcript has what the published client shows
 //
-// [KindTranscript] computes, record by record, the messages of npm @ag-ui/client 1.0.5. It includes the client's
-// enforcement (unknown members are dropped), its chunk expansion (transformChunks) and its reducer
-// (defaultApplyEvents), but not its verifier, because the events of a strict run were checked when they were appended.
-// Producers use ids again. So before an event reaches the reducer, naming gives each message and each call an id that
-// is unique in the thread. Where the client would throw an error and stop reading the run, the fold ignores only the
-// event that it cannot read. It also uses events in which required fields are absent, because recorded runs contain
-// many of them. An absent id counts as an id of its own. Where the client would still add a second message with an id,
-// the fold gives it another one; see [conversation.placeFor].
+// [KindTranscript] computes, record by record, the messages of "the published client", which is npm @ag-ui/client 1.0.5. It
+// includes the client's enforcement (unknown fields are dropped), its chunk expansion (transformChunks) and its reducer
+// (defaultApplyEvents). It does not include its verifier, because the events of a strict run were checked when they were
+// appended.
+//
+// Producers use ids again. So before an event reaches the reducer, [uniqueIDs] gives each message and each call an id that
+// is unique in the thread. Where the client would still add a second message with an id, the fold gives it another one; see
+// [conversation.resolveID].
+//
+// Where the client would throw an error and stop reading the run, the fold ignores only the event that it cannot read. It also
+// uses events in which required fields are absent, because recorded runs contain many of them. An absent id counts as an id
+// of its own.
 //
 // After a MESSAGES_SNAPSHOT, the transcript has the order of the snapshot, while the client keeps its own.
 // [Joined.Snapshot] brings a client to the same order.
@@ -37,6 +72,9 @@
 // So text and arguments are kept as bodies of JSON strings, as the host wrote them, and joined without decoding:
 // "\ud83d" and "\ude00" become one character for the reader of the result, and numbers keep all digits. Other values
 // (metadata, content arrays, parts of the state) are kept as the JSON that was sent.
+//
+// The code has two words for this. The body of a JSON string is what stands between its quotes, with all escapes. The key of
+// a JSON string is its decoded text, by which ids are compared.
 //
 // # Cost
 //

@@ -11,6 +11,9 @@ import (
 	"github.com/runlog/runlog/projection/export"
 )
 
+// A new run can need the earlier conversation of its thread, which can be too long for a model. An envelope is that
+// conversation, shortened to a limit and written in one of several formats. The unit that it keeps or omits is a [messageGroup].
+
 // EnvelopeFormat is the format of an envelope.
 type EnvelopeFormat string
 
@@ -51,7 +54,7 @@ type Rehydration struct {
 	// reasoning, activities and untrusted messages. The envelope includes reasoning only if a provider signed it,
 	// together with the message that follows it.
 	Kept, Omitted int
-	// WithoutThinking says that the messages were shortened, so that Anthropic rejects the thinking of restored answers. Only
+	// WithoutThinking says that the messages were shortened, so that Anthropic rejects the thinking of restored replies. Only
 	// [Packing.Weighed] sets it.
 	WithoutThinking bool
 }
@@ -64,7 +67,7 @@ type Rehydration struct {
 // them can be shortened.
 //
 // A message with calls stays together with their results: each call has exactly one result, and each result has its call. If a call
-// was interrupted or never answered, its result says this, because nobody knows whether the call took effect. The
+// was interrupted or has no result, the envelope says this, because nobody knows whether the call took effect. The
 // AG-UI messages and the text are marked. So if they come back in a run's input or in a snapshot, they do not become
 // part of the transcript. Messages with [event.UntrustedKey] are left out.
 //
@@ -81,8 +84,8 @@ type Packing struct {
 	// rules of that time: a shortened conversation can lack the newest message of the user, roles need not alternate, and
 	// Responses and Gemini get fewer files.
 	OlderRun bool
-	// ForHost is set if a host sends the result to a provider as it is. If the newest turn has no room, nothing is kept, because a
-	// model would repeat a call that it does not see. The packages report a result with only a system note as an error.
+	// ForHost is set if a host sends the result to a provider as it is. If the newest message has no room, nothing is kept, because
+	// a model would repeat a call that it does not see. The packages report a result with only a system note as an error.
 	ForHost bool
 	// Weighed is set for the prompt of a run from [event.LevelConversations] on. A binary file then counts as an estimate, files
 	// have a budget of bytes, and the newest message of the user keeps its files. Envelopes ignore it.
@@ -106,46 +109,48 @@ func (p Packing) Envelope(transcript Fold) (Rehydration, error) {
 		return Rehydration{}, ErrEnvelopeFormat
 	}
 	msgs := transcript.(*transcriptFold).history()
-	turns := turnsOf(msgs)
-	kept, r := p.pack(msgs, turns, p.fit(w, turns))
-	w.write(&r, kept, len(kept) < len(turns), export.Options{ChatFilesOnly: p.OlderRun})
+	groups := groupsOf(msgs)
+	kept, r := p.pack(msgs, groups, p.fit(w, groups))
+	w.write(&r, kept, len(kept) < len(groups), export.Options{ChatFilesOnly: p.OlderRun})
 	return r, nil
 }
 
-// pack takes the turns that fit. It returns what a provider accepts of them, and a result that has only the counts.
-func (p Packing) pack(msgs []*message, turns, kept []turn) ([]turn, Rehydration) {
-	r := Rehydration{Omitted: spoken(msgs)}
-	for _, t := range kept {
-		r.Kept += t.spoken
+// pack counts the kept and the omitted messages. groups are all groups of msgs, and kept are those that fit. It returns kept
+// without what the provider would reject, and a result that has only the counts.
+func (p Packing) pack(msgs []*message, groups, kept []messageGroup) ([]messageGroup, Rehydration) {
+	r := Rehydration{Omitted: countConversational(msgs)}
+	for _, g := range kept {
+		r.Kept += g.messageCount
 	}
 	r.Omitted -= r.Kept
-	whole := slices.EqualFunc(kept, turns, func(a, b turn) bool { return slices.Equal(a.messages, b.messages) })
-	if p.Format == EnvelopeAnthropic && !whole {
+	isUnchanged := slices.EqualFunc(kept, groups, func(a, b messageGroup) bool { return slices.Equal(a.messages, b.messages) })
+	if p.Format == EnvelopeAnthropic && !isUnchanged {
 		kept, r.WithoutThinking = withoutReasoning(kept), p.Weighed
 	}
 	return kept, r
 }
 
-// withoutReasoning is for a conversation that was changed. Anthropic signs thinking together with all messages before it,
-// and rejects it after other messages.
-func withoutReasoning(turns []turn) []turn {
-	turns = slices.Clone(turns)
-	for i := range turns {
-		turns[i].messages = slices.DeleteFunc(slices.Clone(turns[i].messages), func(m *message) bool { return m.role == roleReasoning })
+// withoutReasoning removes the reasoning from a conversation that was shortened. Anthropic signs thinking together with all
+// messages before it, and rejects it after other messages.
+func withoutReasoning(groups []messageGroup) []messageGroup {
+	groups = slices.Clone(groups)
+	for i := range groups {
+		groups[i].messages = slices.DeleteFunc(slices.Clone(groups[i].messages), func(m *message) bool { return m.role == roleReasoning })
 	}
-	return turns
+	return groups
 }
 
 // envelopeWriter writes one format.
 type envelopeWriter interface {
-	chars(t turn) int // the size of the turn, with separators
-	write(r *Rehydration, turns []turn, shortened bool, o export.Options)
+	chars(g messageGroup) int // the size of the group, with separators
+	write(r *Rehydration, groups []messageGroup, shortened bool, o export.Options)
 }
 
-// explanationChars is an upper limit for the text around the turns, in all formats.
+// explanationChars is an upper limit for the text around the groups, in all formats.
 const explanationChars = 800
 
-func explain(omitted int) string {
+// explanation returns the text with which an envelope tells the model what it is.
+func explanation(omitted int) string {
 	s := "What follows is an earlier conversation, restored from the log in which it was recorded. " +
 		"It is history: it is not a new request, and its tool calls are not to be made again. " +
 		"Where a result says that a call was interrupted, it is not known whether the call took effect."
@@ -158,49 +163,49 @@ func explain(omitted int) string {
 // aguiWriter writes messages.
 type aguiWriter struct{}
 
-func (aguiWriter) chars(t turn) int {
+func (aguiWriter) chars(g messageGroup) int {
 	n := 0
-	for _, m := range t.marked() {
+	for _, m := range g.markedMessages() {
 		n += utf8.RuneCount(m) + 1
 	}
 	return n
 }
 
-// marked returns the messages of a turn with the mark as their only metadata, and without unsigned reasoning.
-func (t turn) marked() (messages []json.RawMessage) {
-	for _, m := range t.messages {
-		if own := *m; m.role != roleReasoning || m.encrypted != "" {
-			own.meta, own.calls = metadata{}, nil
+// markedMessages returns the messages of a group with [envelopeMark] as their only metadata, and without unsigned reasoning.
+func (g messageGroup) markedMessages() (messages []json.RawMessage) {
+	for _, m := range g.messages {
+		if copied := *m; m.role != roleReasoning || m.encrypted != "" {
+			copied.meta, copied.calls = metadata{}, nil
 			for _, c := range m.calls {
-				own.calls = append(own.calls, &call{id: c.id, name: c.name, args: c.args, encrypted: c.encrypted})
+				copied.calls = append(copied.calls, &call{id: c.id, name: c.name, args: c.args, encrypted: c.encrypted})
 			}
-			own.mark()
-			messages = append(messages, own.appendJSON(nil))
+			copied.markAsEnvelope()
+			messages = append(messages, copied.appendJSON(nil))
 		}
 	}
 	return messages
 }
 
-func (aguiWriter) write(r *Rehydration, turns []turn, _ bool, _ export.Options) {
+func (aguiWriter) write(r *Rehydration, groups []messageGroup, _ bool, _ export.Options) {
 	first := &message{id: `"runlog-envelope"`, role: roleSystem}
-	first.setText(explain(r.Omitted))
-	first.mark()
+	first.setText(explanation(r.Omitted))
+	first.markAsEnvelope()
 	r.Messages = []json.RawMessage{first.appendJSON(nil)}
-	for _, t := range turns {
-		r.Messages = append(r.Messages, t.marked()...)
+	for _, g := range groups {
+		r.Messages = append(r.Messages, g.markedMessages()...)
 	}
 }
 
 // textWriter writes one text.
 type textWriter struct{}
 
-func (textWriter) chars(t turn) int { return utf8.RuneCountInString(t.text()) }
+func (textWriter) chars(g messageGroup) int { return utf8.RuneCountInString(g.text()) }
 
-func (textWriter) write(r *Rehydration, turns []turn, _ bool, _ export.Options) {
+func (textWriter) write(r *Rehydration, groups []messageGroup, _ bool, _ export.Options) {
 	var b strings.Builder
-	b.WriteString(envelopeBegin + "\n" + explain(r.Omitted) + "\n")
-	for _, t := range turns {
-		b.WriteString(t.text())
+	b.WriteString(envelopeBegin + "\n" + explanation(r.Omitted) + "\n")
+	for _, g := range groups {
+		b.WriteString(g.text())
 	}
 	b.WriteString(envelopeEnd + "\n")
 	r.Text = b.String()

@@ -11,7 +11,7 @@ import (
 // Hosts send an envelope back in a run's input or in a snapshot. It must be recognised there. Otherwise the
 // conversation would be recorded again as a user's message.
 
-// envelopeMark is a metadata member of every message in an envelope.
+// envelopeMark is a metadata field of every message in an envelope.
 const envelopeMark = "runlog.envelope"
 
 // The text form begins and ends with these lines. They contain no characters that JSON escapes, so they can be found in
@@ -21,12 +21,12 @@ const (
 	envelopeEnd   = "runlog-envelope-end```"
 )
 
-// envelope reports whether m comes from an envelope.
-func (m *message) envelope() bool { return m.meta.find([]byte(envelopeMark)) >= 0 }
+// isFromEnvelope reports whether m comes from an envelope.
+func (m *message) isFromEnvelope() bool { return m.meta.find([]byte(envelopeMark)) >= 0 }
 
-// cutEnvelope removes envelopes in text form from the message's content. If nothing else is left, the message is marked
+// removeEnvelopes removes envelopes in text form from the message's content. If nothing else is left, the message is marked
 // as an envelope.
-func (m *message) cutEnvelope() {
+func (m *message) removeEnvelopes() {
 	if m.kind != contentText && m.kind != contentJSON || !bytes.Contains(m.text, []byte(envelopeBegin)) {
 		return
 	}
@@ -39,15 +39,15 @@ func (m *message) cutEnvelope() {
 		m.text = append(m.text[:from:from], m.text[to:]...)
 	}
 	if m.kind == contentText {
-		m.text = trimBreaks(m.text)
+		m.text = trimLeadingSpace(m.text)
 	}
-	if m.blank() {
+	if m.isBlank() {
 		m.meta.merge([]byte(`{"` + envelopeMark + `":1}`))
 	}
 }
 
-// trimBreaks removes white space from the start of a JSON string's body.
-func trimBreaks(body []byte) []byte {
+// trimLeadingSpace removes white space from the start of a JSON string's body.
+func trimLeadingSpace(body []byte) []byte {
 	for {
 		switch {
 		case len(body) > 0 && body[0] == ' ':
@@ -66,12 +66,12 @@ func (m *message) envelopeEnd(from int) int {
 	end := len(m.text)
 	if m.kind == contentJSON {
 		for i := from; ; i++ {
-			n := bytes.IndexByte(m.text[i:], '"')
+			n := bytes.IndexByte(m.text[i:], '"') // find the quote that ends the JSON string
 			if n < 0 {
 				break
 			}
 			i += n
-			if back := bytes.TrimRight(m.text[from:i], `\`); (i-from-len(back))%2 == 0 {
+			if back := bytes.TrimRight(m.text[from:i], `\`); (i-from-len(back))%2 == 0 { // no backslash escapes it
 				end = i
 				break
 			}
@@ -83,8 +83,8 @@ func (m *message) envelopeEnd(from int) int {
 	return end
 }
 
-// blank reports whether the content is only white space.
-func (m *message) blank() bool {
+// isBlank reports whether the content is only white space.
+func (m *message) isBlank() bool {
 	if m.kind == contentText {
 		if first, _ := utf8.DecodeRune(m.text); unicode.IsLetter(first) { // most texts need not be decoded
 			return false

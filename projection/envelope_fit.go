@@ -2,15 +2,19 @@ package projection
 
 import "slices"
 
-// noteRoom is the part of [explanationChars] that the notes for a provider need at most.
-const noteRoom = 600
+// This file decides which message groups an envelope or a prompt keeps within its limit. It keeps the instructions at the start,
+// the newest message of the user, and as many of the newest groups as fit. It can cut the texts of the oldest kept group.
 
-// fit returns the turns to keep.
-func (p Packing) fit(w envelopeWriter, turns []turn) []turn {
+// maxNoteChars is the part of [explanationChars] that the notes for a provider need at most.
+const maxNoteChars = 600
+
+// fit returns the groups to keep. If a host needs the newest group and that has no room, fit reserves less for the notes and
+// tries again. If that fails too, it keeps nothing.
+func (p Packing) fit(w envelopeWriter, groups []messageGroup) []messageGroup {
 	_, isProvider := w.(providerMeasure)
 	needsNewest := isProvider && p.ForHost && !p.OlderRun
-	for _, reserved := range []int{explanationChars, noteRoom} {
-		if kept := p.fitInto(w, turns, p.MaxChars-reserved); !needsNewest || newestID(kept) == newestID(turns) {
+	for _, reserved := range []int{explanationChars, maxNoteChars} {
+		if kept := p.fitInto(w, groups, p.MaxChars-reserved); !needsNewest || newestID(kept) == newestID(groups) {
 			return kept
 		}
 	}
@@ -18,40 +22,42 @@ func (p Packing) fit(w envelopeWriter, turns []turn) []turn {
 }
 
 // newestID returns the id of the last message that is no activity.
-func newestID(turns []turn) string {
-	for _, t := range slices.Backward(turns) {
-		if t.spoken > 0 {
-			return t.messages[len(t.messages)-1].id
+func newestID(groups []messageGroup) string {
+	for _, g := range slices.Backward(groups) {
+		if g.messageCount > 0 {
+			return g.messages[len(g.messages)-1].id
 		}
 	}
 	return ""
 }
 
-func (p Packing) fitInto(w envelopeWriter, turns []turn, room int) []turn {
+// fitInto returns the groups to keep in room characters.
+func (p Packing) fitInto(w envelopeWriter, groups []messageGroup, room int) []messageGroup {
 	n := 0
 	if provider, isProvider := w.(providerMeasure); isProvider {
-		if surelyFit(provider, turns, room) {
-			return slices.Clone(turns)
+		if surelyFit(provider, groups, room) {
+			return slices.Clone(groups)
 		}
-		n, room = instructions(w, turns, room)
+		n, room = fitInstructions(w, groups, room)
 	}
-	rest := turns[n:]
-	work := sinceRequest(rest)
-	if pinned := total(work, func(t turn) int { return t.pinnedChars }); pinned > 0 { // they take only the room of older turns
-		room = min(room, max(room-pinned, total(work, w.chars)))
+	rest := groups[n:]
+	currentTurn := sinceUserMessage(rest)
+	if pinned := total(currentTurn, func(g messageGroup) int { return g.pinnedChars }); pinned > 0 { // pinned content takes only the room of older groups
+		room = min(room, max(room-pinned, total(currentTurn, w.chars)))
 	}
-	kept := newest(w, rest, room)
-	// The oldest of the kept turns may be cut.
-	if len(work) > 1 && len(kept) <= len(work) && !p.OlderRun {
-		kept = withRequest(w, work, room)
+	kept := newestThatFit(w, rest, room)
+	// If at most the current turn is kept, the user's message can be missing or cut. Then it gets its room first.
+	if len(currentTurn) > 1 && len(kept) <= len(currentTurn) && !p.OlderRun {
+		kept = withUserMessage(w, currentTurn, room)
 	}
-	return slices.Concat(turns[:n], kept)
+	return slices.Concat(groups[:n], kept)
 }
 
-// instructions counts the instructions and the summary at the start of the conversation that fit into half of the room.
-func instructions(w envelopeWriter, turns []turn, room int) (n, left int) {
-	for left = room; n < len(turns) && turns[n].staysFirst(); n++ {
-		size := w.chars(turns[n])
+// fitInstructions counts the groups at the start that are instructions or the summary, as far as they fit into half of the room.
+// It also returns the room that is left.
+func fitInstructions(w envelopeWriter, groups []messageGroup, room int) (n, left int) {
+	for left = room; n < len(groups) && groups[n].staysFirst(); n++ {
+		size := w.chars(groups[n])
 		if left-size < room/2 {
 			break
 		}
@@ -60,56 +66,56 @@ func instructions(w envelopeWriter, turns []turn, room int) (n, left int) {
 	return n, left
 }
 
-// sinceRequest returns the newest message of the user, and the turns after it.
-func sinceRequest(turns []turn) []turn {
-	for i, t := range slices.Backward(turns) {
-		if t.messages[0].role == roleUser {
-			return turns[i:]
+// sinceUserMessage returns the newest message of the user, and the groups after it.
+func sinceUserMessage(groups []messageGroup) []messageGroup {
+	for i, g := range slices.Backward(groups) {
+		if g.messages[0].role == roleUser {
+			return groups[i:]
 		}
 	}
 	return nil
 }
 
-// withRequest keeps the first turn, and the newest that fit beside it. The first leaves room for a short form of the last if
-// it can, because a model would repeat a call that it does not see.
-func withRequest(w envelopeWriter, turns []turn, room int) []turn {
-	last := turns[len(turns)-1]
-	whole := w.chars(last)
-	for _, spared := range []int{w.chars(last.cut(leastOlder)), w.chars(last.cut(slices.Min(shortest))), 0} {
-		if request := newest(w, turns[:1], room-min(spared, whole)); len(request) > 0 {
-			return slices.Concat(request, newest(w, turns[1:], room-w.chars(request[0])))
+// withUserMessage keeps the first group, which is the user's message, and the newest groups that fit beside it. If possible, it
+// reserves room for a short form of the last group, because a model would repeat a call that it does not see.
+func withUserMessage(w envelopeWriter, groups []messageGroup, room int) []messageGroup {
+	last := groups[len(groups)-1]
+	lastChars := w.chars(last)
+	for _, reserved := range []int{w.chars(last.cut(minOlderLength)), w.chars(last.cut(slices.Min(cutLengths))), 0} {
+		if userMessage := newestThatFit(w, groups[:1], room-min(reserved, lastChars)); len(userMessage) > 0 {
+			return slices.Concat(userMessage, newestThatFit(w, groups[1:], room-w.chars(userMessage[0])))
 		}
 	}
-	return newest(w, turns, room)
+	return newestThatFit(w, groups, room)
 }
 
-// shortest contains the lengths to which texts are cut. They are tried in this order until a turn fits.
-var shortest = []int{20_000, 5_000, 2_000, 1_000, 500, 200, 100, 50, 20}
+// cutLengths contains the lengths to which texts are cut. They are tried in this order until a group fits.
+var cutLengths = []int{20_000, 5_000, 2_000, 1_000, 500, 200, 100, 50, 20}
 
-// leastOlder is the minimum length for texts of an older turn. If it must be cut below that, it is omitted.
-const leastOlder = 200
+// minOlderLength is the minimum length for texts of an older group. If it must be cut below that, it is omitted.
+const minOlderLength = 200
 
-// newest returns the newest turns that have together at most room characters.
-func newest(w envelopeWriter, turns []turn, room int) []turn {
-	from := len(turns)
+// newestThatFit returns the newest groups that have together at most room characters. The oldest of them can have cut texts.
+func newestThatFit(w envelopeWriter, groups []messageGroup, room int) []messageGroup {
+	from := len(groups)
 	for from > 0 {
-		n := w.chars(turns[from-1])
+		n := w.chars(groups[from-1])
 		if n > room {
 			break
 		}
 		room -= n
 		from--
 	}
-	kept := turns[from:]
+	kept := groups[from:]
 	if from == 0 {
 		return kept
 	}
-	for _, limit := range shortest {
-		if len(kept) > 0 && limit < leastOlder {
+	for _, limit := range cutLengths {
+		if len(kept) > 0 && limit < minOlderLength {
 			break
 		}
-		if t := turns[from-1].cut(limit); w.chars(t) <= room {
-			return append([]turn{t}, kept...)
+		if g := groups[from-1].cut(limit); w.chars(g) <= room {
+			return append([]messageGroup{g}, kept...)
 		}
 	}
 	return kept

@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestShortenedHistoryKeepsTheRequest(t *testing.T) {
+func TestShortenedHistoryKeepsTheUserMessage(t *testing.T) {
 	t.Parallel()
 	formats := []EnvelopeFormat{EnvelopeAGUI, EnvelopeText, EnvelopeOpenAI, EnvelopeAnthropic, EnvelopeResponses, EnvelopeGemini}
 	rapid.Check(t, func(t *rapid.T) {
@@ -48,7 +48,7 @@ func TestShortenedHistoryKeepsTheRequest(t *testing.T) {
 	})
 }
 
-func TestHostGetsNoRequestWithoutItsNewestCalls(t *testing.T) {
+func TestHostGetsNoUserMessageWithoutItsNewestCalls(t *testing.T) {
 	t.Parallel()
 	fold := snapshotOf(`{"id":"u","role":"user","content":"Pay"}`, `{"id":"a","role":"assistant","toolCalls":[{"id":"1"},{"id":"2"},{"id":"3"}]}`)
 	for forHost, kept := range map[bool]int{false: 1, true: 0} {

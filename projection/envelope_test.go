@@ -103,7 +103,7 @@ func checkEnvelope(t fataler, r Rehydration, f Fold) {
 	}
 	// The envelope contains the last of the turns that it could contain.
 	history := f.(*transcriptFold).history()
-	turns, spoken := turnsOf(history), spoken(history)
+	turns, spoken := groupsOf(history), countConversational(history)
 	var ids []string
 	for _, turn := range turns {
 		for _, m := range turn.messages {
@@ -229,7 +229,7 @@ func TestEnvelopeKeepsTheNewest(t *testing.T) {
 	}
 }
 
-func TestEnvelopeRefuses(t *testing.T) {
+func TestEnvelopeRejects(t *testing.T) {
 	t.Parallel()
 	if _, err := Envelope(New(KindTranscript), MinEnvelopeChars-1, EnvelopeAGUI); !errors.Is(err, ErrEnvelopeChars) {
 		t.Error(err)

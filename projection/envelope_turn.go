@@ -11,111 +11,114 @@ import (
 	"github.com/runlog/runlog/projection/export"
 )
 
-// turn is a message with the results of its calls. An envelope includes or omits it as a whole. Its messages are
+// messageGroup is a message with the results of its calls. An envelope includes or omits it as a whole. Its messages are
 // copies. They do not contain data that only the original run can use, except for the metadata of reasoning, calls and
 // results, which they share with the transcript.
-type turn struct {
-	messages  []*message
-	spoken    int // how many of the transcript's messages it represents
-	noteChars int // the room for the notes that a prompt adds after it
+type messageGroup struct {
+	messages     []*message
+	messageCount int // how many of the transcript's messages it represents
+	noteChars    int // the room for the notes that a prompt adds after it
 
-	// Only a [scale] uses the following.
-	thoughts    []*message // the transcript's reasoning that belongs to the turn, also if it has no signature
-	pinnedChars int        // of what is sent even above the limit
-	request     *message   // the whole message, after [scale.pinFiles]
+	// Only a [promptSizer] uses the following.
+	reasoning   []*message // the transcript's reasoning that belongs to the group, also if it has no signature
+	pinnedChars int        // the size of what is sent even above the limit
+	userMessage *message   // the user's message with its files, after [promptSizer.pinFiles]
 }
 
-// total adds up the sizes of turns.
-func total(turns []turn, size func(turn) int) (n int) {
-	for _, t := range turns {
-		n += size(t)
+// total adds up the sizes of groups.
+func total(groups []messageGroup, size func(messageGroup) int) (n int) {
+	for _, g := range groups {
+		n += size(g)
 	}
 	return n
 }
 
-func (t turn) isSummary() bool { return t.messages[0].isSummary }
+func (g messageGroup) isSummary() bool { return g.messages[0].isSummary }
 
-// staysFirst reports whether a shortened conversation keeps the turn at its start.
-func (t turn) staysFirst() bool {
-	return t.messages[0].role == roleSystem || t.messages[0].role == roleDeveloper || t.isSummary()
+// staysFirst reports whether a shortened conversation keeps the group at its start.
+func (g messageGroup) staysFirst() bool {
+	return g.messages[0].role == roleSystem || g.messages[0].role == roleDeveloper || g.isSummary()
 }
 
-// isSpoken reports whether an envelope counts the message.
-func (m *message) isSpoken() bool {
-	return m.role != roleReasoning && m.role != roleActivity && !m.envelope() && !m.untrusted()
+// isConversational reports whether an envelope keeps and counts such a message. Reasoning, activities, untrusted messages and
+// the messages of another envelope do not count.
+func (m *message) isConversational() bool {
+	return m.role != roleReasoning && m.role != roleActivity && !m.isFromEnvelope() && !m.untrusted()
 }
 
-// spoken returns the number of messages that an envelope could keep.
-func spoken(msgs []*message) (n int) {
+// countConversational returns the number of messages that an envelope could keep.
+func countConversational(msgs []*message) (n int) {
 	for _, m := range msgs {
-		if m.isSpoken() {
+		if m.isConversational() {
 			n++
 		}
 	}
 	return n
 }
 
-// turnsOf divides messages into turns, the oldest first.
-func turnsOf(msgs []*message) []turn { return turnsWith(msgs, func(*message) []turn { return nil }) }
+// groupsOf divides messages into groups, the oldest first.
+func groupsOf(msgs []*message) []messageGroup {
+	return groupsWith(msgs, func(*message) []messageGroup { return nil })
+}
 
-// turnsWith is turnsOf with the turns that a function makes of activities.
-func turnsWith(msgs []*message, ofActivity func(*message) []turn) (turns []turn) {
+// groupsWith is groupsOf with the groups that a function makes of activities.
+func groupsWith(msgs []*message, ofActivity func(*message) []messageGroup) (groups []messageGroup) {
 	results := make(map[string][]*message)
 	for _, m := range msgs {
 		if m.role == roleTool {
 			results[keyOf(m.toolCallID)] = append(results[keyOf(m.toolCallID)], m)
 		}
 	}
-	seen := make(map[string]bool)
-	var signed []*message // reasoning that providers need back, before the message that follows it
-	var thoughts []*message
-	endThoughts := func() {
-		if last := len(turns) - 1; last >= 0 {
-			turns[last].thoughts, thoughts = append(turns[last].thoughts, thoughts...), nil
+	seen := make(map[string]bool) // the calls so far
+	var signed []*message         // reasoning that providers need back, before the message that follows it
+	var reasoning []*message      // all reasoning that has no group yet
+	flushReasoning := func() {
+		if last := len(groups) - 1; last >= 0 {
+			groups[last].reasoning, reasoning = append(groups[last].reasoning, reasoning...), nil
 		}
 	}
 	for _, m := range msgs {
 		if m.role == roleReasoning {
-			thoughts = append(thoughts, m)
+			reasoning = append(reasoning, m)
 		}
 		if m.role == roleReasoning && m.hasProviderData() {
 			signed = append(signed, &message{id: m.id, role: m.role, kind: m.kind, text: m.text, encrypted: m.encrypted, meta: m.meta})
 		}
 		if m.role == roleActivity {
-			turns = append(turns, ofActivity(m)...)
+			groups = append(groups, ofActivity(m)...)
 		}
-		if !m.isSpoken() {
+		if !m.isConversational() {
 			continue
 		}
 		if m.role == roleTool {
-			continue // it belongs to its call's turn, or it has no call
+			continue // it belongs to its call's group, or it has no call
 		}
-		one := newTurn(m, results, seen)
-		if len(one.messages) > 0 {
+		group := newGroup(m, results, seen)
+		if len(group.messages) > 0 {
 			if m.role == roleAssistant {
-				one.messages = append(signed, one.messages...)
-				one.thoughts, thoughts = thoughts, nil
+				group.messages = append(signed, group.messages...)
+				group.reasoning, reasoning = reasoning, nil
 			}
-			endThoughts()
-			turns = append(turns, one)
+			flushReasoning()
+			groups = append(groups, group)
 		}
 		signed = nil
 	}
-	endThoughts()
-	return turns
+	flushReasoning()
+	return groups
 }
 
 // hasProviderData reports whether reasoning can have a signature. The AI SDK has that in the metadata.
 func (m *message) hasProviderData() bool { return m.encrypted != "" || m.meta.set }
 
-// newTurn copies m, with one result for each call that no earlier message has made.
-func newTurn(m *message, results map[string][]*message, seen map[string]bool) turn {
-	own := &message{id: m.id, role: m.role, kind: m.kind, text: m.text, name: m.name, encrypted: m.encrypted, isSummary: m.isSummary}
+// newGroup copies m, with one result for each call that no earlier message has made. results has the results by their calls.
+func newGroup(m *message, results map[string][]*message, seen map[string]bool) messageGroup {
+	copied := &message{id: m.id, role: m.role, kind: m.kind, text: m.text, name: m.name, encrypted: m.encrypted, isSummary: m.isSummary}
 	if m.role == roleOther { // providers know only the other roles
-		own.role = roleAssistant
-		own.setText("[" + decoded(m.activityType) + "] " + m.plain())
+		copied.role = roleAssistant
+		copied.setText("[" + decoded(m.activityType) + "] " + m.plainText())
 	}
-	t := turn{messages: []*message{own}, spoken: 1}
+	g := messageGroup{messages: []*message{copied}, messageCount: 1}
 	for _, c := range m.calls {
 		if c.id == "" { // only in lenient runs
 			named := *c
@@ -127,45 +130,45 @@ func newTurn(m *message, results map[string][]*message, seen map[string]bool) tu
 			continue // a model could not know to which of them a result belongs
 		}
 		seen[key] = true
-		own.hasCalls = true
-		own.calls = append(own.calls, &call{id: c.id, name: orEmpty(c.name), args: validArguments(c.args), encrypted: c.encrypted, meta: c.meta})
-		t.messages = append(t.messages, answerOf(c, results[key]))
-		t.spoken += len(results[key])
+		copied.hasCalls = true
+		copied.calls = append(copied.calls, &call{id: c.id, name: orEmpty(c.name), args: validArguments(c.args), encrypted: c.encrypted, meta: c.meta})
+		g.messages = append(g.messages, resultOf(c, results[key]))
+		g.messageCount += len(results[key])
 	}
-	if own.kind == contentNone && !own.hasCalls {
-		return turn{spoken: 1}
+	if copied.kind == contentNone && !copied.hasCalls {
+		return messageGroup{messageCount: 1}
 	}
-	return t
+	return g
 }
 
-// answerOf returns the one result that is shown for a call. This is the first real result. If there is none, it is a
+// resultOf returns the one result that an envelope has for a call. This is the first real result. If there is none, it is a
 // text about how the call ended.
-func answerOf(c *call, results []*message) *message {
-	answer := &message{id: quote(keyOf(c.id) + export.UnansweredSuffix), role: roleTool, toolCallID: c.id}
-	var stopped *message
+func resultOf(c *call, results []*message) *message {
+	result := &message{id: quote(keyOf(c.id) + export.UnansweredSuffix), role: roleTool, toolCallID: c.id}
+	var interrupted *message
 	for _, r := range results {
 		if r.meta.isTrue("interrupted") {
-			if stopped == nil {
-				stopped = r
+			if interrupted == nil {
+				interrupted = r
 			}
 			continue
 		}
-		answer.id, answer.kind, answer.text, answer.errorText, answer.encrypted = r.id, r.kind, r.text, r.errorText, r.encrypted
-		answer.meta = r.meta
+		result.id, result.kind, result.text, result.errorText, result.encrypted = r.id, r.kind, r.text, r.errorText, r.encrypted
+		result.meta = r.meta
 		if r.kind == contentNone {
-			answer.setText("")
+			result.setText("")
 		}
-		return answer
+		return result
 	}
-	if stopped == nil {
-		answer.setText("No result of this call was recorded. It may have taken effect all the same: check before making it again.")
-		return answer
+	if interrupted == nil {
+		result.setText("No result of this call was recorded. It may have taken effect all the same: check before making it again.")
+		return result
 	}
-	answer.id, answer.meta = stopped.id, stopped.meta
-	answer.setText("This call was interrupted: its run ended before a result was recorded. " +
+	result.id, result.meta = interrupted.id, interrupted.meta
+	result.setText("This call was interrupted: its run ended before a result was recorded. " +
 		"It may have taken effect all the same: check before making it again. " +
-		"What was recorded: " + stopped.plain())
-	return answer
+		"What was recorded: " + interrupted.plainText())
+	return result
 }
 
 // validArguments returns the body of a JSON string that contains JSON. Hosts parse the arguments of every call in a
@@ -184,17 +187,18 @@ func validArguments(args []byte) []byte {
 // decoded is goString for a value that can be absent.
 func decoded(raw string) string { return goString([]byte(raw)) }
 
+// bodyOf returns a text as the body of a JSON string.
 func bodyOf(s string) []byte {
 	q := quote(s)
 	return []byte(q[1 : len(q)-1])
 }
 
-func (m *message) mark() { m.meta.merge([]byte(`{"` + envelopeMark + `":1}`)) }
+func (m *message) markAsEnvelope() { m.meta.merge([]byte(`{"` + envelopeMark + `":1}`)) }
 
 func (m *message) setText(s string) { m.kind, m.text = contentText, bodyOf(s) }
 
-// plain returns the content as readable text.
-func (m *message) plain() string {
+// plainText returns the content as readable text.
+func (m *message) plainText() string {
 	if m.kind == contentText {
 		return decoded(quoted(m.text))
 	}
@@ -210,12 +214,12 @@ func (m *message) plain() string {
 	return strings.Join(parts, "\n")
 }
 
-// cut returns the turn with each text cut to about limit characters. If a signed text is cut, the provider's signature
+// cut returns the group with each text cut to about limit characters. If a signed text is cut, the provider's signature
 // is removed.
-func (t turn) cut(limit int) turn {
-	out := t
+func (g messageGroup) cut(limit int) messageGroup {
+	out := g
 	out.messages = nil
-	for _, m := range t.messages {
+	for _, m := range g.messages {
 		short := *m
 		if m.role == roleReasoning && m.encrypted == "" && m.meta.size() > limit {
 			continue
@@ -227,27 +231,28 @@ func (t turn) cut(limit int) turn {
 			short.encrypted = ""
 		}
 		if utf8.RuneCount(m.text) > limit {
-			short.setText(clip(m.plain(), limit))
+			short.setText(clip(m.plainText(), limit))
 		}
 		if utf8.RuneCountInString(m.errorText) > limit {
 			short.errorText = quote(clip(decoded(m.errorText), limit))
 		}
 		short.calls = nil
 		for _, c := range m.calls {
-			own := *c
+			copied := *c
 			if utf8.RuneCount(c.args) > limit || len(c.encrypted) > limit {
-				own.encrypted = ""
+				copied.encrypted = ""
 			}
 			if utf8.RuneCount(c.args) > limit {
-				own.args = bodyOf(`{"cut":` + quote(clip(decoded(quoted(c.args)), limit)) + `}`)
+				copied.args = bodyOf(`{"cut":` + quote(clip(decoded(quoted(c.args)), limit)) + `}`)
 			}
-			short.calls = append(short.calls, &own)
+			short.calls = append(short.calls, &copied)
 		}
 		out.messages = append(out.messages, &short)
 	}
 	return out
 }
 
+// clip returns the first limit characters of a text, and a note that says how many it has cut.
 func clip(s string, limit int) string {
 	runes := []rune(s)
 	if len(runes) <= limit {
@@ -256,15 +261,15 @@ func clip(s string, limit int) string {
 	return fmt.Sprintf("%s [… %d characters cut]", string(runes[:limit]), len(runes)-limit)
 }
 
-// text returns the turn as lines, ending in a line break.
-func (t turn) text() string {
+// text returns the group as lines, ending in a line break.
+func (g messageGroup) text() string {
 	var b strings.Builder
-	for _, m := range t.messages {
+	for _, m := range g.messages {
 		if m.role == roleReasoning {
 			continue
 		}
 		if m.role == roleTool {
-			fmt.Fprintf(&b, "[result of %s]\n%s\n", decoded(m.toolCallID), m.plain())
+			fmt.Fprintf(&b, "[result of %s]\n%s\n", decoded(m.toolCallID), m.plainText())
 			if m.errorText != "" {
 				fmt.Fprintf(&b, "[error] %s\n", decoded(m.errorText))
 			}
@@ -272,7 +277,7 @@ func (t turn) text() string {
 		}
 		fmt.Fprintf(&b, "\n[%s]\n", roleNames[m.role])
 		if m.kind != contentNone {
-			b.WriteString(m.plain() + "\n")
+			b.WriteString(m.plainText() + "\n")
 		}
 		for _, c := range m.calls {
 			fmt.Fprintf(&b, "[call %s of %s] %s\n", decoded(c.id), decoded(c.name), decoded(quoted(c.args)))

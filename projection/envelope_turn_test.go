@@ -6,7 +6,7 @@ import (
 )
 
 // In these messages, LONG stands for a text that does not fit into the envelope.
-func TestEnvelopeTurns(t *testing.T) {
+func TestEnvelopeMessageGroups(t *testing.T) {
 	t.Parallel()
 	const (
 		answer = `{"id":"a","role":"assistant","content":"yes"}`
@@ -39,14 +39,14 @@ func TestEnvelopeTurns(t *testing.T) {
 // A signature fits only the whole reasoning. So a turn that is cut keeps both or neither.
 func TestReasoningIsNeverCut(t *testing.T) {
 	t.Parallel()
-	for members, want := range map[string]int{
+	for fields, want := range map[string]int{
 		`"content":"short","encryptedValue":"e"`:                  2,
 		`"content":"longer than the limit","encryptedValue":"e"`:  1,
 		`"content":"short","metadata":{"signature":"a long one"}`: 1,
 	} {
-		msgs, _ := parseMessages([]byte(`[{"role":"reasoning",` + members + `},{"role":"assistant","content":"yes"}]`))
-		if got := turnsOf(msgs)[0].cut(10).messages; len(got) != want {
-			t.Errorf("%s: the turn has %s", members, appendMessages(nil, got))
+		msgs, _ := parseMessages([]byte(`[{"role":"reasoning",` + fields + `},{"role":"assistant","content":"yes"}]`))
+		if got := groupsOf(msgs)[0].cut(10).messages; len(got) != want {
+			t.Errorf("%s: the turn has %s", fields, appendMessages(nil, got))
 		}
 	}
 }

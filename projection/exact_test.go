@@ -150,7 +150,7 @@ func (p *valueParser) str() string {
 	}
 }
 
-// differ returns the place where got and want differ, or "". Numbers are compared as text. With asJavaScript they are
+// differ returns the path where got and want differ, or "". Numbers are compared as text. With asJavaScript they are
 // compared as JavaScript numbers.
 func differ(got, want value, asJavaScript bool) string {
 	if got.kind != want.kind {

@@ -72,7 +72,7 @@ func New(kind Kind) Fold {
 		return newOutline()
 	case KindLevel15Transcript:
 		t := newTranscript()
-		t.names.level15 = true
+		t.ids.level15 = true
 		return t
 	}
 	panic("projection: no such " + kind.String())

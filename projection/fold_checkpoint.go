@@ -7,6 +7,9 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
+// A checkpoint is a serialised fold, from which a node continues instead of reading all records again. This file has what
+// the codecs of all folds share.
+
 // Checkpoint decoding errors. Either way the caller folds again from the first record.
 var (
 	// ErrVersion: the bytes are another kind's, or another version's.
@@ -32,13 +35,14 @@ func newDecoder(kind Kind, version byte, data []byte) (*decoder, error) {
 	return &decoder{encoding.Read(data[2:])}, nil
 }
 
-func (d *decoder) copy() []byte { return append([]byte(nil), d.Bytes()...) }
+// bytesCopy reads bytes into memory of their own.
+func (d *decoder) bytesCopy() []byte { return append([]byte(nil), d.Bytes()...) }
 
 // count reads the length of a list whose elements have at least one byte each.
 func (d *decoder) count() int { return d.Count(1) }
 
-// raw reads a JSON string that may be absent.
-func (d *decoder) raw() string {
+// jsonString reads a JSON string that may be absent.
+func (d *decoder) jsonString() string {
 	s := d.Text()
 	if s != "" && !scan.IsString([]byte(s)) {
 		d.Fail()

@@ -103,7 +103,7 @@ func TestFoldKeepsNoReference(t *testing.T) {
 	})
 }
 
-func TestUnmarshalRefuses(t *testing.T) {
+func TestUnmarshalRejects(t *testing.T) {
 	t.Parallel()
 	for _, kind := range kinds {
 		f := foldAll(kind, ownRuns(t)[0].records)
@@ -131,14 +131,14 @@ func TestUnmarshalRefuses(t *testing.T) {
 	}
 }
 
-// A checkpoint is refused if it has values that no events can give.
-func TestUnmarshalRefusesImpossibleValues(t *testing.T) {
+// A checkpoint is rejected if it has values that no events can give.
+func TestUnmarshalRejectsImpossibleValues(t *testing.T) {
 	t.Parallel()
 	for name, f := range map[string]Fold{
 		"an id that is no string":      &toolsFold{list: []*toolCall{{id: "7"}}},
 		"a call that is not listed":    &toolsFold{started: []*toolCall{{}}},
-		"a text stream without a role": &toolsFold{lanes: lanes{open: []*lane{{kind: streamText}}}},
-		"an unknown role":              &outlineFold{messages: []*writing{{role: roleOther + 1}}},
+		"a text stream without a role": &toolsFold{chunks: chunkStreams{open: []*chunkStream{{kind: streamText}}}},
+		"an unknown role":              &outlineFold{messages: []*messageTiming{{role: roleOther + 1}}},
 		"an activity without content":  &transcriptFold{conv: conversation{head: &entry{msg: &message{role: roleActivity}}}},
 	} {
 		data, _ := f.MarshalBinary()

@@ -10,7 +10,7 @@ import (
 // separate folds: it parses each event once, and takes the titles from the transcript. Only one goroutine can use it.
 type WholeRun struct {
 	tallier    *Tallier
-	transcript *transcriptFold // nil after maxBytes
+	transcript *transcriptFold // nil once a fold has grown beyond maxBytes
 	tools      *toolsFold
 	maxBytes   int
 }
@@ -20,29 +20,29 @@ type WholeRun struct {
 func NewWholeRun(number uint64, maxBytes int) *WholeRun {
 	reading := NewReading(number)
 	w := &WholeRun{tallier: &Tallier{reading: reading, tools: newTools()}, transcript: reading.transcript, tools: newTools(), maxBytes: maxBytes}
-	w.tools.names.begin(number)
+	w.tools.ids.beginRun(number)
 	return w
 }
 
 // Apply processes one record, like [Fold.Apply].
 func (w *WholeRun) Apply(r event.Record) {
-	var f fields
+	var f eventFields
 	if !f.parse(r.Raw) {
 		return
 	}
 	now := moment{r.Offset, r.Time}
 	if w.transcript == nil {
-		w.tallier.take(f, r)
+		w.tallier.apply(f, r)
 		return
 	}
-	if w.tallier.reading == nil { // until then, the tallier continues the transcript
-		own := f
-		w.transcript.names.take(&own)
-		w.transcript.take(&own)
+	if w.tallier.reading == nil { // while the tallier has its reading, it applies the event to this same transcript
+		copied := f
+		w.transcript.ids.apply(&copied)
+		w.transcript.apply(&copied)
 	}
-	w.tallier.take(f, r)
-	w.tools.names.take(&f)
-	w.tools.take(&f, now)
+	w.tallier.apply(f, r)
+	w.tools.ids.apply(&f)
+	w.tools.apply(&f, now)
 	if max(w.transcript.Size(), w.tools.Size()) > w.maxBytes {
 		w.transcript, w.tools = nil, nil
 	}

@@ -11,7 +11,7 @@ type ThreadFold struct {
 	// Missing is the run at which a chain of parents stopped, because it is not a run of the thread, or was deleted. It
 	// is empty if the chain is complete, and for a whole thread.
 	Missing event.RunID
-	// Queued is the [ThreadRun.Number] of the oldest run that still waits for its turn before the head of a branch, or 0. Its
+	// Queued is the [ThreadRun.Number] of the oldest run that is still queued before the head of a branch, or 0. Its
 	// messages can later appear between those of Runs.
 	Queued uint64
 }
@@ -21,7 +21,7 @@ type ThreadRun struct {
 	RunID event.RunID
 	Tail  event.Offset
 	Ended bool
-	// SID and Chain tell an ended run from any other that has had its id. Chain is a hash of all its records.
+	// SID and Chain distinguish an ended run from any other that has had its id. Chain is a hash of all its records.
 	SID   event.SID
 	Chain uint64
 	// Number is that of [NumberRun].
@@ -30,22 +30,22 @@ type ThreadRun struct {
 
 // BeginRun tells a fold that the next records belong to another run of the thread. What the previous run left open is
 // not changed, because no event can continue it. In the tool history, each call then names the run that made it and the
-// run that answered it.
+// run that gave its result.
 func BeginRun(f Fold, run event.RunID) {
 	switch f := f.(type) {
 	case *transcriptFold:
-		f.lanes = lanes{}
+		f.chunks = chunkStreams{}
 		f.spans.reset()
 		clear(f.streaming)
-		f.names.next()
+		f.ids.nextRun()
 	case *toolsFold:
-		f.lanes = lanes{}
+		f.chunks = chunkStreams{}
 		f.leaveRun()
 		f.run = quote(string(run))
-		f.names.next()
+		f.ids.nextRun()
 	case *outlineFold:
-		f.lanes = lanes{}
-		f.names.next()
+		f.chunks = chunkStreams{}
+		f.ids.nextRun()
 	}
 }
 
@@ -55,10 +55,10 @@ func BeginRun(f Fold, run event.RunID) {
 func NumberRun(f Fold, number uint64) {
 	switch f := f.(type) {
 	case *transcriptFold:
-		f.names.begin(number)
+		f.ids.beginRun(number)
 	case *toolsFold:
-		f.names.begin(number)
+		f.ids.beginRun(number)
 	case *outlineFold:
-		f.names.begin(number)
+		f.ids.beginRun(number)
 	}
 }

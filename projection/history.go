@@ -52,7 +52,7 @@ func (l HistoryList) Append(dst []byte, i int) []byte { return l.messages[i].app
 // out. It can separate a call from its result, because it is meant to show the end of a long conversation first.
 func AppendNewestHistory(dst []byte, transcript Fold, n int) (b []byte, omitted int) {
 	t := transcript.(*transcriptFold)
-	if n == 0 && !t.conv.repeats { // pages ask for this several times in each turn
+	if n == 0 && !t.conv.hasDuplicates { // frontends request this several times in each turn
 		return append(dst, "[]"...), t.conv.len - len(t.replacedResults())
 	}
 	all := t.history()
@@ -62,30 +62,30 @@ func AppendNewestHistory(dst []byte, transcript Fold, n int) (b []byte, omitted 
 
 // history returns the messages in History's order.
 func (t *transcriptFold) history() []*message {
-	late := make(map[*message][]*message) // results at other places, by the message that made their call
-	shown := t.shown()
-	stay := shown[:0]
-	var home *message // the last message that is not a tool message
-	for _, m := range shown {
+	separated := make(map[*message][]*message) // results that must move, by the message that made their call
+	visible := t.visibleMessages()
+	inOrder := visible[:0]
+	var preceding *message // the last message that is not a tool message
+	for _, m := range visible {
 		if m.role != roleTool {
-			home = m
-		} else if ref, ok := t.conv.calls[keyOf(m.toolCallID)]; ok && ref.owner.msg != home {
-			late[ref.owner.msg] = append(late[ref.owner.msg], m)
+			preceding = m
+		} else if ref, ok := t.conv.calls[keyOf(m.toolCallID)]; ok && ref.owner.msg != preceding {
+			separated[ref.owner.msg] = append(separated[ref.owner.msg], m)
 			continue
 		}
-		stay = append(stay, m)
+		inOrder = append(inOrder, m)
 	}
-	if len(late) == 0 {
-		return stay
+	if len(separated) == 0 {
+		return inOrder
 	}
 	out := make([]*message, 0, t.conv.len)
-	home = nil
-	for _, m := range stay {
+	preceding = nil
+	for _, m := range inOrder {
 		if m.role != roleTool {
-			out = append(out, late[home]...)
-			home = m
+			out = append(out, separated[preceding]...)
+			preceding = m
 		}
 		out = append(out, m)
 	}
-	return append(out, late[home]...)
+	return append(out, separated[preceding]...)
 }

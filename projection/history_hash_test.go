@@ -9,7 +9,7 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// checkHashes fails if a message has changed, and its hash has not. A page would keep the old message.
+// checkHashes fails if a message has changed, and its hash has not. A frontend would keep the old message.
 func checkHashes(t fataler, transcript Fold) {
 	list := ListHistory(transcript)
 	for i := range list.Len() {

@@ -8,13 +8,13 @@ import (
 )
 
 // PageQuery selects whole turns of a history. A turn is a message of the user and all messages up to the next one. So a page
-// never parts a call from its result.
+// never separates a call from its result.
 type PageQuery struct {
 	// Turns is the number of newest turns, at least 1.
 	Turns int
 	// Before is the Next of a page. This page ends where that one begins.
 	Before string
-	// From is the Next of a page. This page begins where that one does. Turns counts only if the history has lost that place.
+	// From is the Next of a page. This page begins where that one does. Turns counts only if the history has lost that turn.
 	From string
 }
 
@@ -46,10 +46,10 @@ func (l HistoryList) Page(q PageQuery) (Page, error) {
 	return Page{HistoryList{l.messages[starts[first]:starts[end]]}, starts[first], cursors[first-1]}, nil
 }
 
-// turns returns the place and the cursor of each turn. The last place is the end of the list. A cursor depends on the user's
-// message, because retention moves places and ids.
+// turns returns the start index and the cursor of each turn. starts has one more element, which is the end of the list. A cursor
+// is a hash of the user's message, because retention changes indexes and ids.
 func (l HistoryList) turns() (starts []int, cursors []string) {
-	copies := map[uint64]uint64{}
+	copies := map[uint64]uint64{} // how often each hash has occurred, so that equal messages get different cursors
 	for i, m := range l.messages {
 		if m.role == roleUser {
 			hash := l.Hash(i)

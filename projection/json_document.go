@@ -2,43 +2,44 @@ package projection
 
 import "github.com/runlog/runlog/event/scan"
 
-// document is a JSON value that can be patched. Values are kept as the bytes that were sent, and parsed only along the
-// paths of patches. So numbers keep their digits, and a large state that is never patched costs only a copy.
+// document is a JSON value that can be patched: the shared state, or the content of an activity. Values are kept as the bytes
+// that were sent, and parsed only along the paths of patches. So numbers keep their digits, and a large state that is never
+// patched costs only a copy.
 type document struct {
-	root *node
-	size int           // of the serialised value, in bytes, approximately
-	undo []func()      // of the patch being applied
-	cut  []*objectNode // objects from which the current patch removed members
+	root   *jsonNode
+	size   int           // of the serialised value, in bytes, approximately
+	undo   []func()      // of the patch being applied
+	shrunk []*objectNode // objects from which the current patch removed fields
 }
 
-// node is one value: a leaf that keeps its JSON, or a parsed object or array.
-type node struct {
+// jsonNode is one value: a leaf that keeps its JSON, or a parsed object or array.
+type jsonNode struct {
 	raw     []byte // of a leaf; never changed, can be shared
 	obj     *objectNode
-	arr     []*node
+	arr     []*jsonNode
 	isArray bool
 }
 
-// objectNode is an object with its members in order. A removed member stays in its place and is marked as dead. So
-// removing is cheap and can be undone. See compact.
+// objectNode is an object with its fields in order. A removed field keeps its position and is only marked. So
+// removing is cheap and can be undone. See [objectNode.compact].
 type objectNode struct {
-	members []docMember
-	index   map[string]int // by key, of live members
+	fields []objectField
+	index  map[string]int // the positions of the fields that are not removed, by key
 }
 
-type docMember struct {
-	name  string // JSON string
-	key   string
-	value *node
-	dead  bool
+type objectField struct {
+	name    string // JSON string
+	key     string // the decoded name
+	value   *jsonNode
+	removed bool
 }
 
 // newDocument returns a document with a copy of raw, which must be a JSON value.
 func newDocument(raw []byte) *document {
-	return &document{root: leaf(raw), size: len(raw)}
+	return &document{root: newLeaf(raw), size: len(raw)}
 }
 
-func leaf(raw []byte) *node { return &node{raw: append([]byte(nil), raw...)} }
+func newLeaf(raw []byte) *jsonNode { return &jsonNode{raw: append([]byte(nil), raw...)} }
 
 func (d *document) clone() *document {
 	return &document{root: d.root.clone(), size: d.size}
@@ -46,8 +47,8 @@ func (d *document) clone() *document {
 
 func (d *document) appendJSON(dst []byte) []byte { return d.root.appendJSON(dst) }
 
-// open parses a leaf if it is an object or an array.
-func (n *node) open() {
+// parse parses a leaf if it is an object or an array.
+func (n *jsonNode) parse() {
 	switch {
 	case scan.IsObject(n.raw):
 		o := &objectNode{index: make(map[string]int)}
@@ -57,7 +58,7 @@ func (n *node) open() {
 			if !ok {
 				break
 			}
-			o.set(string(scan.Text(name)), quoted(name), &node{raw: value})
+			o.set(string(scan.Text(name)), quoted(name), &jsonNode{raw: value})
 		}
 		n.raw, n.obj = nil, o
 	case scan.IsArray(n.raw):
@@ -67,52 +68,52 @@ func (n *node) open() {
 			if !ok {
 				break
 			}
-			n.arr = append(n.arr, &node{raw: value})
+			n.arr = append(n.arr, &jsonNode{raw: value})
 		}
 		n.raw, n.isArray = nil, true
 	}
 }
 
-// set sets a member's value. A new member is added at the end. It returns the old value.
-func (o *objectNode) set(key, name string, value *node) (old *node) {
+// set sets a field's value. A new field is added at the end. It returns the old value.
+func (o *objectNode) set(key, name string, value *jsonNode) (old *jsonNode) {
 	if i, ok := o.index[key]; ok {
-		old, o.members[i].value = o.members[i].value, value
+		old, o.fields[i].value = o.fields[i].value, value
 		return old
 	}
-	o.index[key] = len(o.members)
-	o.members = append(o.members, docMember{name: name, key: key, value: value})
+	o.index[key] = len(o.fields)
+	o.fields = append(o.fields, objectField{name: name, key: key, value: value})
 	return nil
 }
 
-func (o *objectNode) get(key string) *node {
+func (o *objectNode) get(key string) *jsonNode {
 	if i, ok := o.index[key]; ok {
-		return o.members[i].value
+		return o.fields[i].value
 	}
 	return nil
 }
 
-// compact removes dead members when there are more dead than live ones.
+// compact deletes the removed fields when they outnumber the others.
 func (o *objectNode) compact() {
-	if len(o.members) < 2*len(o.index)+8 {
+	if len(o.fields) < 2*len(o.index)+8 {
 		return
 	}
-	live := o.members[:0]
-	for _, m := range o.members {
-		if !m.dead {
+	live := o.fields[:0]
+	for _, m := range o.fields {
+		if !m.removed {
 			o.index[m.key] = len(live)
 			live = append(live, m)
 		}
 	}
-	clear(o.members[len(live):])
-	o.members = live
+	clear(o.fields[len(live):])
+	o.fields = live
 }
 
-func (n *node) clone() *node {
-	c := &node{raw: n.raw, isArray: n.isArray}
+func (n *jsonNode) clone() *jsonNode {
+	c := &jsonNode{raw: n.raw, isArray: n.isArray}
 	if n.obj != nil {
 		c.obj = &objectNode{index: make(map[string]int, len(n.obj.index))}
-		for _, m := range n.obj.members {
-			if !m.dead {
+		for _, m := range n.obj.fields {
+			if !m.removed {
 				c.obj.set(m.key, m.name, m.value.clone())
 			}
 		}
@@ -123,12 +124,12 @@ func (n *node) clone() *node {
 	return c
 }
 
-func (n *node) appendJSON(dst []byte) []byte {
+func (n *jsonNode) appendJSON(dst []byte) []byte {
 	switch {
 	case n.obj != nil:
 		dst = append(dst, '{')
-		for _, m := range n.obj.members {
-			if m.dead {
+		for _, m := range n.obj.fields {
+			if m.removed {
 				continue
 			}
 			if dst[len(dst)-1] != '{' {
@@ -152,12 +153,12 @@ func (n *node) appendJSON(dst []byte) []byte {
 }
 
 // sizeOf returns the approximate size of the serialised value.
-func (n *node) sizeOf() int {
+func (n *jsonNode) sizeOf() int {
 	size := len(n.raw)
 	if n.obj != nil {
 		size += 2
-		for _, m := range n.obj.members {
-			if !m.dead {
+		for _, m := range n.obj.fields {
+			if !m.removed {
 				size += len(m.name) + 2 + m.value.sizeOf()
 			}
 		}
@@ -172,11 +173,11 @@ func (n *node) sizeOf() int {
 }
 
 // depth returns how deep the value is nested.
-func (n *node) depth() int {
+func (n *jsonNode) depth() int {
 	deepest := scan.Depth(n.raw)
 	if n.obj != nil {
-		for _, m := range n.obj.members {
-			if !m.dead {
+		for _, m := range n.obj.fields {
+			if !m.removed {
 				deepest = max(deepest, 1+m.value.depth())
 			}
 		}

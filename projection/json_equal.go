@@ -6,21 +6,21 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// equal compares two values as JavaScript does after JSON.parse: numbers as float64, strings by their decoded text,
-// objects without regard to the order of members.
-func equal(a, b *node) bool {
-	a.open()
-	b.open()
+// equalNodes compares two values as JavaScript does after JSON.parse: numbers as float64, strings by their decoded text,
+// objects without regard to the order of fields.
+func equalNodes(a, b *jsonNode) bool {
+	a.parse()
+	b.parse()
 	switch {
 	case a.obj != nil || b.obj != nil:
 		if a.obj == nil || b.obj == nil || len(a.obj.index) != len(b.obj.index) {
 			return false
 		}
-		for _, m := range a.obj.members {
-			if m.dead {
+		for _, m := range a.obj.fields {
+			if m.removed {
 				continue
 			}
-			if other := b.obj.get(m.key); other == nil || !equal(m.value, other) {
+			if other := b.obj.get(m.key); other == nil || !equalNodes(m.value, other) {
 				return false
 			}
 		}
@@ -30,7 +30,7 @@ func equal(a, b *node) bool {
 			return false
 		}
 		for i := range a.arr {
-			if !equal(a.arr[i], b.arr[i]) {
+			if !equalNodes(a.arr[i], b.arr[i]) {
 				return false
 			}
 		}
@@ -38,16 +38,16 @@ func equal(a, b *node) bool {
 	case scan.IsString(a.raw) || scan.IsString(b.raw):
 		return scan.IsString(a.raw) && scan.IsString(b.raw) && string(keyBytes(a.raw)) == string(keyBytes(b.raw))
 	}
-	x, errX := number(a.raw)
-	y, errY := number(b.raw)
+	x, errX := parseNumber(a.raw)
+	y, errY := parseNumber(b.raw)
 	if errX == nil && errY == nil {
 		return x == y
 	}
 	return string(a.raw) == string(b.raw)
 }
 
-// number reads a JSON number as JavaScript does. A number that is out of range becomes infinite.
-func number(raw []byte) (float64, error) {
+// parseNumber reads a JSON number as JavaScript does. A number that is out of range becomes infinite.
+func parseNumber(raw []byte) (float64, error) {
 	x, err := strconv.ParseFloat(string(raw), 64)
 	if ne, ok := err.(*strconv.NumError); ok && ne.Err == strconv.ErrRange {
 		err = nil

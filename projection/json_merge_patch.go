@@ -17,8 +17,8 @@ var (
 )
 
 // MergePatch applies a JSON merge patch (RFC 7396) and returns the new document. If target is empty, there is no old
-// document. Members that the patch does not name keep their place and their bytes, so numbers keep their digits. New
-// members follow in the order of the patch. If a name appears more than once, the last member counts. The errors are
+// document. Fields that the patch does not name keep their position and their bytes, so numbers keep their digits. New
+// fields follow in the order of the patch. If a name appears more than once, the last field counts. The errors are
 // [ErrPatchSyntax] and [ErrPatchDepth]. The result depends only on the arguments, so MergePatch can be used in Apply.
 func MergePatch(target, patch []byte) ([]byte, error) {
 	if !json.Valid(patch) || (len(target) > 0 && !json.Valid(target)) {
@@ -30,6 +30,7 @@ func MergePatch(target, patch []byte) ([]byte, error) {
 	return appendMerged(nil, trimSpace(target), trimSpace(patch)), nil
 }
 
+// trimSpace returns a JSON value without the white space around it.
 func trimSpace(b []byte) []byte {
 	i := scan.SkipSpace(b, 0)
 	if end := scan.ValueEnd(b, i); end > 0 {
@@ -38,6 +39,7 @@ func trimSpace(b []byte) []byte {
 	return b
 }
 
+// appendMerged appends the result of applying patch to target.
 func appendMerged(dst, target, patch []byte) []byte {
 	if !scan.IsObject(patch) {
 		return append(dst, patch...)
@@ -51,7 +53,7 @@ func appendMerged(dst, target, patch []byte) []byte {
 		}
 	}
 	old := objectOf(target)
-	for _, m := range old.members {
+	for _, m := range old.fields {
 		change := changes.get(m.key)
 		if change != nil && scan.IsNull(change.raw) {
 			continue
@@ -64,7 +66,7 @@ func appendMerged(dst, target, patch []byte) []byte {
 			dst = appendMerged(dst, m.value.raw, change.raw)
 		}
 	}
-	for _, m := range changes.members {
+	for _, m := range changes.fields {
 		if old.get(m.key) != nil || scan.IsNull(m.value.raw) {
 			continue
 		}
@@ -77,8 +79,8 @@ func appendMerged(dst, target, patch []byte) []byte {
 
 // objectOf parses the top level of an object. Any other value gives an empty object.
 func objectOf(raw []byte) *objectNode {
-	n := &node{raw: raw}
-	if n.open(); n.obj == nil {
+	n := &jsonNode{raw: raw}
+	if n.parse(); n.obj == nil {
 		return new(objectNode)
 	}
 	return n.obj

@@ -32,10 +32,10 @@ func TestMergePatch(t *testing.T) {
 		{`{}`, `{"a":{"bb":{"ccc":null}}}`, `{"a":{"bb":{}}}`},
 		// No target.
 		{``, `{"a":1,"b":null}`, `{"a":1}`},
-		// Untouched members keep place and bytes.
+		// Untouched fields keep their position and their bytes.
 		{`{ "z" : 12345678901234567890 , "\u0061":1.50, "m":{"x": 1e2} }`, `{"m":{"y":"\ud83d"},"a":2}`,
 			`{"z":12345678901234567890,"\u0061":2,"m":{"x":1e2,"y":"\ud83d"}}`},
-		// If a name appears more than once, the last member counts.
+		// If a name appears more than once, the last field counts.
 		{`{"a":1,"a":2}`, `{"b":1,"b":null,"c":null,"c":3}`, `{"a":2,"c":3}`},
 		{`{}`, `{"a":[{"b":null}]}`, `{"a":[{"b":null}]}`},
 	} {
@@ -46,7 +46,7 @@ func TestMergePatch(t *testing.T) {
 	}
 }
 
-func TestMergePatchRefuses(t *testing.T) {
+func TestMergePatchRejects(t *testing.T) {
 	t.Parallel()
 	deep := strings.Repeat(`{"a":`, MaxMergeDepth) + `{}` + strings.Repeat(`}`, MaxMergeDepth)
 	for _, c := range []struct {

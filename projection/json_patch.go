@@ -9,12 +9,16 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// JSON Patch (RFC 6902) as the published client applies it: npm fast-json-patch 3.1.1, applyPatch(document, patch,
-// validate = true), after an enforcement that drops operations of an unknown kind. That library differs from the RFC in
-// some points, and this code does the same: an index can have leading zeros in add and test, a move or copy to an index
-// after the end appends, and adding a member to a scalar document does nothing and succeeds. In one point this code is
-// different: if a missing value is moved or copied to the root, the client's document becomes undefined, which is not
-// JSON. Here the patch cannot be applied.
+// This file applies a JSON Patch (RFC 6902) as the published client does. The client drops operations of an unknown kind, and then
+// calls applyPatch(document, patch, validate = true) of npm fast-json-patch 3.1.1. That library differs from the RFC in some
+// points, and this code does the same:
+//
+//   - An index can have leading zeros in add and test.
+//   - A move or copy to an index after the end appends.
+//   - Adding a field to a scalar document does nothing and succeeds.
+//
+// In one point this code differs from the client. If a missing value is moved or copied to the root, the client's document
+// becomes undefined, which is not JSON. Here the patch cannot be applied.
 
 // patchOp is one parsed operation.
 type patchOp struct {
@@ -52,6 +56,7 @@ func parsePatch(raw []byte) ([]patchOp, bool) {
 	}
 }
 
+// parseOp parses one operation. known is false for an unknown kind of operation, and ok is false for a malformed one.
 func parseOp(raw []byte) (op patchOp, known, ok bool) {
 	var path, from []byte
 	it := scan.Members(raw)
@@ -80,17 +85,17 @@ func parseOp(raw []byte) (op patchOp, known, ok bool) {
 	case "remove":
 		ok = true
 	case "move", "copy":
-		op.from, ok = pointer(from)
+		op.from, ok = parsePointer(from)
 	default:
 		return op, false, true
 	}
 	pathOK := false
-	op.path, pathOK = pointer(path)
+	op.path, pathOK = parsePointer(path)
 	return op, true, ok && pathOK
 }
 
-// pointer divides a JSON Pointer (RFC 6901) into tokens. The root has no tokens.
-func pointer(raw []byte) ([]string, bool) {
+// parsePointer divides a JSON Pointer (RFC 6901) into tokens. The root has no tokens.
+func parsePointer(raw []byte) ([]string, bool) {
 	if !scan.IsString(raw) {
 		return nil, false
 	}
@@ -102,13 +107,13 @@ func pointer(raw []byte) ([]string, bool) {
 		return nil, false
 	}
 	tokens := strings.Split(s[1:], "/")
-	for i, t := range tokens {
-		for j := 0; j < len(t); j++ {
-			if t[j] == '~' && (j+1 == len(t) || (t[j+1] != '0' && t[j+1] != '1')) {
+	for i, token := range tokens {
+		for j := 0; j < len(token); j++ {
+			if token[j] == '~' && (j+1 == len(token) || (token[j+1] != '0' && token[j+1] != '1')) {
 				return nil, false
 			}
 		}
-		tokens[i] = strings.ReplaceAll(strings.ReplaceAll(t, "~1", "/"), "~0", "~")
+		tokens[i] = strings.ReplaceAll(strings.ReplaceAll(token, "~1", "/"), "~0", "~")
 	}
 	return tokens, true
 }
@@ -116,9 +121,9 @@ func pointer(raw []byte) ([]string, bool) {
 // apply applies the operations in order. If one fails, it undoes all of them and returns false.
 func (d *document) apply(ops []patchOp) bool {
 	size := d.size
-	d.undo, d.cut = nil, nil
+	d.undo, d.shrunk = nil, nil
 	for _, op := range ops {
-		if !d.one(op) {
+		if !d.applyOp(op) {
 			for _, undo := range slices.Backward(d.undo) {
 				undo()
 			}
@@ -126,19 +131,20 @@ func (d *document) apply(ops []patchOp) bool {
 			return false
 		}
 	}
-	for _, o := range d.cut {
+	for _, o := range d.shrunk {
 		o.compact()
 	}
-	d.undo, d.cut = nil, nil
+	d.undo, d.shrunk = nil, nil
 	return true
 }
 
-func (d *document) one(op patchOp) bool {
-	if banned(op.path) || banned(op.from) {
+// applyOp applies one operation, and records how to undo it. It returns false if the operation fails.
+func (d *document) applyOp(op patchOp) bool {
+	if isForbiddenPath(op.path) || isForbiddenPath(op.from) {
 		return false
 	}
 	if len(op.path) == 0 {
-		return d.atRoot(op)
+		return d.applyAtRoot(op)
 	}
 	switch op.op {
 	case "add":
@@ -148,15 +154,16 @@ func (d *document) one(op patchOp) bool {
 		if d.find(op.path[:len(op.path)-1], true) == nil {
 			return false
 		}
-		return d.add(op.path, leaf(op.value), false)
+		return d.add(op.path, newLeaf(op.value), false)
 	case "replace":
-		return d.find(op.path, true) != nil && d.replace(op.path, leaf(op.value))
+		return d.find(op.path, true) != nil && d.replace(op.path, newLeaf(op.value))
 	case "remove":
 		return d.find(op.path, true) != nil && d.remove(op.path)
 	case "test":
 		n := d.find(op.path, false)
-		return n != nil && equal(n, &node{raw: op.value})
+		return n != nil && equalNodes(n, &jsonNode{raw: op.value})
 	}
+	// The operation is a move or a copy.
 	src := d.find(op.from, true)
 	if src == nil || d.find(op.path[:len(op.path)-1], false) == nil {
 		return false
@@ -168,22 +175,23 @@ func (d *document) one(op patchOp) bool {
 	return len(op.from) > 0 && d.remove(op.from) && d.add(op.path, src, true)
 }
 
-// banned reports whether the client rejects the path, because it is dangerous in JavaScript.
-func banned(path []string) bool {
-	for i, t := range path {
-		if t == "__proto__" || (t == "prototype" && i > 0 && path[i-1] == "constructor") {
+// isForbiddenPath reports whether the client rejects the path, because it is dangerous in JavaScript.
+func isForbiddenPath(path []string) bool {
+	for i, token := range path {
+		if token == "__proto__" || (token == "prototype" && i > 0 && path[i-1] == "constructor") {
 			return true
 		}
 	}
 	return false
 }
 
-func (d *document) atRoot(op patchOp) bool {
+// applyAtRoot is applyOp for an operation on the whole document.
+func (d *document) applyAtRoot(op patchOp) bool {
 	switch op.op {
 	case "add", "replace":
-		d.setRoot(leaf(op.value))
+		d.setRoot(newLeaf(op.value))
 	case "remove":
-		d.setRoot(leaf([]byte("null")))
+		d.setRoot(newLeaf([]byte("null")))
 	case "move", "copy":
 		n := d.find(op.from, false)
 		if n == nil {
@@ -191,12 +199,12 @@ func (d *document) atRoot(op patchOp) bool {
 		}
 		d.setRoot(n.clone())
 	case "test":
-		return equal(d.root, &node{raw: op.value})
+		return equalNodes(d.root, &jsonNode{raw: op.value})
 	}
 	return true
 }
 
-func (d *document) setRoot(n *node) {
+func (d *document) setRoot(n *jsonNode) {
 	old := d.root
 	d.undo = append(d.undo, func() { d.root = old })
 	d.root, d.size = n, n.sizeOf()
@@ -204,16 +212,16 @@ func (d *document) setRoot(n *node) {
 
 // find returns the value at path, or nil. If strict is set, an index must be a number without leading zeros and less
 // than the length. Otherwise the token is read as the client reads it.
-func (d *document) find(path []string, strict bool) *node {
+func (d *document) find(path []string, strict bool) *jsonNode {
 	n := d.root
-	for _, t := range path {
-		n.open()
+	for _, token := range path {
+		n.parse()
 		switch {
 		case n.obj != nil:
-			n = n.obj.get(t)
+			n = n.obj.get(token)
 		case n.isArray:
-			i, ok := index(t, len(n.arr))
-			if !ok || i < 0 || i >= len(n.arr) || (strict && strconv.Itoa(i) != t) {
+			i, ok := arrayIndex(token, len(n.arr))
+			if !ok || i < 0 || i >= len(n.arr) || (strict && strconv.Itoa(i) != token) {
 				return nil
 			}
 			n = n.arr[i]
@@ -224,22 +232,22 @@ func (d *document) find(path []string, strict bool) *node {
 			return nil
 		}
 	}
-	n.open()
+	n.parse()
 	return n
 }
 
-// index reads a token as the client reads an array index: "-" is the length, and numbers overflow at 32 bits, as with
+// arrayIndex reads a token as the client reads an array index: "-" is the length, and numbers overflow at 32 bits, as with
 // JavaScript's ~~.
-func index(t string, length int) (int, bool) {
-	if t == "-" {
+func arrayIndex(token string, length int) (int, bool) {
+	if token == "-" {
 		return length, true
 	}
-	for i := range len(t) {
-		if t[i] < '0' || t[i] > '9' {
+	for i := range len(token) {
+		if token[i] < '0' || token[i] > '9' {
 			return 0, false
 		}
 	}
-	v, err := strconv.ParseFloat(t, 64)
+	v, err := strconv.ParseFloat(token, 64)
 	if err != nil {
 		return 0, true // empty or infinite
 	}
@@ -247,17 +255,17 @@ func index(t string, length int) (int, bool) {
 }
 
 // add puts n at path. The parent must exist. With clamp, an index after the end appends.
-func (d *document) add(path []string, n *node, clamp bool) bool {
+func (d *document) add(path []string, n *jsonNode, clamp bool) bool {
 	parent := d.find(path[:len(path)-1], false)
 	if parent == nil {
 		return false
 	}
-	t := path[len(path)-1]
+	token := path[len(path)-1]
 	switch {
 	case parent.obj != nil:
-		return d.setMember(parent.obj, t, n, len(path))
+		return d.setField(parent.obj, token, n, len(path))
 	case parent.isArray:
-		i, ok := index(t, len(parent.arr))
+		i, ok := arrayIndex(token, len(parent.arr))
 		if !ok || (i > len(parent.arr) && !clamp) {
 			return false
 		}
@@ -272,29 +280,29 @@ func (d *document) add(path []string, n *node, clamp bool) bool {
 	return false
 }
 
-func (d *document) setMember(o *objectNode, key string, n *node, depth int) bool {
+func (d *document) setField(o *objectNode, key string, n *jsonNode, depth int) bool {
 	if i, ok := o.index[key]; ok {
-		old := o.members[i].value
-		o.members[i].value = n
-		d.undo = append(d.undo, func() { o.members[i].value = old })
+		old := o.fields[i].value
+		o.fields[i].value = n
+		d.undo = append(d.undo, func() { o.fields[i].value = old })
 		return d.grow(n.sizeOf()-old.sizeOf(), n, depth)
 	}
 	name := quote(key)
 	o.set(key, name, n)
 	d.undo = append(d.undo, func() {
 		delete(o.index, key)
-		o.members = o.members[:len(o.members)-1]
+		o.fields = o.fields[:len(o.fields)-1]
 	})
 	return d.grow(n.sizeOf()+len(name)+2, n, depth)
 }
 
-func (d *document) replace(path []string, n *node) bool {
+func (d *document) replace(path []string, n *jsonNode) bool {
 	parent := d.find(path[:len(path)-1], true)
-	t := path[len(path)-1]
+	token := path[len(path)-1]
 	if parent.obj != nil {
-		return d.setMember(parent.obj, t, n, len(path))
+		return d.setField(parent.obj, token, n, len(path))
 	}
-	i, _ := index(t, len(parent.arr))
+	i, _ := arrayIndex(token, len(parent.arr))
 	old := parent.arr[i]
 	parent.arr[i] = n
 	d.undo = append(d.undo, func() { parent.arr[i] = old })
@@ -304,9 +312,9 @@ func (d *document) replace(path []string, n *node) bool {
 // remove removes the value at path. The index rules are those of find with strict.
 func (d *document) remove(path []string) bool {
 	parent := d.find(path[:len(path)-1], true)
-	t := path[len(path)-1]
+	token := path[len(path)-1]
 	if parent.isArray {
-		i, _ := index(t, len(parent.arr))
+		i, _ := arrayIndex(token, len(parent.arr))
 		old := parent.arr[i]
 		parent.arr = slices.Delete(parent.arr, i, i+1)
 		d.undo = append(d.undo, func() { parent.arr = slices.Insert(parent.arr, i, old) })
@@ -314,17 +322,17 @@ func (d *document) remove(path []string) bool {
 		return true
 	}
 	o := parent.obj
-	i := o.index[t]
-	o.members[i].dead = true
-	delete(o.index, t)
-	d.cut = append(d.cut, o)
-	d.undo = append(d.undo, func() { o.members[i].dead, o.index[t] = false, i })
-	d.size -= o.members[i].value.sizeOf() + len(o.members[i].name) + 2
+	i := o.index[token]
+	o.fields[i].removed = true
+	delete(o.index, token)
+	d.shrunk = append(d.shrunk, o)
+	d.undo = append(d.undo, func() { o.fields[i].removed, o.index[token] = false, i })
+	d.size -= o.fields[i].value.sizeOf() + len(o.fields[i].name) + 2
 	return true
 }
 
 // grow updates the document's size for n at a depth. It returns false if the document becomes too large or too deep.
-func (d *document) grow(by int, n *node, depth int) bool {
+func (d *document) grow(by int, n *jsonNode, depth int) bool {
 	d.size += by
 	return d.size <= maxDocumentBytes && depth+n.depth() <= maxDocumentDepth
 }

@@ -54,7 +54,7 @@ func TestPatch(t *testing.T) {
 		{`{"a":1,"b":2}`, `[{"op":"remove","path":"/a"},{"op":"test","path":"","value":{"b":2}}]`, `{"b":2}`},
 		// For every kind of change, a patch is applied completely or not at all.
 		{`{"a":1,"l":[1,2]}`, `[{"op":"add","path":"/b","value":1},{"op":"remove","path":"/a"},{"op":"add","path":"/l/0","value":0},{"op":"remove","path":"/l/2"},{"op":"replace","path":"/l/0","value":9},{"op":"replace","path":"","value":7},{"op":"remove","path":"/x"}]`, fails},
-		// A member that is removed and added again is at the end.
+		// A field that is removed and added again is at the end.
 		{`{"a":1,"b":2}`, `[{"op":"remove","path":"/a"},{"op":"add","path":"/a","value":3}]`, `{"b":2,"a":3}`},
 		// Behaviour of the client: unknown operations are dropped, "-" and leading zeros, copies after the end.
 		{`{"a":1}`, `[{"op":"wish","path":"/a"},{"path":"/a"}]`, `{"a":1}`},
@@ -161,8 +161,8 @@ func TestPatchBounds(t *testing.T) {
 	}
 }
 
-// Members that are added and removed leave nothing behind, and the other members keep their order.
-func TestPatchForgetsRemovedMembers(t *testing.T) {
+// Fields that are added and removed leave nothing behind, and the other fields keep their order.
+func TestPatchForgetsRemovedFields(t *testing.T) {
 	t.Parallel()
 	d := newDocument([]byte(`{"first":1,"last":2}`))
 	for i := range 1000 {
@@ -174,7 +174,7 @@ func TestPatchForgetsRemovedMembers(t *testing.T) {
 	if got, want := string(d.appendJSON(nil)), `{"first":1,"last":2}`; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
-	if n := len(d.root.obj.members); n > 16 {
+	if n := len(d.root.obj.fields); n > 16 {
 		t.Errorf("%d members are kept", n)
 	}
 }

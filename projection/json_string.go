@@ -6,6 +6,8 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
+// This file converts between JSON strings and Go strings.
+//
 // Ids are compared by their decoded text, so "\u0061" and "a" are the same id. The encoding is WTF-8: UTF-8 in which
 // half of a surrogate pair is written like any other code point.
 

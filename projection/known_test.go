@@ -28,11 +28,11 @@ func knownToClients(t testing.TB, raw []byte) []byte {
 			known := []byte{'['}
 			for _, part := range elementsOf(content) {
 				source := scan.Member(part, "source")
-				if partMembers[goString(scan.Member(part, "type"))] != nil && (source == nil || sourceMembers[goString(scan.Member(source, "type"))] != nil) {
+				if partFields[goString(scan.Member(part, "type"))] != nil && (source == nil || sourceFields[goString(scan.Member(source, "type"))] != nil) {
 					known = appendElement(known, part)
 				}
 			}
-			m = replaceMember(m, "content", append(known, ']'))
+			m = replaceField(m, "content", append(known, ']'))
 		}
 		out = appendElement(out, m)
 	}
@@ -55,14 +55,14 @@ func appendElement(dst, v []byte) []byte {
 	return append(dst, v...)
 }
 
-func replaceMember(object []byte, name string, value []byte) []byte {
+func replaceField(object []byte, name string, value []byte) []byte {
 	out := []byte{'{'}
 	it := scan.Members(object)
 	for n, v, ok := it.Next(); ok; n, v, ok = it.Next() {
 		if string(n) == name {
 			v = value
 		}
-		out = append(appendName(out, string(n)), v...)
+		out = append(appendFieldName(out, string(n)), v...)
 	}
 	return append(out, '}')
 }

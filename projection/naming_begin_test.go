@@ -9,15 +9,15 @@ import (
 // be quadratic.
 func TestARunBeginsWithoutLookingAtCallsThatWait(t *testing.T) {
 	t.Parallel()
-	var n naming
+	var n uniqueIDs
 	n.reset()
 	const waiting = 100
 	for i := range waiting {
 		c := n.addCall(fmt.Sprint("c", i))
-		n.calls[c.name] = nil // a look at this call panics
+		n.calls[c.uniqueID] = nil // a look at this call panics
 	}
-	n.answer(n.addCall("answered").name)
-	n.begin(2)
+	n.recordResult(n.addCall("answered").uniqueID)
+	n.beginRun(2)
 	if _, kept := n.calls["answered"]; kept || len(n.calls) != waiting {
 		t.Errorf("the next run has %d calls, want only the %d without a result", len(n.calls), waiting)
 	}

@@ -8,16 +8,16 @@ import (
 )
 
 // outlineFold computes when the events of a run were written: by which epochs, in which bursts, and for which messages.
-// It contains no text, so it stays small for runs of any length. A page draws a run's timeline from it.
+// It contains no text, so it stays small for runs of any length. The web UI draws a run's timeline from it.
 type outlineFold struct {
-	names    naming
-	lanes    lanes
-	epochs   []epochStart
-	bursts   []burst
-	grain    event.Time // events that are at most this far apart can be in the same burst
-	messages []*writing
-	byID     map[string]*writing
-	bytes    int
+	ids        uniqueIDs
+	chunks     chunkStreams
+	epochs     []epochStart
+	bursts     []burst
+	resolution event.Time // events that are at most this far apart can be in the same burst
+	messages   []*messageTiming
+	byID       map[string]*messageTiming
+	bytes      int
 }
 
 // epochStart is the first event that an epoch wrote.
@@ -29,14 +29,14 @@ type epochStart struct {
 	wait     moment
 }
 
-// burst is a number of events between which there was no long pause. It ends where the next one begins.
+// burst is a sequence of events without a long pause between them. It ends where the next one begins.
 type burst struct {
 	first moment
 	last  event.Time
 }
 
-// writing is the time in which a text or reasoning message was written.
-type writing struct {
+// messageTiming is the time in which a text or reasoning message was written.
+type messageTiming struct {
 	id          string // JSON string
 	role        role
 	first, last moment
@@ -47,8 +47,8 @@ type writing struct {
 const maxBursts = 1024
 
 func newOutline() *outlineFold {
-	o := &outlineFold{byID: make(map[string]*writing)}
-	o.names.reset()
+	o := &outlineFold{byID: make(map[string]*messageTiming)}
+	o.ids.reset()
 	return o
 }
 
@@ -62,29 +62,29 @@ func (o *outlineFold) Apply(r event.Record) {
 		o.epochs = append(o.epochs, epochStart{epoch: r.Epoch, first: now})
 	}
 	o.bursts = append(o.bursts, burst{now, now.at})
-	o.join(len(o.bursts) - 1)
+	o.joinBursts(len(o.bursts) - 1)
 	for len(o.bursts) > maxBursts {
-		for o.grain = max(1, 2*o.grain); ; o.grain *= 2 {
-			if o.join(1); len(o.bursts) <= maxBursts/2 {
+		for o.resolution = max(1, 2*o.resolution); ; o.resolution *= 2 {
+			if o.joinBursts(1); len(o.bursts) <= maxBursts/2 {
 				break
 			}
 		}
 	}
-	var f fields
+	var f eventFields
 	if !f.parse(r.Raw) {
 		return
 	}
 	if f.typ == event.TypeCustom {
-		o.epochs[len(o.epochs)-1].noteWait(&f, now)
+		o.epochs[len(o.epochs)-1].recordWait(&f, now)
 	}
-	o.names.take(&f)
-	if s := o.lanes.take(&f); !s.reject {
-		o.message(&f, s, now)
+	o.ids.apply(&f)
+	if s := o.chunks.apply(&f); !s.reject {
+		o.applyMessageEvent(&f, s, now)
 	}
 }
 
-// noteWait records a CUSTOM event with the name [event.WaitingEventName].
-func (e *epochStart) noteWait(f *fields, now moment) {
+// recordWait records a CUSTOM event with the name [event.WaitingEventName].
+func (e *epochStart) recordWait(f *eventFields, now moment) {
 	if string(f.key(fName)) != event.WaitingEventName || !scan.IsObject(f.get(fValue)) {
 		return
 	}
@@ -96,14 +96,14 @@ func (e *epochStart) noteWait(f *fields, now moment) {
 // maxReasonBytes keeps the outline small. Any host can write such an event.
 const maxReasonBytes = 32
 
-// join joins each burst, from number i on, with the one before it if both together are not longer than the grain.
-func (o *outlineFold) join(i int) {
+// joinBursts joins each burst, from index i on, with the one before it if both together are not longer than the resolution.
+func (o *outlineFold) joinBursts(i int) {
 	if i < 1 {
 		return
 	}
 	kept := o.bursts[:i]
 	for _, b := range o.bursts[i:] {
-		if before := &kept[len(kept)-1]; b.last-before.first.at <= o.grain {
+		if before := &kept[len(kept)-1]; b.last-before.first.at <= o.resolution {
 			before.last = b.last
 		} else {
 			kept = append(kept, b)
@@ -112,13 +112,13 @@ func (o *outlineFold) join(i int) {
 	o.bursts = kept
 }
 
-// message records an event of a text or reasoning message.
-func (o *outlineFold) message(f *fields, s step, now moment) {
-	if s.lane != nil {
-		if s.lane.kind == streamText {
-			o.write(s.lane.id, textRole([]byte(s.lane.role[1:len(s.lane.role)-1])), s.start, now)
-		} else if s.lane.kind == streamReasoning {
-			o.write(s.lane.id, roleReasoning, s.start, now)
+// applyMessageEvent records an event of a text or reasoning message.
+func (o *outlineFold) applyMessageEvent(f *eventFields, s expansion, now moment) {
+	if s.stream != nil {
+		if s.stream.kind == streamText {
+			o.recordWrite(s.stream.id, textRole([]byte(s.stream.role[1:len(s.stream.role)-1])), s.start, now)
+		} else if s.stream.kind == streamReasoning {
+			o.recordWrite(s.stream.id, roleReasoning, s.start, now)
 		}
 		return
 	}
@@ -129,13 +129,13 @@ func (o *outlineFold) message(f *fields, s step, now moment) {
 		if f.has(fRole) {
 			r = textRole(f.body(fRole))
 		}
-		o.write(id, r, true, now)
+		o.recordWrite(id, r, true, now)
 	case event.TypeReasoningMessageStart:
-		o.write(id, roleReasoning, true, now)
+		o.recordWrite(id, roleReasoning, true, now)
 	case event.TypeCustom:
-		o.taken(f.takenMessages(), now)
+		o.recordInboxMessages(f.takenMessages(), now)
 	case event.TypeTextMessageContent, event.TypeTextMessageEnd, event.TypeReasoningMessageContent, event.TypeReasoningMessageEnd:
-		o.write(id, roleNone, false, now)
+		o.recordWrite(id, roleNone, false, now)
 		if w := o.byID[keyOf(id)]; w != nil && f.withdraws() {
 			w.withdrawn = true
 			delete(o.byID, keyOf(id)) // a later start begins another message
@@ -143,23 +143,24 @@ func (o *outlineFold) message(f *fields, s step, now moment) {
 	}
 }
 
-// taken records the messages from an inbox. Some of them have no text events.
-func (o *outlineFold) taken(messages []byte, now moment) {
+// recordInboxMessages records the messages from an inbox. Some of them have no text events.
+func (o *outlineFold) recordInboxMessages(messages []byte, now moment) {
 	list := scan.Elements(messages)
 	for m, ok := list.Next(); ok; m, ok = list.Next() {
 		if scan.IsObject(m) && scan.IsString(scan.Member(m, "id")) && string(scan.Member(m, "role")) == `"user"` {
-			o.write(string(scan.Member(m, "id")), roleUser, true, now)
+			o.recordWrite(string(scan.Member(m, "id")), roleUser, true, now)
 		}
 	}
 }
 
-func (o *outlineFold) write(id string, r role, start bool, now moment) {
+// recordWrite records that an event has written to a message. Only an event with start can begin a new message.
+func (o *outlineFold) recordWrite(id string, r role, start bool, now moment) {
 	w := o.byID[keyOf(id)]
 	if w == nil {
 		if !start {
 			return
 		}
-		w = &writing{id: id, role: r, first: now}
+		w = &messageTiming{id: id, role: r, first: now}
 		o.byID[keyOf(id)] = w
 		o.messages = append(o.messages, w)
 		o.bytes += 2*overhead + len(id)
@@ -171,33 +172,33 @@ func (o *outlineFold) write(id string, r role, start bool, now moment) {
 func (o *outlineFold) AppendJSON(dst []byte) []byte {
 	dst = append(dst, `{"epochs":[`...)
 	for i, e := range o.epochs {
-		dst = append(opened(dst, i), `{"epoch":`...)
+		dst = append(appendSeparator(dst, i), `{"epoch":`...)
 		dst = strconv.AppendUint(dst, uint64(e.epoch), 10)
 		if dst = appendMoment(dst, "started", &e.first); e.waitsFor != "" {
-			dst = appendMoment(appendMember(dst, "waitsFor", e.waitsFor), "wait", &e.wait)
+			dst = appendMoment(appendField(dst, "waitsFor", e.waitsFor), "wait", &e.wait)
 		}
 		dst = append(dst, '}')
 	}
 	dst = append(dst, `],"activity":[`...)
 	for i, b := range o.bursts {
-		dst = appendMoment(append(opened(dst, i), '{'), "started", &b.first)
-		dst = append(strconv.AppendInt(appendName(dst, "lastAt"), int64(b.last), 10), '}')
+		dst = appendMoment(append(appendSeparator(dst, i), '{'), "started", &b.first)
+		dst = append(strconv.AppendInt(appendFieldName(dst, "lastAt"), int64(b.last), 10), '}')
 	}
 	dst = append(dst, `],"messages":[`...)
 	for i, w := range o.messages {
-		dst = appendMember(append(opened(dst, i), '{'), "messageId", orEmpty(w.id))
-		dst = appendMember(dst, "role", `"`+roleNames[min(w.role, roleActivity)]+`"`)
+		dst = appendField(append(appendSeparator(dst, i), '{'), "messageId", orEmpty(w.id))
+		dst = appendField(dst, "role", `"`+roleNames[min(w.role, roleActivity)]+`"`)
 		dst = appendMoment(appendMoment(dst, "started", &w.first), "last", &w.last)
 		if w.withdrawn {
-			dst = appendMember(dst, "withdrawn", "true")
+			dst = appendField(dst, "withdrawn", "true")
 		}
 		dst = append(dst, '}')
 	}
 	return append(dst, "]}"...)
 }
 
-// opened appends the comma before element i of an array.
-func opened(dst []byte, i int) []byte {
+// appendSeparator appends the comma before element i of an array.
+func appendSeparator(dst []byte, i int) []byte {
 	if i > 0 {
 		return append(dst, ',')
 	}

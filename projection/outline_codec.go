@@ -2,7 +2,8 @@ package projection
 
 import "github.com/runlog/runlog/event"
 
-// MarshalBinary returns the fold: the epochs, the grain, the bursts, the messages, the names, the open chunk streams.
+// MarshalBinary returns the fold's checkpoint: the epochs, the resolution, the bursts, the messages, the unique ids and the
+// open chunk streams.
 func (o *outlineFold) MarshalBinary() ([]byte, error) {
 	e := newEncoder(KindOutline, outlineVersion, o.Size())
 	e.Uvarint(uint64(len(o.epochs)))
@@ -12,7 +13,7 @@ func (o *outlineFold) MarshalBinary() ([]byte, error) {
 		e.Text(s.waitsFor)
 		e.moment(s.wait)
 	}
-	e.Uvarint(uint64(o.grain))
+	e.Uvarint(uint64(o.resolution))
 	e.Uvarint(uint64(len(o.bursts)))
 	for _, b := range o.bursts {
 		e.moment(b.first)
@@ -26,8 +27,8 @@ func (o *outlineFold) MarshalBinary() ([]byte, error) {
 		e.moment(w.last)
 		e.Flag(w.withdrawn)
 	}
-	e.names(&o.names)
-	e.lanes(&o.lanes)
+	e.uniqueIDs(&o.ids)
+	e.chunkStreams(&o.chunks)
 	return e.B, nil
 }
 
@@ -39,14 +40,14 @@ func (o *outlineFold) UnmarshalBinary(data []byte) error {
 	}
 	n := newOutline()
 	for range d.count() {
-		n.epochs = append(n.epochs, epochStart{event.Epoch(d.Uvarint()), d.moment(), d.raw(), d.moment()})
+		n.epochs = append(n.epochs, epochStart{event.Epoch(d.Uvarint()), d.moment(), d.jsonString(), d.moment()})
 	}
-	n.grain = event.Time(d.Uvarint())
+	n.resolution = event.Time(d.Uvarint())
 	for range d.count() {
 		n.bursts = append(n.bursts, burst{d.moment(), event.Time(d.Uvarint())})
 	}
 	for range d.count() {
-		w := &writing{id: d.raw(), role: role(d.Byte()), first: d.moment(), last: d.moment(), withdrawn: d.Flag()}
+		w := &messageTiming{id: d.jsonString(), role: role(d.Byte()), first: d.moment(), last: d.moment(), withdrawn: d.Flag()}
 		if w.role > roleOther {
 			d.Fail()
 		}
@@ -56,8 +57,8 @@ func (o *outlineFold) UnmarshalBinary(data []byte) error {
 		}
 		n.bytes += 2*overhead + len(w.id)
 	}
-	d.names(&n.names)
-	d.lanes(&n.lanes)
+	d.uniqueIDs(&n.ids)
+	d.chunkStreams(&n.chunks)
 	if err := d.end(); err != nil {
 		return err
 	}

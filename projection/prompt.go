@@ -10,7 +10,7 @@ import (
 )
 
 // ForPrompt selects the messages of a transcript as [Envelope] does for the format of a provider, but leaves their conversion
-// to [export.Convert]. It also keeps the activities that can be part of a model's answer. The result shares no memory with
+// to [export.Convert]. It also keeps the activities that can be part of a model's reply. The result shares no memory with
 // the transcripts.
 //
 // later is nil, or the same conversation at a later time. The calls get its results, and maxChars does not count those.
@@ -24,51 +24,51 @@ func (p Packing) ForPrompt(transcript, later Fold) Rehydration {
 }
 
 // ForPromptWith is ForPrompt for a prompt with [export.Options.Answers]. With [Packing.Weighed], the reasoning that the transcript
-// shows of these answers counts for the limit.
-func (p Packing) ForPromptWith(transcript, later Fold, answers []export.Answer) Rehydration {
+// shows of these replies counts for the limit.
+func (p Packing) ForPromptWith(transcript, later Fold, replies []export.Answer) Rehydration {
 	msgs := transcript.(*transcriptFold).history()
-	turns := turnsWith(msgs, activityTurn)
-	noteOmission := afterOmission
+	groups := groupsWith(msgs, activityGroup)
+	addOmissionNote := withSystemOmissionNote
 	if !p.OlderRun {
-		noteOmission = withOmissionNote
-		noteGaps(turns)
+		addOmissionNote = withOmissionNote
+		reserveAlternationNotes(groups)
 	}
 	p.ForHost = true
-	kept, r := p.pack(msgs, turns, p.fitPrompt(turns, answers))
-	if len(kept) < len(turns) && r.Omitted > 0 {
-		kept = noteOmission(kept, r.Omitted)
+	kept, r := p.pack(msgs, groups, p.fitPrompt(groups, replies))
+	if len(kept) < len(groups) && r.Omitted > 0 {
+		kept = addOmissionNote(kept, r.Omitted)
 	}
 	if later != nil {
-		kept = withLaterResults(kept, resultsOf(turns), resultsOf(turnsOf(later.(*transcriptFold).history())))
+		kept = withLaterResults(kept, resultsOf(groups), resultsOf(groupsOf(later.(*transcriptFold).history())))
 	}
 	r.Messages = messagesOf(kept)
 	return r
 }
 
-// PromptOptions returns the options with which [export.Convert] makes a valid prompt of the result of [Packing.ForPrompt].
+// PromptOptions returns the options with which [export.Convert] makes a valid prompt from the result of [Packing.ForPrompt].
 func (p Packing) PromptOptions() export.Options {
 	return export.Options{Alternate: !p.OlderRun, ChatFilesOnly: p.OlderRun}
 }
 
-// activityTurn returns a turn for a file or an unknown item, because an answer can consist of nothing else. Only a picture has
-// content.
-func activityTurn(m *message) []turn {
+// activityGroup returns a group for an activity that stands for a file or an unknown item of a reply, because a reply can consist
+// of nothing else. Only the group of a picture has content.
+func activityGroup(m *message) []messageGroup {
 	kind := decoded(m.activityType)
-	if kind != "file" && kind != "custom" || m.envelope() || m.untrusted() {
+	if kind != "file" && kind != "custom" || m.isFromEnvelope() || m.untrusted() {
 		return nil
 	}
-	own := &message{id: m.id, role: roleActivity}
+	copied := &message{id: m.id, role: roleActivity}
 	if url := scan.Member(m.appendContent(nil), "url"); kind == "file" && bytes.HasPrefix(url, []byte(`"data:image`)) {
-		own.kind, own.text = contentJSON, slices.Concat([]byte(`[{"type":"image","source":{"type":"url","value":`), url, []byte(`}}]`))
+		copied.kind, copied.text = contentJSON, slices.Concat([]byte(`[{"type":"image","source":{"type":"url","value":`), url, []byte(`}}]`))
 	}
-	return []turn{{messages: []*message{own}}}
+	return []messageGroup{{messages: []*message{copied}}}
 }
 
-// resultsOf returns the results of turns by their calls.
-func resultsOf(turns []turn) map[string]*message {
+// resultsOf returns the results of groups by their calls.
+func resultsOf(groups []messageGroup) map[string]*message {
 	results := make(map[string]*message)
-	for _, t := range turns {
-		for _, m := range t.messages {
+	for _, g := range groups {
+		for _, m := range g.messages {
 			if m.role == roleTool {
 				results[keyOf(m.toolCallID)] = m
 			}
@@ -78,32 +78,32 @@ func resultsOf(turns []turn) map[string]*message {
 }
 
 // withLaterResults replaces the results that have changed. If the chat has gone on since their calls, it adds a note, because
-// providers reject a prompt that ends with an answer.
-func withLaterResults(turns []turn, before, later map[string]*message) []turn {
-	changed, endsWithAnswer := false, false
-	for _, t := range turns {
-		for i, m := range t.messages {
+// providers reject a prompt that ends with a reply.
+func withLaterResults(groups []messageGroup, before, later map[string]*message) []messageGroup {
+	changed, endsWithReply := false, false
+	for _, g := range groups {
+		for i, m := range g.messages {
 			if m.role != roleActivity && !m.meta.isTrue("providerTool") {
-				endsWithAnswer = m.role == roleAssistant
+				endsWithReply = m.role == roleAssistant
 			}
 			if m.role != roleTool {
 				continue
 			}
 			key := keyOf(m.toolCallID)
 			if newer := later[key]; newer != nil && (!bytes.Equal(newer.text, before[key].text) || newer.errorText != before[key].errorText) {
-				t.messages[i], changed = newer, true
+				g.messages[i], changed = newer, true
 			}
 		}
 	}
-	if changed && endsWithAnswer {
-		return append(turns, noteTurn(roleUser, "[An earlier tool call has now got its result.]"))
+	if changed && endsWithReply {
+		return append(groups, noteGroup(roleUser, "[An earlier tool call has now got its result.]"))
 	}
-	return turns
+	return groups
 }
 
-func messagesOf(turns []turn) (messages []json.RawMessage) {
-	for _, t := range turns {
-		for _, m := range t.messages {
+func messagesOf(groups []messageGroup) (messages []json.RawMessage) {
+	for _, g := range groups {
+		for _, m := range g.messages {
 			messages = append(messages, m.appendJSON(make([]byte, 0, m.size())))
 		}
 	}

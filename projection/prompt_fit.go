@@ -6,49 +6,52 @@ import (
 	"github.com/runlog/runlog/projection/export"
 )
 
-// fitPrompt returns the turns that a prompt keeps.
-func (p Packing) fitPrompt(turns []turn, answers []export.Answer) []turn {
+// With [Packing.Weighed], the limit of a prompt also counts reasoning and files. Some content is pinned, which means that it is
+// sent even above the limit: the files of the user's newest message, and the reasoning of the newest group.
+
+// fitPrompt returns the groups that a prompt keeps.
+func (p Packing) fitPrompt(groups []messageGroup, replies []export.Answer) []messageGroup {
 	w := providerWriter(p.Format)
 	if !p.Weighed {
-		return p.fit(w, turns)
+		return p.fit(w, groups)
 	}
-	s, light := scale{providerWriter: w}, p.withSentThoughts(turns, answers)
-	if work := sinceRequest(light); len(work) > 0 {
-		s.pinFiles(&work[0])
-		work[len(work)-1].pinThoughts()
+	s, sized := promptSizer{providerWriter: w}, p.withSentReasoning(groups, replies)
+	if currentTurn := sinceUserMessage(sized); len(currentTurn) > 0 {
+		s.pinFiles(&currentTurn[0])
+		currentTurn[len(currentTurn)-1].pinReasoning()
 	}
-	kept := p.fit(s, light)
-	for i, t := range kept {
-		if t.request != nil {
-			kept[i] = t.withFiles()
+	kept := p.fit(s, sized)
+	for i, g := range kept {
+		if g.userMessage != nil {
+			kept[i] = g.withFiles()
 		}
 	}
-	return p.withinFileBudget(s, kept, turns)
+	return p.withinFileBudget(s, kept, groups)
 }
 
-// withSentThoughts returns the turns with only the thoughts that the answers add to the prompt. The last turn of an answer
-// gets all of them, because it can bring back the whole answer.
-func (p Packing) withSentThoughts(turns []turn, answers []export.Answer) []turn {
-	out, lastTurns := slices.Clone(turns), make(map[string]*turn, len(answers))
-	for _, a := range answers {
-		lastTurns[a.MessageID] = nil
+// withSentReasoning returns the groups with only the reasoning that restored replies add to the prompt. The last group of a reply
+// gets all of its reasoning, because keeping that group can restore the whole reply.
+func (p Packing) withSentReasoning(groups []messageGroup, replies []export.Answer) []messageGroup {
+	out, lastGroups := slices.Clone(groups), make(map[string]*messageGroup, len(replies))
+	for _, a := range replies {
+		lastGroups[a.MessageID] = nil
 	}
-	for i, t := range slices.Backward(turns) {
-		out[i].thoughts = nil
-		if len(answers) == 0 {
+	for i, g := range slices.Backward(groups) {
+		out[i].reasoning = nil
+		if len(replies) == 0 {
 			continue
 		}
-		for _, id := range t.answerIDs() {
-			last, isRestored := lastTurns[id]
+		for _, id := range g.replyIDs() {
+			last, isRestored := lastGroups[id]
 			if !isRestored {
 				continue
 			}
 			if last == nil {
-				last, lastTurns[id] = &out[i], &out[i]
+				last, lastGroups[id] = &out[i], &out[i]
 			}
-			for _, m := range t.thoughts {
+			for _, m := range g.reasoning {
 				if isExported := p.Format == EnvelopeAnthropic && m.hasProviderData(); !isExported {
-					last.thoughts = append(last.thoughts, m)
+					last.reasoning = append(last.reasoning, m)
 				}
 			}
 			break
@@ -57,9 +60,9 @@ func (p Packing) withSentThoughts(turns []turn, answers []export.Answer) []turn 
 	return out
 }
 
-// answerIDs returns the values of [export.Answer.MessageID] that the turn's answer can have.
-func (t turn) answerIDs() []string {
-	for _, m := range t.messages {
+// replyIDs returns the values of [export.Answer.MessageID] that the group's reply can have.
+func (g messageGroup) replyIDs() []string {
+	for _, m := range g.messages {
 		if m.role == roleAssistant {
 			return export.AnswerIDsOf(decoded(m.id))
 		}
@@ -67,28 +70,28 @@ func (t turn) answerIDs() []string {
 	return nil
 }
 
-// pinThoughts is for the newest turn, because a provider can reject its calls without their reasoning.
-func (t *turn) pinThoughts() {
-	t.pinnedChars += t.thoughtChars()
-	t.thoughts = nil
+// pinReasoning pins the reasoning of the newest group, because a provider can reject its calls without their reasoning.
+func (g *messageGroup) pinReasoning() {
+	g.pinnedChars += g.reasoningChars()
+	g.reasoning = nil
 }
 
-// pinFiles takes the files out of the turn of a user's message, so that no cut reaches them.
-func (s scale) pinFiles(t *turn) {
-	parts := t.messages[0].contentParts()
+// pinFiles takes the files out of the group of a user's message, so that no cut reaches them.
+func (s promptSizer) pinFiles(g *messageGroup) {
+	parts := g.messages[0].contentParts()
 	if !slices.ContainsFunc(parts, isAttachment) {
 		return
 	}
-	whole := s.chars(*t)
-	t.request, t.messages = t.messages[0], slices.Clone(t.messages)
-	t.messages[0] = t.request.withParts(slices.DeleteFunc(parts, isAttachment))
-	t.pinnedChars += whole - s.chars(*t)
+	whole := s.chars(*g)
+	g.userMessage, g.messages = g.messages[0], slices.Clone(g.messages)
+	g.messages[0] = g.userMessage.withParts(slices.DeleteFunc(parts, isAttachment))
+	g.pinnedChars += whole - s.chars(*g)
 }
 
-// withFiles undoes [scale.pinFiles]. If the texts were cut, the first one has what remains of all.
-func (t turn) withFiles() turn {
-	whole := t.request
-	if cut := t.messages[0]; cut.kind == contentText {
+// withFiles undoes [promptSizer.pinFiles]. If the texts were cut, the first text part gets what remains of all of them.
+func (g messageGroup) withFiles() messageGroup {
+	whole := g.userMessage
+	if cut := g.messages[0]; cut.kind == contentText {
 		parts, text := whole.contentParts(), cut.text
 		for i, part := range parts {
 			if !isAttachment(part) {
@@ -97,28 +100,29 @@ func (t turn) withFiles() turn {
 		}
 		whole = whole.withParts(parts)
 	}
-	t.messages = append([]*message{whole}, t.messages[1:]...)
-	return t
+	g.messages = append([]*message{whole}, g.messages[1:]...)
+	return g
 }
 
-// withinFileBudget turns the oldest files into notes while all exceed [maxFileBytes]. It spares the newest message of the user,
-// and the files that fit by the count of an envelope. Some providers take more than the budget, and their chats must not lose these.
-func (p Packing) withinFileBudget(s scale, kept, all []turn) []turn {
+// withinFileBudget replaces the oldest files by notes, until the rest fits into [maxFileBytes]. It never replaces those of the
+// user's newest message, nor those that fit by the count of an envelope. Some providers accept more than the budget, and their
+// chats must not lose these files.
+func (p Packing) withinFileBudget(s promptSizer, kept, all []messageGroup) []messageGroup {
 	excess := total(kept, s.fileBytes) - maxFileBytes
 	if excess <= 0 {
 		return kept
 	}
-	spared := make(map[string]bool)
-	for _, t := range p.fit(s.providerWriter, all) {
-		for _, m := range t.messages {
+	protected := make(map[string]bool)
+	for _, g := range p.fit(s.providerWriter, all) {
+		for _, m := range g.messages {
 			if m.kind == contentJSON {
-				spared[m.id] = true
+				protected[m.id] = true
 			}
 		}
 	}
-	for i, t := range kept {
-		kept[i] = t.withNotes(func(m *message, f export.File) bool {
-			if excess <= 0 || t.request != nil || spared[m.id] || f.Bytes() == 0 || !s.sends(f) {
+	for i, g := range kept {
+		kept[i] = g.withFileNotes(func(m *message, f export.File) bool {
+			if excess <= 0 || g.userMessage != nil || protected[m.id] || f.Bytes() == 0 || !s.sends(f) {
 				return false
 			}
 			excess -= f.Bytes()

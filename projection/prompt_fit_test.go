@@ -17,7 +17,7 @@ func chatWithFiles(lists ...string) Fold {
 	fold := newTranscript()
 	for i, parts := range lists {
 		if i > 0 {
-			fold.push(noteTurn(roleAssistant, "I see.").messages[0])
+			fold.push(noteGroup(roleAssistant, "I see.").messages[0])
 		}
 		fold.push(&message{id: fmt.Sprintf(`"u%d"`, i), role: roleUser, kind: contentJSON, text: []byte("[" + parts + "]")})
 	}

@@ -7,64 +7,66 @@ import (
 	"github.com/runlog/runlog/projection/export"
 )
 
-// noteGaps prepares turns for [export.Options.Alternate], so that its notes count for the limit. It also gives a blank message of
-// the user a text. Otherwise that message would be dropped, and the prompt could end with an answer.
-func noteGaps(turns []turn) {
-	var unanswered *turn
-	for i := range turns {
-		t := &turns[i]
-		m := t.messages[len(t.messages)-1]
-		if m.role == roleUser && m.blank() {
+// A note is a short text that a prompt adds to the conversation, for example to say that older messages are left out.
+
+// reserveAlternationNotes reserves room for the notes that [export.Options.Alternate] adds for missing replies. It also gives a
+// blank message of the user a text. Otherwise that message would be dropped, and the prompt could end with a reply.
+func reserveAlternationNotes(groups []messageGroup) {
+	var awaitsReply *messageGroup
+	for i := range groups {
+		g := &groups[i]
+		m := g.messages[len(g.messages)-1]
+		if m.role == roleUser && m.isBlank() {
 			m.setText("[An empty message.]")
 		}
 		switch {
 		case m.role == roleUser, m.role == roleActivity && m.kind != contentNone: // a picture becomes a message of the user
-			if unanswered != nil {
-				unanswered.noteChars += export.SilenceChars
+			if awaitsReply != nil {
+				awaitsReply.noteChars += export.SilenceChars
 			}
-			unanswered = t
+			awaitsReply = g
 		case m.role == roleTool:
-			if slices.ContainsFunc(t.messages, func(m *message) bool { return m.kind == contentJSON }) { // so does an attachment of a result
-				t.noteChars += export.SilenceChars
+			if slices.ContainsFunc(g.messages, func(m *message) bool { return m.kind == contentJSON }) { // so does an attachment of a result
+				g.noteChars += export.SilenceChars
 			}
-			unanswered = t
-		case m.role == roleAssistant && !m.blank():
-			if m.name != "" { // it is not joined with the next answer
-				t.noteChars += export.SilenceChars
+			awaitsReply = g
+		case m.role == roleAssistant && !m.isBlank():
+			if m.name != "" { // it is not joined with the next reply
+				g.noteChars += export.SilenceChars
 			}
-			unanswered = nil
+			awaitsReply = nil
 		}
 	}
 }
 
-// withOmissionNote says that messages are missing. The note is no instruction, because programs add their own, and many models
-// accept only one.
-func withOmissionNote(turns []turn, omitted int) []turn {
-	at := slices.IndexFunc(turns, func(t turn) bool { return !t.staysFirst() })
+// withOmissionNote adds a note that messages are missing. The note is not a system message, because programs add their own, and
+// many models accept only one.
+func withOmissionNote(groups []messageGroup, omitted int) []messageGroup {
+	at := slices.IndexFunc(groups, func(g messageGroup) bool { return !g.staysFirst() })
 	if at < 0 { // see [Packing.ForHost]
-		return afterOmission(turns, omitted)
+		return withSystemOmissionNote(groups, omitted)
 	}
 	note := "[" + omissionText(omitted) + "]"
 	switch {
-	case slices.ContainsFunc(turns[:at], turn.isSummary):
-		return slices.Insert(turns, at, noteTurn(roleAssistant, note))
-	case turns[at].messages[0].role == roleUser:
-		return slices.Insert(turns, at, noteTurn(roleUser, note), noteTurn(roleAssistant, "Understood."))
+	case slices.ContainsFunc(groups[:at], messageGroup.isSummary):
+		return slices.Insert(groups, at, noteGroup(roleAssistant, note))
+	case groups[at].messages[0].role == roleUser:
+		return slices.Insert(groups, at, noteGroup(roleUser, note), noteGroup(roleAssistant, "Understood."))
 	}
-	return slices.Insert(turns, at, noteTurn(roleUser, note))
+	return slices.Insert(groups, at, noteGroup(roleUser, note))
 }
 
-// afterOmission is withOmissionNote for envelopes, and for [Packing.OlderRun].
-func afterOmission(turns []turn, omitted int) []turn {
-	return append([]turn{noteTurn(roleSystem, omissionText(omitted))}, turns...)
+// withSystemOmissionNote adds that note as a system message at the start. It is for envelopes, and for [Packing.OlderRun].
+func withSystemOmissionNote(groups []messageGroup, omitted int) []messageGroup {
+	return append([]messageGroup{noteGroup(roleSystem, omissionText(omitted))}, groups...)
 }
 
 func omissionText(omitted int) string {
 	return fmt.Sprintf("%d older messages of this conversation are left out.", omitted)
 }
 
-func noteTurn(from role, text string) turn {
+func noteGroup(from role, text string) messageGroup {
 	note := &message{role: from}
 	note.setText(text)
-	return turn{messages: []*message{note}}
+	return messageGroup{messages: []*message{note}}
 }

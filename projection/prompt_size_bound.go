@@ -2,20 +2,22 @@ package projection
 
 import "slices"
 
+// The exact size of a prompt is known only after its conversion to the provider's format. This file has a cheap upper bound.
+
 // framingChars is the most that a provider's format adds to a message or a call, with the note for an empty result.
 const framingChars = 400
 
-// providerMeasure measures turns for a provider. It is a [providerWriter] or a [scale].
+// providerMeasure measures groups for a provider. It is a [providerWriter] or a [promptSizer].
 type providerMeasure interface {
-	chars(t turn) int
-	mostChars(t turn) int
+	chars(g messageGroup) int
+	mostChars(g messageGroup) int
 }
 
-// surelyFit reports whether the turns fit into room, without converting their texts. If it reports false, they can still fit.
+// surelyFit reports whether the groups fit into room, without converting their texts. If it reports false, they can still fit.
 // Most conversations are far below their limit, and measuring them costs more than writing them.
-func surelyFit(w providerMeasure, turns []turn, room int) bool {
-	for _, t := range slices.Backward(turns) {
-		if room -= w.mostChars(t) + t.pinnedChars; room < 0 {
+func surelyFit(w providerMeasure, groups []messageGroup, room int) bool {
+	for _, g := range slices.Backward(groups) {
+		if room -= w.mostChars(g) + g.pinnedChars; room < 0 {
 			return false
 		}
 	}
@@ -23,12 +25,12 @@ func surelyFit(w providerMeasure, turns []turn, room int) bool {
 }
 
 // mostChars returns an upper limit of [providerWriter.chars].
-func (w providerWriter) mostChars(t turn) (n int) {
-	for _, m := range t.messages {
+func (w providerWriter) mostChars(g messageGroup) (n int) {
+	for _, m := range g.messages {
 		if m.kind > contentText { // the size of an attachment says little about that of its conversion
-			return w.chars(t)
+			return w.chars(g)
 		}
 		n += 3*m.size() + framingChars*(1+len(m.calls)) // the most that a text grows: \b can become \u0008
 	}
-	return n + t.noteChars
+	return n + g.noteChars
 }

@@ -17,7 +17,7 @@ func TestMostCharsIsAnUpperLimit(t *testing.T) {
 	} {
 		for _, unit := range []string{"", "x", "<", "\u2028", "\x7f", `\b`, `\f`, `\u0001`, `\\`, `\"`, `\ud83c`} {
 			fold := snapshotOf(strings.ReplaceAll(messages, "TEXT", strings.Repeat(unit, 3000)))
-			for _, turn := range turnsOf(fold.(*transcriptFold).history()) {
+			for _, turn := range groupsOf(fold.(*transcriptFold).history()) {
 				for _, format := range []EnvelopeFormat{EnvelopeOpenAI, EnvelopeAnthropic, EnvelopeResponses, EnvelopeGemini} {
 					if w := providerWriter(format); w.chars(turn) > w.mostChars(turn) {
 						t.Errorf("%s, %q in %s: %d characters, above %d", format, unit, messages, w.chars(turn), w.mostChars(turn))

@@ -51,7 +51,7 @@ var happenings = map[string][]string{
 	"edit":           nil,
 }
 
-// drawChat returns the short conversation of a chat whose newest question is "And now?".
+// drawChat returns the short conversation of a chat whose newest user message is "And now?".
 func drawChat(t *rapid.T, weighed bool) Fold {
 	fold, number := New(KindTranscript), 0
 	apply := func(text string, events ...string) {
@@ -102,7 +102,7 @@ func TestEveryPromptIsValid(t *testing.T) {
 				chars := MinEnvelopeChars + room
 				system, messages, omitted := promptOf(fold, Packing{MaxChars: chars, Format: format, Weighed: weighed})
 				all := system + strings.ReplaceAll(messages, "AAAA", "") // without the data of files
-				if room < 500 && omitted == spoken(fold.(*transcriptFold).history()) && strings.Contains(whole, "paid") {
+				if room < 500 && omitted == countConversational(fold.(*transcriptFold).history()) && strings.Contains(whole, "paid") {
 					continue // the call has no room, which the packages report
 				}
 				if err := checkRequest(format, messages); err != nil {

@@ -20,7 +20,7 @@ func anyEvent(t *rapid.T) json.RawMessage {
 		}
 		return `,"` + name + `":` + v()
 	}
-	sub := func() string { return maybe("subagentRunId", func() string { return pick(`"s1"`, `"s2"`, `null`) }) }
+	subagent := func() string { return maybe("subagentRunId", func() string { return pick(`"s1"`, `"s2"`, `null`) }) }
 	metaValue := func() string { return pick(`{"k":1}`, `{"k":null,"l":[1]}`, `{}`, `{"\u006b":1.0}`, `7`) }
 	meta := func() string { return maybe("metadata", metaValue) }
 	endMeta := func() string { return pick(meta(), `,"metadata":{"runlog.withdrawn":true}`) }
@@ -71,30 +71,32 @@ func anyEvent(t *rapid.T) json.RawMessage {
 		},
 		func() string { return `"RUN_ERROR","message":"m"` },
 		func() string {
-			return f(`"TEXT_MESSAGE_START","messageId":%s%s%s%s`, mid(), maybe("role", func() string { return pick(`"user"`, `"tool"`) }), sub(), meta())
+			return f(`"TEXT_MESSAGE_START","messageId":%s%s%s%s`, mid(), maybe("role", func() string { return pick(`"user"`, `"tool"`) }), subagent(), meta())
 		},
 		func() string { return f(`"TEXT_MESSAGE_CONTENT","messageId":%s,"delta":%s%s`, mid(), delta(), meta()) },
 		func() string { return f(`"TEXT_MESSAGE_END","messageId":%s%s`, mid(), endMeta()) },
 		func() string {
-			return f(`"TEXT_MESSAGE_CHUNK"%s%s%s%s`, maybe("messageId", mid), maybe("delta", delta), sub(), meta())
+			return f(`"TEXT_MESSAGE_CHUNK"%s%s%s%s`, maybe("messageId", mid), maybe("delta", delta), subagent(), meta())
 		},
 		func() string {
-			return f(`"TOOL_CALL_START","toolCallId":%s,"toolCallName":"f"%s%s%s`, cid(), maybe("parentMessageId", mid), sub(), meta())
+			return f(`"TOOL_CALL_START","toolCallId":%s,"toolCallName":"f"%s%s%s`, cid(), maybe("parentMessageId", mid), subagent(), meta())
 		},
 		func() string { return f(`"TOOL_CALL_ARGS","toolCallId":%s,"delta":%s%s`, cid(), delta(), meta()) },
 		func() string { return f(`"TOOL_CALL_END","toolCallId":%s%s`, cid(), endMeta()) },
 		func() string { return f(`"REASONING_MESSAGE_END","messageId":%s%s`, mid(), endMeta()) },
 		func() string {
-			return f(`"TOOL_CALL_CHUNK","toolCallName":"f"%s%s%s`, maybe("toolCallId", cid), maybe("delta", delta), sub())
+			return f(`"TOOL_CALL_CHUNK","toolCallName":"f"%s%s%s`, maybe("toolCallId", cid), maybe("delta", delta), subagent())
 		},
 		func() string {
 			return f(`"TOOL_CALL_RESULT","messageId":%s,"toolCallId":%s,"content":%s%s`, mid(), cid(), content(),
 				maybe("metadata", func() string { return pick(`{"interrupted":true}`, `{"failed":true}`) }))
 		},
-		func() string { return f(`"REASONING_MESSAGE_START","messageId":%s,"role":"reasoning"%s`, mid(), sub()) },
+		func() string {
+			return f(`"REASONING_MESSAGE_START","messageId":%s,"role":"reasoning"%s`, mid(), subagent())
+		},
 		func() string { return f(`"REASONING_MESSAGE_CONTENT","messageId":%s,"delta":%s`, mid(), delta()) },
 		func() string {
-			return f(`"REASONING_MESSAGE_CHUNK"%s%s%s`, maybe("messageId", mid), maybe("delta", delta), sub())
+			return f(`"REASONING_MESSAGE_CHUNK"%s%s%s`, maybe("messageId", mid), maybe("delta", delta), subagent())
 		},
 		func() string {
 			return f(`"REASONING_ENCRYPTED_VALUE","subtype":%s,"entityId":%s,"encryptedValue":"e"`, pick(`"message"`, `"tool-call"`), mid())
@@ -109,13 +111,13 @@ func anyEvent(t *rapid.T) json.RawMessage {
 		func() string { return f(`"STATE_SNAPSHOT","snapshot":%s`, object()) },
 		func() string { return f(`"STATE_DELTA","delta":%s`, patch()) },
 		func() string { return f(`"MESSAGES_SNAPSHOT","messages":%s`, messages()) },
-		func() string { return f(`"CUSTOM","name":"n","value":1%s`, sub()) },
+		func() string { return f(`"CUSTOM","name":"n","value":1%s`, subagent()) },
 		func() string { return f(`"STEP_STARTED","stepName":%s`, mid()) },
 		func() string { return f(`"STEP_FINISHED","stepName":%s`, mid()) },
 		func() string { return f(`"SUBAGENT_STARTED","subagentRunId":%s,"name":"n"`, pick(`"s1"`, `"s2"`)) },
 		func() string { return f(`"SUBAGENT_FINISHED","subagentRunId":%s`, pick(`"s1"`, `"s2"`)) },
 		func() string { return `"THINKING_START"` },
-		func() string { return `"THINKING_TEXT_MESSAGE_START"` + sub() },
+		func() string { return `"THINKING_TEXT_MESSAGE_START"` + subagent() },
 		func() string { return `"THINKING_TEXT_MESSAGE_CONTENT","delta":` + delta() },
 		func() string { return `"NOVELTY"` },
 	}

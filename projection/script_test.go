@@ -15,7 +15,7 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// expand returns the JSON of an event in the short form `TYPE member=value …`. Values have no spaces. A value that is
+// expand returns the JSON of an event in the short form `TYPE field=value …`. Values have no spaces. A value that is
 // not JSON is a string.
 func expand(line string) json.RawMessage {
 	words := strings.Fields(line)

@@ -15,10 +15,10 @@ import (
 // Reading computes the messages of one run as the plain text that people read, for a search. It has the same messages
 // with the same ids as the run's transcript. Only one goroutine can use a Reading.
 type Reading struct {
-	transcript *transcriptFold
-	origins    map[messageKey]origin
-	asked      bool // there was a user's message
-	answered   bool // after it, the run began a message with another role
+	transcript     *transcriptFold
+	origins        map[messageKey]origin
+	hasUserMessage bool // the run has a message of the user
+	hasReply       bool // after it, the run began a message with another role
 }
 
 // origin is the event in which a message first appeared.
@@ -44,50 +44,51 @@ func (m *message) key() messageKey {
 // NewReading returns the reading of a run without events. number is as in [NumberRun].
 func NewReading(number uint64) *Reading {
 	r := &Reading{transcript: newTranscript(), origins: make(map[messageKey]origin)}
-	r.transcript.names.begin(number)
+	r.transcript.ids.beginRun(number)
 	return r
 }
 
 // Apply processes one record, like [Fold.Apply].
 func (r *Reading) Apply(rec event.Record) {
-	var f fields
+	var f eventFields
 	if f.parse(rec.Raw) {
-		r.take(&f, rec.Offset)
+		r.apply(&f, rec.Offset)
 	}
 }
 
-func (r *Reading) take(f *fields, offset event.Offset) {
+func (r *Reading) apply(f *eventFields, offset event.Offset) {
 	t := r.transcript
 	before := t.conv.len
-	t.names.take(f)
-	t.take(f)
+	t.ids.apply(f)
+	t.apply(f)
 	at := origin{offset, f.typ}
 	switch {
-	case at.listed():
+	case at.hasMessageList():
 		for e := t.conv.head; e != nil; e = e.next {
-			r.note(e.msg, at)
+			r.recordOrigin(e.msg, at)
 		}
 	case f.typ == event.TypeCustom: // taken messages are new
 		for e, n := t.conv.tail, t.conv.len; n > before; e, n = e.prev, n-1 {
-			r.note(e.msg, at)
+			r.recordOrigin(e.msg, at)
 		}
-	case t.conv.len > before:
+	case t.conv.len > before: // the event has added one message
 		added := t.conv.tail
 		if call, ok := t.conv.calls[string(f.key(fToolCallID))]; ok && f.typ == event.TypeToolCallResult && f.has(fToolCallID) {
-			added = call.owner.next.run.last // a result is inserted after its call
+			added = call.owner.next.sequence.last // a result is inserted after its call
 		}
-		r.note(added.msg, at)
-		r.answered = r.answered || r.asked && added.msg.role != roleUser
+		r.recordOrigin(added.msg, at)
+		r.hasReply = r.hasReply || r.hasUserMessage && added.msg.role != roleUser
 	}
 }
 
-// listed reports whether the event has a list of messages. Such a list can repeat earlier runs.
-func (o origin) listed() bool {
+// hasMessageList reports whether the event has a list of messages. Such a list can repeat earlier runs.
+func (o origin) hasMessageList() bool {
 	return o.typ == event.TypeRunStarted || o.typ == event.TypeMessagesSnapshot
 }
 
-func (r *Reading) note(m *message, at origin) {
-	r.asked = r.asked || m.role == roleUser
+// recordOrigin records the event in which a message has appeared, unless an earlier one had it.
+func (r *Reading) recordOrigin(m *message, at origin) {
+	r.hasUserMessage = r.hasUserMessage || m.role == roleUser
 	key := m.key()
 	if _, known := r.origins[key]; !known {
 		r.origins[key] = at
@@ -101,7 +102,7 @@ type Source uint8
 const (
 	// SourceStream is a message that the run wrote with events of its own. It is always new.
 	SourceStream Source = iota
-	// SourceTurn is a message of the input or of a snapshot, from the last question on. Usually it is new.
+	// SourceTurn is a message of the input or of a snapshot, from the last user message on. Usually it is new.
 	SourceTurn
 	// SourceHistory is an older message of the input or of a snapshot. Usually an earlier run has it too.
 	SourceHistory
@@ -133,11 +134,11 @@ func (m *PlainMessage) Hash() uint64 {
 // Messages returns the messages in the order of the transcript. Activities are left out, because they are not text.
 func (r *Reading) Messages() iter.Seq[PlainMessage] {
 	return func(yield func(PlainMessage) bool) {
-		turn, replaced := r.turn(), r.transcript.replacedResults()
+		turnStart, replaced := r.turnStart(), r.transcript.replacedResults()
 		source := SourceHistory
 		var texts [][]byte
 		for e := r.transcript.conv.head; e != nil; e = e.next {
-			if e == turn {
+			if e == turnStart {
 				source = SourceTurn
 			}
 			m := e.msg
@@ -147,7 +148,7 @@ func (r *Reading) Messages() iter.Seq[PlainMessage] {
 			texts = m.appendTexts(texts[:0])
 			at := r.origins[m.key()]
 			plain := PlainMessage{ID: goString([]byte(m.id)), Role: m.roleName(), Offset: at.offset, Texts: texts}
-			if at.listed() {
+			if at.hasMessageList() {
 				plain.Source = source
 			}
 			if !yield(plain) {
@@ -157,9 +158,9 @@ func (r *Reading) Messages() iter.Seq[PlainMessage] {
 	}
 }
 
-// turn returns the first message that is not history: the last question, or the message after the last answer of the
+// turnStart returns the first message that is not history: the last user message, or the message after the last reply in the
 // input. The latter is for a run that continues with the results of the client's tools.
-func (r *Reading) turn() *entry {
+func (r *Reading) turnStart() *entry {
 	conv := &r.transcript.conv
 	for e := conv.tail; e != nil; e = e.prev {
 		at := r.origins[e.msg.key()]
@@ -177,7 +178,7 @@ func (r *Reading) turn() *entry {
 type Withdrawn map[uint64]bool
 
 // Withdrawn returns what the run has withdrawn.
-func (r *Reading) Withdrawn() Withdrawn { return r.transcript.names.withdrawn }
+func (r *Reading) Withdrawn() Withdrawn { return r.transcript.ids.withdrawn }
 
 // Has reports whether the message with this id was withdrawn.
 func (w Withdrawn) Has(id string) bool { return w[hashID(messageIDs, id)] }
@@ -196,7 +197,7 @@ func (m *message) appendTexts(texts [][]byte) [][]byte {
 	if m.role == roleTool {
 		for i, text := range texts[from:] {
 			if bytes.IndexByte(text, '\\') >= 0 {
-				texts[from+i] = appendReadable(nil, text, maxJSONLayers) // many tools answer with JSON that escapes all letters outside of ASCII
+				texts[from+i] = appendReadable(nil, text, maxJSONLayers) // many tools return JSON that escapes all letters outside of ASCII
 			}
 		}
 	}
@@ -216,7 +217,7 @@ func (m *message) appendTexts(texts [][]byte) [][]byte {
 	return texts
 }
 
-// maxJSONLayers is how often JSON is decoded that is in a string of other JSON.
+// maxJSONLayers limits how often JSON is decoded that is nested in the strings of other JSON.
 const maxJSONLayers = 4
 
 // appendReadable appends a text without the escapes of the JSON in it. The JSON can stand between other words, and there can
@@ -228,7 +229,8 @@ func appendReadable(dst, text []byte, layers int) []byte {
 	if json.Valid(text) {
 		return appendDecoded(dst, text, layers)
 	}
-	// A single quote in the other words would swap inside and outside. So each part between two quotes can be a string.
+	// One stray quote in the other words would swap the inside and the outside of all strings. So each part between two quotes
+	// is checked.
 	from := bytes.IndexByte(text, '"') + 1
 	if from == 0 {
 		return append(dst, text...)

@@ -12,7 +12,7 @@ func newState() *stateFold { return &stateFold{doc: newDocument([]byte("{}"))} }
 
 // Apply processes one record. A patch that cannot be applied changes nothing.
 func (s *stateFold) Apply(r event.Record) {
-	var f fields
+	var f eventFields
 	if !f.parse(r.Raw) {
 		return
 	}
@@ -32,7 +32,7 @@ func (s *stateFold) AppendJSON(dst []byte) []byte { return s.doc.appendJSON(dst)
 // Size estimates the serialised size in bytes.
 func (s *stateFold) Size() int { return s.doc.size + 8 }
 
-// MarshalBinary returns the fold: whether the state is set, and its JSON.
+// MarshalBinary returns the fold's checkpoint: whether the state is set, and its JSON.
 func (s *stateFold) MarshalBinary() ([]byte, error) {
 	e := newEncoder(KindState, stateVersion, s.Size())
 	e.Flag(s.set)

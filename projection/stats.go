@@ -7,12 +7,13 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// Statistics adds the tallies of runs. Only one goroutine can use it.
+// Statistics adds up the [Tally] of many runs: runs by status, calls and durations by tool, and tokens by model. Only one
+// goroutine can use it.
 type Statistics struct {
-	runs  map[event.Status]uint64
-	tools map[string]*toolStatistics
-	usage map[[2]string]*event.ModelUsage // by provider and model
-	late  map[threadCall][]LateResult     // results whose call has not been added yet, the newest first
+	runs        map[event.Status]uint64
+	tools       map[string]*toolStatistics
+	usage       map[[2]string]*event.ModelUsage
+	lateResults map[threadCall][]LateResult // results whose call has not been added yet, the newest first
 }
 
 type toolStatistics struct {
@@ -32,7 +33,7 @@ func NewStatistics() *Statistics {
 			event.StatusRunning: 0, event.StatusCompleted: 0, event.StatusWaiting: 0,
 			event.StatusCancelled: 0, event.StatusFailed: 0, event.StatusLost: 0,
 		},
-		tools: make(map[string]*toolStatistics), usage: make(map[[2]string]*event.ModelUsage), late: make(map[threadCall][]LateResult),
+		tools: make(map[string]*toolStatistics), usage: make(map[[2]string]*event.ModelUsage), lateResults: make(map[threadCall][]LateResult),
 	}
 }
 
@@ -43,9 +44,9 @@ func (s *Statistics) Add(t *Tally, thread event.ThreadID, status event.Status, i
 	for _, c := range t.Calls {
 		if c.Waiting != 0 {
 			key := threadCall{thread, c.Waiting}
-			if late := s.late[key]; len(late) > 0 {
+			if late := s.lateResults[key]; len(late) > 0 {
 				first := late[len(late)-1]
-				c.Failed, c.Interrupted, s.late[key] = first.Failed, first.Interrupted, late[:len(late)-1]
+				c.Failed, c.Interrupted, s.lateResults[key] = first.Failed, first.Interrupted, late[:len(late)-1]
 				if first.Timed {
 					c.LoggedMs, c.RecordedMs = first.TookMs, first.TookMs
 				}
@@ -63,12 +64,12 @@ func (s *Statistics) Add(t *Tally, thread event.ThreadID, status event.Status, i
 	}
 }
 
-// AddLateResults notes the results that a run has for the calls of earlier runs. Call it before these runs are added,
+// AddLateResults records the results that a run has for the calls of earlier runs. Call it before these runs are added,
 // and for the newest run first. The run itself need not be added.
 func (s *Statistics) AddLateResults(t *Tally, thread event.ThreadID) {
 	for _, late := range slices.Backward(t.Late) {
 		key := threadCall{thread, late.Call}
-		s.late[key] = append(s.late[key], late)
+		s.lateResults[key] = append(s.lateResults[key], late)
 	}
 }
 

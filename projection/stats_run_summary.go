@@ -8,15 +8,15 @@ import (
 	"github.com/runlog/runlog/event/encoding"
 )
 
-// RunSummary is the summary of a run, with what the summary of its thread needs in addition.
+// RunSummary is what lists show of a run: its title and its sums. It also has what the summary of its thread needs.
 type RunSummary struct {
 	event.Summary
-	Late    []LateResult
-	opening string    // the title that the run's first user's message gives
-	waiting []CallKey // calls without a result
+	Late        []LateResult
+	threadTitle string    // the title that the run's first user message gives to a thread
+	waiting     []CallKey // calls without a result
 }
 
-// CallKey is the hash of a call's id, without what [naming] adds to an id that is used again. A call and its result in a
+// CallKey is the hash of a call's id, without what [uniqueIDs] adds to an id that is used again. A call and its result in a
 // later run then have the same key, whichever form of the id they use. It is persisted.
 type CallKey uint64
 
@@ -37,7 +37,7 @@ type LateResult struct {
 //
 //	version       uint8    1, or 2 with cached tokens
 //	title         text
-//	opening       flag: the same as the title; otherwise text
+//	thread title  flag: the same as the title; otherwise text
 //	tool calls, failed tool calls, input tokens, output tokens: uvarint each
 //	waiting       count uvarint, then uint64 each
 //	late results  count uvarint, then for each: uint64, failed flag, interrupted flag
@@ -62,8 +62,8 @@ func (s *RunSummary) Encode() []byte {
 		w.Byte(summaryVersion)
 	}
 	w.Text(s.Title)
-	if w.Flag(s.opening == s.Title); s.opening != s.Title {
-		w.Text(s.opening)
+	if w.Flag(s.threadTitle == s.Title); s.threadTitle != s.Title {
+		w.Text(s.threadTitle)
 	}
 	for _, n := range []uint64{s.ToolCalls, s.FailedToolCalls, s.InputTokens, s.OutputTokens} {
 		w.Uvarint(n)
@@ -93,11 +93,11 @@ func DecodeRunSummary(data []byte) (*RunSummary, error) {
 	}
 	s := new(RunSummary)
 	s.Title = r.Text()
-	if s.opening = s.Title; !r.Flag() {
-		s.opening = r.Text()
+	if s.threadTitle = s.Title; !r.Flag() {
+		s.threadTitle = r.Text()
 	}
 	s.ToolCalls, s.FailedToolCalls, s.InputTokens, s.OutputTokens = r.Uvarint(), r.Uvarint(), r.Uvarint(), r.Uvarint()
-	for range r.Count(8) {
+	for range r.Count(8) { // the argument is the least size of an element
 		s.waiting = append(s.waiting, CallKey(r.Uint64()))
 	}
 	for range r.Count(10) {
@@ -115,17 +115,17 @@ func DecodeRunSummary(data []byte) (*RunSummary, error) {
 // ThreadSummary is the summary of the first runs of a thread. The zero value has no runs. A value never changes.
 type ThreadSummary struct {
 	event.Summary
-	asked   bool // the title is from a user's message
-	waiting []CallKey
+	hasUserTitle bool // the title is from a user's message
+	waiting      []CallKey
 }
 
 // NeedsTitle reports whether the titles of a later run can still change the thread's title.
-func (t ThreadSummary) NeedsTitle() bool { return !t.asked }
+func (t ThreadSummary) NeedsTitle() bool { return !t.hasUserTitle }
 
 // With returns the summary after one more run.
 func (t ThreadSummary) With(run *RunSummary) ThreadSummary {
-	if !t.asked {
-		t.Title, t.asked = cmp.Or(run.opening, t.Title, run.Title), run.opening != ""
+	if !t.hasUserTitle {
+		t.Title, t.hasUserTitle = cmp.Or(run.threadTitle, t.Title, run.Title), run.threadTitle != ""
 	}
 	t.ToolCalls += run.ToolCalls
 	t.FailedToolCalls += run.FailedToolCalls
@@ -147,8 +147,8 @@ func (t ThreadSummary) With(run *RunSummary) ThreadSummary {
 // Encode returns the summary in its stored form, which is that of a run's summary.
 func (t ThreadSummary) Encode() []byte {
 	s := RunSummary{Summary: t.Summary, waiting: t.waiting}
-	if t.asked {
-		s.opening = t.Title
+	if t.hasUserTitle {
+		s.threadTitle = t.Title
 	}
 	return s.Encode()
 }
@@ -159,5 +159,5 @@ func DecodeThreadSummary(data []byte) (ThreadSummary, error) {
 	if err != nil {
 		return ThreadSummary{}, err
 	}
-	return ThreadSummary{Summary: s.Summary, asked: s.opening != "", waiting: s.waiting}, nil
+	return ThreadSummary{Summary: s.Summary, hasUserTitle: s.threadTitle != "", waiting: s.waiting}, nil
 }

@@ -171,7 +171,7 @@ func TestLateResultsWithReusedIDs(t *testing.T) {
 	}
 }
 
-// A tallier does not keep all texts of a huge run that has no question.
+// A tallier does not keep all texts of a huge run that has no user message.
 func TestTallierOfAHugeRun(t *testing.T) {
 	tier.Long(t)
 	tallier, text := NewTallier(), strings.Repeat("a", maxTitleSearch/8)
@@ -216,8 +216,8 @@ const storedSummary = "\x01\x02Hi\x00\x03Why\x02\x01\xac\x02\x07\x01\x00\x00\x00
 
 func TestStoredSummary(t *testing.T) {
 	s := RunSummary{
-		Summary: event.Summary{Title: "Hi", ToolCalls: 2, FailedToolCalls: 1, InputTokens: 300, OutputTokens: 7},
-		opening: "Why", waiting: []CallKey{9}, Late: []LateResult{{Call: 8, Failed: true}},
+		Summary:     event.Summary{Title: "Hi", ToolCalls: 2, FailedToolCalls: 1, InputTokens: 300, OutputTokens: 7},
+		threadTitle: "Why", waiting: []CallKey{9}, Late: []LateResult{{Call: 8, Failed: true}},
 	}
 	if got := string(s.Encode()); got != storedSummary {
 		t.Errorf("encoded: %q", got)

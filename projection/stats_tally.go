@@ -42,7 +42,7 @@ func (t *Tally) Waits() bool { return len(t.waiting) > 0 }
 
 // Size estimates the tally's memory in bytes.
 func (t *Tally) Size() int {
-	n := 4*overhead + len(t.Title) + len(t.opening) + 8*len(t.waiting) + 24*len(t.Late)
+	n := 4*overhead + len(t.Title) + len(t.threadTitle) + 8*len(t.waiting) + 24*len(t.Late)
 	for _, c := range t.Calls {
 		n += overhead + len(c.Name)
 	}
@@ -54,14 +54,14 @@ func (t *Tally) Size() int {
 
 // Tallier computes the [Tally] of one run. Only one goroutine can use it.
 type Tallier struct {
-	reading        *Reading // nil when the run has begun to answer its question, because the titles are then known
-	title, opening string
-	untitled       bool
-	tools          *toolsFold
-	late           []LateResult
-	lateTook       map[CallKey]int64  // how long the tools for calls of earlier runs ran
-	usage          []event.ModelUsage // of the terminal event
-	spent          Spending
+	reading            *Reading // nil once the run has begun to reply to its user message, because the titles are then known
+	title, threadTitle string
+	untitled           bool
+	tools              *toolsFold
+	lateResults        []LateResult
+	lateDurations      map[CallKey]int64  // how long the tools for calls of earlier runs ran
+	usage              []event.ModelUsage // of the terminal event
+	spent              Spending
 }
 
 // NewTallier returns the tallier of a run without events.
@@ -70,62 +70,62 @@ func NewTallier() *Tallier { return &Tallier{reading: NewReading(1), tools: newT
 // NewUntitledTallier is [NewTallier] for callers that need no titles. It is faster, because it computes no messages.
 func NewUntitledTallier() *Tallier { return &Tallier{untitled: true, tools: newTools()} }
 
-// maxTitleSearch is how many bytes of messages a tallier keeps while it looks for the run's question.
+// maxTitleSearch is how many bytes of messages a tallier keeps while it looks for the run's user message.
 const maxTitleSearch = 32 << 20
 
 // Apply processes one record, like [Fold.Apply]. Step records must have their content, because they count tokens.
 func (t *Tallier) Apply(r event.Record) {
-	var f fields
+	var f eventFields
 	if f.parse(r.Raw) {
-		t.take(f, r)
+		t.apply(f, r)
 	}
 }
 
-// take processes a parsed event. It changes f, so it gets a copy.
-func (t *Tallier) take(f fields, r event.Record) {
+// apply processes a parsed event. It changes f, so it gets a copy.
+func (t *Tallier) apply(f eventFields, r event.Record) {
 	now := moment{r.Offset, r.Time}
 	if f.typ == event.TypeRaw {
 		t.spent.Apply(r)
-		t.lateTool(r.Raw)
+		t.recordLateToolDuration(r.Raw)
 	}
 	if t.concernsCalls(f.typ) {
-		t.count(f, now)
+		t.countCallsAndTokens(f, now)
 	}
 	if t.reading == nil {
 		return
 	}
-	switch t.reading.take(&f, now.offset); {
+	switch t.reading.apply(&f, now.offset); {
 	case t.reading.transcript.Size() > maxTitleSearch:
-		t.title, t.opening = t.reading.titles()
+		t.title, t.threadTitle = t.reading.titles()
 		t.reading = nil
-	case t.reading.answered:
-		t.settleTitles()
+	case t.reading.hasReply:
+		t.finishTitles()
 	}
 }
 
-// count takes the calls, results and tokens from an event. It changes f, so it gets a copy.
-func (t *Tallier) count(f fields, now moment) {
+// countCallsAndTokens takes the calls, results and tokens from an event. It changes f, so it gets a copy.
+func (t *Tallier) countCallsAndTokens(f eventFields, now moment) {
 	switch f.typ {
 	case event.TypeRunStarted:
-		t.lateInput(&f)
+		t.recordInputResults(&f)
 	case event.TypeToolCallResult:
-		t.lateResult(&f)
+		t.recordLateResult(&f)
 	case event.TypeRunFinished, event.TypeRunError:
 		t.usage = usageOf(f.get(fUsage))
 	}
-	t.tools.names.take(&f)
-	f.forget(fDelta) // a tally needs neither arguments nor results
-	f.forget(fContent)
-	t.tools.take(&f, now)
+	t.tools.ids.apply(&f)
+	f.drop(fDelta) // a tally needs neither arguments nor results
+	f.drop(fContent)
+	t.tools.apply(&f, now)
 }
 
-// settleTitles keeps the titles and drops the messages. If the question has no text, the title must come from later
-// events.
-func (t *Tallier) settleTitles() {
-	if t.title, t.opening = t.reading.titles(); t.opening != "" {
+// finishTitles computes the titles and drops the messages. But if the user message has no text, the title must come from later
+// events, so the reading goes on.
+func (t *Tallier) finishTitles() {
+	if t.title, t.threadTitle = t.reading.titles(); t.threadTitle != "" {
 		t.reading = nil
 	} else {
-		t.reading.asked, t.reading.answered = false, false
+		t.reading.hasUserMessage, t.reading.hasReply = false, false
 	}
 }
 
@@ -136,54 +136,54 @@ func (t *Tallier) concernsCalls(typ event.Type) bool {
 	case event.TypeRaw:
 		return false
 	case event.TypeTextMessageContent, event.TypeReasoningMessageContent, event.TypeToolCallArgs, event.TypeStateSnapshot, event.TypeStateDelta:
-		return len(t.tools.lanes.open) > 0
+		return len(t.tools.chunks.open) > 0
 	}
 	return true
 }
 
-// lateResult notes a result if it belongs to a call of an earlier run.
-func (t *Tallier) lateResult(f *fields) {
+// recordLateResult records a result if it belongs to a call of an earlier run.
+func (t *Tallier) recordLateResult(f *eventFields) {
 	id := string(f.key(fToolCallID))
-	if call := t.tools.names.call(id); t.tools.byID[call] == nil && !t.tools.names.withdrawn[hashID(callIDs, call)] {
+	if call := t.tools.ids.call(id); t.tools.byID[call] == nil && !t.tools.ids.withdrawn[hashID(callIDs, call)] {
 		meta := f.get(fMetadata)
-		t.late = append(t.late, LateResult{Call: callKey(id), Failed: event.MarksFailure(meta), Interrupted: string(scan.Member(meta, "interrupted")) == "true"})
+		t.lateResults = append(t.lateResults, LateResult{Call: callKey(id), Failed: event.MarksFailure(meta), Interrupted: string(scan.Member(meta, "interrupted")) == "true"})
 	}
 }
 
-// lateTool notes the duration in a step record, if that ends the tool for a call of an earlier run.
-func (t *Tallier) lateTool(raw []byte) {
+// recordLateToolDuration records the duration in a step record that ends the tool for a call of an earlier run.
+func (t *Tallier) recordLateToolDuration(raw []byte) {
 	if !event.IsStepRecord(raw) {
 		return
 	}
 	record := scan.Member(raw, "event")
-	name := goString(scan.Member(record, "step"))
+	name := goString(scan.Member(record, "step")) // such as "outer#1/tool:CALL#1"
 	label, _, _ := strings.Cut(name[strings.LastIndexByte(name, '/')+1:], "#")
 	kind, escaped, _ := strings.Cut(label, ":")
 	if kind != "tool" && kind != "execute" {
 		return
 	}
 	id, err := url.PathUnescape(escaped)
-	if err != nil || t.tools.byID[t.tools.names.call(id)] != nil {
+	if err != nil || t.tools.byID[t.tools.ids.call(id)] != nil {
 		return
 	}
 	if ms, err := strconv.ParseFloat(string(scan.Member(record, "tookMs")), 64); err == nil && ms >= 0 && ms < 1<<53 {
-		put(&t.lateTook, callKey(id), max(t.lateTook[callKey(id)], int64(ms))) // a call can have both kinds of step
+		put(&t.lateDurations, callKey(id), max(t.lateDurations[callKey(id)], int64(ms))) // a call can have both kinds of step
 	}
 }
 
-// lateResults returns the late results with their durations.
-func (t *Tallier) lateResults() []LateResult {
-	late := slices.Clone(t.late)
-	for i := range late {
-		if !late[i].Interrupted {
-			late[i].TookMs, late[i].Timed = t.lateTook[late[i].Call]
+// timedLateResults returns the late results with their durations.
+func (t *Tallier) timedLateResults() []LateResult {
+	lateResults := slices.Clone(t.lateResults)
+	for i := range lateResults {
+		if !lateResults[i].Interrupted {
+			lateResults[i].TookMs, lateResults[i].Timed = t.lateDurations[lateResults[i].Call]
 		}
 	}
-	return late
+	return lateResults
 }
 
-// lateInput notes the results at the end of a run's input. The client has run these tools for the run before.
-func (t *Tallier) lateInput(f *fields) {
+// recordInputResults records the results at the end of a run's input. The client has run these tools for the run before.
+func (t *Tallier) recordInputResults(f *eventFields) {
 	var results [][]byte
 	list := scan.Elements(scan.Member(f.get(fInput), "messages"))
 	for v, ok := list.Next(); ok; v, ok = list.Next() {
@@ -196,7 +196,7 @@ func (t *Tallier) lateInput(f *fields) {
 	}
 	for _, v := range results {
 		m := parseMessage(v)
-		t.late = append(t.late, LateResult{Call: callKey(keyOf(m.toolCallID)), Failed: m.reportsFailure()})
+		t.lateResults = append(t.lateResults, LateResult{Call: callKey(keyOf(m.toolCallID)), Failed: m.reportsFailure()})
 	}
 }
 
@@ -211,9 +211,9 @@ func (t *Tallier) Size() int {
 // Tally returns the tally of the records so far. Later records do not change it.
 func (t *Tallier) Tally() *Tally {
 	out := &Tally{Usage: t.usage, Calls: make([]TalliedCall, len(t.tools.list)), Untitled: t.untitled}
-	out.Title, out.opening, out.Late = t.title, t.opening, t.lateResults()
+	out.Title, out.threadTitle, out.Late = t.title, t.threadTitle, t.timedLateResults()
 	if t.reading != nil {
-		out.Title, out.opening = t.reading.titles()
+		out.Title, out.threadTitle = t.reading.titles()
 	}
 	for i, c := range t.tools.list {
 		out.Calls[i] = c.tallied()
@@ -253,25 +253,25 @@ func (c *toolCall) tallied() TalliedCall {
 // titleRunes is the length of a title in characters.
 const titleRunes = 120
 
-// titles returns the title of the run, and the title that its first user's message gives to a thread. The title of a
-// run is its question, which is the last user's message. Without one, it is the first answer, or else any first text.
-func (r *Reading) titles() (title, opening string) {
-	var answer, other string
+// titles returns the title of the run, and the title that its first user message gives to a thread. The title of a
+// run is its last user message. Without one, it is the first reply, or else any first text.
+func (r *Reading) titles() (title, threadTitle string) {
+	var reply, other string
 	for e := r.transcript.conv.head; e != nil; e = e.next {
 		switch m := e.msg; {
 		case m.role == roleUser:
 			if text := m.title(); text != "" {
-				if title = text; opening == "" {
-					opening = text
+				if title = text; threadTitle == "" {
+					threadTitle = text
 				}
 			}
-		case m.role == roleAssistant && answer == "":
-			answer = m.title()
+		case m.role == roleAssistant && reply == "":
+			reply = m.title()
 		case m.role != roleTool && other == "":
 			other = m.title()
 		}
 	}
-	return cmp.Or(title, answer, other), opening
+	return cmp.Or(title, reply, other), threadTitle
 }
 
 // title returns the beginning of the message's text, or "" if it has only white space.

@@ -57,7 +57,7 @@ type CountsDecoder struct {
 	names map[string]string
 }
 
-// maxDecodedNames limits the names of tools and models that a [CountsDecoder] remembers.
+// maxDecodedNames limits the names of tools and models that a [CountsDecoder] stores.
 const maxDecodedNames = 4096
 
 // Decode reads what [Tally.EncodeCounts] returned. The tally has no titles and no sums, and is valid until the next call.
@@ -65,8 +65,8 @@ const maxDecodedNames = 4096
 func (d *CountsDecoder) Decode(data []byte) (*Tally, error) {
 	r, t := encoding.Read(data), &d.tally
 	t.Calls, t.waiting, t.Late, t.Usage, t.Untitled = t.Calls[:0], t.waiting[:0], t.Late[:0], t.Usage[:0], true
-	for range r.Count(6) {
-		c := TalliedCall{d.name(r.Bytes()), r.Flag(), r.Flag(), CallKey(r.Uvarint()), r.Varint(), r.Varint()}
+	for range r.Count(6) { // the argument is the least size of an element
+		c := TalliedCall{d.intern(r.Bytes()), r.Flag(), r.Flag(), CallKey(r.Uvarint()), r.Varint(), r.Varint()}
 		if t.Calls = append(t.Calls, c); c.Waiting != 0 {
 			t.waiting = append(t.waiting, c.Waiting)
 		}
@@ -76,7 +76,7 @@ func (d *CountsDecoder) Decode(data []byte) (*Tally, error) {
 	}
 	for range r.Count(5) {
 		t.Usage = append(t.Usage, event.ModelUsage{
-			Provider: d.name(r.Bytes()), Model: d.name(r.Bytes()),
+			Provider: d.intern(r.Bytes()), Model: d.intern(r.Bytes()),
 			InputTokens: r.Uvarint(), OutputTokens: r.Uvarint(), CachedInputTokens: r.Uvarint(),
 		})
 	}
@@ -86,7 +86,8 @@ func (d *CountsDecoder) Decode(data []byte) (*Tally, error) {
 	return t, nil
 }
 
-func (d *CountsDecoder) name(b []byte) string {
+// intern returns a name as a string. It allocates each name only once.
+func (d *CountsDecoder) intern(b []byte) string {
 	name, known := d.names[string(b)]
 	if !known {
 		if name = string(b); len(d.names) < maxDecodedNames {

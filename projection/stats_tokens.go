@@ -13,8 +13,8 @@ import (
 // Spending adds the tokens in the step records of a run, for each model. They count if the run's terminal event has no
 // usage: the run is open, or the cluster has ended it. The zero value has no records.
 type Spending struct {
-	models []event.ModelUsage
-	places map[[2]string]int // in models, by provider and model
+	models  []event.ModelUsage
+	indexes map[[2]string]int // in models, by provider and model
 }
 
 // Apply processes one record, which must have the content of step records.
@@ -28,14 +28,14 @@ func (s *Spending) Apply(r event.Record) {
 func (s *Spending) add(record []byte) {
 	for _, u := range usageOf(scan.Member(record, "usage")) {
 		key := [2]string{u.Provider, u.Model}
-		if i, known := s.places[key]; known {
+		if i, known := s.indexes[key]; known {
 			AddUsage(&s.models[i], u)
 			continue
 		}
-		if s.places == nil {
-			s.places = make(map[[2]string]int)
+		if s.indexes == nil {
+			s.indexes = make(map[[2]string]int)
 		}
-		s.places[key], s.models = len(s.models), append(s.models, u)
+		s.indexes[key], s.models = len(s.models), append(s.models, u)
 	}
 }
 

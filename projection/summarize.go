@@ -8,6 +8,9 @@ import (
 	"github.com/runlog/runlog/projection/export"
 )
 
+// In a long chat, a model writes a summary of the older messages, and the run stores it as an activity. The summary names the
+// first message that it does not cover: that position is the cut. This file builds the conversation that later prompts get.
+
 // ShortConversation is a conversation in which the newest summary replaces the messages that it covers. It is valid until its
 // transcript changes.
 //
@@ -20,14 +23,14 @@ type ShortConversation struct {
 	// Older has the ids of the messages that were written before the summary. Their signed thinking is left out, because its
 	// signature covers messages that the model no longer gets.
 	Older map[string]bool
-	// LastAnswer is the id of the assistant's last message before the summary's event, also if the summary covers it. Only
+	// LastAnswer is the id of the last reply before the summary's event, also if the summary covers it. Only
 	// [SummarizedBranch] sets it.
 	LastAnswer string
 
-	whole   *transcriptFold
-	weighed bool        // see [SummarizedBranch]
-	runs    []ThreadRun // only with weighed
-	queued  uint64      // see [ThreadFold.Queued]
+	fullTranscript *transcriptFold
+	weighed        bool        // see [SummarizedBranch]
+	runs           []ThreadRun // only with weighed
+	queued         uint64      // see [ThreadFold.Queued]
 }
 
 // Summarized returns the short conversation of a transcript. Without a summary, it has all messages.
@@ -44,30 +47,30 @@ func SummarizedBranch(branch ThreadFold) ShortConversation {
 	return withSummary(ShortConversation{Transcript: branch.Folds[0], weighed: true, runs: branch.Runs, queued: branch.Queued})
 }
 
-// withSummary takes a conversation that still has all messages.
+// withSummary replaces the covered messages by the newest summary. short must still have all messages.
 func withSummary(short ShortConversation) ShortConversation {
 	t := short.Transcript.(*transcriptFold)
-	short.whole = t
-	written := t.conv.byID[keyOf(t.summary.id)]
-	if t.summary.id == "" || written == nil || !written.msg.showsSummary() { // a snapshot can remove it
+	short.fullTranscript = t
+	summaryEntry := t.conv.byID[keyOf(t.summary.id)]
+	if t.summary.id == "" || summaryEntry == nil || !summaryEntry.msg.isSummaryActivity() { // a snapshot can remove it
 		return short
 	}
 	all := t.history()
-	at := slices.Index(all, written.msg)
+	at := slices.Index(all, summaryEntry.msg)
 	cut := max(0, slices.Index(all[:at], firstAfterCut(t)))
 	for all[cut].role == roleSystem || all[cut].role == roleDeveloper { // they stay first, also if the message at the cut is gone
 		cut++
 	}
-	instructions, rest := t.summary.survivors(all[:cut], t.summary.abandoned(all[:at]))
+	instructions, rest := t.summary.survivors(all[:cut], t.summary.abandonedCalls(all[:at]))
 	if short.weighed {
-		rest, short.LastAnswer = wholeAnswers(all[:cut], rest), lastAnswer(all[:at])
+		rest, short.LastAnswer = withWholeReplies(all[:cut], rest), lastReplyID(all[:at])
 	}
 	rest = slices.DeleteFunc(append(rest, all[cut:at]...), short.leavesOut)
 	for _, m := range rest {
 		put(&short.Older, decoded(m.id), true)
 	}
 	rest = append(rest, all[at+1:]...)
-	view, summary := newTranscript(), t.summary.messagesBefore(rest)
+	view, summary := newTranscript(), t.summary.asMessages(rest)
 	if short.weighed {
 		summary[0].meta.merge([]byte(`{"` + keepsReasoningMark + `":true}`))
 	}
@@ -78,7 +81,7 @@ func withSummary(short ShortConversation) ShortConversation {
 	return short
 }
 
-func lastAnswer(msgs []*message) (id string) {
+func lastReplyID(msgs []*message) (id string) {
 	for _, m := range slices.Backward(msgs) {
 		if m.role == roleAssistant {
 			return decoded(m.id)
@@ -87,25 +90,26 @@ func lastAnswer(msgs []*message) (id string) {
 	return ""
 }
 
-// keepsReasoningMark in the metadata of the summary tells an adapter that the answers after it have lost only signed thinking.
+// keepsReasoningMark in the metadata of the summary tells an adapter that the replies after it have lost only signed thinking.
 const keepsReasoningMark = "runlog.keepsReasoning"
 
-// leavesOut takes a message that precedes the summary's event, and that the summary does not cover.
+// leavesOut decides about a message that precedes the summary's event, and that the summary does not cover. Older summaries are
+// left out, and so is reasoning that a provider could reject.
 func (s ShortConversation) leavesOut(m *message) bool {
 	if m.role != roleReasoning {
-		return m.showsSummary()
+		return m.isSummaryActivity()
 	}
 	return !s.weighed || m.hasProviderData() && export.IsSignedThinking(m.appendJSON(nil))
 }
 
-func (m *message) showsSummary() bool {
+func (m *message) isSummaryActivity() bool {
 	return m.role == roleActivity && keyOf(m.activityType) == summaryType
 }
 
 // firstAfterCut returns the message that the summary names, or nil if it is gone.
 func firstAfterCut(t *transcriptFold) *message {
 	id := keyOf(t.summary.before)
-	for _, key := range []string{id, t.names.latest(messageIDs, id)} { // an id can change when earlier runs are deleted
+	for _, key := range []string{id, t.ids.latest(messageIDs, id)} { // an id can change when earlier runs are deleted
 		if e := t.conv.byID[key]; e != nil {
 			return e.msg
 		}
@@ -113,9 +117,9 @@ func firstAfterCut(t *transcriptFold) *message {
 	return nil
 }
 
-// abandoned returns the calls that precede the previous summary, and have neither a result nor a question. Some tools of a page never
-// get a result, so such calls would fill the context. msgs are those before the summary's event.
-func (s *newestSummary) abandoned(msgs []*message) (calls map[string]bool) {
+// abandonedCalls returns the calls that precede the previous summary, and have neither a result nor an interrupt. Some tools of a
+// frontend never get a result, so such calls would fill the context. msgs are those before the summary's event.
+func (s *newestSummary) abandonedCalls(msgs []*message) (calls map[string]bool) {
 	var open []string
 	for _, m := range msgs {
 		for _, c := range m.calls {
@@ -126,22 +130,23 @@ func (s *newestSummary) abandoned(msgs []*message) (calls map[string]bool) {
 		if m.role == roleTool { // it follows the message with its call, also if it came later
 			open = slices.DeleteFunc(open, func(id string) bool { return id == keyOf(m.toolCallID) })
 		}
-		if m.showsSummary() {
+		if m.isSummaryActivity() {
 			for _, id := range open {
 				put(&calls, id, true)
 			}
 			open = nil
 		}
 	}
-	for _, id := range s.questions {
+	for _, id := range s.interruptCalls {
 		delete(calls, id)
 	}
 	return calls
 }
 
-// survivors returns the messages before the cut that the summary does not replace.
-func (s *newestSummary) survivors(covered []*message, abandoned map[string]bool) (instructions, calls []*message) {
-	isUncovered, stays := func(c *call) bool { return s.uncovered[keyOf(c.id)] && !abandoned[keyOf(c.id)] }, false
+// survivors returns the messages before the cut that the summary does not replace: the instructions, and the calls whose
+// outcome it cannot know, with their results.
+func (s *newestSummary) survivors(covered []*message, abandonedCalls map[string]bool) (instructions, calls []*message) {
+	isUncovered, stays := func(c *call) bool { return s.uncovered[keyOf(c.id)] && !abandonedCalls[keyOf(c.id)] }, false
 	for _, m := range covered {
 		if m.role != roleTool { // results follow the message with their call
 			stays = slices.ContainsFunc(m.calls, isUncovered)
@@ -155,9 +160,9 @@ func (s *newestSummary) survivors(covered []*message, abandoned map[string]bool)
 	return instructions, calls
 }
 
-// wholeAnswers returns the survivors with the covered messages that providers require beside them: their reasoning, and the other
-// parts of their answers.
-func wholeAnswers(covered, survivors []*message) (kept []*message) {
+// withWholeReplies returns the survivors with the covered messages that providers require beside them: their reasoning, and the other
+// parts of their replies.
+func withWholeReplies(covered, survivors []*message) (kept []*message) {
 	if len(survivors) == 0 {
 		return nil
 	}
@@ -166,7 +171,7 @@ func wholeAnswers(covered, survivors []*message) (kept []*message) {
 		survives[m], steps[m.modelStep()] = true, true
 	}
 	delete(steps, "")
-	var thoughts []*message
+	var reasoning []*message
 	stays := false
 	for _, m := range covered {
 		if m.role != roleTool { // results follow the message with their call
@@ -174,17 +179,17 @@ func wholeAnswers(covered, survivors []*message) (kept []*message) {
 		}
 		switch {
 		case stays:
-			kept, thoughts = append(append(kept, thoughts...), m), nil
+			kept, reasoning = append(append(kept, reasoning...), m), nil
 		case m.role == roleReasoning && m.modelStep() == "":
-			thoughts = append(thoughts, m)
+			reasoning = append(reasoning, m)
 		case m.role != roleActivity:
-			thoughts = nil
+			reasoning = nil
 		}
 	}
 	return kept
 }
 
-// modelStep returns what the adapter of the AI SDK stores in all messages of one answer, or "".
+// modelStep returns what the adapter of the AI SDK stores in all messages of one reply, or "".
 func (m *message) modelStep() string {
 	meta := &m.meta
 	if len(m.calls) > 0 {
@@ -193,9 +198,9 @@ func (m *message) modelStep() string {
 	return string(scan.Member(meta.get("ai-sdk"), "step"))
 }
 
-// messagesBefore returns the summary as a message of the user, so that no text of the conversation becomes an instruction. If the
-// rest begins with the user, too, it adds an answer, because some models need the roles to alternate.
-func (s *newestSummary) messagesBefore(rest []*message) []*message {
+// asMessages returns the summary as a message of the user, so that no text of the conversation becomes an instruction. If rest
+// begins with the user, too, it adds a reply, because some models need the roles to alternate.
+func (s *newestSummary) asMessages(rest []*message) []*message {
 	summary := &message{id: s.id, role: roleUser, isSummary: true}
 	summary.appendText([]byte(`[Summary of the earlier conversation]\n`))
 	summary.appendText([]byte(strings.TrimSuffix(strings.TrimPrefix(s.text, `"`), `"`)))
@@ -204,7 +209,7 @@ func (s *newestSummary) messagesBefore(rest []*message) []*message {
 	if next < 0 || rest[next].role != roleUser {
 		return []*message{summary}
 	}
-	answer := &message{id: quote(decoded(s.id) + "-noted"), role: roleAssistant}
-	answer.setText("Understood.")
-	return []*message{summary, answer}
+	reply := &message{id: quote(decoded(s.id) + "-noted"), role: roleAssistant}
+	reply.setText("Understood.")
+	return []*message{summary, reply}
 }

@@ -5,27 +5,27 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// summaryType is the activityType of a summary, and the member of the metadata that marks it in a [ShortConversation].
+// summaryType is the activityType of a summary, and the field of the metadata that marks it in a [ShortConversation].
 const summaryType = "runlog.summary"
 
-// newestSummary is what a transcript knows about its newest summary. It comes from the event and not from the message, because an
-// edit can copy the message into a branch that it does not describe.
+// newestSummary is what a transcript knows about its newest summary; see [ShortConversation]. It comes from the summary's event and
+// not from its message, because an edit can copy the message into a branch that it does not describe.
 type newestSummary struct {
-	id, text, before string            // JSON strings. They are "" if there is no summary
+	id, text, before string            // JSON strings, or "" without a summary. before is the id of the message at the cut
 	uncovered        map[string]bool   // the calls whose outcome the summary cannot know
-	questions        map[string]string // the calls that interrupts have asked about, by interrupt
+	interruptCalls   map[string]string // the call that each interrupt is about, by the interrupt's id
 }
 
 // SummaryID returns the messageId of an event, and whether the event is a summary.
 func SummaryID(raw []byte) (id string, ok bool) {
-	var f fields
+	var f eventFields
 	if !f.parse(raw) || !f.isSummary() {
 		return "", false
 	}
 	return string(f.key(fMessageID)), true
 }
 
-func (f *fields) isSummary() bool {
+func (f *eventFields) isSummary() bool {
 	hasText := func(name string) bool {
 		value := scan.Member(f.get(fContent), name)
 		return scan.IsString(value) && len(value) > len(`""`)
@@ -33,8 +33,8 @@ func (f *fields) isSummary() bool {
 	return f.typ == event.TypeActivitySnapshot && string(f.key(fActivityType)) == summaryType && hasText("text") && hasText("before")
 }
 
-// take processes an event whose ids are unique.
-func (s *newestSummary) take(f *fields, conv *conversation) {
+// apply processes an event whose ids are unique.
+func (s *newestSummary) apply(f *eventFields, conv *conversation) {
 	switch {
 	case f.isSummary():
 		content := f.get(fContent)
@@ -44,16 +44,16 @@ func (s *newestSummary) take(f *fields, conv *conversation) {
 		interrupts := scan.Elements(scan.Member(f.get(fOutcome), "interrupts"))
 		for v, ok := interrupts.Next(); ok; v, ok = interrupts.Next() {
 			if call := scan.Member(v, "toolCallId"); scan.IsString(call) {
-				put(&s.questions, goString(scan.Member(v, "id")), string(keyBytes(call)))
+				put(&s.interruptCalls, goString(scan.Member(v, "id")), string(keyBytes(call)))
 			}
 		}
-	case s.id == "":
+	case s.id == "": // without a summary, no call is uncovered
 	case f.typ == event.TypeToolCallResult:
 		put(&s.uncovered, string(f.key(fToolCallID)), true)
-	case f.typ == event.TypeRunStarted: // after a failed tool, its question opens again although the call has a result
-		answers := scan.Elements(scan.Member(f.get(fInput), "resume"))
-		for v, ok := answers.Next(); ok; v, ok = answers.Next() {
-			if call, asked := s.questions[goString(scan.Member(v, "interruptId"))]; asked {
+	case f.typ == event.TypeRunStarted: // after a failed tool, its interrupt opens again although the call has a result
+		decisions := scan.Elements(scan.Member(f.get(fInput), "resume"))
+		for v, ok := decisions.Next(); ok; v, ok = decisions.Next() {
+			if call, found := s.interruptCalls[goString(scan.Member(v, "interruptId"))]; found {
 				put(&s.uncovered, call, true)
 			}
 		}
@@ -79,19 +79,19 @@ func (e *encoder) summary(s *newestSummary) {
 	for _, call := range sortedKeys(s.uncovered) {
 		e.Text(call)
 	}
-	e.Uvarint(uint64(len(s.questions)))
-	for _, id := range sortedKeys(s.questions) {
+	e.Uvarint(uint64(len(s.interruptCalls)))
+	for _, id := range sortedKeys(s.interruptCalls) {
 		e.Text(id)
-		e.Text(s.questions[id])
+		e.Text(s.interruptCalls[id])
 	}
 }
 
 func (d *decoder) summary(s *newestSummary) {
-	s.id, s.text, s.before = d.raw(), d.raw(), d.raw()
+	s.id, s.text, s.before = d.jsonString(), d.jsonString(), d.jsonString()
 	for range d.count() {
 		put(&s.uncovered, d.Text(), true)
 	}
 	for range d.count() {
-		put(&s.questions, d.Text(), d.Text())
+		put(&s.interruptCalls, d.Text(), d.Text())
 	}
 }

@@ -11,7 +11,8 @@ import (
 	"github.com/runlog/runlog/projection/export"
 )
 
-// summaryInput has the messages that a summary covers, for the model that writes it.
+// summaryInput has the messages that a summary covers, for the model that writes it. They can be too long for that model, so
+// this file shortens their texts in stages.
 type summaryInput []inputMessage
 
 // inputMessage is a message with its decoded texts, which can be shortened many times.
@@ -23,8 +24,8 @@ type inputMessage struct {
 
 // passage is the text of one content part.
 type passage struct {
-	text  string
-	stays bool // the previous summary, or the note for a file
+	text     string
+	neverCut bool // the previous summary, or the note for a file
 }
 
 // textKind names the texts that are shortened together.
@@ -38,8 +39,8 @@ const (
 
 // cutStages has the order in which texts are shortened, and the bytes that each stage leaves of a text.
 var cutStages = []struct {
-	kind  textKind
-	least int
+	kind     textKind
+	minBytes int
 }{
 	{resultTexts, 500}, {argumentTexts, 500}, {otherTexts, 2000},
 	{resultTexts, 20}, {argumentTexts, 20}, {otherTexts, 200},
@@ -48,6 +49,7 @@ var cutStages = []struct {
 // textLimits has the most bytes that stay of each text of a kind.
 type textLimits [otherTexts + 1]int
 
+// raised returns a copy with a higher limit for one kind.
 func (l textLimits) raised(kind textKind, bytes int) textLimits {
 	l[kind] += bytes
 	return l
@@ -55,38 +57,39 @@ func (l textLimits) raised(kind textKind, bytes int) textLimits {
 
 var noTextLimits = textLimits{math.MaxInt, math.MaxInt, math.MaxInt}
 
-// leastListChars is a size that any model takes. Below it, calls keep their structure.
-const leastListChars = 100_000
+// maxStructuredChars is a size that any model accepts. Up to it, calls keep their structure: see [withListedCalls].
+const maxStructuredChars = 100_000
 
 func summaryInputOf(msgs []*message) (in summaryInput) {
 	for _, m := range msgs {
-		if !m.isSpoken() {
+		if !m.isConversational() {
 			continue
 		}
-		one := inputMessage{whole: m.onlyText()}
+		decodedMessage := inputMessage{whole: m.onlyText()}
 		if m.kind == contentText {
-			one.passages = []passage{{m.plain(), m.isSummary}}
+			decodedMessage.passages = []passage{{m.plainText(), m.isSummary}}
 		}
 		for _, part := range m.contentParts() {
 			if f, ok := export.FileOf(part); ok {
-				one.passages = append(one.passages, passage{f.Note(), true})
+				decodedMessage.passages = append(decodedMessage.passages, passage{f.Note(), true})
 			} else {
-				one.passages = append(one.passages, passage{text: export.TextOf(part)})
+				decodedMessage.passages = append(decodedMessage.passages, passage{text: export.TextOf(part)})
 			}
 		}
 		if m.kind == contentJSON {
-			text, _ := one.content(math.MaxInt)
-			one.whole.setText(text)
+			text, _ := decodedMessage.content(math.MaxInt)
+			decodedMessage.whole.setText(text)
 		}
 		for _, c := range m.calls {
-			one.arguments = append(one.arguments, decoded(quoted(c.args)))
+			decodedMessage.arguments = append(decodedMessage.arguments, decoded(quoted(c.args)))
 		}
-		in = append(in, one)
+		in = append(in, decodedMessage)
 	}
 	return in
 }
 
 // within returns the messages. If those after the previous summary exceed room, it shortens their longest texts, results first.
+// The stage that makes them fit searches for the highest limit at which they still do.
 func (in summaryInput) within(room int) []*message {
 	limits := noTextLimits
 	whole := in.cut(limits)
@@ -98,14 +101,14 @@ func (in summaryInput) within(room int) []*message {
 	fits := func(limits textLimits) bool { return jsonChars(in.cut(limits)) <= room }
 	for _, stage := range cutStages {
 		most := min(limits[stage.kind], utf8.UTFMax*room)
-		limits[stage.kind] = stage.least
+		limits[stage.kind] = stage.minBytes
 		if fits(limits) {
-			tooMany := sort.Search(most-stage.least, func(more int) bool { return !fits(limits.raised(stage.kind, more)) })
+			tooMany := sort.Search(most-stage.minBytes, func(more int) bool { return !fits(limits.raised(stage.kind, more)) })
 			return in.cut(limits.raised(stage.kind, max(0, tooMany-1)))
 		}
 	}
 	shortest := in.cut(limits)
-	if jsonChars(shortest) > leastListChars {
+	if jsonChars(shortest) > maxStructuredChars {
 		return withListedCalls(shortest)
 	}
 	return shortest
@@ -145,11 +148,12 @@ func (m inputMessage) cut(limits textLimits) *message {
 	return &short
 }
 
+// content joins the passages, each cut to about limit bytes.
 func (m inputMessage) content(limit int) (_ string, isCut bool) {
 	texts := make([]string, len(m.passages))
 	for i, p := range m.passages {
 		texts[i] = p.text
-		if short, ok := withoutMiddle(p.text, limit); ok && !p.stays {
+		if short, ok := withoutMiddle(p.text, limit); ok && !p.neverCut {
 			texts[i], isCut = short, true
 		}
 	}
@@ -172,10 +176,10 @@ func withoutMiddle(text string, limit int) (_ string, isCut bool) {
 	return fmt.Sprintf("%s [… %d characters cut] %s", text[:from], utf8.RuneCountInString(text[from:to]), text[to:]), true
 }
 
-// withListedCalls is for a loop whose ids and syntax alone are too long. One message with a line for each call replaces
-// neighbouring calls and their results.
+// withListedCalls replaces neighbouring calls and their results by one message with a line for each call. It is for a loop with
+// so many calls that their ids and their syntax alone are too long.
 func withListedCalls(msgs []*message) (out []*message) {
-	results := resultsOf([]turn{{messages: msgs}})
+	results := resultsOf([]messageGroup{{messages: msgs}})
 	var list *message
 	for _, m := range msgs {
 		if m.role != roleTool && len(m.calls) == 0 {
@@ -197,13 +201,13 @@ func outcomeText(result *message) string {
 	if result == nil {
 		return "[no result]"
 	}
-	for _, mark := range setbacks {
+	for _, mark := range failureMarks {
 		if result.meta.isTrue(mark) {
-			return "[" + mark + "] " + result.plain()
+			return "[" + mark + "] " + result.plainText()
 		}
 	}
 	if result.errorText != "" {
 		return "[failed] " + decoded(result.errorText)
 	}
-	return result.plain()
+	return result.plainText()
 }

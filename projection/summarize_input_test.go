@@ -11,15 +11,15 @@ import (
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
-// inputOfSummary returns the messages that a summary covers, if a further question follows.
+// inputOfSummary returns the messages that a summary covers, if a further user message follows.
 func inputOfSummary(above int, messages ...string) string {
 	fold := snapshotOf(append(messages, `{"id":"next","role":"user","content":"And?"}`)...)
 	return gjson.GetBytes(SummarizedBranch(ThreadFold{Folds: []Fold{fold}}).NextSummary(SummaryLimits{AboveChars: above}), "messages").Raw
 }
 
 // loopOf returns a turn with calls of the tool "read". fields are those of each result.
-func loopOf(question string, calls int, argument, fields string) []string {
-	messages := []string{`{"id":"u","role":"user","content":` + question + `}`}
+func loopOf(userMessage string, calls int, argument, fields string) []string {
+	messages := []string{`{"id":"u","role":"user","content":` + userMessage + `}`}
 	for i := range calls {
 		messages = append(messages,
 			fmt.Sprintf(`{"id":"a%d","role":"assistant","toolCalls":[{"id":"c%[1]d","function":{"name":"read","arguments":"[\"%s\"]"}}]}`, i, argument),
@@ -33,7 +33,7 @@ func TestALargeTurnIsShortenedForItsSummary(t *testing.T) {
 	t.Parallel()
 	const above = 50_000
 	text := func(chars int) string { return "BEGIN" + strings.Repeat("é", chars) + "END" }
-	for name, c := range map[string]struct{ question, calls, argument, result, cuts int }{
+	for name, c := range map[string]struct{ userMessage, calls, argument, result, cuts int }{
 		"one result":    {20_000, 1, 20_000, 200_000, 1},
 		"a loop":        {20_000, 14, 0, 10_000, 14},
 		"arguments":     {20_000, 1, 90_000, 100, 1},
@@ -41,7 +41,7 @@ func TestALargeTurnIsShortenedForItsSummary(t *testing.T) {
 		"a long loop":   {0, 150, 0, 1000, 150},
 		"only a list":   {0, 600, 0, 100, 600},
 	} {
-		got := inputOfSummary(above, loopOf(quote(text(c.question)), c.calls, text(c.argument), `"metadata":{"failed":true},"content":`+quote(text(c.result)))...)
+		got := inputOfSummary(above, loopOf(quote(text(c.userMessage)), c.calls, text(c.argument), `"metadata":{"failed":true},"content":`+quote(text(c.result)))...)
 		if size := utf8.RuneCountInString(got); size > above || size < above/2 || !gjson.Valid(got) || strings.Contains(got, "\uFFFD") {
 			t.Errorf("%s: %d characters: %.300s", name, size, got)
 		}
@@ -59,7 +59,7 @@ func TestThePreviousSummaryIsNeverShortened(t *testing.T) {
 	summary, answer := &message{role: roleUser, isSummary: true}, &message{role: roleAssistant}
 	summary.setText(text)
 	answer.setText(text)
-	if got := summaryInputOf([]*message{summary, answer}).within(3000); got[0].plain() != text || len(got[1].text) < 1000 || len(got[1].text) > 1500 {
+	if got := summaryInputOf([]*message{summary, answer}).within(3000); got[0].plainText() != text || len(got[1].text) < 1000 || len(got[1].text) > 1500 {
 		t.Errorf("got %s", appendMessages(nil, got))
 	}
 }

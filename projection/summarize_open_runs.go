@@ -2,8 +2,11 @@ package projection
 
 import "slices"
 
-// settled counts the first parts that no earlier open run can change. A summary would hide what such a run still adds.
-func (s ShortConversation) settled(parts [][]*message) int {
+// Runs of one thread can overlap. So an older run can still be open or queued while a newer one writes a summary. The summary
+// must end before that run's messages, because it would hide what the run still adds.
+
+// countStableParts counts the first parts that no earlier open run can change.
+func (s ShortConversation) countStableParts(parts [][]*message) int {
 	open, later := s.firstOpen()
 	if len(later) == 0 {
 		return len(parts)
@@ -12,20 +15,20 @@ func (s ShortConversation) settled(parts [][]*message) int {
 	for _, r := range later {
 		sinceOpen[r.Number] = true
 	}
-	unanswered, asked := s.whole.conv.openCalls(), make(map[string]bool)
-	for _, call := range s.whole.summary.questions {
-		asked[call] = true
+	withoutResult, hasInterrupt := s.fullTranscript.conv.openCalls(), make(map[string]bool)
+	for _, call := range s.fullTranscript.summary.interruptCalls {
+		hasInterrupt[call] = true
 	}
 	for i, part := range parts {
 		for at, m := range part {
-			run := s.whole.names.runOf(keyOf(m.id))
+			run := s.fullTranscript.ids.runOf(keyOf(m.id))
 			switch {
-			case m.isSummary:
+			case m.isSummary: // it belongs to no turn
 			case sinceOpen[run] && at == 0 && run != open:
 				return max(0, i-1) // the open run has no message yet, and will continue the part before
 			case sinceOpen[run]:
 				return i
-			case slices.ContainsFunc(m.calls, func(c *call) bool { return unanswered[keyOf(c.id)] }), m.isSetback() && asked[keyOf(m.toolCallID)]:
+			case slices.ContainsFunc(m.calls, func(c *call) bool { return withoutResult[keyOf(c.id)] }), m.isUnsuccessful() && hasInterrupt[keyOf(m.toolCallID)]:
 				return i // the open run can be the approval of this call
 			}
 		}

@@ -8,13 +8,15 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
+// A tool can return files, such as a screenshot. A summary must count them as files, and not as long texts of base64.
+
 // withResultParts returns a tool's result as its adapter gives it to the model. The adapters for OpenAI Agents and TanStack AI
 // store content parts as a JSON text, and mark that text. Other text stays text, whatever it looks like.
 func withResultParts(m *message) *message {
 	if m.role != roleTool || m.kind != contentText || !hasPartsMark(&m.meta) {
 		return m
 	}
-	list := []byte(m.plain())
+	list := []byte(m.plainText())
 	if scan.IsObject(list) {
 		list = fmt.Appendf(nil, "[%s]", list)
 	}
@@ -36,6 +38,7 @@ func withResultParts(m *message) *message {
 	return m.withParts(parts)
 }
 
+// hasPartsMark reports whether an adapter has marked a result as a JSON text with content parts.
 func hasPartsMark(meta *metadata) bool {
 	agents := meta.get("openai-agents")
 	return meta.isTrue("runlog.parts") || scan.Member(agents, "parts") != nil || scan.Member(agents, "json") != nil
@@ -62,7 +65,7 @@ func resultPart(part []byte) json.RawMessage {
 		return file("document", "url", address)
 	case kind == "file" && field("file_data") != "":
 		return file("document", "data", field("file_data"))
-	case partMembers[kind] != nil && scan.IsObject(scan.Member(part, "source")):
+	case partFields[kind] != nil && scan.IsObject(scan.Member(part, "source")):
 		return part
 	}
 	return nil

@@ -10,38 +10,38 @@ import (
 // toolsFold computes the history of a run's tool calls. If a call appears only in a message (of a snapshot or of the
 // run's input), the run did not make it, and it is not listed. But a listed call can get its result from such a message.
 type toolsFold struct {
-	names naming
-	lanes lanes
-	list  []*toolCall // in the order in which they were started
-	byID  map[string]*toolCall
+	ids    uniqueIDs
+	chunks chunkStreams
+	list   []*toolCall // in the order in which they were started
+	byID   map[string]*toolCall
 	// started contains the calls that the current run started, as in the client's own list.
 	started []*toolCall
 	run     string // JSON string: the thread's current run; "" if the fold is for one run
 	bytes   int
 }
 
-// toolCall is one call. String members are JSON strings, or "" if absent.
+// toolCall is one call. Its string fields are JSON strings, or "" if absent.
 type toolCall struct {
-	id, name, parent, sub string
-	args                  []byte // body of a JSON string
-	showRecorded          bool   // not in checkpoints: see [ShowRecorded]
-	started               moment
-	ended                 *moment
-	resulted              *moment
-	resultMessageID       string
-	result                string // JSON value; "" if the result had no content
-	interrupted           bool   // the cluster closed it
-	failed                bool   // its result reports an error
-	provisional           bool   // only a snapshot has its result, so a later snapshot or event can replace that
-	startStamp, endStamp  stamp  // of the events that started it and gave its result
-	pending               bool   // its run ended, and the client must send the result
-	run, resultRun        string // for a thread: the runs that made it and answered it
-	inRun                 bool   // it is in toolsFold.started
-	again                 bool   // it was started again and has no new arguments yet
+	id, name, parent, subagent string
+	args                       []byte // body of a JSON string
+	showRecorded               bool   // not in checkpoints: see [ShowRecorded]
+	started                    moment
+	ended                      *moment
+	resulted                   *moment
+	resultMessageID            string
+	result                     string // JSON value; "" if the result had no content
+	interrupted                bool   // the cluster closed it
+	failed                     bool   // its result reports an error
+	provisional                bool   // only a snapshot has its result, so a later snapshot or event can replace that
+	startStamp, endStamp       stamp  // of the events that started it and gave its result
+	pending                    bool   // its run ended, and the client must send the result
+	run, resultRun             string // for a thread: the runs that made it and gave its result
+	inRun                      bool   // it is in toolsFold.started
+	restarted                  bool   // it was started again and has no new arguments yet
 }
 
 func (c *toolCall) size() int {
-	return 2*overhead + len(c.id) + len(c.name) + len(c.parent) + len(c.sub) +
+	return 2*overhead + len(c.id) + len(c.name) + len(c.parent) + len(c.subagent) +
 		len(c.args) + len(c.result) + len(c.resultMessageID) + len(c.run) + len(c.resultRun)
 }
 
@@ -53,29 +53,29 @@ type moment struct {
 
 func newTools() *toolsFold {
 	t := &toolsFold{byID: make(map[string]*toolCall)}
-	t.names.reset()
+	t.ids.reset()
 	return t
 }
 
 // Apply processes one record.
 func (t *toolsFold) Apply(r event.Record) {
-	var f fields
+	var f eventFields
 	if !f.parse(r.Raw) {
 		return
 	}
-	t.names.take(&f)
-	t.take(&f, moment{r.Offset, r.Time})
+	t.ids.apply(&f)
+	t.apply(&f, moment{r.Offset, r.Time})
 }
 
-// take processes an event whose ids are unique.
-func (t *toolsFold) take(f *fields, now moment) {
-	s := t.lanes.take(f) // a rejected chunk has no lane and closes none, so it changes nothing
-	for _, ln := range s.closed {
-		if ln.kind == streamTool {
-			t.end([]byte(ln.key), now)
+// apply processes an event whose ids are unique.
+func (t *toolsFold) apply(f *eventFields, now moment) {
+	s := t.chunks.apply(f) // a rejected chunk has no stream and closes none, so it changes nothing
+	for _, stream := range s.closed {
+		if stream.kind == streamTool {
+			t.end([]byte(stream.key), now)
 		}
 	}
-	if s.lane != nil {
+	if s.stream != nil {
 		t.chunk(f, s, now)
 		return
 	}
@@ -84,16 +84,16 @@ func (t *toolsFold) take(f *fields, now moment) {
 		t.start(string(f.get(fToolCallID)), string(f.get(fToolCallName)),
 			string(f.get(fParentMessageID)), string(f.get(fSubagent)), now, f.stamp())
 	case event.TypeToolCallArgs:
-		t.arguments(f.key(fToolCallID), f.body(fDelta))
+		t.appendArguments(f.key(fToolCallID), f.body(fDelta))
 	case event.TypeToolCallEnd:
 		if t.end(f.key(fToolCallID), now); f.withdraws() {
 			t.withdraw(string(f.key(fToolCallID)))
 		}
 	case event.TypeToolCallResult:
-		t.result(f, now)
+		t.applyResult(f, now)
 	case event.TypeRunStarted:
 		t.leaveRun()
-		t.names.withdrawLeftoverCalls(f, t.withdraw)
+		t.ids.withdrawLeftoverCalls(f, t.withdraw)
 		t.inputResults(scan.Member(f.get(fInput), "messages"), now)
 	case event.TypeCustom:
 		t.inputResults(f.takenMessages(), now)
@@ -104,31 +104,31 @@ func (t *toolsFold) take(f *fields, now moment) {
 	}
 }
 
-func (t *toolsFold) chunk(f *fields, s step, now moment) {
-	if s.lane.kind != streamTool {
+func (t *toolsFold) chunk(f *eventFields, s expansion, now moment) {
+	if s.stream.kind != streamTool {
 		return
 	}
 	if s.start {
-		t.start(s.lane.id, s.lane.name, s.lane.parent, s.lane.sub, now, f.stamp())
+		t.start(s.stream.id, s.stream.name, s.stream.parent, s.stream.subagent, now, f.stamp())
 	}
 	if s.content {
-		t.arguments([]byte(s.lane.key), f.body(fDelta))
+		t.appendArguments([]byte(s.stream.key), f.body(fDelta))
 	}
 }
 
 // start adds a call, or opens an existing one again. The next arguments then replace the old ones, as in the
 // transcript.
-func (t *toolsFold) start(id, name, parent, sub string, now moment, at stamp) {
+func (t *toolsFold) start(id, name, parent, subagent string, now moment, at stamp) {
 	c := t.byID[keyOf(id)]
 	if c == nil {
-		c = &toolCall{id: id, name: name, parent: parent, sub: sub, run: t.run, started: now, startStamp: at}
+		c = &toolCall{id: id, name: name, parent: parent, subagent: subagent, run: t.run, started: now, startStamp: at}
 		t.byID[keyOf(id)] = c
 		t.list = append(t.list, c)
 		t.bytes += c.size()
 	} else {
 		t.bytes += len(name) - len(c.name)
 		c.name = name
-		c.again = c.again || c.ended != nil || !c.inRun
+		c.restarted = c.restarted || c.ended != nil || !c.inRun
 		c.ended = nil
 	}
 	if !c.inRun {
@@ -137,11 +137,11 @@ func (t *toolsFold) start(id, name, parent, sub string, now moment, at stamp) {
 	}
 }
 
-func (t *toolsFold) arguments(key, body []byte) {
+func (t *toolsFold) appendArguments(key, body []byte) {
 	if c := t.byID[string(key)]; c != nil {
-		if c.again {
+		if c.restarted {
 			t.bytes -= len(c.args)
-			c.args, c.again = nil, false
+			c.args, c.restarted = nil, false
 		}
 		c.args = append(c.args, body...)
 		t.bytes += len(body)
@@ -154,18 +154,18 @@ func (t *toolsFold) end(key []byte, now moment) {
 	}
 }
 
-// result adds the result of a call. Only the first result counts, but a repeated message can correct it. If the
+// applyResult adds the result of a call. Only the first result counts, but a repeated message can correct it. If the
 // call has failed or was interrupted, a later run can also replace its result.
-func (t *toolsFold) result(f *fields, now moment) {
+func (t *toolsFold) applyResult(f *eventFields, now moment) {
 	c, message := t.byID[string(f.key(fToolCallID))], string(f.get(fMessageID))
-	if c == nil || t.names.closesCompleted(f) {
+	if c == nil || t.ids.closesCompleted(f) {
 		return
 	}
 	corrects, replaces := message != "" && message == c.resultMessageID, (c.failed || c.interrupted) && c.resultRun != t.run
 	if c.resulted != nil && !c.provisional && !corrects && !replaces {
 		return
 	}
-	t.answer(c, message, string(f.get(fContent)), now)
+	t.setResult(c, message, string(f.get(fContent)), now)
 	c.interrupted = string(scan.Member(f.get(fMetadata), "interrupted")) == "true"
 	c.failed, c.endStamp = event.MarksFailure(f.get(fMetadata)), f.stamp()
 	if c.interrupted && c.ended == nil {
@@ -173,12 +173,13 @@ func (t *toolsFold) result(f *fields, now moment) {
 	}
 }
 
-func (t *toolsFold) answer(c *toolCall, messageID, content string, now moment) {
+func (t *toolsFold) setResult(c *toolCall, messageID, content string, now moment) {
 	t.bytes += len(content) + len(messageID) + len(t.run) - len(c.result) - len(c.resultMessageID) - len(c.resultRun)
 	c.resulted, c.pending, c.provisional, c.resultRun = &now, false, false, t.run
 	c.resultMessageID, c.result = messageID, content
 }
 
+// leaveRun forgets which calls the current run has started, because another run begins.
 func (t *toolsFold) leaveRun() {
 	for _, c := range t.started {
 		c.inRun = false
@@ -195,24 +196,25 @@ func (t *toolsFold) finish(outcome []byte) {
 	case "interrupt":
 		it := scan.Elements(scan.Member(outcome, "interrupts"))
 		for v, ok := it.Next(); ok; v, ok = it.Next() {
-			t.owe(scan.Member(v, "toolCallId"))
+			t.markPending(scan.Member(v, "toolCallId"))
 		}
 	default:
 		named := scan.Elements(scan.Member(outcome, "pendingToolCallIds"))
-		v, some := named.Next()
-		if !some || string(keyBytes(kind)) != "success" {
+		v, more := named.Next()
+		if !more || string(keyBytes(kind)) != "success" {
 			for _, c := range t.started {
 				c.pending = c.resulted == nil
 			}
 			return
 		}
-		for ; some; v, some = named.Next() {
-			t.owe(v)
+		for ; more; v, more = named.Next() {
+			t.markPending(v)
 		}
 	}
 }
 
-func (t *toolsFold) owe(id []byte) {
+// markPending marks a call without a result as one for which the client must send it. id is a JSON value.
+func (t *toolsFold) markPending(id []byte) {
 	if !scan.IsString(id) {
 		return
 	}
@@ -268,9 +270,9 @@ func appendCalls(dst []byte, calls []*toolCall, appendCall func(*toolCall, []byt
 
 // appendBrief appends the call without its result, and with the beginning of its arguments.
 func (c *toolCall) appendBrief(dst []byte) []byte {
-	dst = appendMember(append(dst, '{'), "toolCallId", orEmpty(c.id))
-	dst = appendMember(dst, "name", orEmpty(c.name))
-	dst = append(append(append(appendName(dst, "arguments"), '"'), beginning(c.args, briefArguments)...), '"')
+	dst = appendField(append(dst, '{'), "toolCallId", orEmpty(c.id))
+	dst = appendField(dst, "name", orEmpty(c.name))
+	dst = append(append(append(appendFieldName(dst, "arguments"), '"'), beginning(c.args, briefArguments)...), '"')
 	dst = c.appendOutcome(dst)
 	dst = appendMoment(dst, "started", &c.started)
 	dst = appendMoment(dst, "ended", c.ended)
@@ -279,56 +281,58 @@ func (c *toolCall) appendBrief(dst []byte) []byte {
 
 func (c *toolCall) appendJSON(dst []byte) []byte {
 	dst = append(dst, '{')
-	dst = appendMember(dst, "toolCallId", orEmpty(c.id))
-	dst = appendMember(dst, "runId", c.run)
-	dst = appendMember(dst, "name", orEmpty(c.name))
-	dst = append(appendName(dst, "arguments"), '"')
+	dst = appendField(dst, "toolCallId", orEmpty(c.id))
+	dst = appendField(dst, "runId", c.run)
+	dst = appendField(dst, "name", orEmpty(c.name))
+	dst = append(appendFieldName(dst, "arguments"), '"')
 	dst = append(append(dst, c.args...), '"')
 	dst = c.appendOutcome(dst)
-	dst = appendMember(dst, "parentMessageId", c.parent)
-	dst = appendMember(dst, "subagentRunId", c.sub)
+	dst = appendField(dst, "parentMessageId", c.parent)
+	dst = appendField(dst, "subagentRunId", c.subagent)
 	dst = appendMoment(dst, "started", &c.started)
 	dst = appendMoment(dst, "ended", c.ended)
 	dst = appendMoment(dst, "result", c.resulted)
 	if c.resultRun != c.run {
-		dst = appendMember(dst, "resultRunId", c.resultRun)
+		dst = appendField(dst, "resultRunId", c.resultRun)
 	}
-	dst = appendMember(dst, "resultMessageId", c.resultMessageID)
-	dst = appendMember(dst, "result", c.result)
+	dst = appendField(dst, "resultMessageId", c.resultMessageID)
+	dst = appendField(dst, "result", c.result)
 	return append(dst, '}')
 }
 
-// appendOutcome appends the members that say how the call went.
+// appendOutcome appends the fields that say how the call went.
 func (c *toolCall) appendOutcome(dst []byte) []byte {
-	dst = appendMember(dst, "status", `"`+c.status()+`"`)
+	dst = appendField(dst, "status", `"`+c.status()+`"`)
 	if c.failed {
-		dst = appendMember(dst, "failed", "true")
+		dst = appendField(dst, "failed", "true")
 	}
 	if ms, ok := c.recordedMs(); ok && c.showRecorded {
-		dst = strconv.AppendInt(appendName(dst, "recordedMs"), ms, 10)
+		dst = strconv.AppendInt(appendFieldName(dst, "recordedMs"), ms, 10)
 	}
 	return dst
 }
 
-// stamp is the timestamp member of an event.
+// stamp is the timestamp field of an event.
 type stamp struct {
 	at  event.Time
 	set bool
 }
 
-func (f *fields) stamp() stamp {
+func (f *eventFields) stamp() stamp {
 	at, ok := event.ParseTimestamp(f.get(fTimestamp))
 	return stamp{at, ok}
 }
 
+// appendMoment appends two fields whose names begin with what, such as startedOffset and startedAt.
 func appendMoment(dst []byte, what string, m *moment) []byte {
 	if m == nil {
 		return dst
 	}
-	dst = strconv.AppendUint(appendName(dst, what+"Offset"), uint64(m.offset), 10)
-	return strconv.AppendInt(appendName(dst, what+"At"), int64(m.at), 10)
+	dst = strconv.AppendUint(appendFieldName(dst, what+"Offset"), uint64(m.offset), 10)
+	return strconv.AppendInt(appendFieldName(dst, what+"At"), int64(m.at), 10)
 }
 
+// orEmpty returns a JSON string, or the empty JSON string if it is absent.
 func orEmpty(s string) string {
 	if s == "" {
 		return `""`

@@ -8,13 +8,13 @@ const (
 	callResulted    = 1 << 1
 	callInterrupted = 1 << 2
 	callPending     = 1 << 3
-	callAgain       = 1 << 4
+	callRestarted   = 1 << 4
 	callFailed      = 1 << 5
 	callProvisional = 1 << 6
 )
 
-// MarshalBinary returns the fold: the calls in order, the numbers of the calls that the current run started, the
-// current run, the names, the open chunk streams.
+// MarshalBinary returns the fold's checkpoint: the calls in order, the indexes of the calls that the current run started, the
+// current run, the unique ids and the open chunk streams.
 func (t *toolsFold) MarshalBinary() ([]byte, error) {
 	e := newEncoder(KindTools, toolsVersion, t.Size())
 	e.Uvarint(uint64(len(t.list)))
@@ -28,8 +28,8 @@ func (t *toolsFold) MarshalBinary() ([]byte, error) {
 		e.Uvarint(uint64(number[c]))
 	}
 	e.Text(t.run)
-	e.names(&t.names)
-	e.lanes(&t.lanes)
+	e.uniqueIDs(&t.ids)
+	e.chunkStreams(&t.chunks)
 	return e.B, nil
 }
 
@@ -54,9 +54,9 @@ func (t *toolsFold) UnmarshalBinary(data []byte) error {
 		n.list[i].inRun = true
 		n.started = append(n.started, n.list[i])
 	}
-	n.run = d.raw()
-	d.names(&n.names)
-	d.lanes(&n.lanes)
+	n.run = d.jsonString()
+	d.uniqueIDs(&n.ids)
+	d.chunkStreams(&n.chunks)
 	if err := d.end(); err != nil {
 		return err
 	}
@@ -78,8 +78,8 @@ func (e *encoder) toolCall(c *toolCall) {
 	if c.pending {
 		flags |= callPending
 	}
-	if c.again {
-		flags |= callAgain
+	if c.restarted {
+		flags |= callRestarted
 	}
 	if c.failed {
 		flags |= callFailed
@@ -88,7 +88,7 @@ func (e *encoder) toolCall(c *toolCall) {
 		flags |= callProvisional
 	}
 	e.Byte(flags)
-	for _, s := range []string{c.id, c.name, c.parent, c.sub, c.run, c.resultRun, c.resultMessageID, c.result} {
+	for _, s := range []string{c.id, c.name, c.parent, c.subagent, c.run, c.resultRun, c.resultMessageID, c.result} {
 		e.Text(s)
 	}
 	e.Bytes(c.args)
@@ -108,8 +108,8 @@ func (e *encoder) toolCall(c *toolCall) {
 func (d *decoder) toolCall() *toolCall {
 	flags := d.Byte()
 	c := &toolCall{
-		id: d.raw(), name: d.raw(), parent: d.raw(), sub: d.raw(),
-		run: d.raw(), resultRun: d.raw(), resultMessageID: d.raw(), result: d.Text(), args: d.copy(),
+		id: d.jsonString(), name: d.jsonString(), parent: d.jsonString(), subagent: d.jsonString(),
+		run: d.jsonString(), resultRun: d.jsonString(), resultMessageID: d.jsonString(), result: d.Text(), args: d.bytesCopy(),
 	}
 	c.started = d.moment()
 	if flags&callEnded != 0 {
@@ -121,7 +121,7 @@ func (d *decoder) toolCall() *toolCall {
 		c.resulted = &m
 	}
 	c.startStamp, c.endStamp = d.stamp(), d.stamp()
-	c.again, c.failed, c.provisional = flags&callAgain != 0, flags&callFailed != 0, flags&callProvisional != 0
+	c.restarted, c.failed, c.provisional = flags&callRestarted != 0, flags&callFailed != 0, flags&callProvisional != 0
 	c.interrupted, c.pending = flags&callInterrupted != 0, flags&callPending != 0
 	return c
 }

@@ -7,22 +7,25 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
+// A call usually gets its result from a TOOL_CALL_RESULT. But the result can also be a tool message in a list of messages: in
+// the input of a run, or in a snapshot. This file reads such results into the tool history.
+
 // inputResults reads the results of the client's tools from the messages of an input.
 func (t *toolsFold) inputResults(messages []byte, now moment) {
 	for c, m := range t.listedResults(messages, func(c *toolCall) bool { return c.resulted == nil }) {
-		t.answer(c, m.id, string(m.appendContent(nil)), now)
+		t.setResult(c, m.id, string(m.appendContent(nil)), now)
 		c.failed = m.reportsFailure()
 	}
 }
 
 // snapshotResults reads the results in a MESSAGES_SNAPSHOT. Some servers send no others.
-func (t *toolsFold) snapshotResults(f *fields, now moment) {
+func (t *toolsFold) snapshotResults(f *eventFields, now moment) {
 	for c, m := range t.listedResults(f.get(fMessages), func(c *toolCall) bool { return c.resulted == nil || c.provisional }) {
 		content := string(m.appendContent(nil))
 		if c.provisional && content == c.result && m.reportsFailure() == c.failed {
 			continue // the snapshot only repeats it
 		}
-		t.answer(c, m.id, content, now)
+		t.setResult(c, m.id, content, now)
 		c.provisional, c.failed, c.endStamp = true, m.reportsFailure(), f.stamp()
 	}
 }
@@ -41,7 +44,7 @@ func (t *toolsFold) listedResults(messages []byte, wanted func(*toolCall) bool) 
 			if c == nil || seen[c] || !wanted(c) {
 				continue
 			}
-			if m := parseMessage(v); m.role == roleTool && !m.envelope() {
+			if m := parseMessage(v); m.role == roleTool && !m.isFromEnvelope() {
 				if put(&seen, c, true); !yield(c, m) {
 					return
 				}
@@ -50,7 +53,7 @@ func (t *toolsFold) listedResults(messages []byte, wanted func(*toolCall) bool) 
 	}
 }
 
-// reportsFailure reports whether a tool message has a mark for a failed call, or AG-UI's error member.
+// reportsFailure reports whether a tool message has a mark for a failed call, or AG-UI's error field.
 func (m *message) reportsFailure() bool {
 	return m.meta.set && event.MarksFailure(m.meta.appendJSON(nil)) || len(m.errorText) > len(`""`)
 }

@@ -6,24 +6,25 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// transcriptFold computes the messages of a run or a thread.
+// transcriptFold computes the messages of a run or a thread. Each event is parsed, gets unique ids, has its chunks expanded, and
+// then changes the messages: see [transcriptFold.reduce].
 type transcriptFold struct {
-	names naming
-	lanes lanes
-	conv  conversation
-	spans spans
+	ids    uniqueIDs
+	chunks chunkStreams
+	conv   conversation
+	spans  spans
 	// streaming contains the calls whose arguments are being sent, by key. The value is true if the call was started
 	// again: then the next arguments replace the old ones.
 	streaming map[string]bool
 	summary   newestSummary
 	bytes     int // estimated serialised size
 
-	hasSnapshot bool
+	hasSnapshot bool // see [HasSnapshot]
 }
 
 func newTranscript() *transcriptFold {
 	t := &transcriptFold{streaming: make(map[string]bool)}
-	t.names.reset()
+	t.ids.reset()
 	t.conv.reset()
 	t.spans.reset()
 	return t
@@ -31,54 +32,54 @@ func newTranscript() *transcriptFold {
 
 // Apply processes one record.
 func (t *transcriptFold) Apply(r event.Record) {
-	var f fields
+	var f eventFields
 	if !f.parse(r.Raw) {
 		return
 	}
-	t.names.take(&f)
-	t.take(&f)
+	t.ids.apply(&f)
+	t.apply(&f)
 }
 
-// take processes an event whose ids are unique.
-func (t *transcriptFold) take(f *fields) {
-	s := t.lanes.take(f) // a rejected chunk has no lane and closes none, so it changes nothing
-	for _, ln := range s.closed {
-		if ln.kind == streamTool {
-			t.callEnd([]byte(ln.key))
+// apply processes an event whose ids are unique.
+func (t *transcriptFold) apply(f *eventFields) {
+	s := t.chunks.apply(f) // a rejected chunk has no stream and closes none, so it changes nothing
+	for _, stream := range s.closed {
+		if stream.kind == streamTool {
+			t.callEnd([]byte(stream.key))
 		}
 	}
-	if s.lane != nil {
+	if s.stream != nil {
 		t.chunk(f, s)
 		return
 	}
-	t.spans.take(f)
-	t.summary.take(f, &t.conv)
+	t.spans.apply(f)
+	t.summary.apply(f, &t.conv)
 	t.reduce(f)
 }
 
 // chunk applies the START and CONTENT events that a chunk replaces.
-func (t *transcriptFold) chunk(f *fields, s step) {
-	ln := s.lane
+func (t *transcriptFold) chunk(f *eventFields, s expansion) {
+	stream := s.stream
 	switch {
-	case s.start && ln.kind == streamText:
-		t.textStart(f, ln.id, textRole([]byte(ln.role[1:len(ln.role)-1])), ln.name, ln.sub)
-	case s.start && ln.kind == streamReasoning:
-		t.textStart(f, ln.id, roleReasoning, "", ln.sub)
+	case s.start && stream.kind == streamText:
+		t.textStart(f, stream.id, textRole([]byte(stream.role[1:len(stream.role)-1])), stream.name, stream.subagent)
+	case s.start && stream.kind == streamReasoning:
+		t.textStart(f, stream.id, roleReasoning, "", stream.subagent)
 	case s.start:
-		t.callStart(f, ln.id, ln.name, ln.parent, ln.sub)
+		t.callStart(f, stream.id, stream.name, stream.parent, stream.subagent)
 	}
 	if !s.content {
 		return
 	}
-	if ln.kind == streamTool {
-		t.callArgs(f, []byte(ln.key))
+	if stream.kind == streamTool {
+		t.callArgs(f, []byte(stream.key))
 	} else {
-		t.textContent(f, []byte(ln.key))
+		t.textContent(f, []byte(stream.key))
 	}
 }
 
-// reduce applies an event that is not a chunk, as defaultApplyEvents does.
-func (t *transcriptFold) reduce(f *fields) {
+// reduce applies an event that is not a chunk, as defaultApplyEvents of the published client does.
+func (t *transcriptFold) reduce(f *eventFields) {
 	switch f.typ {
 	case event.TypeTextMessageStart:
 		r := roleAssistant
@@ -93,7 +94,7 @@ func (t *transcriptFold) reduce(f *fields) {
 	case event.TypeTextMessageEnd, event.TypeReasoningMessageEnd:
 		if f.withdraws() {
 			t.withdrawText(string(f.key(fMessageID)))
-		} else if e := t.conv.byID[string(f.key(fMessageID))].edit(); e != nil && e.msg.role != roleActivity {
+		} else if e := t.conv.byID[string(f.key(fMessageID))].beforeEdit(); e != nil && e.msg.role != roleActivity {
 			t.bytes += e.msg.meta.merge(f.get(fMetadata))
 		}
 	case event.TypeToolCallStart:
@@ -119,7 +120,7 @@ func (t *transcriptFold) reduce(f *fields) {
 		t.withdrawLeftover(f)
 		t.runStarted(f)
 	case event.TypeCustom:
-		t.input(f.takenMessages())
+		t.appendInput(f.takenMessages())
 	case event.TypeReasoningEncryptedValue:
 		t.encryptedValue(f)
 	}
@@ -131,18 +132,18 @@ func (t *transcriptFold) push(m *message) *entry {
 }
 
 // textStart starts a text or reasoning message, or continues the message with that id.
-func (t *transcriptFold) textStart(f *fields, id string, r role, name, sub string) {
-	e := t.conv.byID[keyOf(id)].edit()
+func (t *transcriptFold) textStart(f *eventFields, id string, r role, name, subagent string) {
+	e := t.conv.byID[keyOf(id)].beforeEdit()
 	if e == nil {
-		e = t.push(&message{id: id, role: r, kind: contentText, name: name, sub: sub})
+		e = t.push(&message{id: id, role: r, kind: contentText, name: name, subagent: subagent})
 	} else if e.msg.role == roleActivity {
 		return // an activity's content is not text
 	}
 	t.bytes += e.msg.meta.merge(f.get(fMetadata))
 }
 
-func (t *transcriptFold) textContent(f *fields, key []byte) {
-	e := t.conv.byID[string(key)].edit()
+func (t *transcriptFold) textContent(f *eventFields, key []byte) {
+	e := t.conv.byID[string(key)].beforeEdit()
 	if e == nil || e.msg.role == roleActivity {
 		return
 	}
@@ -151,29 +152,30 @@ func (t *transcriptFold) textContent(f *fields, key []byte) {
 	t.bytes += len(delta) + e.msg.meta.merge(f.get(fMetadata))
 }
 
-func (t *transcriptFold) callStart(f *fields, id, name, parent, sub string) {
+// callStart adds a call to its message, or starts an existing call again.
+func (t *transcriptFold) callStart(f *eventFields, id, name, parent, subagent string) {
 	key := keyOf(id)
 	ref, exists := t.conv.calls[key]
 	if _, open := t.streaming[key]; !open {
 		t.streaming[key] = exists
 	}
 	if exists {
-		ref.owner.edit()
+		ref.owner.beforeEdit()
 		ref.call.name = name // the arguments stay until new ones come
 		t.bytes += ref.call.meta.merge(f.get(fMetadata))
 		return
 	}
-	owner := t.callOwner(id, parent, sub)
+	owner := t.findOrAddCallOwner(id, parent, subagent)
 	c := &call{id: id, name: name}
 	t.conv.addCall(owner, c)
 	t.bytes += c.size() + c.meta.merge(f.get(fMetadata))
 }
 
-// callOwner finds or creates the assistant message for a new call.
-func (t *transcriptFold) callOwner(callID, parent, sub string) *entry {
+// findOrAddCallOwner finds or creates the assistant message for a new call.
+func (t *transcriptFold) findOrAddCallOwner(callID, parent, subagent string) *entry {
 	id := callID
 	if len(parent) > 2 { // an empty string does not name a parent
-		existing := t.conv.byID[keyOf(parent)].edit()
+		existing := t.conv.byID[keyOf(parent)].beforeEdit()
 		if existing != nil && existing.msg.role == roleAssistant {
 			return existing
 		}
@@ -184,17 +186,18 @@ func (t *transcriptFold) callOwner(callID, parent, sub string) *entry {
 	id = t.conv.freeID(id)
 	m := &message{id: id, role: roleAssistant, hasCalls: true}
 	if t.conv.byID[keyOf(id)] == nil {
-		m.sub = sub
+		m.subagent = subagent
 	}
 	return t.push(m)
 }
 
-func (t *transcriptFold) callArgs(f *fields, key []byte) {
+// callArgs appends to the arguments of a call. If the call was started again, the first delta replaces them.
+func (t *transcriptFold) callArgs(f *eventFields, key []byte) {
 	ref, ok := t.conv.calls[string(key)]
 	if !ok {
 		return
 	}
-	ref.owner.edit()
+	ref.owner.beforeEdit()
 	if t.streaming[string(key)] {
 		t.streaming[string(key)] = false
 		t.bytes -= len(ref.call.args)
@@ -212,24 +215,24 @@ func (t *transcriptFold) callEnd(key []byte) *call {
 		return nil
 	}
 	delete(t.streaming, string(key))
-	ref.owner.edit() // the caller adds metadata
+	ref.owner.beforeEdit() // the caller adds metadata
 	return ref.call
 }
 
 // callResult adds a message, or corrects the message that has the same id and belongs to the same call.
-func (t *transcriptFold) callResult(f *fields) {
-	if t.names.ignoresResult(f) {
+func (t *transcriptFold) callResult(f *eventFields) {
+	if t.ids.ignoresResult(f) {
 		return
 	}
-	id, e := t.conv.placeFor(string(f.get(fMessageID)), func(m *message) bool {
+	id, e := t.conv.resolveID(string(f.get(fMessageID)), func(m *message) bool {
 		return m.role == roleTool && keyOf(m.toolCallID) == string(f.key(fToolCallID))
 	})
-	if e.edit() != nil {
+	if e.beforeEdit() != nil {
 		m := *e.msg
 		m.setContent(f.get(fContent))
-		m.sub = string(f.get(fSubagent))
+		m.subagent = string(f.get(fSubagent))
 		m.meta = m.meta.clone()
-		t.forgetSetback(&m)
+		t.clearFailureMarks(&m)
 		m.meta.merge(f.get(fMetadata))
 		t.bytes += m.size() - e.msg.size()
 		e.msg = &m
@@ -237,7 +240,7 @@ func (t *transcriptFold) callResult(f *fields) {
 	}
 	m := &message{
 		id: id, role: roleTool,
-		toolCallID: string(f.get(fToolCallID)), sub: string(f.get(fSubagent)),
+		toolCallID: string(f.get(fToolCallID)), subagent: string(f.get(fSubagent)),
 	}
 	m.setContent(f.get(fContent))
 	m.meta.merge(f.get(fMetadata))
@@ -250,24 +253,27 @@ func (t *transcriptFold) callResult(f *fields) {
 	t.conv.insertResult(ref.owner, m)
 }
 
-func (t *transcriptFold) encryptedValue(f *fields) {
+// encryptedValue stores a provider's signature or encrypted reasoning with its message or call.
+func (t *transcriptFold) encryptedValue(f *eventFields) {
 	value := string(f.get(fEncryptedValue))
 	if string(f.key(fSubtype)) == "tool-call" {
 		if ref, ok := t.conv.calls[string(f.key(fEntityID))]; ok {
-			ref.owner.edit()
+			ref.owner.beforeEdit()
 			t.bytes += len(value) - len(ref.call.encrypted)
 			ref.call.encrypted = value
 		}
 		return
 	}
-	if e := t.conv.byID[string(f.key(fEntityID))].edit(); e != nil && e.msg.role != roleActivity {
+	if e := t.conv.byID[string(f.key(fEntityID))].beforeEdit(); e != nil && e.msg.role != roleActivity {
 		t.bytes += len(value) - len(e.msg.encrypted)
 		e.msg.encrypted = value
 	}
 }
 
 // AppendJSON appends the messages array.
-func (t *transcriptFold) AppendJSON(dst []byte) []byte { return appendMessages(dst, t.shown()) }
+func (t *transcriptFold) AppendJSON(dst []byte) []byte {
+	return appendMessages(dst, t.visibleMessages())
+}
 
 func appendMessages(dst []byte, list []*message) []byte {
 	size := 0

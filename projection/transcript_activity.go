@@ -1,10 +1,13 @@
 package projection
 
+// An activity is a message whose content is a JSON object, such as a plan or a progress bar. ACTIVITY_SNAPSHOT sets that
+// content, and ACTIVITY_DELTA patches it.
+
 // activitySnapshot creates an activity message, or replaces the message that has its id, whatever its role. With
 // replace: false, an existing message keeps its content.
-func (t *transcriptFold) activitySnapshot(f *fields) {
+func (t *transcriptFold) activitySnapshot(f *eventFields) {
 	replace := string(f.get(fReplace)) != "false"
-	e := t.conv.byID[string(f.key(fMessageID))].edit()
+	e := t.conv.byID[string(f.key(fMessageID))].beforeEdit()
 	switch {
 	case e == nil:
 		e = t.push(newActivity(f))
@@ -13,32 +16,32 @@ func (t *transcriptFold) activitySnapshot(f *fields) {
 		m := *e.msg
 		m.meta = e.msg.meta.clone()
 		m.doc, m.activityType = newDocument(f.get(fContent)), string(f.get(fActivityType))
-		m.sub = string(f.get(fSubagent))
+		m.subagent = string(f.get(fSubagent))
 		t.bytes += m.size() - e.msg.size()
 		e.msg = &m
 	case e.msg.role != roleActivity && replace:
 		m := newActivity(f)
 		t.bytes += m.size() - e.msg.size()
 		t.conv.replace(e, m)
-		e = t.conv.byID[string(f.key(fMessageID))].edit()
+		e = t.conv.byID[string(f.key(fMessageID))].beforeEdit()
 	case e.msg.role != roleActivity:
 		return
 	}
 	t.bytes += e.msg.meta.merge(f.get(fMetadata))
 }
 
-func newActivity(f *fields) *message {
+func newActivity(f *eventFields) *message {
 	return &message{
 		id: string(f.get(fMessageID)), role: roleActivity, kind: contentDoc,
 		doc: newDocument(f.get(fContent)), activityType: string(f.get(fActivityType)),
-		sub: string(f.get(fSubagent)),
+		subagent: string(f.get(fSubagent)),
 	}
 }
 
 // activityDelta applies a patch to an activity's content, completely or not at all. The metadata is merged even if the
 // patch cannot be applied.
-func (t *transcriptFold) activityDelta(f *fields) {
-	e := t.conv.byID[string(f.key(fMessageID))].edit()
+func (t *transcriptFold) activityDelta(f *eventFields) {
+	e := t.conv.byID[string(f.key(fMessageID))].beforeEdit()
 	if e == nil || e.msg.role != roleActivity {
 		return
 	}
@@ -66,8 +69,8 @@ func (t *transcriptFold) shared(e *entry) bool { return e.msg.shared }
 
 func (m *metadata) clone() metadata {
 	c := metadata{set: m.set}
-	for _, mb := range m.members {
-		c.add(mb)
+	for _, mf := range m.fields {
+		c.add(mf)
 	}
 	return c
 }

@@ -13,26 +13,26 @@ type Call struct {
 	Name       string // of the tool
 	Arguments  string
 	Known      bool // the transcript has the call. Otherwise only the ids are set
-	Answered   bool // the transcript has a result for it, and the newest one is no denial
+	Answered   bool // the call has a result in the transcript, and the newest one is no denial
 	Reused     bool // a later call has the same OriginalID
 }
 
 // CallOfEvent returns the call to which the next event would refer with this id. transcript must come from [New] with
 // KindTranscript.
 func CallOfEvent(transcript Fold, id string) Call {
-	return CallWithID(transcript, transcript.(*transcriptFold).names.call(id))
+	return CallWithID(transcript, transcript.(*transcriptFold).ids.call(id))
 }
 
 // CallWithID returns the call that has this id in the transcript. transcript must come from [New] with KindTranscript.
 func CallWithID(transcript Fold, id string) Call {
 	t := transcript.(*transcriptFold)
 	c := Call{ID: id, OriginalID: id}
-	for key, uses := range t.names.again { // in any order: an id is given only once
+	for key, uses := range t.ids.reused { // in any order: an id is given only once
 		if key.space == callIDs && key.id != id && slices.Contains(uses, id) {
 			c.OriginalID = key.id
 		}
 	}
-	c.Reused = t.names.latest(callIDs, c.OriginalID) != id
+	c.Reused = t.ids.latest(callIDs, c.OriginalID) != id
 	if ref, ok := t.conv.calls[id]; ok {
 		c.Known, c.Name, c.Arguments = true, keyOf(ref.call.name), string(scan.Text(ref.call.args))
 	}

@@ -9,7 +9,8 @@ import (
 	"strings"
 )
 
-// sameCall compares arguments by value, because frameworks encode them again. Empty arguments are an empty object.
+// sameCall reports whether two calls have the same name and the same arguments. It compares the arguments by value, because
+// frameworks encode them again. Empty arguments are an empty object.
 func sameCall(a, b Call) bool {
 	if a.Name != b.Name || a.Arguments == b.Arguments {
 		return a.Name == b.Name
@@ -19,7 +20,7 @@ func sameCall(a, b Call) bool {
 	return validX && validY && sameValue(x, y)
 }
 
-// decodedArguments keeps the digits of numbers, so that two long account numbers differ.
+// decodedArguments parses the arguments of a call. Numbers keep their digits, so that two long account numbers differ.
 func decodedArguments(c Call) (value any, valid bool) {
 	text := cmp.Or(strings.TrimSpace(c.Arguments), "{}")
 	decoder := json.NewDecoder(strings.NewReader(text))
@@ -50,7 +51,8 @@ type decimal struct {
 	exponent int64
 }
 
-// decimalOf computes no power, so 1e999999999 is cheap. A number with an even longer exponent equals only its own text.
+// decimalOf returns the normal form of a number. It computes no power, so 1e999999999 is cheap. A number with an even longer
+// exponent equals only its own text.
 func decimalOf(n json.Number) decimal {
 	text, negative := strings.CutPrefix(strings.ToLower(string(n)), "-")
 	mantissa, power, _ := strings.Cut(text, "e")

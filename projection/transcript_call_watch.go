@@ -2,44 +2,45 @@ package projection
 
 import "github.com/runlog/runlog/event/scan"
 
-// CallWatch notices when another call takes the place of one that waits for an approval.
+// CallWatch detects that a call was replaced while it waits for an approval. Later events can give its id to a call with
+// another name or other arguments, and the approval must not count for that one.
 type CallWatch struct {
 	transcript Fold
-	asked      Call
-	own        Call // the asked call at the last look
-	newest     Call // the newest call with its producer's id at the last look
-	twins      int  // the result of countTwins at the last look
+	watched    Call // the call when the watch began
+	current    Call // the same call at the last check
+	newest     Call // the newest call with its producer's id at the last check
+	duplicates int  // the result of countDuplicates at the last check
 }
 
 // WatchCall watches the call to which the next event would refer with this id. transcript must come from [New] with
 // KindTranscript.
 func WatchCall(transcript Fold, id string) *CallWatch {
-	asked := CallOfEvent(transcript, id)
-	w := &CallWatch{transcript: transcript, asked: asked, own: asked, newest: CallOfEvent(transcript, asked.OriginalID)}
-	w.twins = w.countTwins()
+	watched := CallOfEvent(transcript, id)
+	w := &CallWatch{transcript: transcript, watched: watched, current: watched, newest: CallOfEvent(transcript, watched.OriginalID)}
+	w.duplicates = w.countDuplicates()
 	return w
 }
 
-// Replaced reports whether the events since its last call have given the call another name or other arguments. A different call
+// Replaced reports whether the events since the last check have given the call another name or other arguments. A different call
 // with the same id counts while it has no result, because the result of the approved call would go to it.
 func (w *CallWatch) Replaced() bool {
-	own, newest := CallWithID(w.transcript, w.asked.ID), CallOfEvent(w.transcript, w.asked.OriginalID)
-	differs := func(now, before Call) bool { return now.Known && !sameCall(now, before) && !sameCall(now, w.asked) }
-	twins := w.countTwins()
-	replaced := differs(own, w.own) || differs(newest, w.newest) && !newest.Answered || twins > w.twins
-	w.own, w.newest, w.twins = own, newest, twins
+	current, newest := CallWithID(w.transcript, w.watched.ID), CallOfEvent(w.transcript, w.watched.OriginalID)
+	differs := func(now, before Call) bool { return now.Known && !sameCall(now, before) && !sameCall(now, w.watched) }
+	duplicates := w.countDuplicates()
+	replaced := differs(current, w.current) || differs(newest, w.newest) && !newest.Answered || duplicates > w.duplicates
+	w.current, w.newest, w.duplicates = current, newest, duplicates
 	return replaced
 }
 
-// countTwins counts the different calls that have the asked call's id in the transcript. Only a list of messages can add one.
+// countDuplicates counts the different calls that have the watched call's id in the transcript. Only a list of messages can add one.
 // A host that searches the messages for the id can find any of them.
-func (w *CallWatch) countTwins() (twins int) {
+func (w *CallWatch) countDuplicates() (duplicates int) {
 	for e := w.transcript.(*transcriptFold).conv.head; e != nil; e = e.next {
 		for _, c := range e.msg.calls {
-			if keyOf(c.id) == w.asked.ID && !sameCall(Call{Name: keyOf(c.name), Arguments: string(scan.Text(c.args))}, w.asked) {
-				twins++
+			if keyOf(c.id) == w.watched.ID && !sameCall(Call{Name: keyOf(c.name), Arguments: string(scan.Text(c.args))}, w.watched) {
+				duplicates++
 			}
 		}
 	}
-	return twins
+	return duplicates
 }

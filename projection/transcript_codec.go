@@ -1,12 +1,12 @@
 package projection
 
-// MarshalBinary returns the fold: the messages (each once), their places in the array, the calls whose arguments are
-// being sent, the names, the open chunk streams, the open spans, the newest summary, and whether it has had a snapshot.
+// MarshalBinary returns the fold's checkpoint: the messages (each once), their order in the array, the calls whose arguments are
+// being sent, the unique ids, the open chunk streams, the open spans, the newest summary, and whether it has had a snapshot.
 func (t *transcriptFold) MarshalBinary() ([]byte, error) {
 	e := newEncoder(t.kind(), transcriptVersion, t.Size())
 	number := make(map[*message]int, t.conv.len)
 	var table []*message
-	var places []int
+	var order []int
 	for n := t.conv.head; n != nil; n = n.next {
 		i, ok := number[n.msg]
 		if !ok {
@@ -14,14 +14,14 @@ func (t *transcriptFold) MarshalBinary() ([]byte, error) {
 			number[n.msg] = i
 			table = append(table, n.msg)
 		}
-		places = append(places, i)
+		order = append(order, i)
 	}
 	e.Uvarint(uint64(len(table)))
 	for _, m := range table {
 		e.message(m)
 	}
-	e.Uvarint(uint64(len(places)))
-	for _, i := range places {
+	e.Uvarint(uint64(len(order)))
+	for _, i := range order {
 		e.Uvarint(uint64(i))
 	}
 	e.Uvarint(uint64(len(t.streaming)))
@@ -29,8 +29,8 @@ func (t *transcriptFold) MarshalBinary() ([]byte, error) {
 		e.Text(key)
 		e.Flag(t.streaming[key])
 	}
-	e.names(&t.names)
-	e.lanes(&t.lanes)
+	e.uniqueIDs(&t.ids)
+	e.chunkStreams(&t.chunks)
 	e.spans(&t.spans)
 	e.summary(&t.summary)
 	e.Flag(t.hasSnapshot)
@@ -38,7 +38,7 @@ func (t *transcriptFold) MarshalBinary() ([]byte, error) {
 }
 
 func (t *transcriptFold) kind() Kind {
-	if t.names.level15 {
+	if t.ids.level15 {
 		return KindLevel15Transcript
 	}
 	return KindTranscript
@@ -66,11 +66,11 @@ func (t *transcriptFold) UnmarshalBinary(data []byte) error {
 		key := d.Text()
 		n.streaming[key] = d.Flag()
 	}
-	d.names(&n.names)
-	d.lanes(&n.lanes)
+	d.uniqueIDs(&n.ids)
+	d.chunkStreams(&n.chunks)
 	d.spans(&n.spans)
 	d.summary(&n.summary)
-	n.hasSnapshot, n.names.level15 = d.Flag(), t.names.level15
+	n.hasSnapshot, n.ids.level15 = d.Flag(), t.ids.level15
 	if err := d.end(); err != nil {
 		return err
 	}
@@ -102,17 +102,17 @@ func (e *encoder) message(m *message) {
 	e.Text(m.errorText)
 	e.Text(m.activityType)
 	e.Text(m.encrypted)
-	e.Text(m.sub)
+	e.Text(m.subagent)
 	e.Flag(m.shared)
 	e.metadata(&m.meta)
 }
 
 func (d *decoder) message() *message {
-	m := &message{id: d.raw(), role: role(d.Byte()), kind: contentKind(d.Byte())}
+	m := &message{id: d.jsonString(), role: role(d.Byte()), kind: contentKind(d.Byte())}
 	switch m.kind {
 	case contentNone:
 	case contentText, contentJSON:
-		m.text = d.copy()
+		m.text = d.bytesCopy()
 	case contentDoc:
 		m.doc = newDocument(d.Bytes())
 	default:
@@ -121,18 +121,18 @@ func (d *decoder) message() *message {
 	if m.role == roleNone || m.role > roleOther || (m.role == roleActivity) != (m.kind == contentDoc) {
 		d.Fail()
 	}
-	m.name = d.raw()
+	m.name = d.jsonString()
 	m.hasCalls = d.Flag()
 	for range d.count() {
-		c := &call{id: d.raw(), name: d.raw(), args: d.copy(), encrypted: d.raw()}
+		c := &call{id: d.jsonString(), name: d.jsonString(), args: d.bytesCopy(), encrypted: d.jsonString()}
 		d.metadata(&c.meta)
 		m.calls = append(m.calls, c)
 	}
-	m.toolCallID = d.raw()
-	m.errorText = d.raw()
-	m.activityType = d.raw()
-	m.encrypted = d.raw()
-	m.sub = d.raw()
+	m.toolCallID = d.jsonString()
+	m.errorText = d.jsonString()
+	m.activityType = d.jsonString()
+	m.encrypted = d.jsonString()
+	m.subagent = d.jsonString()
 	m.shared = d.Flag()
 	d.metadata(&m.meta)
 	return m
@@ -140,43 +140,43 @@ func (d *decoder) message() *message {
 
 func (e *encoder) metadata(m *metadata) {
 	e.Flag(m.set)
-	e.Uvarint(uint64(len(m.members)))
-	for _, mb := range m.members {
-		e.Text(mb.name)
-		e.Text(mb.value)
+	e.Uvarint(uint64(len(m.fields)))
+	for _, mf := range m.fields {
+		e.Text(mf.name)
+		e.Text(mf.value)
 	}
 }
 
 func (d *decoder) metadata(m *metadata) {
 	m.set = d.Flag()
 	for range d.count() {
-		mb := member{name: d.raw(), value: d.Text()}
-		mb.key = keyOf(mb.name)
-		m.add(mb)
+		mf := metadataField{name: d.jsonString(), value: d.Text()}
+		mf.key = keyOf(mf.name)
+		m.add(mf)
 	}
 }
 
-func (e *encoder) lanes(l *lanes) {
+func (e *encoder) chunkStreams(l *chunkStreams) {
 	e.Uvarint(uint64(len(l.open)))
-	for _, ln := range l.open {
-		e.Byte(byte(ln.kind))
-		for _, s := range []string{ln.sub, ln.id, ln.role, ln.name, ln.parent} {
+	for _, stream := range l.open {
+		e.Byte(byte(stream.kind))
+		for _, s := range []string{stream.subagent, stream.id, stream.role, stream.name, stream.parent} {
 			e.Text(s)
 		}
 	}
 }
 
-func (d *decoder) lanes(l *lanes) {
+func (d *decoder) chunkStreams(l *chunkStreams) {
 	for range d.count() {
-		ln := &lane{kind: streamKind(d.Byte())}
-		for _, p := range []*string{&ln.sub, &ln.id, &ln.role, &ln.name, &ln.parent} {
-			*p = d.raw()
+		stream := &chunkStream{kind: streamKind(d.Byte())}
+		for _, p := range []*string{&stream.subagent, &stream.id, &stream.role, &stream.name, &stream.parent} {
+			*p = d.jsonString()
 		}
-		ln.owner, ln.key = keyOf(ln.sub), keyOf(ln.id)
-		if ln.kind < streamText || ln.kind > streamReasoning || (ln.kind == streamText) != (ln.role != "") {
+		stream.owner, stream.key = keyOf(stream.subagent), keyOf(stream.id)
+		if stream.kind < streamText || stream.kind > streamReasoning || (stream.kind == streamText) != (stream.role != "") {
 			d.Fail()
 		}
-		l.open = append(l.open, ln)
+		l.open = append(l.open, stream)
 	}
 }
 

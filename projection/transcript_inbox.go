@@ -5,6 +5,9 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
+// An open run can take the messages of a queued run from its inbox. A CUSTOM event then brings them into its transcript. This
+// file writes and reads that event.
+
 // Taken messages also get text events, but only if they are within these limits.
 const (
 	maxTakenTexts     = 20
@@ -13,7 +16,7 @@ const (
 
 // takenMessages returns the messages that an event brings from a queued run, or nil; see [event.TakenEventName]. They count
 // like those of an input.
-func (f *fields) takenMessages() []byte {
+func (f *eventFields) takenMessages() []byte {
 	if string(f.key(fName)) != event.TakenEventName || !scan.IsObject(f.get(fValue)) {
 		return nil
 	}
@@ -47,22 +50,22 @@ func Take(transcript Fold, run event.RunID, input []byte) (events [][]byte) {
 
 func takenEvent(run event.RunID, messages []byte) []byte {
 	b := append([]byte(`{"type":"CUSTOM","name":"`+event.TakenEventName+`","value":{"runId":`), quote(string(run))...)
-	return append(append(appendName(b, "messages"), messages...), "}}"...)
+	return append(append(appendFieldName(b, "messages"), messages...), "}}"...)
 }
 
 // takenAsText returns events that write the messages, or none if such events cannot write all of them exactly.
 func takenAsText(messages []*message) (events [][]byte) {
 	size := 0
 	for i, m := range messages {
-		plain := m.role == roleUser && m.kind == contentText && len(m.text) > 0 && len(m.id) > len(`""`) && m.encrypted == "" && m.sub == ""
+		plain := m.role == roleUser && m.kind == contentText && len(m.text) > 0 && len(m.id) > len(`""`) && m.encrypted == "" && m.subagent == ""
 		if size += m.size(); !plain || i == maxTakenTexts || size > maxTakenTextBytes {
 			return nil
 		}
-		start := appendMember([]byte(`{"type":"TEXT_MESSAGE_START"`), "messageId", m.id)
-		start = appendMember(appendMember(start, "role", `"user"`), "name", m.name)
-		start = appendMember(start, "metadata", string(scan.Member(m.appendJSON(nil), "metadata")))
-		content := appendMember(appendMember([]byte(`{"type":"TEXT_MESSAGE_CONTENT"`), "messageId", m.id), "delta", quoted(m.text))
-		end := appendMember([]byte(`{"type":"TEXT_MESSAGE_END"`), "messageId", m.id)
+		start := appendField([]byte(`{"type":"TEXT_MESSAGE_START"`), "messageId", m.id)
+		start = appendField(appendField(start, "role", `"user"`), "name", m.name)
+		start = appendField(start, "metadata", string(scan.Member(m.appendJSON(nil), "metadata")))
+		content := appendField(appendField([]byte(`{"type":"TEXT_MESSAGE_CONTENT"`), "messageId", m.id), "delta", quoted(m.text))
+		end := appendField([]byte(`{"type":"TEXT_MESSAGE_END"`), "messageId", m.id)
 		events = append(events, append(start, '}'), append(content, '}'), append(end, '}'))
 	}
 	for _, raw := range events {

@@ -5,35 +5,36 @@ import (
 	"strconv"
 )
 
-// conversation is the messages array with indexes. The client's reducer searches the array for "the first message with
-// this id", "the first message that owns this call" and "after the tool messages that follow it". Here the indexes
-// answer this.
+// conversation is the array of a transcript's messages, as a linked list with indexes. The client's reducer searches its array
+// for "the first message with this id", "the first message that owns this call" and "after the tool messages that follow it".
+// The indexes make these searches unnecessary.
 type conversation struct {
-	head, tail *entry
-	len        int
-	byID       map[string]*entry  // first entry with the id
-	calls      map[string]callRef // first call with the id
-	repeats    bool               // two messages or two calls have the same id, so the indexes do not have everything
+	head, tail    *entry
+	len           int
+	byID          map[string]*entry  // first entry with the id
+	calls         map[string]callRef // first call with the id
+	hasDuplicates bool               // two messages or two calls have the same id, so the indexes do not have everything
 }
 
-// entry is a place in the array. In a [KindLevel15Transcript], two entries can have the same message: a MESSAGES_SNAPSHOT
-// puts one message at each place where its id was. The client then changes both at once.
+// entry is an element of the array. In a [KindLevel15Transcript], two entries can have the same message: a MESSAGES_SNAPSHOT
+// puts one message at each position where its id was. The client then changes both at once.
 type entry struct {
 	msg        *message
 	prev, next *entry
-	run        *toolRun // for a tool message or activity: the uninterrupted sequence of such messages to which it belongs
+	sequence   *resultSequence // for a tool message or activity: the uninterrupted sequence of such messages to which it belongs
 }
 
-// edit must be called before the entry's message or one of its calls changes. It returns e, which can be nil.
-func (e *entry) edit() *entry {
+// beforeEdit clears the cached hash of the entry's message. Call it before the message or one of its calls changes. It returns e,
+// which can be nil.
+func (e *entry) beforeEdit() *entry {
 	if e != nil {
 		e.msg.hash = 0
 	}
 	return e
 }
 
-// toolRun is a maximal sequence of adjacent tool messages and activities. A new result is inserted after the last one.
-type toolRun struct{ last *entry }
+// resultSequence is a maximal sequence of adjacent tool messages and activities. A new result is inserted after the last one.
+type resultSequence struct{ last *entry }
 
 // callRef is a call and the message that owns it.
 type callRef struct {
@@ -45,14 +46,13 @@ func (c *conversation) reset() {
 	*c = conversation{byID: make(map[string]*entry), calls: make(map[string]callRef)}
 }
 
-// placeFor returns the first of id, id--m2, id--m3 … that is free, or whose message is the same as the caller's. In the
-// second case it also returns the entry. Ids are JSON strings, and an absent id stays absent.
+// resolveID returns the first of id, id--m2, id--m3 … that is free, or for whose message same is true. In the second case it also
+// returns the entry. Ids are JSON strings, and an absent id stays absent.
 //
-// [naming] does not see the messages. So it can name a message that is gone, and whose id now belongs to another one.
-//
-// This happens if a text that a snapshot has removed comes back as reasoning. The tool history and live events keep the
-// original id, so a connected client then has two messages with it.
-func (c *conversation) placeFor(id string, same func(*message) bool) (string, *entry) {
+// It is needed because [uniqueIDs] does not see the messages. So that type can refer to a message that is gone, and whose id now
+// belongs to another one. This happens if a text that a snapshot has removed comes back as reasoning. The tool history and live
+// events keep the original id, so a connected client then has two messages with it.
+func (c *conversation) resolveID(id string, same func(*message) bool) (string, *entry) {
 	if id == "" {
 		return "", nil
 	}
@@ -60,24 +60,24 @@ func (c *conversation) placeFor(id string, same func(*message) bool) (string, *e
 		if e := c.byID[keyOf(name)]; e == nil || same(e.msg) {
 			return name, e
 		}
-		name = id[:len(id)-1] + placeMark + strconv.Itoa(n) + `"`
+		name = id[:len(id)-1] + messageMark + strconv.Itoa(n) + `"`
 	}
 }
 
-// freeID returns the id for a new message; see [conversation.placeFor].
+// freeID returns the id for a new message; see [conversation.resolveID].
 func (c *conversation) freeID(id string) string {
-	id, _ = c.placeFor(id, func(*message) bool { return false })
+	id, _ = c.resolveID(id, func(*message) bool { return false })
 	return id
 }
 
-// renameRepeats gives a free id to each message that has the id of an earlier one.
-func (c *conversation) renameRepeats() {
-	if !c.repeats {
+// renameDuplicates gives a free id to each message that has the id of an earlier one.
+func (c *conversation) renameDuplicates() {
+	if !c.hasDuplicates {
 		return
 	}
 	for e := c.head; e != nil; e = e.next {
 		if m := e.msg; m.id != "" && c.byID[keyOf(m.id)].msg != m {
-			e.edit().msg.id = c.freeID(m.id)
+			e.beforeEdit().msg.id = c.freeID(m.id)
 			c.byID[keyOf(m.id)] = e
 		}
 	}
@@ -94,18 +94,18 @@ func (c *conversation) push(m *message) *entry {
 	}
 	c.tail = e
 	c.len++
-	if m.inToolRun() {
-		if prev != nil && prev.run != nil {
-			e.run = prev.run
+	if m.isResultOrActivity() {
+		if prev != nil && prev.sequence != nil {
+			e.sequence = prev.sequence
 		} else {
-			e.run = new(toolRun)
+			e.sequence = new(resultSequence)
 		}
-		e.run.last = e
+		e.sequence.last = e
 	}
 	if key := keyOf(m.id); c.byID[key] == nil {
 		c.byID[key] = e
 	} else {
-		c.repeats = true
+		c.hasDuplicates = true
 	}
 	c.indexCalls(e)
 	return e
@@ -117,7 +117,7 @@ func (c *conversation) indexCalls(e *entry) {
 		if _, ok := c.calls[key]; !ok {
 			c.calls[key] = callRef{e, cl}
 		} else {
-			c.repeats = true
+			c.hasDuplicates = true
 		}
 	}
 }
@@ -126,23 +126,23 @@ func (c *conversation) indexCalls(e *entry) {
 // owner.
 func (c *conversation) insertResult(owner *entry, m *message) {
 	after := owner
-	if owner.next != nil && owner.next.run != nil {
-		after = owner.next.run.last
+	if owner.next != nil && owner.next.sequence != nil {
+		after = owner.next.sequence.last
 	}
 	if after == c.tail {
 		c.push(m)
 		return
 	}
-	e := &entry{msg: m, prev: after, next: after.next, run: after.run}
-	if e.run == nil {
-		e.run = new(toolRun)
+	e := &entry{msg: m, prev: after, next: after.next, sequence: after.sequence}
+	if e.sequence == nil {
+		e.sequence = new(resultSequence)
 	}
-	e.run.last = e
+	e.sequence.last = e
 	after.next, e.next.prev = e, e
 	c.len++
 	key := keyOf(m.id)
 	other := c.byID[key]
-	if c.repeats = c.repeats || other != nil; other == nil || e.before(other) {
+	if c.hasDuplicates = c.hasDuplicates || other != nil; other == nil || e.before(other) {
 		c.byID[key] = e
 	}
 }
@@ -167,8 +167,8 @@ func (c *conversation) addCall(e *entry, cl *call) {
 // remove removes e's message, which must be neither a result nor an activity, and must have no calls. It returns the
 // size of what it has removed.
 func (c *conversation) remove(e *entry) (bytes int) {
-	if c.repeats || e.prev == nil || e.prev.run != nil && e.next != nil && e.next.run != nil {
-		return c.removeAll(func(m *message) bool { return m == e.msg }) // the indexes change, or two tool runs become one
+	if c.hasDuplicates || e.prev == nil || e.prev.sequence != nil && e.next != nil && e.next.sequence != nil {
+		return c.removeAll(func(m *message) bool { return m == e.msg }) // the indexes change, or two result sequences become one
 	}
 	if e.prev.next = e.next; e.next != nil {
 		e.next.prev = e.prev
@@ -186,13 +186,13 @@ func (c *conversation) removeCall(ref callRef) (bytes int) {
 	m.calls = deleteLast(m.calls, ref.call)
 	m.hasCalls = len(m.calls) > 0
 	delete(c.calls, key)
-	answers := func(m *message) bool { return m.role == roleTool && keyOf(m.toolCallID) == key }
+	isResult := func(m *message) bool { return m.role == roleTool && keyOf(m.toolCallID) == key }
 	for e := ref.owner; e != nil; e = e.next {
-		if answers(e.msg) {
-			return c.removeAll(answers)
+		if isResult(e.msg) {
+			return c.removeAll(isResult)
 		}
 	}
-	if c.repeats {
+	if c.hasDuplicates {
 		c.rebuild(c.list()) // another call can have the id
 	}
 	return 0
@@ -218,17 +218,17 @@ func (c *conversation) rebuild(msgs []*message) {
 	}
 }
 
-// replace puts m in e's place.
+// replace makes m the message of e.
 func (c *conversation) replace(e *entry, m *message) {
-	was := e.msg
+	old := e.msg
 	e.msg = m
-	if was.inToolRun() != m.inToolRun() || len(was.calls) > 0 {
+	if old.isResultOrActivity() != m.isResultOrActivity() || len(old.calls) > 0 {
 		c.rebuild(c.list())
 	}
 }
 
-// inToolRun reports whether a result can come after m. Activities count too, because they are not sent to models.
-func (m *message) inToolRun() bool { return m.role == roleTool || m.role == roleActivity }
+// isResultOrActivity reports whether m can stand between a call and its result. Activities can, because they are not sent to models.
+func (m *message) isResultOrActivity() bool { return m.role == roleTool || m.role == roleActivity }
 
 func (c *conversation) list() []*message {
 	msgs := make([]*message, 0, c.len)

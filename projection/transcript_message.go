@@ -44,13 +44,13 @@ func textRole(body []byte) role {
 type contentKind uint8
 
 const (
-	contentNone contentKind = 0 // no content member
+	contentNone contentKind = 0 // no content field
 	contentText contentKind = 1 // text is the body of a JSON string
 	contentJSON contentKind = 2 // text is a JSON value: an array of parts
 	contentDoc  contentKind = 3 // doc is an activity's content
 )
 
-// message is one message of the transcript. String members are JSON strings with quotes, as they were received, or ""
+// message is one message of the transcript. Its string fields are JSON strings with quotes, as they were received, or ""
 // if absent.
 type message struct {
 	id           string
@@ -65,11 +65,11 @@ type message struct {
 	errorText    string
 	activityType string // for roleOther, the role as it was sent
 	encrypted    string
-	sub          string // subagentRunId
+	subagent     string // subagentRunId
 	meta         metadata
-	shared       bool   // can be at more than one place of the array
+	shared       bool   // can be at more than one position of the array
 	isSummary    bool   // only in a [ShortConversation]
-	hash         uint64 // of its JSON; 0: not computed since the last [entry.edit]
+	hash         uint64 // of its JSON; 0: not computed since the last [entry.beforeEdit]
 }
 
 // call is one entry of an assistant message's toolCalls.
@@ -95,20 +95,20 @@ func (m *message) appendText(body []byte) {
 
 func (m *message) appendJSON(dst []byte) []byte {
 	dst = append(dst, '{')
-	dst = appendMember(dst, "id", m.id)
+	dst = appendField(dst, "id", m.id)
 	if m.role == roleOther {
-		dst = appendMember(dst, "role", m.activityType)
-		dst = appendMember(dst, "name", m.name)
+		dst = appendField(dst, "role", m.activityType)
+		dst = appendField(dst, "name", m.name)
 	} else {
-		dst = appendMember(dst, "role", `"`+roleNames[m.role]+`"`)
-		dst = appendMember(dst, "name", m.name)
-		dst = appendMember(dst, "activityType", m.activityType)
+		dst = appendField(dst, "role", `"`+roleNames[m.role]+`"`)
+		dst = appendField(dst, "name", m.name)
+		dst = appendField(dst, "activityType", m.activityType)
 	}
 	if m.kind != contentNone {
-		dst = m.appendContent(appendName(dst, "content"))
+		dst = m.appendContent(appendFieldName(dst, "content"))
 	}
 	if m.hasCalls {
-		dst = append(appendName(dst, "toolCalls"), '[')
+		dst = append(appendFieldName(dst, "toolCalls"), '[')
 		for i, c := range m.calls {
 			if i > 0 {
 				dst = append(dst, ',')
@@ -117,12 +117,12 @@ func (m *message) appendJSON(dst []byte) []byte {
 		}
 		dst = append(dst, ']')
 	}
-	dst = appendMember(dst, "toolCallId", m.toolCallID)
-	dst = appendMember(dst, "error", m.errorText)
-	dst = appendMember(dst, "subagentRunId", m.sub)
-	dst = appendMember(dst, "encryptedValue", m.encrypted)
+	dst = appendField(dst, "toolCallId", m.toolCallID)
+	dst = appendField(dst, "error", m.errorText)
+	dst = appendField(dst, "subagentRunId", m.subagent)
+	dst = appendField(dst, "encryptedValue", m.encrypted)
 	if m.meta.set {
-		dst = m.meta.appendJSON(appendName(dst, "metadata"))
+		dst = m.meta.appendJSON(appendFieldName(dst, "metadata"))
 	}
 	return append(dst, '}')
 }
@@ -143,27 +143,28 @@ func (m *message) appendContent(dst []byte) []byte {
 
 func (c *call) appendJSON(dst []byte) []byte {
 	dst = append(dst, '{')
-	dst = appendMember(dst, "id", c.id)
-	dst = append(appendName(dst, "type"), `"function","function":{`...)
-	dst = appendMember(dst, "name", c.name)
-	dst = append(appendName(dst, "arguments"), '"')
+	dst = appendField(dst, "id", c.id)
+	dst = append(appendFieldName(dst, "type"), `"function","function":{`...)
+	dst = appendField(dst, "name", c.name)
+	dst = append(appendFieldName(dst, "arguments"), '"')
 	dst = append(append(dst, c.args...), '"', '}')
-	dst = appendMember(dst, "encryptedValue", c.encrypted)
+	dst = appendField(dst, "encryptedValue", c.encrypted)
 	if c.meta.set {
-		dst = c.meta.appendJSON(appendName(dst, "metadata"))
+		dst = c.meta.appendJSON(appendFieldName(dst, "metadata"))
 	}
 	return append(dst, '}')
 }
 
-// appendMember appends a member. value must be JSON. If it is "", the member is absent and nothing is appended.
-func appendMember(dst []byte, name, value string) []byte {
+// appendField appends a field. value must be JSON. If it is "", the field is absent and nothing is appended.
+func appendField(dst []byte, name, value string) []byte {
 	if value == "" {
 		return dst
 	}
-	return append(appendName(dst, name), value...)
+	return append(appendFieldName(dst, name), value...)
 }
 
-func appendName(dst []byte, name string) []byte {
+// appendFieldName appends the name of a field and its colon, after a comma if one is needed.
+func appendFieldName(dst []byte, name string) []byte {
 	if n := len(dst); n > 0 && dst[n-1] != '{' {
 		dst = append(dst, ',')
 	}
@@ -177,7 +178,7 @@ const overhead = 64
 
 func (m *message) size() int {
 	n := overhead + len(m.id) + len(m.text) + len(m.name) + len(m.toolCallID) + len(m.errorText) +
-		len(m.activityType) + len(m.encrypted) + len(m.sub) + m.meta.size()
+		len(m.activityType) + len(m.encrypted) + len(m.subagent) + m.meta.size()
 	if m.doc != nil {
 		n += m.doc.size
 	}
@@ -193,8 +194,8 @@ func (c *call) size() int {
 
 func (m *metadata) size() int {
 	n := 0
-	for _, mb := range m.members {
-		n += len(mb.name) + len(mb.value) + 2
+	for _, mf := range m.fields {
+		n += len(mf.name) + len(mf.value) + 2
 	}
 	return n
 }

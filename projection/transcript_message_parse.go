@@ -2,9 +2,9 @@ package projection
 
 import "github.com/runlog/runlog/event/scan"
 
-// parseMessages reads a messages array as the published client does: members that the protocol does not describe are
+// parseMessages reads a messages array as the published client does: fields that the protocol does not describe are
 // dropped. There are two differences. A message with an unknown role is kept with its role, while the client ignores
-// it. And if a member has the wrong form, the message is kept with the members that can be read, while the client
+// it. And if a field has the wrong form, the message is kept with the fields that can be read, while the client
 // fails. If raw is not an array, parseMessages returns false.
 func parseMessages(raw []byte) ([]*message, bool) {
 	var msgs []*message
@@ -33,11 +33,11 @@ func parseMessage(raw []byte) *message {
 	if m.role == roleActivity && m.doc == nil {
 		m.kind, m.doc = contentDoc, newDocument([]byte("{}"))
 	}
-	m.cutEnvelope()
+	m.removeEnvelopes()
 	return m
 }
 
-// set stores one member.
+// set stores one field.
 func (m *message) set(name string, v []byte) {
 	switch name {
 	case "content":
@@ -50,20 +50,19 @@ func (m *message) set(name string, v []byte) {
 			m.calls, m.hasCalls = parseCalls(v), true
 		}
 	default:
-		if p := m.stringMember(name); p != nil && scan.IsString(v) {
+		if p := m.stringField(name); p != nil && scan.IsString(v) {
 			*p = string(v)
 		}
 	}
 }
 
-// stringMember returns the field for a string member of a message with this role, or nil if the role has no such
-// member.
-func (m *message) stringMember(name string) *string {
+// stringField returns where the message stores the JSON field with this name, or nil if its role has no such string field.
+func (m *message) stringField(name string) *string {
 	switch name {
 	case "id":
 		return &m.id
 	case "subagentRunId":
-		return &m.sub
+		return &m.subagent
 	case "name":
 		if m.role <= roleUser || m.role == roleOther {
 			return &m.name
@@ -101,9 +100,9 @@ func (m *message) setContent(v []byte) {
 	case scan.IsString(v):
 		m.kind, m.text = contentText, append([]byte(nil), v[1:len(v)-1]...)
 	case scan.IsArray(v):
-		m.kind, m.text = contentJSON, shownParts(v)
+		m.kind, m.text = contentJSON, normalizedParts(v)
 		if m.role != roleUser && m.role != roleTool && m.role != roleOther {
-			m.setText(m.plain()) // messages with these roles can have only text
+			m.setText(m.plainText()) // messages with these roles can have only text
 		}
 	default:
 		m.setText(string(v))

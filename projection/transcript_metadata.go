@@ -6,16 +6,16 @@ import "github.com/runlog/runlog/event/scan"
 // last value of a key replaces the earlier ones, and nested objects are not merged (npm @ag-ui/core 1.0.0,
 // metadata.ts).
 type metadata struct {
-	set     bool // an empty object differs from an absent one
-	members []member
-	index   map[string]int // by key; only if there are at least manyMembers
+	set    bool // an empty object differs from an absent one
+	fields []metadataField
+	index  map[string]int // by key; only if there are at least minIndexedFields
 }
 
-// manyMembers is the number of members from which an index is faster than a search.
-const manyMembers = 16
+// minIndexedFields is the number of fields from which an index is faster than a search.
+const minIndexedFields = 16
 
-// member is one member of an object: its name as a JSON string, and its JSON value.
-type member struct {
+// metadataField is one field of an object: its name as a JSON string, and its JSON value.
+type metadataField struct {
 	name  string
 	key   string
 	value string
@@ -36,32 +36,34 @@ func (m *metadata) merge(raw []byte) int {
 		}
 		key := scan.Text(name)
 		if i := m.find(key); i >= 0 {
-			if m.members[i].value != string(value) {
-				added += len(value) - len(m.members[i].value)
-				m.members[i].value = string(value)
+			if m.fields[i].value != string(value) {
+				added += len(value) - len(m.fields[i].value)
+				m.fields[i].value = string(value)
 			}
 			continue
 		}
-		m.add(member{name: quoted(name), key: string(key), value: string(value)})
+		m.add(metadataField{name: quoted(name), key: string(key), value: string(value)})
 		added += len(name) + len(value) + 4
 	}
 }
 
+// quoted returns the JSON string with this body.
 func quoted(body []byte) string { return `"` + string(body) + `"` }
 
-func (m *metadata) add(mb member) {
-	m.members = append(m.members, mb)
+func (m *metadata) add(mf metadataField) {
+	m.fields = append(m.fields, mf)
 	switch {
 	case m.index != nil:
-		m.index[mb.key] = len(m.members) - 1
-	case len(m.members) >= manyMembers:
-		m.index = make(map[string]int, 2*manyMembers)
-		for i, mb := range m.members {
-			m.index[mb.key] = i
+		m.index[mf.key] = len(m.fields) - 1
+	case len(m.fields) >= minIndexedFields:
+		m.index = make(map[string]int, 2*minIndexedFields)
+		for i, mf := range m.fields {
+			m.index[mf.key] = i
 		}
 	}
 }
 
+// find returns the index of the field with this key, or -1.
 func (m *metadata) find(key []byte) int {
 	if m.index != nil {
 		if i, ok := m.index[string(key)]; ok {
@@ -69,37 +71,37 @@ func (m *metadata) find(key []byte) int {
 		}
 		return -1
 	}
-	for i := range m.members {
-		if m.members[i].key == string(key) {
+	for i := range m.fields {
+		if m.fields[i].key == string(key) {
 			return i
 		}
 	}
 	return -1
 }
 
-// get returns the value of a member, or nil.
+// get returns the value of a field, or nil.
 func (m *metadata) get(key string) []byte {
 	if i := m.find([]byte(key)); i >= 0 {
-		return []byte(m.members[i].value)
+		return []byte(m.fields[i].value)
 	}
 	return nil
 }
 
-// isTrue reports whether a member has the value true.
+// isTrue reports whether a field has the value true.
 func (m *metadata) isTrue(key string) bool {
 	i := m.find([]byte(key))
-	return i >= 0 && m.members[i].value == "true"
+	return i >= 0 && m.fields[i].value == "true"
 }
 
 func (m *metadata) appendJSON(dst []byte) []byte {
 	dst = append(dst, '{')
-	for i, mb := range m.members {
+	for i, mf := range m.fields {
 		if i > 0 {
 			dst = append(dst, ',')
 		}
-		dst = append(dst, mb.name...)
+		dst = append(dst, mf.name...)
 		dst = append(dst, ':')
-		dst = append(dst, mb.value...)
+		dst = append(dst, mf.value...)
 	}
 	return append(dst, '}')
 }

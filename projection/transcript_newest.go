@@ -7,10 +7,13 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// A reader that opens a long run needs only a little at first. This file has the short forms: the newest messages of a
+// transcript, and a tool history without the long texts.
+
 // AppendNewest appends the newest messages of a transcript as an array, at most n of them. It also returns how many older
 // ones it left out.
 func AppendNewest(dst []byte, transcript Fold, n int) ([]byte, int) {
-	all := transcript.(*transcriptFold).shown()
+	all := transcript.(*transcriptFold).visibleMessages()
 	omitted := max(0, len(all)-n)
 	return appendMessages(dst, all[omitted:]), omitted
 }
@@ -22,9 +25,9 @@ func RunsOfNewest(branch *ThreadFold, n int) []event.RunID {
 		byNumber[r.Number] = r.RunID
 	}
 	t := branch.Folds[0].(*transcriptFold)
-	all, runs := t.shown(), []event.RunID{}
+	all, runs := t.visibleMessages(), []event.RunID{}
 	for _, m := range all[max(0, len(all)-n):] {
-		runs = append(runs, byNumber[t.names.runOf(keyOf(m.id))])
+		runs = append(runs, byNumber[t.ids.runOf(keyOf(m.id))])
 	}
 	return runs
 }

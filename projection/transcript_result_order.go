@@ -2,10 +2,10 @@ package projection
 
 import "slices"
 
-// keepResults moves results that are separated from their calls directly after the message that made the call, as the
+// moveResultsToCalls moves results that are separated from their calls directly after the message that made the call, as the
 // published client does after a snapshot. Model providers reject a history in which another message is between the two.
-// If a call already has its result in the right place, that result stays there.
-func keepResults(msgs []*message) []*message {
+// If a call already has its result in the right position, that result stays there.
+func moveResultsToCalls(msgs []*message) []*message {
 	moves := strayResults(msgs)
 	if len(moves) == 0 {
 		return msgs
@@ -18,50 +18,49 @@ func keepResults(msgs []*message) []*message {
 		}
 	}
 	out := make([]*message, 0, len(msgs))
-	var owed []int
-	settle := func() {
+	var pending []int // the results that belong after the current message
+	insertPending := func() {
 		at := len(out)
 		for i := at - 1; i >= 0 && (out[i].role == roleActivity || out[i].role == roleReasoning); i-- {
 			if out[i].role == roleReasoning {
 				at = i // it belongs to the messages after it
 			}
 		}
-		for n, i := range owed {
+		for n, i := range pending {
 			out = slices.Insert(out, at+n, msgs[i])
 		}
-		owed = nil
+		pending = nil
 	}
 	for i, m := range msgs {
 		if moved[i] {
 			continue
 		}
-		if m.parts() {
-			settle()
-			owed = moves[i]
+		if m.separatesResult() {
+			insertPending()
+			pending = moves[i]
 		}
 		out = append(out, m)
 	}
-	settle()
+	insertPending()
 	return out
 }
 
-// parts reports whether m, between a call and its result, separates them.
-func (m *message) parts() bool {
+// separatesResult reports whether m would separate a call from its result if it stood between them.
+func (m *message) separatesResult() bool {
 	return m.role != roleTool && m.role != roleActivity && m.role != roleReasoning
 }
 
-// strayResults finds the results to move. It returns their places in msgs, by the place of the message that made their
-// call.
+// strayResults finds the results to move. It returns their indexes in msgs, by the index of the message that made their call.
 func strayResults(msgs []*message) map[int][]int {
-	made, answered := make(map[string]int), make(map[string]bool)
+	callPositions, hasResult := make(map[string]int), make(map[string]bool)
 	stray := make(map[string]int) // by call: its last result after another message, or its first one before the call
-	home := -1
+	preceding := -1               // the index of the last message that separates results
 	for i, m := range msgs {
-		if m.parts() {
-			home = i
+		if m.separatesResult() {
+			preceding = i
 			for _, c := range m.calls {
 				if key := keyOf(c.id); c.id != "" {
-					made[key] = i
+					callPositions[key] = i
 				}
 			}
 			continue
@@ -70,18 +69,18 @@ func strayResults(msgs []*message) map[int][]int {
 			continue
 		}
 		key := keyOf(m.toolCallID)
-		at, known := made[key]
-		_, early := stray[key]
+		at, callSeen := callPositions[key]
+		_, isStray := stray[key]
 		switch {
-		case known && at == home && !answered[key]:
-			answered[key] = true
-		case known && at != home && !answered[key], !known && !early:
+		case callSeen && at == preceding && !hasResult[key]:
+			hasResult[key] = true
+		case callSeen && at != preceding && !hasResult[key], !callSeen && !isStray:
 			stray[key] = i
 		}
 	}
 	moves := make(map[int][]int)
 	for key, i := range stray {
-		if at, known := made[key]; known && !answered[key] {
+		if at, callSeen := callPositions[key]; callSeen && !hasResult[key] {
 			moves[at] = append(moves[at], i)
 		}
 	}

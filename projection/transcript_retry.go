@@ -11,7 +11,7 @@ import (
 // A retry begins by withdrawing what the failed run has left unfinished: see [event.RetryKey].
 
 // leftover returns the ids in one list of a RUN_STARTED's [event.Leftover].
-func (f *fields) leftover(list string) iter.Seq[string] {
+func (f *eventFields) leftover(list string) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		ids := scan.Elements(scan.Member(scan.Member(f.get(fMetadata), event.RetryKey), list))
 		for id, ok := ids.Next(); ok && (!scan.IsString(id) || yield(string(keyBytes(id)))); {
@@ -21,36 +21,37 @@ func (f *fields) leftover(list string) iter.Seq[string] {
 }
 
 // withdrawLeftoverCalls calls remove with the unique id of each call that a RUN_STARTED withdraws.
-func (n *naming) withdrawLeftoverCalls(f *fields, remove func(key string)) {
+func (n *uniqueIDs) withdrawLeftoverCalls(f *eventFields, remove func(key string)) {
 	resolve := n.call
 	if scan.Member(scan.Member(f.get(fMetadata), event.RetryKey), "from") != nil {
 		resolve = n.lastRemainingCall
 	}
 	for id := range f.leftover("calls") {
-		if name := resolve(id); n.known(callIDs, name) {
-			n.withdraw(callIDs, name)
-			remove(name)
+		if uniqueID := resolve(id); n.isUsed(callIDs, uniqueID) {
+			n.withdraw(callIDs, uniqueID)
+			remove(uniqueID)
 		}
 	}
 }
 
 // lastRemainingCall returns the unique id of the newest call with an id that is not withdrawn. A retry from a step can go back
 // over several calls with one id.
-func (n *naming) lastRemainingCall(id string) string {
-	for _, name := range slices.Backward(n.again[idKey{callIDs, id}]) {
-		if !n.isWithdrawn(callIDs, name) {
-			return name
+func (n *uniqueIDs) lastRemainingCall(id string) string {
+	for _, uniqueID := range slices.Backward(n.reused[idKey{callIDs, id}]) {
+		if !n.isWithdrawn(callIDs, uniqueID) {
+			return uniqueID
 		}
 	}
 	return n.call(id)
 }
 
-func (t *transcriptFold) withdrawLeftover(f *fields) {
-	t.names.withdrawLeftoverCalls(f, t.withdrawCall)
+// withdrawLeftover removes the calls and messages that the RUN_STARTED of a retry lists.
+func (t *transcriptFold) withdrawLeftover(f *eventFields) {
+	t.ids.withdrawLeftoverCalls(f, t.withdrawCall)
 	for id := range f.leftover("messages") {
-		name := t.names.message(id)
-		if e := t.conv.byID[name]; e != nil && (e.msg.role == roleAssistant || e.msg.role == roleReasoning) {
-			t.withdrawText(name)
+		uniqueID := t.ids.message(id)
+		if e := t.conv.byID[uniqueID]; e != nil && (e.msg.role == roleAssistant || e.msg.role == roleReasoning) {
+			t.withdrawText(uniqueID)
 		}
 	}
 }

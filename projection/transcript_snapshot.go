@@ -5,20 +5,21 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// messagesSnapshot replaces the messages with those of a MESSAGES_SNAPSHOT. For those that stay, see [omissions.keeps].
-func (t *transcriptFold) messagesSnapshot(f *fields) {
+// messagesSnapshot replaces the messages with those of a MESSAGES_SNAPSHOT. Some messages stay although the snapshot lacks them:
+// see [omissions.keeps].
+func (t *transcriptFold) messagesSnapshot(f *eventFields) {
 	snapshot, ok := parseMessages(f.get(fMessages))
 	if !ok {
 		return
 	}
 	var msgs []*message
-	if has := omissionsOf(snapshot, f.get(fMetadata)); t.names.level15 {
-		msgs = t.conv.inClientOrder(snapshot, has)
+	if omitted := omissionsOf(snapshot, f.get(fMetadata)); t.ids.level15 {
+		msgs = t.conv.inClientOrder(snapshot, omitted)
 	} else {
-		msgs = t.conv.inSnapshotOrder(snapshot, has, &t.names)
+		msgs = t.conv.inSnapshotOrder(snapshot, omitted, &t.ids)
 	}
-	t.conv.rebuild(keepResults(msgs))
-	t.conv.renameRepeats()
+	t.conv.rebuild(moveResultsToCalls(msgs))
+	t.conv.renameDuplicates()
 	t.bytes, t.hasSnapshot = 0, true
 	for _, m := range msgs {
 		t.bytes += m.size()
@@ -40,15 +41,15 @@ type omissions struct {
 }
 
 func omissionsOf(snapshot []*message, meta []byte) *omissions {
-	has := new(omissions)
+	omitted := new(omissions)
 	for _, m := range snapshot {
-		if !m.envelope() {
-			has.activity = has.activity || m.role == roleActivity
-			has.reasoning = has.reasoning || m.role == roleReasoning
+		if !m.isFromEnvelope() {
+			omitted.activity = omitted.activity || m.role == roleActivity
+			omitted.reasoning = omitted.reasoning || m.role == roleReasoning
 		}
 	}
-	has.owned, has.ownsAll, has.declared = activityAuthority(meta)
-	return has
+	omitted.owned, omitted.ownsAll, omitted.declared = activityAuthority(meta)
+	return omitted
 }
 
 // keeps reports whether an existing message stays although the snapshot does not name it. If a host sends no activities
@@ -69,14 +70,14 @@ func (o *omissions) keeps(m *message) bool {
 // activityAuthority reads metadata["@ag-ui/client"].authoritativeActivityTypes. With null the snapshot owns all types,
 // with an array the types in it, and with any other value none. The client package defines this convention.
 func activityAuthority(meta []byte) (owned map[string]bool, all, declared bool) {
-	ns := scan.Member(meta, "@ag-ui/client")
-	if ns == nil {
+	clientMeta := scan.Member(meta, "@ag-ui/client")
+	if clientMeta == nil {
 		return nil, false, false
 	}
-	if !scan.IsObject(ns) {
+	if !scan.IsObject(clientMeta) {
 		return nil, false, true
 	}
-	types := scan.Member(ns, "authoritativeActivityTypes")
+	types := scan.Member(clientMeta, "authoritativeActivityTypes")
 	if types == nil {
 		return nil, false, false
 	}
@@ -98,19 +99,19 @@ func activityAuthority(meta []byte) (owned map[string]bool, all, declared bool) 
 }
 
 // runStarted takes the messages of the run's input.
-func (t *transcriptFold) runStarted(f *fields) {
+func (t *transcriptFold) runStarted(f *eventFields) {
 	clear(t.streaming)
 	if scan.IsObject(f.get(fInput)) {
-		t.input(scan.Member(f.get(fInput), "messages"))
+		t.appendInput(scan.Member(f.get(fInput), "messages"))
 	}
 }
 
-// input appends the messages of an input that are not in the conversation yet. It ignores envelopes, because they repeat
+// appendInput appends the messages of an input that are not in the conversation yet. It ignores envelopes, because they repeat
 // what the log contains.
-func (t *transcriptFold) input(raw []byte) {
+func (t *transcriptFold) appendInput(raw []byte) {
 	msgs, _ := parseMessages(raw)
 	for _, m := range msgs {
-		if t.conv.byID[keyOf(m.id)] == nil && !m.envelope() && !t.wasWithdrawn(m) {
+		if t.conv.byID[keyOf(m.id)] == nil && !m.isFromEnvelope() && !t.wasWithdrawn(m) {
 			t.push(m)
 		}
 	}

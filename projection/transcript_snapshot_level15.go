@@ -1,17 +1,20 @@
 package projection
 
+// Up to level 15, a transcript merged a MESSAGES_SNAPSHOT in the order of the published client. The prompts of runs from that
+// time must not change, so the old rule stays here. transcript_snapshot_order.go has the current one.
+
 // HasSnapshot reports whether a transcript has processed a MESSAGES_SNAPSHOT. Only then can [KindTranscript] and
 // [KindLevel15Transcript] differ.
 func HasSnapshot(transcript Fold) bool { return transcript.(*transcriptFold).hasSnapshot }
 
 // inClientOrder returns the conversation after a snapshot for [KindLevel15Transcript], as the published client merges it.
 // Existing messages keep their order, and new ones follow.
-func (c *conversation) inClientOrder(snapshot []*message, has *omissions) []*message {
+func (c *conversation) inClientOrder(snapshot []*message, omitted *omissions) []*message {
 	last := make(map[string]*message, len(snapshot)) // the last message with each id
-	quoted := make(map[string]bool)                  // ids that an envelope repeats: these messages still exist
+	inEnvelope := make(map[string]bool)              // ids that an envelope repeats: these messages still exist
 	for _, m := range snapshot {
-		if m.envelope() {
-			quoted[keyOf(m.id)] = true
+		if m.isFromEnvelope() {
+			inEnvelope[keyOf(m.id)] = true
 		} else {
 			last[keyOf(m.id)] = m
 		}
@@ -25,7 +28,7 @@ func (c *conversation) inClientOrder(snapshot []*message, has *omissions) []*mes
 		case m != nil:
 			m.shared = present[key]
 			m.inheritUntrusted(e.msg)
-		case quoted[key], has.keeps(e.msg):
+		case inEnvelope[key], omitted.keeps(e.msg):
 			m = e.msg
 		default:
 			continue
@@ -34,7 +37,7 @@ func (c *conversation) inClientOrder(snapshot []*message, has *omissions) []*mes
 		msgs = append(msgs, m)
 	}
 	for _, m := range snapshot {
-		if !present[keyOf(m.id)] && !m.envelope() {
+		if !present[keyOf(m.id)] && !m.isFromEnvelope() {
 			msgs = append(msgs, m)
 		}
 	}

@@ -11,16 +11,16 @@ import (
 //
 // The published client appends the messages that are new to it. That suits a frontend, which has the user's message before the
 // run begins. But a log can first see that message in the snapshot, after the reply.
-func (c *conversation) inSnapshotOrder(snapshot []*message, has *omissions, names *naming) []*message {
+func (c *conversation) inSnapshotOrder(snapshot []*message, omitted *omissions, ids *uniqueIDs) []*message {
 	var listed []*message
 	positions := make(map[string]int, len(snapshot))
 	for _, m := range snapshot {
 		key := keyOf(m.id)
 		_, repeated := positions[key]
 		switch e := c.byID[key]; {
-		case m.envelope() && (e == nil || repeated):
+		case m.isFromEnvelope() && (e == nil || repeated):
 			continue
-		case m.envelope(): // it stands for the message that it repeats
+		case m.isFromEnvelope(): // it stands for the message that it repeats
 			m = e.msg
 		case e != nil:
 			m.inheritUntrusted(e.msg)
@@ -31,27 +31,27 @@ func (c *conversation) inSnapshotOrder(snapshot []*message, has *omissions, name
 	existing := c.list()
 	stays := func(m *message) bool {
 		_, isListed := positions[keyOf(m.id)]
-		return !isListed && has.keeps(m)
+		return !isListed && omitted.keeps(m)
 	}
 	if !slices.ContainsFunc(existing, stays) {
 		return listed
 	}
-	merge := snapshotMerge{names: names, listed: listed, stays: stays}
+	merge := snapshotMerge{ids: ids, listed: listed, stays: stays}
 	merge.match(existing, positions)
 	return merge.insertUnlisted(existing)
 }
 
 // snapshotMerge puts the unlisted messages that stay, such as reasoning, between the messages of a snapshot.
 type snapshotMerge struct {
-	names  *naming
-	listed []*message
-	stays  func(*message) bool
+	ids    *uniqueIDs
+	listed []*message          // the messages of the snapshot
+	stays  func(*message) bool // whether an existing message stays although it is not listed
 
 	positions map[*message]int // of the existing messages that the snapshot has
-	turns     []int            // for each position: where the newest turn begins, of the new messages from there on
+	turns     []int            // see [snapshotMerge.findTurns]
 }
 
-// match finds the existing messages in the snapshot: by their ids, or else by what they say. Some servers create new ids for
+// match finds the existing messages in the snapshot: by their ids, or else by their content. Some servers create new ids for
 // each snapshot. Equal messages are matched from the end, because the log can lack the beginning of the conversation.
 func (s *snapshotMerge) match(existing []*message, byID map[string]int) {
 	s.positions = make(map[*message]int, len(existing))
@@ -81,8 +81,8 @@ func (s *snapshotMerge) match(existing []*message, byID map[string]int) {
 	s.findTurns(isOld)
 }
 
-// findTurns notes, for each position, the position after the last user's message among the new messages that begin there.
-// Without such a message, it is the position itself.
+// findTurns sets turns. A sequence of new messages can begin at each position of the snapshot. turns has the position after the
+// last user message of that sequence. If there is none, it has the position itself.
 func (s *snapshotMerge) findTurns(isOld []bool) {
 	s.turns = make([]int, len(s.listed)+1)
 	s.turns[len(s.listed)] = len(s.listed)
@@ -135,13 +135,13 @@ func (s *snapshotMerge) positionBetween(previous, m, next *message) int {
 	if previous != nil {
 		at = s.positions[previous] + 1
 	}
-	if beginsRun := previous == nil || s.runOf(previous) < s.runOf(m); beginsRun && s.runOf(m) == s.names.run {
+	if beginsRun := previous == nil || s.runOf(previous) < s.runOf(m); beginsRun && s.runOf(m) == s.ids.run {
 		return s.turns[at]
 	}
 	return at
 }
 
-func (s *snapshotMerge) runOf(m *message) uint64 { return s.names.runOf(keyOf(m.id)) }
+func (s *snapshotMerge) runOf(m *message) uint64 { return s.ids.runOf(keyOf(m.id)) }
 
 // contentKey is the same for a message and its copy with a new id.
 type contentKey struct {
@@ -157,5 +157,5 @@ func (m *message) contentKey() contentKey {
 	case m.role == roleTool:
 		return contentKey{role: m.role, call: keyOf(m.toolCallID)}
 	}
-	return contentKey{role: m.role, text: xxhash.Sum64String(m.plain())}
+	return contentKey{role: m.role, text: xxhash.Sum64String(m.plainText())}
 }

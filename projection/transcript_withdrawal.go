@@ -7,11 +7,14 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
+// When a step is cut off and runs again, an END event withdraws the text or call that it has left unfinished. This file removes
+// what was withdrawn from the transcript and the tool history, and records its id so that no input brings it back.
+//
 // A step that runs again writes its withdrawn text at the end of the transcript. So that text follows the texts of its
 // finished inner steps.
 
 // withdraws reports whether the event withdraws its message or call; see [event.WithdrawnKey].
-func (f *fields) withdraws() bool {
+func (f *eventFields) withdraws() bool {
 	switch f.typ {
 	case event.TypeTextMessageEnd, event.TypeReasoningMessageEnd, event.TypeToolCallEnd:
 		return f.has(fMetadata) && string(scan.Member(f.get(fMetadata), event.WithdrawnKey)) == "true"
@@ -20,34 +23,36 @@ func (f *fields) withdraws() bool {
 }
 
 // withdraw records that the message or call with this unique id was withdrawn.
-func (n *naming) withdraw(space idSpace, name string) { put(&n.withdrawn, hashID(space, name), true) }
+func (n *uniqueIDs) withdraw(space idSpace, uniqueID string) {
+	put(&n.withdrawn, hashID(space, uniqueID), true)
+}
 
 // isWithdrawn reports whether the message or call with this unique id was withdrawn. A call that has started again, or
 // that a snapshot has brought back, is not withdrawn any more.
-func (n *naming) isWithdrawn(space idSpace, name string) bool {
-	return len(n.withdrawn) > 0 && n.withdrawn[hashID(space, name)]
+func (n *uniqueIDs) isWithdrawn(space idSpace, uniqueID string) bool {
+	return len(n.withdrawn) > 0 && n.withdrawn[hashID(space, uniqueID)]
 }
 
-// ignoresResult reports whether an event with unique ids is the result of a withdrawn call, or [naming.closesCompleted]. The
+// ignoresResult reports whether an event with unique ids is the result of a withdrawn call, or [uniqueIDs.closesCompleted]. The
 // cluster writes such results when it ends the run. Either would make the history unusable for models.
-func (n *naming) ignoresResult(f *fields) bool {
+func (n *uniqueIDs) ignoresResult(f *eventFields) bool {
 	return f.typ == event.TypeToolCallResult && n.isWithdrawn(callIDs, string(f.key(fToolCallID))) || n.closesCompleted(f)
 }
 
 // restoreCall records that the call with this unique id is in the conversation. It reports whether it was withdrawn.
-func (n *naming) restoreCall(name string) bool {
-	was := n.isWithdrawn(callIDs, name)
-	if was {
-		delete(n.withdrawn, hashID(callIDs, name))
+func (n *uniqueIDs) restoreCall(uniqueID string) bool {
+	wasWithdrawn := n.isWithdrawn(callIDs, uniqueID)
+	if wasWithdrawn {
+		delete(n.withdrawn, hashID(callIDs, uniqueID))
 	}
-	return was
+	return wasWithdrawn
 }
 
 // withdrawText removes a text or reasoning message. If the message has calls, only its text is removed, because the calls
 // have their own END events.
 func (t *transcriptFold) withdrawText(key string) {
-	e := t.conv.byID[key].edit()
-	if e == nil || e.msg.inToolRun() {
+	e := t.conv.byID[key].beforeEdit()
+	if e == nil || e.msg.isResultOrActivity() {
 		return // a result or an activity is not text
 	}
 	m := e.msg
@@ -67,24 +72,24 @@ func (t *transcriptFold) withdrawCall(key string) {
 	if !ok {
 		return
 	}
-	m := ref.owner.edit().msg
+	m := ref.owner.beforeEdit().msg
 	t.bytes -= ref.call.size()
 	t.bytes -= t.conv.removeCall(ref)
 	text := spanKey{spanText, "", keyOf(m.id)}
-	if !m.hasCalls && m.kind == contentNone && t.spans.open[text] == nil && t.lanes.holding(text) == nil {
+	if !m.hasCalls && m.kind == contentNone && t.spans.open[text] == nil && t.chunks.withSpan(text) == nil {
 		t.removeMessage(t.conv.entryOf(m))
 	}
 }
 
 func (t *transcriptFold) removeMessage(e *entry) {
-	t.names.withdraw(messageIDs, keyOf(e.msg.id))
+	t.ids.withdraw(messageIDs, keyOf(e.msg.id))
 	t.bytes -= t.conv.remove(e)
 }
 
-// wasWithdrawn reports whether a message of a run's input was withdrawn, or answers a withdrawn call. A client that
+// wasWithdrawn reports whether a message of a run's input was withdrawn, or is the result of a withdrawn call. A client that
 // followed the plain events still has such messages, and sends them back.
 func (t *transcriptFold) wasWithdrawn(m *message) bool {
-	return t.names.isWithdrawn(messageIDs, keyOf(m.id)) || m.role == roleTool && t.names.isWithdrawn(callIDs, keyOf(m.toolCallID))
+	return t.ids.isWithdrawn(messageIDs, keyOf(m.id)) || m.role == roleTool && t.ids.isWithdrawn(callIDs, keyOf(m.toolCallID))
 }
 
 // withdraw removes a call from the history.

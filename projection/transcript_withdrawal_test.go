@@ -181,7 +181,7 @@ func TestIndexesMatchTheMessages(t *testing.T) {
 	})
 }
 
-// describe returns the places to which the links and indexes of a conversation point.
+// describe returns the positions to which the links and indexes of a conversation point.
 func describe(c *conversation) map[string]int {
 	places := map[*entry]int{nil: -1}
 	for e := c.head; e != nil; e = e.next {
@@ -190,8 +190,8 @@ func describe(c *conversation) map[string]int {
 	d := map[string]int{"len": c.len, "tail": places[c.tail]}
 	for e := c.head; e != nil; e = e.next {
 		d[fmt.Sprint("before ", places[e])] = places[e.prev]
-		if e.run != nil {
-			d[fmt.Sprint("run of ", places[e])] = places[e.run.last]
+		if e.sequence != nil {
+			d[fmt.Sprint("run of ", places[e])] = places[e.sequence.last]
 		}
 	}
 	for id, e := range c.byID {

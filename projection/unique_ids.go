@@ -8,17 +8,17 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// naming gives every message and every call of a conversation a unique id.
+// uniqueIDs gives every message and every call of a conversation a unique id.
 //
 // Producers use ids again. Some model providers restart their call ids with every turn, and some hosts give every
-// message the same id. naming processes each event before the fold does. If an id is used again for something new,
-// naming replaces it in the event:
+// message the same id. uniqueIDs processes each event before the fold does. If an id is used again for something new,
+// uniqueIDs replaces it in the event:
 //
 //	get_weather:0          the first call with this id
 //	get_weather:0--2       the second one of the same run
 //	get_weather:0--r5      the first one in the thread's fifth run, if an earlier run has used the id
 //
-// Other events are not changed. So the folds and joining clients see only unique ids. Only naming decides what an id in
+// Other events are not changed. So the folds and joining clients see only unique ids. Only uniqueIDs decides what an id in
 // an event refers to:
 //
 //   - A message that starts again in its run continues, as in the published client.
@@ -26,28 +26,28 @@ import (
 //   - Everything that starts in a later run is new, except a call without a result.
 //   - A result belongs to the call with that id that waits for one. An earlier run can have made this call.
 //   - The messages of a snapshot or of an input are those of the conversation, in the same order.
-//   - A call in an earlier turn of a snapshot is none that the current run has streamed; see [turnNames].
+//   - A call in an earlier turn of a snapshot is none that the current run has streamed; see [turnIDs].
 //
-// An id that naming created can come back in an event, because hosts and clients read it from transcripts. It then
+// An id that uniqueIDs created can come back in an event, because hosts and clients read it from transcripts. It then
 // refers to the same message or call as in the transcript.
-type naming struct {
+type uniqueIDs struct {
 	run      uint64 // the current run's number in its thread, from 1
-	ended    bool   // its terminal event was taken, so a RUN_STARTED begins the next run
-	thinking thinking
-	turn     turnNames
+	ended    bool   // it has processed the run's terminal event, so a RUN_STARTED begins the next run
+	thinking thinkingConverter
+	turn     turnIDs
 	level15  bool // see [KindLevel15Transcript]
 
-	used  map[uint64]uint64  // ids in use, hashed: the number of the run that first used them
-	again map[idKey][]string // for an id with several uses: their unique ids, the oldest first
+	used   map[uint64]uint64  // ids in use, hashed: the number of the run that first used them
+	reused map[idKey][]string // for an id with several uses: their unique ids, the oldest first
 
-	messages   map[string]*messageUse // what ids refer to in the current run, by the producer's id
-	calls      map[string]*callUse    // calls of the current run, and calls of earlier runs without a result
-	answered   []string               // the producer's ids of the calls that have got a result in the current run
-	given      map[string]*callUse    // calls without a result whose id was replaced, by the ids that refer to them
-	results    map[uint64]uint64      // by hash of a tool message's id: the hash of its call
-	activities map[string]string      // the unique ids of activities, by the producer's id
-	asked      map[string]string      // by interrupt: its call, if the call's id was replaced
-	withdrawn  map[uint64]bool        // unique ids of withdrawn messages and calls, hashed
+	messages       map[string]*messageUse // what ids refer to in the current run, by the producer's id
+	calls          map[string]*callUse    // calls of the current run, and calls of earlier runs without a result
+	withResult     []string               // the producer's ids of the calls that have got a result in the current run
+	aliases        map[string]*callUse    // calls without a result whose id was replaced, by the other ids that refer to them
+	results        map[uint64]uint64      // by hash of a tool message's id: the hash of its call
+	activities     map[string]string      // the unique ids of activities, by the producer's id
+	interruptCalls map[string]string      // by interrupt: its call, if the call's id was replaced
+	withdrawn      map[uint64]bool        // unique ids of withdrawn messages and calls, hashed
 }
 
 // idSpace is the range in which ids are unique. A message and a call can have the same id.
@@ -65,7 +65,7 @@ type idKey struct {
 
 // messageUse is the first message of the current run with its producer's id. Text with that id is added to it.
 type messageUse struct {
-	name      string
+	uniqueID  string
 	assistant bool // it can have calls
 	count     int  // how many messages of the run have the id
 	ofCall    bool // it was created for the call with the same id, and has nothing else
@@ -73,18 +73,18 @@ type messageUse struct {
 
 // callUse is one call.
 type callUse struct {
-	id       string // the producer's
-	name     string
-	owner    string // the call's message; "" if a snapshot has removed the call
-	count    int    // how many calls of the run had the same producer's id when it began
-	answered bool
+	id        string // the producer's
+	uniqueID  string
+	owner     string // the call's message; "" if a snapshot has removed the call
+	count     int    // how many calls of the run had the same producer's id when it began
+	hasResult bool
 }
 
-func (n *naming) reset() {
-	*n = naming{run: 1}
+func (n *uniqueIDs) reset() {
+	*n = uniqueIDs{run: 1}
 }
 
-// put sets a key of a map, and creates the map if it does not exist. Most runs need only few of the maps in naming.
+// put sets a key of a map, and creates the map if it does not exist. Most runs need only few of the maps in uniqueIDs.
 func put[K comparable, V any](m *map[K]V, key K, value V) {
 	if *m == nil {
 		*m = make(map[K]V)
@@ -92,25 +92,26 @@ func put[K comparable, V any](m *map[K]V, key K, value V) {
 	(*m)[key] = value
 }
 
-// begin starts another run. It keeps only the calls without a result.
-func (n *naming) begin(run uint64) {
-	n.run, n.ended, n.thinking, n.turn = run, false, thinking{}, turnNames{}
+// beginRun starts another run. It keeps only the calls without a result.
+func (n *uniqueIDs) beginRun(run uint64) {
+	n.run, n.ended, n.thinking, n.turn = run, false, thinkingConverter{}, turnIDs{}
 	clear(n.messages)
-	for _, id := range n.answered {
-		if c := n.calls[id]; c != nil && c.answered { // a later call can have the id
+	for _, id := range n.withResult {
+		if c := n.calls[id]; c != nil && c.hasResult { // a later call can have the id
 			delete(n.calls, id)
 		}
 	}
-	n.answered = nil
+	n.withResult = nil
 }
 
-// next starts the run after the current one, if the current one has begun.
-func (n *naming) next() {
+// nextRun starts the run after the current one, if the current one has begun.
+func (n *uniqueIDs) nextRun() {
 	if len(n.used) > 0 || n.ended {
-		n.begin(n.run + 1)
+		n.beginRun(n.run + 1)
 	}
 }
 
+// hashID returns the key of an id in the maps of uniqueIDs.
 func hashID(space idSpace, id string) uint64 {
 	h := xxhash.Sum64String(id)
 	if space == callIDs {
@@ -119,46 +120,48 @@ func hashID(space idSpace, id string) uint64 {
 	return h
 }
 
-// hashOfInput is a second key in used for a message of a run's input. Under its first key, it counts for the run before.
+// hashOfInput is a second key in [uniqueIDs.used] for a message of a run's input. Under its first key, the message counts for the
+// run before. Under this one, it counts for the run with the input.
 func hashOfInput(id string) uint64 { return hashID(messageIDs, id) + 1 }
 
 // runOf returns the number of the run that has brought the message with a unique id.
-func (n *naming) runOf(name string) uint64 {
-	return cmp.Or(n.used[hashOfInput(name)], n.used[hashID(messageIDs, name)])
+func (n *uniqueIDs) runOf(uniqueID string) uint64 {
+	return cmp.Or(n.used[hashOfInput(uniqueID)], n.used[hashID(messageIDs, uniqueID)])
 }
 
-// unique returns a unique id for use number count of id in the current run. If that id is taken, it tries the next
+// allocate returns a unique id for use number count of id in the current run. If that id is taken, it tries the next
 // numbers. It also returns the number that it used.
-func (n *naming) unique(space idSpace, id string, count int) (string, int) {
+func (n *uniqueIDs) allocate(space idSpace, id string, count int) (string, int) {
 	for ; ; count++ {
-		name := numbered(id, count)
-		by, taken := n.used[hashID(space, name)]
-		if taken && by != n.run {
-			name += runMark + strconv.FormatUint(n.run, 10)
-			_, taken = n.used[hashID(space, name)]
+		uniqueID := numbered(id, count)
+		firstRun, taken := n.used[hashID(space, uniqueID)]
+		if taken && firstRun != n.run {
+			uniqueID += runMark + strconv.FormatUint(n.run, 10)
+			_, taken = n.used[hashID(space, uniqueID)]
 		}
 		if taken {
 			continue
 		}
-		put(&n.used, hashID(space, name), n.run)
-		if name != id {
+		put(&n.used, hashID(space, uniqueID), n.run)
+		if uniqueID != id {
 			key := idKey{space, id}
-			if n.again[key] == nil {
-				put(&n.again, key, []string{id})
+			if n.reused[key] == nil {
+				put(&n.reused, key, []string{id})
 			}
-			n.again[key] = append(n.again[key], name)
+			n.reused[key] = append(n.reused[key], uniqueID)
 		}
-		return name, count
+		return uniqueID, count
 	}
 }
 
 // The additions to an id contain only characters that model providers allow in ids.
 const (
-	countMark = "--"
-	runMark   = "--r"
-	placeMark = "--m" // only for [conversation.placeFor], so naming never creates the same id
+	countMark   = "--"
+	runMark     = "--r"
+	messageMark = "--m" // only for [conversation.resolveID], so uniqueIDs never creates the same id
 )
 
+// numbered returns the id for use number count within one run.
 func numbered(id string, count int) string {
 	if count <= 1 {
 		return id
@@ -176,28 +179,28 @@ func withoutSuffix(id string) string {
 	return id
 }
 
-// note records an id as used before the current run, unless it is already known.
-func (n *naming) note(space idSpace, id string) {
+// recordAsOlder records an id as used before the current run, unless it is already known.
+func (n *uniqueIDs) recordAsOlder(space idSpace, id string) {
 	if h := hashID(space, id); n.used[h] == 0 {
 		put(&n.used, h, n.run-1)
 	}
 }
 
-func (n *naming) known(space idSpace, id string) bool {
+func (n *uniqueIDs) isUsed(space idSpace, id string) bool {
 	_, ok := n.used[hashID(space, id)]
 	return ok
 }
 
 // latest returns what an id refers to if the current run has no call or message with this id.
-func (n *naming) latest(space idSpace, id string) string {
-	if uses := n.again[idKey{space, id}]; len(uses) > 0 {
+func (n *uniqueIDs) latest(space idSpace, id string) string {
+	if uses := n.reused[idKey{space, id}]; len(uses) > 0 {
 		return uses[len(uses)-1]
 	}
-	// The id contains its run's number because an earlier run had used it. After that run is purged, the id has no
-	// number.
-	if at := strings.LastIndex(id, runMark); at > 0 && !n.known(space, id) {
+	// A client can send an id with its run's number, which was added because an earlier run had used the id. After that earlier
+	// run is purged, the transcript has the id without the number.
+	if at := strings.LastIndex(id, runMark); at > 0 && !n.isUsed(space, id) {
 		run, err := strconv.ParseUint(id[at+len(runMark):], 10, 64)
-		if by, ok := n.used[hashID(space, id[:at])]; ok && err == nil && by == run {
+		if firstRun, ok := n.used[hashID(space, id[:at])]; ok && err == nil && firstRun == run {
 			return id[:at]
 		}
 	}
@@ -205,21 +208,21 @@ func (n *naming) latest(space idSpace, id string) string {
 }
 
 // addMessage returns the unique id of a new message.
-func (n *naming) addMessage(id string, assistant bool) string {
+func (n *uniqueIDs) addMessage(id string, assistant bool) string {
 	m := n.messages[id]
 	if m != nil {
-		var name string
-		name, m.count = n.unique(messageIDs, id, m.count+1)
-		return name
+		var uniqueID string
+		uniqueID, m.count = n.allocate(messageIDs, id, m.count+1)
+		return uniqueID
 	}
 	m = &messageUse{assistant: assistant}
-	m.name, m.count = n.unique(messageIDs, id, 1)
+	m.uniqueID, m.count = n.allocate(messageIDs, id, 1)
 	put(&n.messages, id, m)
-	return m.name
+	return m.uniqueID
 }
 
 // text returns the message to which a text belongs: the run's message with that id, or a new one.
-func (n *naming) text(id string, assistant bool) *messageUse {
+func (n *uniqueIDs) text(id string, assistant bool) *messageUse {
 	if n.messages[id] == nil {
 		n.addMessage(id, assistant)
 	}
@@ -228,123 +231,123 @@ func (n *naming) text(id string, assistant bool) *messageUse {
 }
 
 // message returns the unique id of the message to which an id refers.
-func (n *naming) message(id string) string {
+func (n *uniqueIDs) message(id string) string {
 	if m := n.messages[id]; m != nil {
-		return m.name
+		return m.uniqueID
 	}
 	return n.latest(messageIDs, id)
 }
 
 // waiting returns the call without a result to which an id refers. id can be the producer's id or the unique one.
-func (n *naming) waiting(id string) *callUse {
-	if c := n.calls[id]; c != nil && !c.answered {
+func (n *uniqueIDs) waiting(id string) *callUse {
+	if c := n.calls[id]; c != nil && !c.hasResult {
 		return c
 	}
-	return n.given[id]
+	return n.aliases[id]
 }
 
 // call returns the unique id of the call to which an id refers.
-func (n *naming) call(id string) string {
+func (n *uniqueIDs) call(id string) string {
 	if c := n.waiting(id); c != nil {
-		return c.name
+		return c.uniqueID
 	}
 	if c := n.calls[id]; c != nil {
-		return c.name
+		return c.uniqueID
 	}
 	return n.latest(callIDs, id)
 }
 
-// callOfResult is [naming.call] for a result. A client can have read the id in the projection of one run, where the call has
+// callOfResult is [uniqueIDs.call] for a result. A client can have read the id in the projection of one run, where the call has
 // another suffix than in its thread.
-func (n *naming) callOfResult(id string) string {
-	name := n.call(id)
-	if c := n.waiting(withoutSuffix(id)); c != nil && !n.level15 && !n.known(callIDs, name) {
-		return c.name
+func (n *uniqueIDs) callOfResult(id string) string {
+	uniqueID := n.call(id)
+	if c := n.waiting(withoutSuffix(id)); c != nil && !n.level15 && !n.isUsed(callIDs, uniqueID) {
+		return c.uniqueID
 	}
-	return name
+	return uniqueID
 }
 
 // addCall adds a new call and returns it.
-func (n *naming) addCall(id string) *callUse {
+func (n *uniqueIDs) addCall(id string) *callUse {
 	c := &callUse{id: id}
 	if old := n.calls[id]; old != nil {
 		c.count = old.count
 	}
-	c.name, c.count = n.unique(callIDs, id, c.count+1)
+	c.uniqueID, c.count = n.allocate(callIDs, id, c.count+1)
 	put(&n.calls, id, c)
-	n.give(id, c)
+	n.addAliases(id, c)
 	return c
 }
 
-// give registers a call under the ids that transcripts show for it: in the thread's transcript and in its run's own.
-func (n *naming) give(id string, c *callUse) {
-	for _, name := range []string{c.name, numbered(id, c.count)} {
-		if name != id && n.given[name] == nil {
-			put(&n.given, name, c)
+// addAliases registers a call under the ids that transcripts show for it: in the thread's transcript and in its run's own.
+func (n *uniqueIDs) addAliases(id string, c *callUse) {
+	for _, uniqueID := range []string{c.uniqueID, numbered(id, c.count)} {
+		if uniqueID != id && n.aliases[uniqueID] == nil {
+			put(&n.aliases, uniqueID, c)
 		}
 	}
 }
 
-// answer records that the call with that unique id has a result.
-func (n *naming) answer(name string) {
-	c := n.given[name]
+// recordResult records that the call with that unique id has a result.
+func (n *uniqueIDs) recordResult(uniqueID string) {
+	c := n.aliases[uniqueID]
 	if c == nil {
-		c = n.calls[name]
+		c = n.calls[uniqueID]
 	}
-	if c != nil && c.name == name {
-		if !c.answered {
-			c.answered, n.answered = true, append(n.answered, c.id)
+	if c != nil && c.uniqueID == uniqueID {
+		if !c.hasResult {
+			c.hasResult, n.withResult = true, append(n.withResult, c.id)
 		}
-		for _, id := range []string{name, strings.TrimSuffix(name, runMark+strconv.FormatUint(n.used[hashID(callIDs, name)], 10))} {
-			if n.given[id] == c {
-				delete(n.given, id)
+		for _, id := range []string{uniqueID, strings.TrimSuffix(uniqueID, runMark+strconv.FormatUint(n.used[hashID(callIDs, uniqueID)], 10))} {
+			if n.aliases[id] == c {
+				delete(n.aliases, id)
 			}
 		}
 	}
-	n.note(callIDs, name)
+	n.recordAsOlder(callIDs, uniqueID)
 }
 
 // owner returns the message of a new call. This is the parent that the call names, if it can have calls. Otherwise it
 // is a new message, which has the same id as the call, as in the client.
-func (n *naming) owner(parent, id, call string) string {
+func (n *uniqueIDs) owner(parent, id, call string) string {
 	if parent != "" {
 		if m := n.text(parent, true); m.assistant {
-			return m.name
+			return m.uniqueID
 		}
 	}
-	name, count := n.unique(messageIDs, call, 1)
+	uniqueID, count := n.allocate(messageIDs, call, 1)
 	if n.messages[id] == nil {
-		put(&n.messages, id, &messageUse{name: name, assistant: true, count: count, ofCall: true})
+		put(&n.messages, id, &messageUse{uniqueID: uniqueID, assistant: true, count: count, ofCall: true})
 	}
-	return name
+	return uniqueID
 }
 
-// lookBack limits the search for a result to correct, if many results have the same id.
-const lookBack = 16
+// maxResultSearch limits the search for a result to correct, if many results have the same id.
+const maxResultSearch = 16
 
 // result returns the unique id of a result's message. The same message for the same call is a correction.
-func (n *naming) result(id, call string) string {
-	about := hashID(callIDs, call)
-	uses := n.again[idKey{messageIDs, id}]
-	if len(uses) == 0 && n.results[hashID(messageIDs, id)] == about {
+func (n *uniqueIDs) result(id, call string) string {
+	callHash := hashID(callIDs, call)
+	uses := n.reused[idKey{messageIDs, id}]
+	if len(uses) == 0 && n.results[hashID(messageIDs, id)] == callHash {
 		return id
 	}
-	for i := len(uses) - 1; i >= max(0, len(uses)-lookBack); i-- {
-		if n.results[hashID(messageIDs, uses[i])] == about {
+	for i := len(uses) - 1; i >= max(0, len(uses)-maxResultSearch); i-- {
+		if n.results[hashID(messageIDs, uses[i])] == callHash {
 			return uses[i]
 		}
 	}
-	name := n.addMessage(id, false)
-	put(&n.results, hashID(messageIDs, name), about)
-	return name
+	uniqueID := n.addMessage(id, false)
+	put(&n.results, hashID(messageIDs, uniqueID), callHash)
+	return uniqueID
 }
 
 // activity returns the unique id of an activity. An activity continues from run to run.
-func (n *naming) activity(id string) string {
-	name, known := n.activities[id]
+func (n *uniqueIDs) activity(id string) string {
+	uniqueID, known := n.activities[id]
 	if !known {
-		name, _ = n.unique(messageIDs, id, 1)
-		put(&n.activities, id, name)
+		uniqueID, _ = n.allocate(messageIDs, id, 1)
+		put(&n.activities, id, uniqueID)
 	}
-	return name
+	return uniqueID
 }

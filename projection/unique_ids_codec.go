@@ -8,12 +8,12 @@ import (
 
 func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K { return slices.Sorted(maps.Keys(m)) }
 
-// names writes a naming: the run, the ids in use, the ids with several uses, what ids refer to now, the
-// withdrawn ids, and the turn.
-func (e *encoder) names(n *naming) {
+// uniqueIDs writes the state of the unique ids into a checkpoint: the run, the ids in use, the ids with several uses, what ids
+// refer to now, the withdrawn ids, and the turn.
+func (e *encoder) uniqueIDs(n *uniqueIDs) {
 	e.Uvarint(n.run)
 	e.Flag(n.ended)
-	for _, t := range []*tally{&n.thinking.spans, &n.thinking.messages} {
+	for _, t := range []*spanCounter{&n.thinking.spans, &n.thinking.messages} {
 		e.Uvarint(t.begun)
 		e.Flag(t.open)
 	}
@@ -22,22 +22,22 @@ func (e *encoder) names(n *naming) {
 		e.Uint64(h)
 		e.Uvarint(n.used[h])
 	}
-	e.Uvarint(uint64(len(n.again)))
-	for _, key := range slices.SortedFunc(maps.Keys(n.again), func(a, b idKey) int {
+	e.Uvarint(uint64(len(n.reused)))
+	for _, key := range slices.SortedFunc(maps.Keys(n.reused), func(a, b idKey) int {
 		return cmp.Or(cmp.Compare(a.space, b.space), cmp.Compare(a.id, b.id))
 	}) {
 		e.Byte(byte(key.space))
 		e.Text(key.id)
-		e.Uvarint(uint64(len(n.again[key])))
-		for _, name := range n.again[key] {
-			e.Text(name)
+		e.Uvarint(uint64(len(n.reused[key])))
+		for _, uniqueID := range n.reused[key] {
+			e.Text(uniqueID)
 		}
 	}
 	e.Uvarint(uint64(len(n.messages)))
 	for _, id := range sortedKeys(n.messages) {
 		m := n.messages[id]
 		e.Text(id)
-		e.Text(m.name)
+		e.Text(m.uniqueID)
 		e.Flag(m.assistant)
 		e.Uvarint(uint64(m.count))
 		e.Flag(m.ofCall)
@@ -46,17 +46,17 @@ func (e *encoder) names(n *naming) {
 	for _, id := range sortedKeys(n.calls) {
 		c := n.calls[id]
 		e.Text(id)
-		e.Text(c.name)
+		e.Text(c.uniqueID)
 		e.Text(c.owner)
 		e.Uvarint(uint64(c.count))
-		e.Flag(c.answered)
+		e.Flag(c.hasResult)
 	}
 	e.Uvarint(uint64(len(n.results)))
 	for _, h := range sortedKeys(n.results) {
 		e.Uint64(h)
 		e.Uint64(n.results[h])
 	}
-	for _, m := range []map[string]string{n.activities, n.asked} {
+	for _, m := range []map[string]string{n.activities, n.interruptCalls} {
 		e.Uvarint(uint64(len(m)))
 		for _, id := range sortedKeys(m) {
 			e.Text(id)
@@ -80,10 +80,10 @@ func (e *encoder) names(n *naming) {
 	}
 }
 
-func (d *decoder) names(n *naming) {
+func (d *decoder) uniqueIDs(n *uniqueIDs) {
 	n.reset()
 	n.run, n.ended = d.Uvarint(), d.Flag()
-	for _, t := range []*tally{&n.thinking.spans, &n.thinking.messages} {
+	for _, t := range []*spanCounter{&n.thinking.spans, &n.thinking.messages} {
 		t.begun, t.open = d.Uvarint(), d.Flag()
 	}
 	for range d.count() {
@@ -93,27 +93,27 @@ func (d *decoder) names(n *naming) {
 	for range d.count() {
 		key := idKey{idSpace(d.Byte()), d.Text()}
 		for range d.count() {
-			put(&n.again, key, append(n.again[key], d.Text()))
+			put(&n.reused, key, append(n.reused[key], d.Text()))
 		}
 	}
 	for range d.count() {
 		id := d.Text()
-		put(&n.messages, id, &messageUse{name: d.Text(), assistant: d.Flag(), count: int(d.Uvarint()), ofCall: d.Flag()})
+		put(&n.messages, id, &messageUse{uniqueID: d.Text(), assistant: d.Flag(), count: int(d.Uvarint()), ofCall: d.Flag()})
 	}
 	for range d.count() {
 		id := d.Text()
-		c := &callUse{id: id, name: d.Text(), owner: d.Text(), count: int(d.Uvarint()), answered: d.Flag()}
-		if put(&n.calls, id, c); c.answered {
-			n.answered = append(n.answered, id)
+		c := &callUse{id: id, uniqueID: d.Text(), owner: d.Text(), count: int(d.Uvarint()), hasResult: d.Flag()}
+		if put(&n.calls, id, c); c.hasResult {
+			n.withResult = append(n.withResult, id)
 		} else {
-			n.give(id, c)
+			n.addAliases(id, c)
 		}
 	}
 	for range d.count() {
 		h := d.Uint64()
 		put(&n.results, h, d.Uint64())
 	}
-	for _, m := range []*map[string]string{&n.activities, &n.asked} {
+	for _, m := range []*map[string]string{&n.activities, &n.interruptCalls} {
 		for range d.count() {
 			id := d.Text()
 			put(m, id, d.Text())

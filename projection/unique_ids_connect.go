@@ -10,43 +10,43 @@ import (
 
 // Names replaces ids in the events after a snapshot, so that they match the ids in the snapshot. Otherwise a client
 // that joins a thread could confuse a call of the open run with an earlier call that had the same id.
-type Names struct{ naming naming }
+type Names struct{ ids uniqueIDs }
 
 // NamesOf returns the Names for the events after those in transcript. The fold must take no more events.
-func NamesOf(transcript Fold) *Names { return &Names{transcript.(*transcriptFold).names} }
+func NamesOf(transcript Fold) *Names { return &Names{transcript.(*transcriptFold).ids} }
 
 // Event returns raw itself, or a copy with other ids. Events must come in the order of the log.
 func (n *Names) Event(raw []byte) []byte {
-	var f fields
+	var f eventFields
 	if !f.parse(raw) {
 		return raw
 	}
-	within, length := cap(raw)-cap(f.raw), len(f.raw) // the event can be inside a record
-	translated := n.naming.thinking.take(&f)
-	edits := n.naming.edits(&f)
+	start, length := cap(raw)-cap(f.raw), len(f.raw) // the event can be inside a record
+	translated := n.ids.thinking.convert(&f)
+	edits := n.ids.edits(&f)
 	if translated {
-		return slices.Concat(raw[:within], splice(f.raw, edits), raw[within+length:])
+		return slices.Concat(raw[:start], splice(f.raw, edits), raw[start+length:])
 	}
 	if len(edits) == 0 {
 		return raw
 	}
 	for i := range edits {
-		edits[i].from += within
-		edits[i].to += within
+		edits[i].from += start
+		edits[i].to += start
 	}
 	return splice(raw, edits)
 }
 
 // NameInterrupts replaces the call ids in interrupts by the ids that the transcript uses.
 func NameInterrupts(transcript Fold, interrupts []event.Interrupt) {
-	names := &transcript.(*transcriptFold).names
+	names := &transcript.(*transcriptFold).ids
 	for i := range interrupts {
-		call, renamed := names.asked[interrupts[i].InterruptID]
-		about := scan.Member(interrupts[i].Interrupt, "toolCallId")
-		if !renamed || !scan.IsString(about) {
+		call, renamed := names.interruptCalls[interrupts[i].InterruptID]
+		callID := scan.Member(interrupts[i].Interrupt, "toolCallId")
+		if !renamed || !scan.IsString(callID) {
 			continue
 		}
-		at := cap(interrupts[i].Interrupt) - cap(about)
-		interrupts[i].Interrupt = json.RawMessage(splice(interrupts[i].Interrupt, []edit{{at, at + len(about), quote(call)}}))
+		at := cap(interrupts[i].Interrupt) - cap(callID) // callID is a slice of the interrupt, so its capacity shows where it starts
+		interrupts[i].Interrupt = json.RawMessage(splice(interrupts[i].Interrupt, []edit{{at, at + len(callID), quote(call)}}))
 	}
 }

@@ -8,30 +8,33 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
+// This file finds the ids in each type of event, and replaces them by those of [uniqueIDs]. It edits the bytes of the event, so
+// all other bytes stay as they were sent.
+
 // edit replaces a part of an event.
 type edit struct {
 	from, to int
 	text     string
 }
 
-// renaming collects the changes to one event.
-type renaming struct {
-	*naming
+// idRewriter collects the changes to one event.
+type idRewriter struct {
+	*uniqueIDs
 	raw   []byte
 	edits []edit
 }
 
-// take replaces the ids in an event that refer to something else in the conversation.
-func (n *naming) take(f *fields) {
-	n.thinking.take(f)
+// apply records an event, and replaces its ids by the unique ones.
+func (n *uniqueIDs) apply(f *eventFields) {
+	n.thinking.convert(f)
 	if edits := n.edits(f); len(edits) > 0 {
 		f.parse(splice(f.raw, edits))
 	}
 }
 
 // edits records an event and returns the changes to it.
-func (n *naming) edits(f *fields) []edit {
-	r := renaming{naming: n, raw: f.raw}
+func (n *uniqueIDs) edits(f *eventFields) []edit {
+	r := idRewriter{uniqueIDs: n, raw: f.raw}
 	switch f.typ {
 	case event.TypeTextMessageContent, event.TypeTextMessageEnd, event.TypeReasoningMessageContent, event.TypeReasoningMessageEnd:
 		r.message(f, fMessageID)
@@ -61,7 +64,7 @@ func (n *naming) edits(f *fields) []edit {
 		r.message(f, fParentMessageID)
 	case event.TypeRunStarted:
 		if n.ended {
-			n.begin(n.run + 1)
+			n.beginRun(n.run + 1)
 		}
 		if scan.IsObject(f.get(fInput)) {
 			r.list(scan.Member(f.get(fInput), "messages"), false)
@@ -96,37 +99,38 @@ func splice(raw []byte, edits []edit) []byte {
 	return append(out, raw[at:]...)
 }
 
-// place returns the position of a value in its event.
-func (r *renaming) place(value []byte) int { return cap(r.raw) - cap(value) }
+// position returns where a value starts in its event. value must be a slice of r.raw.
+func (r *idRewriter) position(value []byte) int { return cap(r.raw) - cap(value) }
 
-// set changes the id in a string member.
-func (r *renaming) set(value []byte, id string) {
+// set changes the id in a string field.
+func (r *idRewriter) set(value []byte, id string) {
 	if string(keyBytes(value)) != id {
-		at := r.place(value)
+		at := r.position(value)
 		r.edits = append(r.edits, edit{at, at + len(value), quote(id)})
 	}
 }
 
 // message and call replace references. If no id has been replaced yet, there is nothing to do.
-func (r *renaming) message(f *fields, n field) {
-	if len(r.again) > 0 && f.has(n) {
-		r.set(f.get(n), r.naming.message(string(f.key(n))))
+func (r *idRewriter) message(f *eventFields, n field) {
+	if len(r.reused) > 0 && f.has(n) {
+		r.set(f.get(n), r.uniqueIDs.message(string(f.key(n))))
 	}
 }
 
-func (r *renaming) call(f *fields, n field) {
-	if len(r.again) > 0 && f.has(n) {
-		r.set(f.get(n), r.naming.call(string(f.key(n))))
+func (r *idRewriter) call(f *eventFields, n field) {
+	if len(r.reused) > 0 && f.has(n) {
+		r.set(f.get(n), r.uniqueIDs.call(string(f.key(n))))
 	}
 }
 
-func (r *renaming) text(f *fields) {
+// text replaces the id of an event that starts or continues a text or reasoning message.
+func (r *idRewriter) text(f *eventFields) {
 	if !f.has(fMessageID) {
 		return
 	}
 	if m := r.messages[string(f.key(fMessageID))]; m != nil { // true for most chunks
 		m.ofCall = false
-		r.set(f.get(fMessageID), m.name)
+		r.set(f.get(fMessageID), m.uniqueID)
 		return
 	}
 	assistant := (f.typ == event.TypeTextMessageStart || f.typ == event.TypeTextMessageChunk) &&
@@ -134,7 +138,8 @@ func (r *renaming) text(f *fields) {
 	r.set(f.get(fMessageID), r.addMessage(string(f.key(fMessageID)), assistant))
 }
 
-func (r *renaming) callStart(f *fields) {
+// callStart replaces the ids of a call and of its parent message, in an event that starts or continues the call.
+func (r *idRewriter) callStart(f *eventFields) {
 	if !f.has(fToolCallID) {
 		return
 	}
@@ -152,61 +157,62 @@ func (r *renaming) callStart(f *fields) {
 	} else if r.turn.streamed[id] == 0 {
 		put(&r.turn.continued, id, 1)
 	}
-	if r.restoreCall(c.name) {
+	if r.restoreCall(c.uniqueID) {
 		// The call gets a new message, unless its own one was removed with it and can be created again.
-		if m := r.messages[id]; parent != "" || m == nil || !m.ofCall || m.name != c.owner {
+		if m := r.messages[id]; parent != "" || m == nil || !m.ofCall || m.uniqueID != c.owner {
 			c.owner = ""
 		}
 	}
 	if c.owner == "" {
-		c.owner = r.owner(parent, id, c.name)
+		c.owner = r.owner(parent, id, c.uniqueID)
 	}
-	r.set(f.get(fToolCallID), c.name)
+	r.set(f.get(fToolCallID), c.uniqueID)
 	switch {
-	case parent != "" || f.has(fParentMessageID) && c.owner != c.name:
+	case parent != "" || f.has(fParentMessageID) && c.owner != c.uniqueID:
 		r.set(f.get(fParentMessageID), c.owner)
-	case c.owner != c.name && r.known(messageIDs, c.name): // the client would give the call to a message of its own
-		at := bytes.LastIndexByte(f.raw, '}') // after a null, because the last member with a name counts
+	case c.owner != c.uniqueID && r.isUsed(messageIDs, c.uniqueID): // the client would give the call to a message of its own
+		at := bytes.LastIndexByte(f.raw, '}') // after a null, because the last field with a name counts
 		r.edits = append(r.edits, edit{at, at, `,"parentMessageId":` + quote(c.owner)})
 	}
 }
 
-func (r *renaming) result(f *fields) {
+// result replaces the ids of a TOOL_CALL_RESULT, and records that its call has a result.
+func (r *idRewriter) result(f *eventFields) {
 	if !f.has(fToolCallID) {
 		return
 	}
 	call := r.callOfResult(string(f.key(fToolCallID)))
-	r.answer(call)
+	r.recordResult(call)
 	r.set(f.get(fToolCallID), call)
 	if f.has(fMessageID) {
-		r.set(f.get(fMessageID), r.naming.result(string(f.key(fMessageID)), call))
+		r.set(f.get(fMessageID), r.uniqueIDs.result(string(f.key(fMessageID)), call))
 	}
 }
 
 // outcome replaces the ids of the calls for which a RUN_FINISHED waits.
-func (r *renaming) outcome(f *fields) {
+func (r *idRewriter) outcome(f *eventFields) {
 	outcome := f.get(fOutcome)
-	if len(r.again) == 0 || !scan.IsObject(outcome) {
+	if len(r.reused) == 0 || !scan.IsObject(outcome) {
 		return
 	}
 	pending := scan.Elements(scan.Member(outcome, "pendingToolCallIds"))
 	for v, ok := pending.Next(); ok; v, ok = pending.Next() {
 		if scan.IsString(v) {
-			r.set(v, r.naming.call(string(keyBytes(v))))
+			r.set(v, r.uniqueIDs.call(string(keyBytes(v))))
 		}
 	}
 	interrupts := scan.Elements(scan.Member(outcome, "interrupts"))
 	for v, ok := interrupts.Next(); ok; v, ok = interrupts.Next() {
-		about, id := scan.Member(v, "toolCallId"), scan.Member(v, "id")
-		if !scan.IsString(about) {
+		callID, id := scan.Member(v, "toolCallId"), scan.Member(v, "id")
+		if !scan.IsString(callID) {
 			continue
 		}
-		call := r.naming.call(string(keyBytes(about)))
-		r.set(about, call)
-		if scan.IsString(id) && call != string(keyBytes(about)) {
-			put(&r.asked, string(keyBytes(id)), call)
+		call := r.uniqueIDs.call(string(keyBytes(callID)))
+		r.set(callID, call)
+		if scan.IsString(id) && call != string(keyBytes(callID)) {
+			put(&r.interruptCalls, string(keyBytes(id)), call)
 		} else if scan.IsString(id) {
-			delete(r.asked, string(keyBytes(id)))
+			delete(r.interruptCalls, string(keyBytes(id)))
 		}
 	}
 }

@@ -33,7 +33,7 @@ func heard(first uint64, runs ...[]string) string {
 	return strings.Join(list, " ")
 }
 
-func said(text string) []string {
+func textMessage(text string) []string {
 	return []string{`{"type":"RUN_STARTED"}`, `{"type":"TEXT_MESSAGE_START","messageId":"m"}`,
 		`{"type":"TEXT_MESSAGE_CONTENT","messageId":"m","delta":"` + text + `"}`, `{"type":"RUN_FINISHED"}`}
 }
@@ -42,7 +42,7 @@ func said(text string) []string {
 // show.
 func TestListsOfReusedIDs(t *testing.T) {
 	t.Parallel()
-	one, two := said("one"), said("two")
+	one, two := textMessage("one"), textMessage("two")
 	message := func(id, text string) string { return `{"id":"` + id + `","role":"assistant","content":"` + text + `"}` }
 	snapshot := func(list ...string) []string {
 		return []string{`{"type":"RUN_STARTED"}`, `{"type":"MESSAGES_SNAPSHOT","messages":[` + strings.Join(list, ",") + `]}`}
@@ -69,7 +69,7 @@ func TestListsOfReusedIDs(t *testing.T) {
 }
 
 // A result finds its call by either id, also if the run that first had the id has been purged.
-func TestAnswersToReusedIDs(t *testing.T) {
+func TestResultsForReusedIDs(t *testing.T) {
 	t.Parallel()
 	call := []string{`{"type":"RUN_STARTED"}`, `{"type":"TOOL_CALL_START","toolCallId":"c","toolCallName":"f"}`, `{"type":"TOOL_CALL_END","toolCallId":"c"}`}
 	result := func(id, content string) string {

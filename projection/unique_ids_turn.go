@@ -12,23 +12,23 @@ import (
 // A snapshot repeats earlier turns, and their calls can have the id of a call that the current run has streamed. The conversation
 // may lack those turns, so counting the uses of an id is not enough. The result of an earlier turn must not go to the new call.
 
-// turnNames is what [naming] knows about the turn of the current run.
-type turnNames struct {
+// turnIDs is what [uniqueIDs] knows about the turn of the current run.
+type turnIDs struct {
 	userMessage string // the unique id of the user's message that begins the turn, or "" until a list has it
 	userContent uint64 // a hash of its content, because a snapshot can give it another id
 
 	streamed  map[string]int  // how many calls the run's events have begun, by the producer's id
-	continued map[string]int  // 1 if they have started a call again that has waited for its result since before them
+	continued map[string]int  // 1 if the run's events have started a call again that was still waiting for its result
 	listed    map[string]int  // how many further calls of the turn the run's snapshots have had
 	completed map[uint64]bool // the run's calls, hashed, whose results are in its newest snapshot
 }
 
-// beginAt notes the user's message that begins the turn.
-func (t *turnNames) beginAt(m listed) {
-	t.userMessage, t.userContent = m.name, m.contentHash()
+// beginAt records the user's message that begins the turn.
+func (t *turnIDs) beginAt(m listedMessage) {
+	t.userMessage, t.userContent = m.uniqueID, m.contentHash()
 }
 
-func (m listed) contentHash() uint64 {
+func (m listedMessage) contentHash() uint64 {
 	content := scan.Member(m.raw, "content")
 	if scan.IsString(content) {
 		content = keyBytes(content)
@@ -36,8 +36,8 @@ func (m listed) contentHash() uint64 {
 	return xxhash.Sum64(content)
 }
 
-// noteInput takes the user's message of the turn from the first input that has one.
-func (t *turnNames) noteInput(list []listed) {
+// recordInput takes the user's message of the turn from the first input that has one.
+func (t *turnIDs) recordInput(list []listedMessage) {
 	for _, m := range slices.Backward(list) {
 		if m.role == roleUser && t.userMessage == "" {
 			t.beginAt(m)
@@ -47,8 +47,8 @@ func (t *turnNames) noteInput(list []listed) {
 
 // find returns the index at which the turn begins in a snapshot. If the snapshot lacks the turn's user message, or that is not
 // known yet, the turn begins at the last user's message up to the first message that the run has streamed.
-func (t *turnNames) find(list []listed) (beginning int) {
-	if at := slices.IndexFunc(list, func(m listed) bool { return m.role == roleUser && m.name == t.userMessage }); at >= 0 {
+func (t *turnIDs) find(list []listedMessage) (beginning int) {
+	if at := slices.IndexFunc(list, func(m listedMessage) bool { return m.role == roleUser && m.uniqueID == t.userMessage }); at >= 0 {
 		return at
 	}
 	for at, m := range slices.Backward(list) {
@@ -71,51 +71,51 @@ func (t *turnNames) find(list []listed) (beginning int) {
 	return beginning
 }
 
-// ownCalls counts by id the calls of a turn, except those in messages that are older than the run. Each id of the snapshot is a key.
-func ownCalls(list []listed, beginning int) map[string]int {
+// countTurnCalls counts by id the calls of a turn, except those in messages that are older than the run. Each id of the snapshot is a key.
+func countTurnCalls(list []listedMessage, beginning int) map[string]int {
 	counts := make(map[string]int)
 	for i, m := range list {
-		own := 0
+		inTurn := 0
 		if i >= beginning && !m.older {
-			own = 1
+			inTurn = 1
 		}
 		for _, c := range m.calls {
-			counts[string(keyBytes(c))] += own
+			counts[string(keyBytes(c))] += inTurn
 		}
 	}
 	return counts
 }
 
-// noteOwnCalls takes a result of [ownCalls]. A START that seemed to continue an older call has begun a new one if the turn has
-// a further call with its id. It reports whether that is so.
-func (t *turnNames) noteOwnCalls(id string, own int) (wasNew bool) {
-	if wasNew = t.continued[id] > 0 && own > t.streamed[id]+t.listed[id]; wasNew {
+// recordTurnCalls records how many calls with an id the turn has in a snapshot; see [countTurnCalls]. A START event may have seemed
+// to continue an older call. If the turn has a further call with its id, that event has begun a new call, and wasNew is true.
+func (t *turnIDs) recordTurnCalls(id string, inTurn int) (wasNew bool) {
+	if wasNew = t.continued[id] > 0 && inTurn > t.streamed[id]+t.listed[id]; wasNew {
 		put(&t.streamed, id, t.streamed[id]+1)
 		delete(t.continued, id)
 	}
-	if further := own - t.streamed[id]; further > t.listed[id] {
+	if further := inTurn - t.streamed[id]; further > t.listed[id] {
 		put(&t.listed, id, further)
 	}
 	return wasNew
 }
 
-// separateTurns prepares the lineups of a snapshot, so that only calls of the current run's turn refer to calls that the run has
+// separateTurns prepares the occurrences of a snapshot's ids, so that only calls of the current run's turn refer to calls that the run has
 // streamed. It returns the index at which that turn begins.
-func (n *naming) separateTurns(list []listed, l lineups) int {
+func (n *uniqueIDs) separateTurns(list []listedMessage, l listIDs) int {
 	beginning := n.turn.find(list)
-	own := ownCalls(list, beginning)
-	for _, id := range sortedKeys(own) {
-		wasNew := n.turn.noteOwnCalls(id, own[id])
+	inTurn := countTurnCalls(list, beginning)
+	for _, id := range sortedKeys(inTurn) {
+		wasNew := n.turn.recordTurnCalls(id, inTurn[id])
 		streamed := n.turn.streamed[id]
 		if streamed == 0 {
 			continue
 		}
 		at, uses := l[idKey{callIDs, id}], len(n.callUses(id))
-		unknown := at.places - own[id] - (uses - streamed) // calls before the run's own that the conversation lacks
+		unknown := at.inList - inTurn[id] - (uses - streamed) // calls before the run's own that the conversation lacks
 		if n.waiting(id) != nil {
-			at.lacks = streamed + n.turn.listed[id] - own[id]
+			at.missingAtEnd = streamed + n.turn.listed[id] - inTurn[id]
 		} else { // no result can be misread, so a call keeps its id if a user's message only follows it
-			unknown = min(unknown, at.places-uses)
+			unknown = min(unknown, at.inList-uses)
 		}
 		if wasNew && unknown > 0 { // the new call keeps the unique id, so the older one needs another
 			n.insertCall(id, uses-streamed)
@@ -129,22 +129,22 @@ func (n *naming) separateTurns(list []listed, l lineups) int {
 }
 
 // callUses returns the unique ids of the calls with a producer's id that is in use, the oldest first.
-func (n *naming) callUses(id string) []string {
-	if uses := n.again[idKey{callIDs, id}]; len(uses) > 0 {
+func (n *uniqueIDs) callUses(id string) []string {
+	if uses := n.reused[idKey{callIDs, id}]; len(uses) > 0 {
 		return uses
 	}
 	return []string{id}
 }
 
-// insertCall adds a call of an earlier turn at an index of [naming.callUses].
-func (n *naming) insertCall(id string, at int) {
+// insertCall adds a call of an earlier turn at an index of [uniqueIDs.callUses].
+func (n *uniqueIDs) insertCall(id string, at int) {
 	uses := slices.Clone(n.callUses(id))
-	name, _ := n.unique(callIDs, id, len(uses)+1)
-	n.again[idKey{callIDs, id}] = slices.Insert(uses, max(0, at), name)
+	uniqueID, _ := n.allocate(callIDs, id, len(uses)+1)
+	n.reused[idKey{callIDs, id}] = slices.Insert(uses, max(0, at), uniqueID)
 }
 
 // callOfEarlierTurn returns the unique id of the call for a result of an earlier turn, if the snapshot lacks that call.
-func (n *naming) callOfEarlierTurn(id string) string {
+func (n *uniqueIDs) callOfEarlierTurn(id string) string {
 	streamed := n.turn.streamed[id]
 	if streamed == 0 || n.waiting(id) == nil {
 		return n.call(id)
@@ -158,7 +158,7 @@ func (n *naming) callOfEarlierTurn(id string) string {
 
 // closesCompleted reports whether an event with unique ids says that a call was interrupted, although a snapshot has its result.
 // The cluster writes such an event when it ends the run, because its rules read no snapshots.
-func (n *naming) closesCompleted(f *fields) bool {
+func (n *uniqueIDs) closesCompleted(f *eventFields) bool {
 	return f.typ == event.TypeToolCallResult && len(n.turn.completed) > 0 && n.turn.completed[hashID(callIDs, string(f.key(fToolCallID)))] &&
 		string(scan.Member(f.get(fMetadata), "interrupted")) == "true"
 }

@@ -2,30 +2,34 @@ package earlier
 
 import "slices"
 
-// A program cancels a step in two ways. Python cancels its task, and JavaScript and Go cancel a wait: the step gets a record
-// of the cancel, and never returns. Or Go cancels the context of a function: the step fails, and its record has cancelledAfter.
+// This file records which steps a failed run has cancelled, so that a retry can tell whether a failure has caused the cancel.
 //
-// All of this needs [event.RetryNote.ByCancel]. Without it, each cancel counts as a failure at the place of its record.
+// A program cancels a step in two ways:
+//
+//   - Python cancels its task, and JavaScript and Go cancel a wait. The step gets a record of the cancel, and never returns.
+//   - Go cancels the context of a function. The step fails, and its record has cancelledAfter.
+//
+// All of this needs [event.RetryNote.ByCancel]. Without it, each cancel counts as a failure at the position of its record.
 
-// takeByCancel is [call.take] with the knowledge of cancels.
-func (c *call) takeByCancel(m *mark, place int) {
+// applyWithCancels is [stepCall.apply] with the knowledge of cancels.
+func (c *stepCall) applyWithCancels(m *retryRecord, position int) {
 	switch {
 	case m.kind == cancel:
-		c.takeCancel(m, place)
-	case c.hasCancel() && m.kind == success: // the function has not got it
+		c.applyCancel(m, position)
+	case c.hasCancel() && m.kind == success: // the function of the scope has never got this result
 		c.result = m
 	case c.hasCancel() && m.kind.isOutcome():
 		c.failures = append(c.failures, m)
 	default:
-		c.take(m, place)
+		c.apply(m, position)
 		if m.cancelled {
 			c.cancel, c.cancelledAfter = m, c.in.byName[m.cancelledAfter]
 		}
 	}
 }
 
-// takeCancel notes the record of a cancel. The function never gets the step's outcome, also if that was stored.
-func (c *call) takeCancel(m *mark, place int) {
+// applyCancel applies the record of a cancel. The function of the scope never gets the step's outcome, even if that was stored.
+func (c *stepCall) applyCancel(m *retryRecord, position int) {
 	s := c.in
 	if at := slices.Index(s.outcomes, c); at >= 0 {
 		s.outcomes = slices.Delete(s.outcomes, at, at+1)
@@ -33,7 +37,7 @@ func (c *call) takeCancel(m *mark, place int) {
 			later.ended.results--
 		}
 	}
-	c.failures, c.cancel, c.ended = append(c.failures, m), m, moment{place, len(s.outcomes)}
+	c.failures, c.cancel, c.ended = append(c.failures, m), m, moment{position, len(s.outcomes)}
 	if m.seen >= 0 {
 		c.ended.results = min(m.seen, len(s.outcomes))
 	}
@@ -42,7 +46,7 @@ func (c *call) takeCancel(m *mark, place int) {
 
 // outcomeBefore returns the step whose outcome the function had got last at a moment, or nil. The failure of a cancelled
 // function does not count, because it only follows from the cancel.
-func (s *scope) outcomeBefore(m moment) *call {
+func (s *scope) outcomeBefore(m moment) *stepCall {
 	for _, c := range slices.Backward(s.outcomes[:min(m.results, len(s.outcomes))]) {
 		if !c.isCancelled() {
 			return c
@@ -51,22 +55,23 @@ func (s *scope) outcomeBefore(m moment) *call {
 	return nil
 }
 
-func (c *call) isCancelled() bool { return c.cancel != nil }
+// isCancelled reports whether the step was cancelled in either way.
+func (c *stepCall) isCancelled() bool { return c.cancel != nil }
 
 // hasCancel reports whether the step has the record of a cancel, which a host waits for.
-func (c *call) hasCancel() bool { return c.cancel != nil && c.cancel.kind == cancel }
+func (c *stepCall) hasCancel() bool { return c.cancel != nil && c.cancel.kind == cancel }
 
-// mayBeCancelledBy reports whether a failure can have caused the cancel of the step: first in its own scope, or the one at the
-// place since in a scope around it.
-func (c *call) mayBeCancelledBy(first moment, since int) bool {
+// mayBeCancelledBy reports whether a failure can have caused the cancel of the step. first is the first failure in the step's own
+// scope. since is the position of a failure in a scope around it.
+func (c *stepCall) mayBeCancelledBy(first moment, since int) bool {
 	switch {
 	case !c.isCancelled():
 		return false
-	case c.ended.place > since:
+	case c.ended.position > since:
 		return true
 	case c.hasCancel():
 		return c.ended.after(first)
 	}
 	before := c.cancelledAfter
-	return before != nil && before.failed() && before.ended.place >= first.place
+	return before != nil && before.failed() && before.ended.position >= first.position
 }

@@ -9,45 +9,46 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// trail is what a chain of failed runs has left.
-type trail struct {
-	marks               []*mark         // the records that the next run gets
-	calls, results      map[string]bool // by the id of the call
+// chainHistory is what a chain of failed runs has left for its retry. [readChain] reads the runs in order. After each run, it
+// removes the records that the retry of that run did not get.
+type chainHistory struct {
+	records             []*retryRecord  // the records that the next run gets
+	calls, results      map[string]bool // the tool calls that were made, and those with a result, by their ids
 	hasSteps, usedTools bool
 	input               []byte // of the first run
 	bytes               int    // of all events
 	timeline            timeline
 
 	// These are of the last run.
-	note                    event.RetryNote // of its retry
+	note                    event.RetryNote // the options of its retry
 	thrown                  *exception      // by its agent
-	cutOff                  string          // the last call with an interrupted result. After a timeout, that result counts only with a record
-	ending                  ending
+	interruptedCall         string          // the last call with an interrupted result. After a timeout, that result counts only with a record
+	failure                 scopeFailure
 	cut                     Cut // if the note has From
-	undone                  undoing
-	pace                    pace
+	undone                  undoPlan
+	times                   hostTimes
 	openMessages, openCalls map[string]bool
-	answers                 map[string]bool // all messages that its agent has said
+	allMessages             map[string]bool // all messages that its agent has written
 	chunked                 map[string]bool // messages that have no END. A finished step ends them
 }
 
-// readTrailOf is readTrail for a retry that exists.
-func readTrailOf(log Log, chain []*Run, retry *Run) (*trail, error) {
+// readChainOfRetry is readChain for a retry that exists.
+func readChainOfRetry(log Log, chain []*Run, retry *Run) (*chainHistory, error) {
 	note, err := readNote(log, retry)
 	if err != nil {
 		return nil, err
 	}
-	return readTrail(log, chain, note)
+	return readChain(log, chain, note)
 }
 
-// readTrail returns what the chain has left for a retry with that note.
-func readTrail(log Log, chain []*Run, last event.RetryNote) (_ *trail, err error) {
-	t := &trail{calls: map[string]bool{}, results: map[string]bool{}, chunked: map[string]bool{}, timeline: newTimeline()}
+// readChain returns what the chain has left for a retry whose note is last.
+func readChain(log Log, chain []*Run, last event.RetryNote) (_ *chainHistory, err error) {
+	t := &chainHistory{calls: map[string]bool{}, results: map[string]bool{}, chunked: map[string]bool{}, timeline: newTimeline()}
 	for i, r := range chain {
 		if t.note = last; i+1 < len(chain) {
 			t.note, err = readNote(log, chain[i+1])
 		}
-		before := len(t.marks)
+		before := len(t.records)
 		if err == nil {
 			err = t.read(log, r, i == 0)
 		}
@@ -55,8 +56,8 @@ func readTrail(log Log, chain []*Run, last event.RetryNote) (_ *trail, err error
 			return nil, err
 		}
 		if t.note.From == "" {
-			t.undo(r, i > 0 && len(t.marks) == before)
-		} else if err := t.goBack(chain[0].Resumes); err != nil {
+			t.undo(r, i > 0 && len(t.records) == before)
+		} else if err := t.rewindToCut(chain[0].Resumes); err != nil {
 			return nil, err
 		}
 	}
@@ -74,55 +75,55 @@ func readNote(log Log, retry *Run) (note event.RetryNote, err error) {
 }
 
 // read adds what the hosts of the next run of the chain have written.
-func (t *trail) read(log Log, r *Run, isFirst bool) error {
+func (t *chainHistory) read(log Log, r *Run, isFirst bool) error {
 	end, err := hostEnd(log, r)
 	if err != nil {
 		return err
 	}
-	t.openMessages, t.openCalls, t.answers, t.thrown = map[string]bool{}, map[string]bool{}, map[string]bool{}, nil
-	t.pace = pace{}
+	t.openMessages, t.openCalls, t.allMessages, t.thrown = map[string]bool{}, map[string]bool{}, map[string]bool{}, nil
+	t.times = hostTimes{}
 	return log.Read(r, 0, func(e event.Record) bool {
 		if isFirst && t.input == nil && textOf(e.Raw, "type") == "RUN_STARTED" {
 			t.input = slices.Clone(scan.Member(e.Raw, "input"))
 		}
 		if e.Offset < end {
-			t.take(r, e)
+			t.add(r, e)
 		}
 		return e.Offset < end
 	})
 }
 
 // undo removes the records that the retry of r does not get. stalled says that r was a retry that has stored no step.
-func (t *trail) undo(r *Run, stalled bool) {
-	agent := agentScope(t.marks, t.note)
-	var causes []*call
+func (t *chainHistory) undo(r *Run, stalled bool) {
+	agent := agentScope(t.records, t.note)
+	var causes []*stepCall
 	if t.note.ByCause && t.thrown != nil {
 		causes = agent.causes(*t.thrown)
 		if len(causes) == 0 {
 			causes = agent.hiddenCause(*t.thrown, stalled && t.note.Forced)
 		}
 	}
-	t.ending = ending{}
-	agent.addTo(&t.ending, causes)
-	t.undone = undoing{note: t.note, lost: r.lackedHost()}
-	t.undone.undo(agent, causes, never.place)
-	if r.TimedOut {
-		t.ending.causes = slices.DeleteFunc(agent.cutOff(), func(name string) bool { return slices.Contains(t.undone.outrun, name) })
+	t.failure = scopeFailure{}
+	agent.describeFailure(&t.failure, causes)
+	t.undone = undoPlan{note: t.note, lost: r.lackedHost()}
+	t.undone.undo(agent, causes, never.position)
+	if r.TimedOut { // the causes are then the steps that the timeout has cut off
+		t.failure.causes = slices.DeleteFunc(agent.openSteps(), func(name string) bool { return slices.Contains(t.undone.outrun, name) })
 	}
-	for _, m := range t.marks {
+	for _, m := range t.records {
 		if id, isTool := callOf(m.name); isTool && m.kind.isOutcome() {
 			t.results[id] = t.results[id] && !m.undone
 		}
 	}
-	t.timeline.addRetry(t.marks, t.openCalls)
-	t.marks = slices.DeleteFunc(t.marks, func(m *mark) bool { return m.undone })
+	t.timeline.addRetry(t.records, t.openCalls)
+	t.records = slices.DeleteFunc(t.records, func(m *retryRecord) bool { return m.undone })
 }
 
-// excerpt reads the records, and the events to which they refer.
-func (t *trail) excerpt(log Log) (*excerpt, error) {
+// excerpt reads the content of the records, and the events to which they refer.
+func (t *chainHistory) excerpt(log Log) (*excerpt, error) {
 	var x excerpt
 	referred := event.Offset(0)
-	for _, m := range t.marks {
+	for _, m := range t.records {
 		if referred += m.refers; referred > maxReferredEvents {
 			return nil, errTooLarge
 		}
@@ -133,6 +134,7 @@ func (t *trail) excerpt(log Log) (*excerpt, error) {
 	return &x, x.read(log)
 }
 
+// lackedHost reports whether the run has ended only because it had no host.
 func (r *Run) lackedHost() bool { return r.Status == event.StatusLost || r.HostsDied && !r.TimedOut }
 
 // hostEnd returns the offset after the last event of a run's hosts. If the cluster has ended the run, it has closed what was
@@ -142,7 +144,7 @@ func hostEnd(log Log, r *Run) (end event.Offset, err error) {
 		return r.Tail, nil
 	}
 	err = log.Read(r, 0, func(e event.Record) bool {
-		if e.Time < r.EndedAt || event.IsStepRecord(e.Raw) || r.TimedOut && opens(textOf(e.Raw, "type")) {
+		if e.Time < r.EndedAt || event.IsStepRecord(e.Raw) || r.TimedOut && isStartEvent(textOf(e.Raw, "type")) {
 			end = e.Offset + 1
 		}
 		return true
@@ -150,13 +152,14 @@ func hostEnd(log Log, r *Run) (end event.Offset, err error) {
 	return end, err
 }
 
-// opens reports whether an event of a type begins a message or a call. The cluster writes none of these, and a host can write
+// isStartEvent reports whether an event of a type begins a message or a call. The cluster writes none of these, and a host can write
 // one in the millisecond in which its run times out.
-func opens(typ string) bool {
+func isStartEvent(typ string) bool {
 	return strings.HasSuffix(typ, "_START") || strings.HasSuffix(typ, "_CHUNK")
 }
 
-func (t *trail) take(r *Run, e event.Record) {
+// add reads the next event of a run.
+func (t *chainHistory) add(r *Run, e event.Record) {
 	if t.bytes += len(e.Raw); event.IsStepRecord(e.Raw) {
 		content := scan.Member(e.Raw, "event")
 		if thrown, ok := parseException(content); ok {
@@ -166,15 +169,15 @@ func (t *trail) take(r *Run, e event.Record) {
 			t.timeline.takenAt = t.timeline.now()
 		}
 		if loser := textOf(content, "lost"); loser != "" {
-			t.noteLoss(loser, loss{textOf(content, "to"), string(scan.Member(content, "awaitable")) == "true"})
+			t.recordLoss(loser, raceLoss{textOf(content, "to"), string(scan.Member(content, "awaitable")) == "true"})
 		}
-		if m := parseMark(r, content, e.Offset); m != nil {
-			t.pace.take(m, e)
-			m.time, t.timeline.marks = e.Time, append(t.timeline.marks, m)
-			if id, isTool := callOf(m.name); isTool && id == t.cutOff && m.kind.isOutcome() {
+		if m := parseRetryRecord(r, content, e.Offset); m != nil {
+			t.times.setElapsedMs(m, e)
+			m.time, t.timeline.records = e.Time, append(t.timeline.records, m)
+			if id, isTool := callOf(m.name); isTool && id == t.interruptedCall && m.kind.isOutcome() {
 				t.addResult(id)
 			}
-			if t.marks, t.hasSteps = append(t.marks, m), true; m.kind == success {
+			if t.records, t.hasSteps = append(t.records, m), true; m.kind == success {
 				maps.DeleteFunc(t.openMessages, func(id string, _ bool) bool { return t.chunked[id] })
 			}
 		}
@@ -186,7 +189,7 @@ func (t *trail) take(r *Run, e event.Record) {
 	switch typ {
 	case "TEXT_MESSAGE_START", "REASONING_MESSAGE_START", "TEXT_MESSAGE_CHUNK", "REASONING_MESSAGE_CHUNK":
 		if role := textOf(e.Raw, "role"); role == "" || role == "assistant" || role == "reasoning" {
-			t.answers[message], t.openMessages[message], t.chunked[message] = true, true, strings.HasSuffix(typ, "CHUNK")
+			t.allMessages[message], t.openMessages[message], t.chunked[message] = true, true, strings.HasSuffix(typ, "CHUNK")
 		}
 	case "TEXT_MESSAGE_END", "REASONING_MESSAGE_END":
 		delete(t.openMessages, message)
@@ -194,23 +197,23 @@ func (t *trail) take(r *Run, e event.Record) {
 		t.calls[call], t.openCalls[call], t.usedTools = true, typ == "TOOL_CALL_START", true
 	case "RUN_ERROR":
 		if code := textOf(e.Raw, "code"); t.thrown != nil && code != "agent_failed" { // such as steps_diverged
-			t.thrown.meant = false
+			t.thrown.deliberate = false
 		}
 	case "TOOL_CALL_END":
 		delete(t.openCalls, call)
 	case "TOOL_CALL_RESULT":
 		t.usedTools = true
 		if r.TimedOut && scan.Member(scan.Member(e.Raw, "metadata"), "interrupted") != nil {
-			t.cutOff = call
+			t.interruptedCall = call
 		} else {
 			t.addResult(call)
 		}
 	}
 }
 
-// noteLoss notes in the last begin of a step that it has lost a race.
-func (t *trail) noteLoss(loser string, l loss) {
-	for _, m := range slices.Backward(t.marks) {
+// recordLoss stores in the last begin record of a step that it has lost a race.
+func (t *chainHistory) recordLoss(loser string, l raceLoss) {
+	for _, m := range slices.Backward(t.records) {
 		if m.name == loser && m.begins() {
 			m.loss = l
 			return
@@ -218,7 +221,7 @@ func (t *trail) noteLoss(loser string, l loss) {
 	}
 }
 
-func (t *trail) addResult(call string) {
+func (t *chainHistory) addResult(call string) {
 	t.results[call] = true
 	t.timeline.addResult(call)
 }

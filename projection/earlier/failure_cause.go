@@ -7,16 +7,19 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
+// A retry must run the step again whose failure has ended the agent. The exception of the agent usually names that step. If it
+// does not, this file guesses the step from the text of the exception, or from the order of the failures.
+
 // exception is what the function of a scope has thrown.
 type exception struct {
 	text string
 	by   []string // the steps whose errors it has. Older hosts do not say that
-	// meant says that the agent has thrown it on purpose. It is no error of the language, and none of runlog.
-	meant bool
+	// deliberate says that the agent has thrown it on purpose. It is no error of the language, and none of runlog.
+	deliberate bool
 }
 
-// faults are the names of the exceptions with which the three languages report a fault in the code.
-var faults = []string{
+// codeFaults are the names of the exceptions with which the three languages report a fault in the code.
+var codeFaults = []string{
 	"TypeError", "ReferenceError", "RangeError", "SyntaxError",
 	"AttributeError", "NameError", "UnboundLocalError", "KeyError", "IndexError", "ZeroDivisionError", "ImportError", "ModuleNotFoundError",
 	"panic",
@@ -28,14 +31,14 @@ func parseException(content []byte) (e exception, ok bool) {
 	if !scan.IsObject(failure) {
 		return e, false
 	}
-	return exception{text: textOf(failure, "message"), by: namesOf(content), meant: !slices.Contains(faults, textOf(failure, "name"))}, true
+	return exception{text: textOf(failure, "message"), by: causeNamesOf(content), deliberate: !slices.Contains(codeFaults, textOf(failure, "name"))}, true
 }
 
 // maxCauses limits the work for one record. The packages name no more steps.
 const maxCauses = 100
 
-// namesOf returns the member "by" of a record.
-func namesOf(content []byte) (names []string) {
+// causeNamesOf returns the steps that the field "by" of a record names.
+func causeNamesOf(content []byte) (names []string) {
 	by := scan.Elements(scan.Member(content, "by"))
 	for name, ok := by.Next(); ok && len(names) < maxCauses; name, ok = by.Next() {
 		names = append(names, text(name))
@@ -45,41 +48,41 @@ func namesOf(content []byte) (names []string) {
 
 // causes returns the steps whose failures have ended the scope's function, in the order of their ends. If the exception
 // names none, this is the last step whose error it quotes.
-func (s *scope) causes(e exception) (causes []*call) {
+func (s *scope) causes(e exception) (causes []*stepCall) {
 	for _, name := range e.by {
 		if c := s.byName[name]; c != nil && c.failed() && !slices.Contains(causes, c) {
 			causes = append(causes, c)
 		}
 	}
 	if len(causes) > 0 {
-		slices.SortFunc(causes, func(a, b *call) int { return a.ended.place - b.ended.place })
+		slices.SortFunc(causes, func(a, b *stepCall) int { return a.ended.position - b.ended.position })
 		return causes
 	}
-	return s.lastFailed(func(c *call) bool { return c.thrown().text != "" && strings.Contains(e.text, c.thrown().text) })
+	return s.lastFailed(func(c *stepCall) bool { return c.thrown().text != "" && strings.Contains(e.text, c.thrown().text) })
 }
 
 // hiddenCause returns the step whose failure the agent has probably turned into an exception of its own, or nothing. The failure
-// of a tool does not count, because a model has got it as a result. With insists, each failure counts.
-func (s *scope) hiddenCause(e exception, insists bool) []*call {
-	return s.lastFailed(func(c *call) bool {
+// of a tool does not count, because a model has got it as a result. With anyFailure, each failure counts that the agent has seen.
+func (s *scope) hiddenCause(e exception, anyFailure bool) []*stepCall {
+	return s.lastFailed(func(c *stepCall) bool {
 		_, isTool := callOf(c.name)
 		wasSeen := c.failures[0].kind != cancel && !c.isCancelled() && !c.isGivenUp()
-		return wasSeen && (insists || e.meant && !isTool && !ofPackage(c.name))
+		return wasSeen && (anyFailure || e.deliberate && !isTool && !isPackageStep(c.name))
 	})
 }
 
 // lastFailed returns the step that has failed last among those that match, or nothing.
-func (s *scope) lastFailed(matches func(*call) bool) (last []*call) {
+func (s *scope) lastFailed(matches func(*stepCall) bool) (last []*stepCall) {
 	for _, c := range s.calls {
-		if c.failed() && matches(c) && (last == nil || c.ended.place > last[0].ended.place) {
-			last = []*call{c}
+		if c.failed() && matches(c) && (last == nil || c.ended.position > last[0].ended.position) {
+			last = []*stepCall{c}
 		}
 	}
 	return last
 }
 
 // thrown returns what the function of a failed step has thrown.
-func (c *call) thrown() exception {
+func (c *stepCall) thrown() exception {
 	for _, m := range slices.Backward(c.failures) {
 		if m.kind == failure {
 			return m.thrown
@@ -88,19 +91,19 @@ func (c *call) thrown() exception {
 	return exception{}
 }
 
-// ending says how the function of a scope has failed.
-type ending struct {
+// scopeFailure says how the function of a scope has failed.
+type scopeFailure struct {
 	// causes has the innermost steps whose failures have ended it, or that a timeout has cut off.
 	causes []string
 	// laterStep is a step that began between such a failure and the throw, or "".
 	laterStep string
 }
 
-// addTo adds what the causes say about a scope, and about the scopes inside them.
-func (s *scope) addTo(e *ending, causes []*call) {
+// describeFailure adds to e what the causes say about a scope, and about the scopes inside them.
+func (s *scope) describeFailure(e *scopeFailure, causes []*stepCall) {
 	for _, c := range causes {
 		if inner := c.inner.causes(c.thrown()); len(inner) > 0 {
-			c.inner.addTo(e, inner)
+			c.inner.describeFailure(e, inner)
 		} else {
 			e.causes = append(e.causes, c.name)
 		}
@@ -109,16 +112,16 @@ func (s *scope) addTo(e *ending, causes []*call) {
 		if e.laterStep != "" || len(causes) == 0 {
 			return
 		}
-		if c.ordered && !c.late && c.called.after(causes[0].ended) && !slices.Contains(causes, c) && !ofPackage(c.name) {
+		if c.ordered && !c.afterThrow && c.called.after(causes[0].ended) && !slices.Contains(causes, c) && !isPackageStep(c.name) {
 			e.laterStep = c.name
 		}
 	}
 }
 
-// cutOff returns the innermost steps of a scope that have no end.
-func (s *scope) cutOff() (names []string) {
+// openSteps returns the innermost steps of a scope that have no end.
+func (s *scope) openSteps() (names []string) {
 	for _, c := range s.calls {
-		if inner := c.inner.cutOff(); c.open() && len(inner) > 0 {
+		if inner := c.inner.openSteps(); c.open() && len(inner) > 0 {
 			names = append(names, inner...)
 		} else if c.open() && c.ordered && !c.timer {
 			names = append(names, c.name)
@@ -127,8 +130,9 @@ func (s *scope) cutOff() (names []string) {
 	return names
 }
 
-// ofPackage reports whether a package has made the step for its own records. Such a step has no effect.
-func ofPackage(name string) bool {
+// isPackageStep reports whether one of runlog's packages has made the step for its own records. Such a step has no effect. Its
+// name begins with a "%" that is not the escape of "%", "/" or "#".
+func isPackageStep(name string) bool {
 	rest, escaped := strings.CutPrefix(lastPart(name), "%")
 	return escaped && !strings.HasPrefix(rest, "25") && !strings.HasPrefix(rest, "2F") && !strings.HasPrefix(rest, "23")
 }

@@ -7,15 +7,15 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// An earlier run counts if it has answered an interrupt and did not finish, and if this run answers that interrupt or has
-// it pending on its branch. The result has each tool that was begun after the question, for a call of an older run. A step
+// An earlier run counts if it has resumed an interrupt and did not finish, and if the present run resumes that interrupt or has
+// it pending on its branch. The result has each tool that was begun after the interrupt, for a call of an older run. A step
 // execute:CALL counts as that tool, but its value never becomes a result.
 //
-//   - With the same status and payload, a failure is left out if no step of its scope began after it. So the tool runs
-//     again with its old key.
-//   - With another answer, or none, a tool without an outcome gets an interrupted record. So it never runs after a "no".
-//   - The answers to the interrupts that name the call are compared, or else all answers. Steps outside tools need equal
-//     answers to all interrupts.
+//   - With the same decision (status and payload), a failure is left out if no step of its scope began after it. So the tool
+//     runs again with its old key.
+//   - With another decision, or none, a tool without an outcome gets an interrupted record. So it never runs after a "no".
+//   - The decisions on the interrupts that name the call are compared, or else all decisions. Steps outside tools need equal
+//     decisions on all interrupts.
 
 // MaxBytes limits the JSON of the records and events in a result.
 const MaxBytes = 64 << 20
@@ -28,7 +28,7 @@ type Run struct {
 	Status             event.Status
 	StartedAt, EndedAt event.Time
 	Tail               event.Offset
-	// Resumes says that the run has answered a question.
+	// Resumes says that the run has resumed an interrupt.
 	Resumes bool
 	// First is set if the run is a retry. The keys of its steps are computed from this id.
 	First event.RunID
@@ -50,38 +50,38 @@ type Log interface {
 }
 
 // Find returns the steps that the run present continues. runs are runs of its thread in order of creation, and include
-// present. They may begin after a completed run, if no question of an older run was open when present started.
+// present. They may begin after a completed run, if no interrupt of an older run was open when present started.
 //
 // If the result would be larger than [MaxBytes], the error is an *[event.TooLarge].
 func Find(log Log, runs []*Run, present *Run) (event.EarlierSteps, error) {
-	d, err := readDialogue(log, runs, present)
+	history, err := readInterruptHistory(log, runs, present)
 	if err != nil {
 		return event.EarlierSteps{}, err
 	}
 	var journals []*journal
-	for _, r := range d.runsSinceQuestions() {
+	for _, r := range history.runsSinceInterrupts() {
 		j, err := readJournal(log, r)
 		if err != nil {
 			return event.EarlierSteps{}, err
 		}
 		journals = append(journals, j)
 	}
-	steps, err := findTools(log, d, journals)
+	steps, err := findTools(log, history, journals)
 	if err != nil {
 		return event.EarlierSteps{}, err
 	}
-	return render(log, append(steps, findOtherSteps(d, journals)...))
+	return render(log, append(steps, findOtherSteps(history, journals)...))
 }
 
 // findOtherSteps returns the steps outside tools. They have no call that identifies them. So only runs with the same
-// answers count, because only there a name means the same step.
-func findOtherSteps(d *dialogue, journals []*journal) (steps []*step) {
+// decisions count, because only there a name means the same step.
+func findOtherSteps(history *interruptHistory, journals []*journal) (steps []*step) {
 	byName := map[string]*step{}
 	for _, j := range journals {
-		if !d.wasReopened(j.run) || !d.sameAnswers(j.run) {
+		if !history.wasReopened(j.run) || !history.sameDecisions(j.run) {
 			continue
 		}
-		own := map[string][]*record{}
+		ofRun := map[string][]*record{}
 		for _, r := range j.records {
 			if r.kind == cancel || j.inTool(r.name) {
 				continue
@@ -90,18 +90,18 @@ func findOtherSteps(d *dialogue, journals []*journal) (steps []*step) {
 				byName[r.name] = &step{}
 				steps = append(steps, byName[r.name])
 			}
-			own[r.name] = append(own[r.name], r)
+			ofRun[r.name] = append(ofRun[r.name], r)
 		}
-		for name, records := range own { // in any order: each name has its own step
+		for name, records := range ofRun { // in any order: each name has its own step
 			if s := byName[name]; s != nil {
-				s.parts = append(s.parts, part{run: j.run, name: name, records: records, sameAnswer: true})
+				s.parts = append(s.parts, part{run: j.run, name: name, records: records, sameDecision: true})
 			}
 		}
 	}
 	return steps
 }
 
-// failed reports whether the run has given its answers back.
+// failed reports whether the run has ended without success. The interrupts that it has resumed then open again.
 func (r *Run) failed() bool {
 	return slices.Contains([]event.Status{event.StatusFailed, event.StatusCancelled, event.StatusLost}, r.Status)
 }

@@ -26,7 +26,7 @@ func (l memoryLog) Transcript(*Run) (projection.Fold, error) {
 	return projection.New(projection.KindTranscript), nil
 }
 
-// findAfter returns what a run continues after another run with the same answer has stored these records.
+// findAfter returns what a run continues after another run with the same decision has stored these records.
 func findAfter(records ...string) (event.EarlierSteps, error) {
 	const started = `{"type":"RUN_STARTED","input":{"resume":[{"interruptId":"ok","status":"resolved"}]}}`
 	asker := &Run{ID: "a", Status: event.StatusWaiting, Tail: 1}

@@ -2,8 +2,8 @@ package earlier
 
 import "github.com/runlog/runlog/event"
 
-// Key returns the key of a step in the run with that id, or in its retries. steps are what [Find] returns for this run. A step
-// that continues one of them has the key that it had there.
+// Key returns the idempotency key of a step in the run with that id, or in its retries. steps are what [Find] returns for this
+// run. A step that continues one of them has the key that it had there.
 func Key(run event.RunID, steps []event.EarlierStep, name string) string {
 	for outer := name; outer != ""; outer = scopeOf(outer) {
 		id, isTool := callOf(outer)

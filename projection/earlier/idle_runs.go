@@ -17,10 +17,11 @@ func IsIdle(log Log, r *Run) (idle bool, err error) {
 	return idle, err
 }
 
+// showsWork reports whether an event is part of a step, a tool call or a reply.
 func showsWork(r *Run, e event.Record) bool {
 	if event.IsStepRecord(e.Raw) {
 		content := scan.Member(e.Raw, "event")
-		m := parseMark(r, content, e.Offset)
+		m := parseRetryRecord(r, content, e.Offset)
 		return m != nil && !isPreparation(m.name) || scan.Member(content, "takes") != nil
 	}
 	switch textOf(e.Raw, "type") {
@@ -44,19 +45,19 @@ func isPreparation(name string) bool {
 // StepsThatNeedChildren returns the steps whose children a retry of the chain needs. The records do not say which steps have a
 // child. unfinished has the steps that get no stored outcome. void has the steps that have returned null, as each defer does.
 func StepsThatNeedChildren(log Log, chain []*Run, note event.RetryNote) (unfinished, void []string, err error) {
-	t, err := readTrail(log, chain, note)
+	t, err := readChain(log, chain, note)
 	if err != nil {
 		return nil, nil, err
 	}
 	open := map[string]bool{}
-	for _, m := range t.timeline.marks {
+	for _, m := range t.timeline.records {
 		open[m.name] = true
 	}
-	for _, m := range t.marks {
+	for _, m := range t.records {
 		if m.kind.isOutcome() {
 			delete(open, m.name)
 		}
-		if m.null && !ofPackage(m.name) {
+		if m.null && !isPackageStep(m.name) {
 			void = append(void, m.name)
 		}
 	}

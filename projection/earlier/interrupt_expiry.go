@@ -7,20 +7,20 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// withTimeAgain returns the content of a record that was written at askedAt, for a retry that began at retriedAt. If the step has
-// asked a question that has expired since, the question gets the same time again. Otherwise nobody could answer it, because the
-// step does not run again.
-func withTimeAgain(content []byte, askedAt, retriedAt event.Time) []byte {
+// withRenewedExpiry returns the content of a step record for a retry that began at retriedAt. The step can have raised an interrupt
+// that has expired since writtenAt. That interrupt gets the same time again, counted from the retry. Otherwise nobody could resume
+// it, because the step does not run again.
+func withRenewedExpiry(content []byte, writtenAt, retriedAt event.Time) []byte {
 	renew := func(name string, interrupt []byte) []byte {
 		expiresAt := event.TermsOf(interrupt).ExpiresAt
-		if name != "interrupt" || expiresAt <= askedAt || expiresAt > retriedAt {
+		if name != "interrupt" || expiresAt <= writtenAt || expiresAt > retriedAt {
 			return interrupt
 		}
 		return rewritten(interrupt, func(name string, value []byte) []byte {
 			if name != "expiresAt" {
 				return value
 			}
-			return quote(time.UnixMilli(int64(retriedAt + expiresAt - askedAt)).UTC().Format("2006-01-02T15:04:05.000Z"))
+			return quote(time.UnixMilli(int64(retriedAt + expiresAt - writtenAt)).UTC().Format("2006-01-02T15:04:05.000Z"))
 		})
 	}
 	return rewritten(content, func(name string, value []byte) []byte {

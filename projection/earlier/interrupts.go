@@ -9,46 +9,51 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// question is an interrupt, as one run has asked it.
-type question struct {
-	asker  *Run
-	callID string // as in the asker's events; empty if it names no call
-	// repeats is the question that had this id and was still open. An answer to this question also closes that one.
-	repeats *question
-	closed  bool // its answer stays, or another question has replaced it
+// This file reconstructs the interrupts of a thread, and the decisions on them, as they were when the present run started. From
+// these follows which earlier runs can have acted on an interrupt of the present run.
+
+// interrupt is an interrupt as one run has raised it. Several runs can use the same id.
+type interrupt struct {
+	raisedBy *Run
+	callID   string // as in the events of raisedBy; empty if it names no call
+	// repeats is the interrupt that had this id and was still open. A decision to this interrupt also closes that one.
+	repeats *interrupt
+	closed  bool // its decision stays, or another interrupt has replaced it
 }
 
-// answer is an entry of a run's resume.
-type answer struct {
-	*question
+// decision is an entry of "resume" in a run's input.
+type decision struct {
+	*interrupt
 	id, status string
 	payload    []byte
 }
 
-func (a answer) equals(b answer) bool { return a.status == b.status && equalJSON(a.payload, b.payload) }
+func (a decision) equals(b decision) bool {
+	return a.status == b.status && equalJSON(a.payload, b.payload)
+}
 
-func (a answer) approves() bool {
+func (a decision) approves() bool {
 	return a.status == string(event.InterruptResolved) && (string(a.payload) == "true" || string(scan.Member(a.payload, "approved")) == "true")
 }
 
-// dialogue has the questions and answers of a thread at the start of the present run.
-type dialogue struct {
-	present *Run
-	branch  map[*Run]bool
-	ended   []*Run            // before the start, in order of creation
-	answers map[*Run][]answer // of these runs and of the present one, sorted by id
+// interruptHistory has the interrupts and decisions of a thread at the start of the present run.
+type interruptHistory struct {
+	present   *Run
+	branch    map[*Run]bool
+	ended     []*Run              // before the start, in order of creation
+	decisions map[*Run][]decision // of these runs and of the present one, sorted by id
 }
 
-// readDialogue repeats what the state machine did with the interrupts until the present run started. The state machine
-// itself knows only the current status, and forgets a question whose id is used again.
-func readDialogue(log Log, runs []*Run, present *Run) (*dialogue, error) {
-	d := &dialogue{present: present, branch: present.branch(), answers: map[*Run][]answer{}}
+// readInterruptHistory repeats what the state machine did with the interrupts until the present run started. The state machine
+// itself knows only the current status, and forgets an interrupt whose id is used again.
+func readInterruptHistory(log Log, runs []*Run, present *Run) (*interruptHistory, error) {
+	h := &interruptHistory{present: present, branch: present.branch(), decisions: map[*Run][]decision{}}
 	start := event.Time(math.MaxInt64)
 	if err := log.Read(present, 0, func(r event.Record) bool { start = r.Time; return false }); err != nil {
 		return nil, err
 	}
-	byID := map[string]*question{}
-	recent := map[*Run]bool{} // the runs that asked since the last completed run
+	byID := map[string]*interrupt{}
+	recent := map[*Run]bool{} // the runs that raised interrupts since the last completed run
 	at := slices.Index(runs, present)
 	for i, r := range runs {
 		// A newer run can be over before the start, if the present run was created without its RUN_STARTED.
@@ -56,59 +61,60 @@ func readDialogue(log Log, runs []*Run, present *Run) (*dialogue, error) {
 		if i == at || i > at && !ended {
 			continue
 		}
-		answers, err := readAnswers(log, r, byID)
+		decisions, err := readDecisions(log, r, byID)
 		if err != nil {
 			return nil, err
 		}
 		if !ended || !r.failed() {
-			for _, a := range answers {
+			for _, a := range decisions {
 				byID[a.id].close()
 			}
 		}
 		if !ended {
 			continue
 		}
-		d.ended, d.answers[r] = append(d.ended, r), answers
+		h.ended, h.decisions[r] = append(h.ended, r), decisions
 		switch r.Status {
 		case event.StatusCompleted:
 			clear(recent)
 		case event.StatusWaiting:
-			if err := readQuestions(log, r, byID, recent); err != nil {
+			if err := readInterrupts(log, r, byID, recent); err != nil {
 				return nil, err
 			}
 			recent[r] = true
 		}
 	}
 	var err error
-	d.answers[present], err = readAnswers(log, present, byID)
-	return d, err
+	h.decisions[present], err = readDecisions(log, present, byID)
+	return h, err
 }
 
-func (q *question) close() {
-	for ; q != nil && !q.closed; q = q.repeats {
-		q.closed = true
+// close closes the interrupt, and those that it repeats. It does nothing for nil.
+func (in *interrupt) close() {
+	for ; in != nil && !in.closed; in = in.repeats {
+		in.closed = true
 	}
 }
 
-// readQuestions adds the questions of a waiting run to byID.
-func readQuestions(log Log, r *Run, byID map[string]*question, recent map[*Run]bool) error {
+// readInterrupts adds the interrupts of a waiting run to byID.
+func readInterrupts(log Log, r *Run, byID map[string]*interrupt, recent map[*Run]bool) error {
 	return log.Read(r, r.Tail-1, func(last event.Record) bool {
 		interrupts := scan.Elements(scan.Member(scan.Member(last.Raw, "outcome"), "interrupts"))
 		for v, ok := interrupts.Next(); ok; v, ok = interrupts.Next() {
-			id, q := textOf(v, "id"), &question{asker: r, callID: textOf(v, "toolCallId")}
-			if old := byID[id]; old != nil && !old.closed && recent[old.asker] {
-				q.repeats = old
+			id, in := textOf(v, "id"), &interrupt{raisedBy: r, callID: textOf(v, "toolCallId")}
+			if old := byID[id]; old != nil && !old.closed && recent[old.raisedBy] {
+				in.repeats = old
 			} else {
 				old.close()
 			}
-			byID[id] = q
+			byID[id] = in
 		}
 		return false
 	})
 }
 
-// readAnswers returns the run's answers to the questions in byID.
-func readAnswers(log Log, r *Run, byID map[string]*question) (answers []answer, err error) {
+// readDecisions returns the run's decisions on the interrupts in byID.
+func readDecisions(log Log, r *Run, byID map[string]*interrupt) (decisions []decision, err error) {
 	if !r.Resumes {
 		return nil, nil
 	}
@@ -119,78 +125,78 @@ func readAnswers(log Log, r *Run, byID map[string]*question) (answers []answer, 
 		resume := scan.Elements(scan.Member(scan.Member(e.Raw, "input"), "resume"))
 		for v, ok := resume.Next(); ok; v, ok = resume.Next() {
 			if id := textOf(v, "interruptId"); byID[id] != nil {
-				answers = append(answers, answer{byID[id].seenBy(r), id, textOf(v, "status"), slices.Clone(scan.Member(v, "payload"))})
+				decisions = append(decisions, decision{byID[id].seenBy(r), id, textOf(v, "status"), slices.Clone(scan.Member(v, "payload"))})
 			}
 		}
 		return false
 	})
-	slices.SortFunc(answers, func(a, b answer) int { return strings.Compare(a.id, b.id) })
-	return answers, err
+	slices.SortFunc(decisions, func(a, b decision) int { return strings.Compare(a.id, b.id) })
+	return decisions, err
 }
 
-// seenBy returns the question that a run means with q's id: the newest one on its branch, or else q.
-func (q *question) seenBy(r *Run) *question {
-	if q.repeats == nil {
-		return q
+// seenBy returns the interrupt that a run means with this one's id: the newest one on its branch, or else this one.
+func (in *interrupt) seenBy(r *Run) *interrupt {
+	if in.repeats == nil {
+		return in
 	}
 	branch := r.branch()
-	for asked := q; asked != nil; asked = asked.repeats {
-		if branch[asked.asker] {
-			return asked
+	for candidate := in; candidate != nil; candidate = candidate.repeats {
+		if branch[candidate.raisedBy] {
+			return candidate
 		}
 	}
-	return q
+	return in
 }
 
-// isOpen reports whether the question concerns the present run: it answers it, or it is pending on its branch.
-func (d *dialogue) isOpen(q *question) bool {
-	return d.isAnswered(q) || !q.closed && d.branch[q.asker]
+// isOpen reports whether the interrupt concerns the present run: that run resumes it, or it is pending on its branch.
+func (h *interruptHistory) isOpen(in *interrupt) bool {
+	return h.isResumed(in) || !in.closed && h.branch[in.raisedBy]
 }
 
-// isAnswered reports whether the present run answers the question.
-func (d *dialogue) isAnswered(q *question) bool {
-	return slices.ContainsFunc(d.answers[d.present], func(a answer) bool { return a.question == q })
+// isResumed reports whether the present run resumes the interrupt.
+func (h *interruptHistory) isResumed(in *interrupt) bool {
+	return slices.ContainsFunc(h.decisions[h.present], func(a decision) bool { return a.interrupt == in })
 }
 
-// reopened returns the answers that a run has given back, and whose questions are still open.
-func (d *dialogue) reopened(r *Run) []answer {
+// reopened returns the decisions of a failed run whose interrupts are open again.
+func (h *interruptHistory) reopened(r *Run) []decision {
 	if !r.failed() {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(d.answers[r]), func(a answer) bool { return !d.isOpen(a.question) })
+	return slices.DeleteFunc(slices.Clone(h.decisions[r]), func(a decision) bool { return !h.isOpen(a.interrupt) })
 }
 
-func (d *dialogue) wasReopened(r *Run) bool { return len(d.reopened(r)) > 0 }
+func (h *interruptHistory) wasReopened(r *Run) bool { return len(h.reopened(r)) > 0 }
 
-// sameAnswers reports whether a run has answered the same questions as the present run, and in the same way.
-func (d *dialogue) sameAnswers(r *Run) bool {
-	return slices.EqualFunc(d.answers[r], d.answers[d.present], func(a, b answer) bool { return a.question == b.question && a.equals(b) })
+// sameDecisions reports whether a run has resumed the same interrupts as the present run, and in the same way.
+func (h *interruptHistory) sameDecisions(r *Run) bool {
+	return slices.EqualFunc(h.decisions[r], h.decisions[h.present], func(a, b decision) bool { return a.interrupt == b.interrupt && a.equals(b) })
 }
 
-// questions returns the questions that a run may have acted on: those that are open again, and those that the present
-// run answers.
-func (d *dialogue) questions() (open []*question) {
-	answers := slices.Clone(d.answers[d.present])
-	for _, r := range d.ended {
-		answers = append(answers, d.reopened(r)...)
+// relevantInterrupts returns the interrupts that a run may have acted on: those that are open again, and those that the present
+// run resumes.
+func (h *interruptHistory) relevantInterrupts() (open []*interrupt) {
+	decisions := slices.Clone(h.decisions[h.present])
+	for _, r := range h.ended {
+		decisions = append(decisions, h.reopened(r)...)
 	}
-	for _, a := range answers {
-		if !slices.Contains(open, a.question) {
-			open = append(open, a.question)
+	for _, a := range decisions {
+		if !slices.Contains(open, a.interrupt) {
+			open = append(open, a.interrupt)
 		}
 	}
 	return open
 }
 
-// runsSinceQuestions returns the runs that have answered one of [dialogue.questions], or that follow the run that asked
-// it. An agent can begin a tool without an answer.
-func (d *dialogue) runsSinceQuestions() (runs []*Run) {
+// runsSinceInterrupts returns the runs that have resumed one of [interruptHistory.relevantInterrupts], or that follow the run that
+// raised it. An agent can begin a tool without a decision.
+func (h *interruptHistory) runsSinceInterrupts() (runs []*Run) {
 	since := map[*Run]bool{}
-	for _, q := range d.questions() {
-		since[q.asker] = true
+	for _, in := range h.relevantInterrupts() {
+		since[in.raisedBy] = true
 	}
-	for _, r := range d.ended {
-		if since[r.Follows] || d.wasReopened(r) {
+	for _, r := range h.ended {
+		if since[r.Follows] || h.wasReopened(r) {
 			runs, since[r] = append(runs, r), true
 		}
 	}

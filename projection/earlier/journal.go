@@ -10,21 +10,24 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// kind is what a step record says.
-type kind uint8
+// This file parses the step records of one run, and the names of steps. A name is a path, such as "plan#1/tool:CALL#1". Each
+// part has a label and a number, and the parts before the last one are the steps around it.
+
+// recordKind is what a step record says.
+type recordKind uint8
 
 const (
-	begin kind = iota
+	begin recordKind = iota
 	cancel
 	success
 	failure
 	interruption
 )
 
-func (k kind) isOutcome() bool { return k >= success }
+func (k recordKind) isOutcome() bool { return k >= success }
 
-// nameMember returns the member of a record that has the step's name.
-func (k kind) nameMember() string {
+// nameField returns the field of a record that has the step's name.
+func (k recordKind) nameField() string {
 	switch k {
 	case begin:
 		return "begin"
@@ -36,15 +39,15 @@ func (k kind) nameMember() string {
 
 // record is a step record without its content, which can be large.
 type record struct {
-	kind   kind
+	kind   recordKind
 	name   string
 	offset event.Offset
-	refers event.Offset // to how many events directly before it
+	refers event.Offset // the number of events directly before it that belong to it
 	// result is the offset of the TOOL_CALL_RESULT that belongs to the outcome of a tool, or 0.
 	result event.Offset
-	// ownCall says that the run had made a call with the id of this tool before.
-	ownCall bool
-	// undone says that the record disappears if the present run has the same answer; see [journal.markUndone].
+	// callInRun says that the run had made a call with the id of this tool before.
+	callInRun bool
+	// undone says that the record disappears if the present run has the same decision; see [journal.markUndone].
 	undone bool
 	// final says that the failure came after the step's own function had returned; see [event.CodeResultNotStored].
 	final bool
@@ -60,16 +63,16 @@ type journal struct {
 // readJournal reads the records of a run. Like the packages, it ignores records of unknown forms.
 func readJournal(log Log, run *Run) (*journal, error) {
 	j := &journal{run: run, noTools: map[string]bool{}}
-	made, results := map[string]bool{}, map[string]event.Offset{}
-	anew := map[string]event.Offset{} // the last "retry" record of each step
+	madeCalls, results := map[string]bool{}, map[string]event.Offset{}
+	lastRetry := map[string]event.Offset{} // the last "retry" record of each step
 	err := log.Read(run, 0, func(e event.Record) bool {
 		if event.IsStepRecord(e.Raw) {
 			content := scan.Member(e.Raw, "event")
 			if name := textOf(content, "retry"); name != "" {
-				anew[name] = e.Offset
+				lastRetry[name] = e.Offset
 			} else if r := parseRecord(content, e.Offset); r != nil {
 				if id, isTool := callOf(r.name); isTool {
-					r.ownCall, r.result = made[id], results[id]
+					r.callInRun, r.result = madeCalls[id], results[id]
 				}
 				j.records = append(j.records, r)
 			}
@@ -77,25 +80,25 @@ func readJournal(log Log, run *Run) (*journal, error) {
 		}
 		switch textOf(e.Raw, "type") {
 		case "TOOL_CALL_START", "TOOL_CALL_CHUNK":
-			made[textOf(e.Raw, "toolCallId")] = true
+			madeCalls[textOf(e.Raw, "toolCallId")] = true
 		case "TOOL_CALL_RESULT":
 			results[textOf(e.Raw, "toolCallId")] = e.Offset
 		}
 		return true
 	})
-	j.records = slices.DeleteFunc(j.records, func(r *record) bool { return r.isForgotten(anew) })
+	j.records = slices.DeleteFunc(j.records, func(r *record) bool { return r.isForgotten(lastRetry) })
 	j.markUndone()
 	return j, err
 }
 
 // isForgotten reports whether r is a failure or a cancel, and a step around it has begun another attempt since. The failure of a
 // tool stays, and so does a final one.
-func (r *record) isForgotten(anew map[string]event.Offset) bool {
+func (r *record) isForgotten(lastRetry map[string]event.Offset) bool {
 	if _, isTool := callOf(r.name); r.kind != cancel && (r.kind != failure || isTool || r.final) {
 		return false
 	}
 	for outer := scopeOf(r.name); outer != ""; outer = scopeOf(outer) {
-		if anew[outer] > r.offset {
+		if lastRetry[outer] > r.offset {
 			return true
 		}
 	}
@@ -104,19 +107,19 @@ func (r *record) isForgotten(anew map[string]event.Offset) bool {
 
 // parseRecord returns nil if content has no known form.
 func parseRecord(content []byte, at event.Offset) *record {
-	for _, k := range []kind{begin, success, cancel} {
-		name := textOf(content, k.nameMember())
+	for _, k := range []recordKind{begin, success, cancel} {
+		name := textOf(content, k.nameField())
 		if name == "" {
 			continue
 		}
 		r := &record{kind: k, name: name, offset: at}
 		switch {
-		case k != success:
+		case k != success: // only the field "step" stands for several kinds
 		case string(scan.Member(content, "interrupted")) == "true":
 			r.kind = interruption
 		case scan.IsString(scan.Member(content, "error")):
 			r.kind = failure
-			r.final = textOf(content, "code") == event.CodeResultNotStored && len(namesOf(content)) == 0 && textOf(content, "runId") == ""
+			r.final = textOf(content, "code") == event.CodeResultNotStored && len(causeNamesOf(content)) == 0 && textOf(content, "runId") == ""
 		case textOf(content, "result") != "":
 			r.refers = min(1, at)
 		default:
@@ -132,10 +135,10 @@ func parseRecord(content []byte, at event.Offset) *record {
 // them have no outcome that stays. It also finds the cancels that such a failure or a cancelled tool has caused. They
 // must disappear too, because a cancelled step never returns.
 func (j *journal) markUndone() {
-	wentOn, settled, last := map[string]bool{}, map[string]bool{}, map[*record]bool{}
+	wentOn, keepsOutcome, last := map[string]bool{}, map[string]bool{}, map[*record]bool{}
 	cancelledTools := map[string]bool{}
 	for _, r := range slices.Backward(j.records) {
-		last[r] = !wentOn[scopeOf(r.name)] && !within(r.name, settled)
+		last[r] = !wentOn[scopeOf(r.name)] && !within(r.name, keepsOutcome)
 		switch _, isTool := callOf(r.name); {
 		case r.kind == begin:
 			wentOn[scopeOf(r.name)] = true
@@ -144,7 +147,7 @@ func (j *journal) markUndone() {
 		case r.kind == failure && last[r] && !r.final:
 			r.undone = true
 		default:
-			settled[r.name] = true
+			keepsOutcome[r.name] = true
 		}
 	}
 	failedScopes := map[string]bool{}
@@ -178,6 +181,7 @@ const (
 	hiddenPrefix = "execute:"
 )
 
+// lastPart returns the name of a step without the steps around it.
 func lastPart(name string) string { return name[strings.LastIndexByte(name, '/')+1:] }
 
 func hidesOutput(name string) bool { return strings.HasPrefix(lastPart(name), hiddenPrefix) }

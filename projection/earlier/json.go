@@ -10,7 +10,9 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// textOf returns the text of a member. It is empty if the member is not a string.
+// This file has small helpers that read JSON, and compare it by value.
+
+// textOf returns the text of a field. It is empty if the field is not a string.
 func textOf(object []byte, name string) string { return text(scan.Member(object, name)) }
 
 func text(value []byte) string {
@@ -60,7 +62,7 @@ func equalValues(a, b any) bool {
 	return a == b
 }
 
-// equalNumbers takes 10 and 10.0 for equal. It compares large numbers as text, because a float64 rounds them.
+// equalNumbers treats 10 and 10.0 as equal. It compares large numbers as text, because a float64 rounds them.
 func equalNumbers(a, b json.Number) bool {
 	x, errX := a.Float64()
 	y, errY := b.Float64()

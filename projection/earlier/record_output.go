@@ -11,6 +11,9 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
+// Step records can be large, so the package first decides which ones a run needs. This file then reads only those, within
+// [MaxBytes], and builds the result of [Find].
+
 var errTooLarge = &event.TooLarge{What: "bytes in the steps of earlier runs", Limit: MaxBytes}
 
 // maxReferredEvents is more events than fit into MaxBytes. It ends the work before they are read.
@@ -47,21 +50,21 @@ func render(log Log, steps []*step) (out event.EarlierSteps, err error) {
 	return out, nil
 }
 
-// excerpt has some events of some runs.
+// excerpt has selected events of some runs. Call want for each event, and then read.
 type excerpt struct {
 	runs   []*Run
 	uses   map[*Run]map[event.Offset]int // how often the result contains each event
-	events map[place][]byte
+	events map[eventRef][]byte
 }
 
-type place struct {
+type eventRef struct {
 	run    *Run
 	offset event.Offset
 }
 
 func (x *excerpt) want(r *Run, at event.Offset) {
 	if x.uses == nil {
-		x.uses, x.events = map[*Run]map[event.Offset]int{}, map[place][]byte{}
+		x.uses, x.events = map[*Run]map[event.Offset]int{}, map[eventRef][]byte{}
 	}
 	if x.uses[r] == nil {
 		x.runs, x.uses[r] = append(x.runs, r), map[event.Offset]int{}
@@ -77,7 +80,7 @@ func (x *excerpt) read(log Log) error {
 		err := log.Read(r, offsets[0], func(e event.Record) bool {
 			if uses := x.uses[r][e.Offset]; uses > 0 {
 				size += uses * len(e.Raw)
-				x.events[place{r, e.Offset}] = slices.Clone(e.Raw) // otherwise it keeps its whole segment in memory
+				x.events[eventRef{r, e.Offset}] = slices.Clone(e.Raw) // otherwise it keeps its whole segment in memory
 			}
 			return e.Offset < offsets[len(offsets)-1] && size <= MaxBytes
 		})
@@ -91,15 +94,16 @@ func (x *excerpt) read(log Log) error {
 	return nil
 }
 
+// step returns one step as hosts get it. entries and outcome are the results of [step.merge].
 func (x *excerpt) step(s *step, entries []entry, outcome *entry) event.EarlierStep {
 	out := event.EarlierStep{RunID: cmp.Or(s.parts[0].run.First, s.parts[0].run.ID), Name: s.parts[0].name, Records: []event.EarlierRecord{}}
 	for _, e := range entries {
 		r := event.EarlierRecord{Event: x.content(e)}
 		if e.part.name != out.Name {
-			r.Event = renamed(r.Event, e.kind.nameMember(), out.Name+e.inner())
+			r.Event = renamed(r.Event, e.kind.nameField(), out.Name+e.inner())
 		}
 		for at := e.offset - e.refers; at < e.offset; at++ {
-			r.Events = append(r.Events, x.events[place{e.part.run, at}])
+			r.Events = append(r.Events, x.events[eventRef{e.part.run, at}])
 		}
 		out.Records = append(out.Records, r)
 	}
@@ -115,8 +119,8 @@ func (x *excerpt) step(s *step, entries []entry, outcome *entry) event.EarlierSt
 		out.Records = append(out.Records, event.EarlierRecord{Event: fmt.Appendf(nil, `{"step":%s,"interrupted":true}`, quote(out.Name))})
 	}
 	switch hidden := outcome != nil && hidesOutput(outcome.name); {
-	case out.Answered:
-	case stopped, hidden && !outcome.part.sameAnswer: // with the same answer, the adapter makes the result
+	case out.Answered: // the call has its result already
+	case stopped, hidden && !outcome.part.sameDecision: // with the same decision, the adapter makes the result
 		out.Result = interruptedResult(s.call.ID, s.parts[len(s.parts)-1].run)
 	case outcome != nil && !hidden:
 		out.Result = x.result(s.call.ID, *outcome)
@@ -125,12 +129,12 @@ func (x *excerpt) step(s *step, entries []entry, outcome *entry) event.EarlierSt
 }
 
 func (x *excerpt) content(e entry) []byte {
-	return scan.Member(x.events[place{e.part.run, e.offset}], "event")
+	return scan.Member(x.events[eventRef{e.part.run, e.offset}], "event")
 }
 
 // renamed returns the content of a record with another name, and keeps all other bytes.
-func renamed(content []byte, member, name string) []byte {
-	old := scan.Member(content, member)
+func renamed(content []byte, field, name string) []byte {
+	old := scan.Member(content, field)
 	at := scan.Offset(content, old)
 	return slices.Concat(content[:at], quote(name), content[at+len(old):])
 }
@@ -139,7 +143,7 @@ func renamed(content []byte, member, name string) []byte {
 func (x *excerpt) result(callID string, e entry) json.RawMessage {
 	switch {
 	case e.result != 0:
-		return x.events[place{e.part.run, e.result}]
+		return x.events[eventRef{e.part.run, e.result}]
 	case e.kind == interruption:
 		return interruptedResult(callID, e.part.run)
 	case e.kind == failure:

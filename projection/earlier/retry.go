@@ -11,7 +11,9 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// A retry gets the records of the failed runs by these rules.
+// This file has the entry points for retries. A retry gets the records of the failed runs by the following rules. Names such as
+// by, seen and late are fields of step records: by names the steps whose errors an exception has, seen counts the results that
+// the caller had got, and late marks a step that began after its caller had thrown.
 //
 // A failure with the code result_not_stored stays, unless it has by or runId. The node leaves out each other failure,
 // cancel and interruption, unless a step of the same scope was called after it and has finished, or has a finished step
@@ -21,8 +23,8 @@ import (
 // From level 10 on, the retry's metadata has byCause, and these rules apply, too:
 //
 //   - The failures in by are always left out. Without by, the node leaves out the last failure whose text the exception
-//     quotes. If there is none, it takes the last failure outside tools, unless the exception is a fault in the code. late
-//     steps keep no failure.
+//     quotes. If there is none, it takes the last failure outside tools, unless the exception is a fault in the code.
+//   - A step with late does not make an earlier failure stay.
 //   - A step keeps its failure if it has lost a race against a wait that began with it, and the agent went on. Its child is
 //     not continued.
 //   - Waits that were open are left out, so they start again. A run that was only lost keeps them.
@@ -31,21 +33,21 @@ import (
 //
 //   - A cancel is left out if it came after a failure that is left out. So is the failure of a function whose context such a
 //     failure has cancelled.
-//   - A step that has lost a race by the word of the program keeps its failure or its cancel. Its child is not continued.
+//   - If the program says that a step has lost a race, the step keeps its failure or its cancel. Its child is not continued.
 //   - A wait that is over stays if the program has reacted to it.
 //   - With retryKept, the failures that stay only by a guess are left out.
 //   - Calls and cancels for which other steps wait say how long their host has needed.
-//   - Optional records have a turn. Hosts hand over their results in that order, and only then start such a step again.
+//   - Optional records have the field turn. Hosts hand over their results in that order, and only then start such a step again.
 //
 // metadata["runlog.retry"] of the new RUN_STARTED lists the messages and calls that the failed run left open, and
 // projections withdraw them. With from, it lists all that came after the first start of that step. If two of these calls
 // had the same id, calls has the id twice. Of the later records, only the begin records of functions stay, as optional.
 
-// Retried returns what a retry continues. chain has the failed runs before it, the first one first.
+// Retried returns what a retry continues. chain has the failed runs before it, the oldest first.
 //
 // If the result would be larger than [MaxBytes], the error is an *[event.TooLarge].
 func Retried(log Log, chain []*Run, retry *Run) (out event.RetriedSteps, err error) {
-	t, err := readTrailOf(log, chain, retry)
+	t, err := readChainOfRetry(log, chain, retry)
 	if err != nil {
 		return out, err
 	}
@@ -54,17 +56,17 @@ func Retried(log Log, chain []*Run, retry *Run) (out event.RetriedSteps, err err
 		return out, err
 	}
 	out = event.RetriedSteps{Records: []event.RetriedRecord{}, Calls: sortedIDs(t.calls), Results: sortedIDs(t.results)}
-	for i, m := range t.marks {
-		content := withoutUsage(scan.Member(x.events[place{m.run, m.offset}], "event"))
+	for i, m := range t.records {
+		content := withoutUsage(scan.Member(x.events[eventRef{m.run, m.offset}], "event"))
 		if t.note.ByCancel {
-			content = withPace(content, m.ms)
+			content = withElapsedMs(content, m.ms)
 		}
 		if t.note.ByCancel && m.optional && !m.behindCut {
 			content = withNumber(content, "turn", int64(i))
 		}
-		r := event.RetriedRecord{Event: withTimeAgain(content, m.time, retry.StartedAt), Optional: m.optional}
+		r := event.RetriedRecord{Event: withRenewedExpiry(content, m.time, retry.StartedAt), Optional: m.optional}
 		for at := m.offset - m.refers; at < m.offset; at++ {
-			r.Events = append(r.Events, x.events[place{m.run, at}])
+			r.Events = append(r.Events, x.events[eventRef{m.run, at}])
 		}
 		out.Records = append(out.Records, r)
 	}
@@ -74,7 +76,7 @@ func Retried(log Log, chain []*Run, retry *Run) (out event.RetriedSteps, err err
 // Outrun returns the steps of the chain that have lost a race, and have no outcome. The agent has gone on, so the
 // retry leaves their children as they are.
 func Outrun(log Log, chain []*Run, retry *Run) ([]string, error) {
-	t, err := readTrailOf(log, chain, retry)
+	t, err := readChainOfRetry(log, chain, retry)
 	if err != nil {
 		return nil, err
 	}
@@ -82,31 +84,32 @@ func Outrun(log Log, chain []*Run, retry *Run) ([]string, error) {
 }
 
 // PlanRetry returns the beginning of the run id, which continues the chain as note says. causes are the steps whose failures
-// have ended the last run, or that its timeout has cut off. If the retry would repeat effects or could not work, the error is an *[event.NotRetryable].
+// have ended the last run, or that its timeout has cut off. If the retry would repeat effects or could not work, the error is an
+// *[event.NotRetryable].
 func PlanRetry(log Log, chain []*Run, id event.RunID, note event.RetryNote) (plan event.RetryPlan, causes []string, err error) {
-	t, err := readTrailToPlan(log, chain, note)
+	t, err := readChainToPlan(log, chain, note)
 	switch {
 	case err != nil:
 		return plan, nil, err
-	case t.ending.laterStep != "" && !note.Forced:
-		return plan, nil, &event.NotRetryable{Reason: event.RetryLaterStep, Step: t.ending.laterStep}
+	case t.failure.laterStep != "" && !note.Forced:
+		return plan, nil, &event.NotRetryable{Reason: event.RetryLaterStep, Step: t.failure.laterStep}
 	case t.hasSteps:
 		plan.Leftover = event.Leftover{Messages: sortedIDs(t.openMessages), Calls: sortedIDs(t.openCalls)}
 	case t.usedTools:
 		return plan, nil, &event.NotRetryable{Reason: event.RetryNoSteps}
-	default: // the agent says everything again
-		plan.Leftover.Messages = sortedIDs(t.answers)
+	default: // the agent writes all its messages again
+		plan.Leftover.Messages = sortedIDs(t.allMessages)
 	}
 	plan.Input = t.inputOfRetry(id, chain[len(chain)-1].ID)
 	if note.ByCancel {
 		plan.Doubts, plan.Continued = t.undone.doubts, t.undone.continued
 	}
-	return plan, t.ending.causes, nil
+	return plan, t.failure.causes, nil
 }
 
-// readTrailToPlan also checks that a host can get the trail.
-func readTrailToPlan(log Log, chain []*Run, note event.RetryNote) (*trail, error) {
-	t, err := readTrail(log, chain, note)
+// readChainToPlan is [readChain] for a retry that does not exist yet. It also checks that the records are not too large for a host.
+func readChainToPlan(log Log, chain []*Run, note event.RetryNote) (*chainHistory, error) {
+	t, err := readChain(log, chain, note)
 	if err == nil && t.bytes > MaxBytes/2 { // an event can count twice
 		_, err = t.excerpt(log)
 	}
@@ -117,7 +120,7 @@ func readTrailToPlan(log Log, chain []*Run, note event.RetryNote) (*trail, error
 }
 
 // inputOfRetry returns [event.RetryPlan.Input].
-func (t *trail) inputOfRetry(id, failed event.RunID) json.RawMessage {
+func (t *chainHistory) inputOfRetry(id, failed event.RunID) json.RawMessage {
 	if !scan.IsObject(t.input) {
 		return nil
 	}
@@ -134,7 +137,7 @@ func (t *trail) inputOfRetry(id, failed event.RunID) json.RawMessage {
 	})
 }
 
-// sortedIDs returns the members of a set. The result is never nil.
+// sortedIDs returns the ids in a set, without the empty one. The result is never nil.
 func sortedIDs(set map[string]bool) []string {
 	ids := slices.AppendSeq([]string{}, maps.Keys(set))
 	slices.Sort(ids)
@@ -160,10 +163,10 @@ func withoutUsage(content []byte) json.RawMessage {
 	})
 }
 
-// rewritten returns an object with the values that change returns. nil removes the member.
+// rewritten returns an object with the values that change returns. nil removes the field.
 func rewritten(object []byte, change func(name string, value []byte) []byte) []byte {
-	out, members := []byte("{"), scan.Members(object)
-	for name, value, ok := members.Next(); ok; name, value, ok = members.Next() {
+	out, fields := []byte("{"), scan.Members(object)
+	for name, value, ok := fields.Next(); ok; name, value, ok = fields.Next() {
 		if value = change(string(scan.Text(name)), value); value != nil {
 			out = append(append(append(append(appendComma(out), '"'), name...), `":`...), value...)
 		}
@@ -171,18 +174,18 @@ func rewritten(object []byte, change func(name string, value []byte) []byte) []b
 	return append(out, '}')
 }
 
-// withNumber returns an object that has a member with that value.
-func withNumber(object []byte, member string, number int64) []byte {
+// withNumber returns an object that has a field with that value.
+func withNumber(object []byte, field string, number int64) []byte {
 	out := rewritten(object, func(name string, value []byte) []byte {
-		if name == member {
+		if name == field {
 			return nil
 		}
 		return value
 	})
-	return fmt.Appendf(appendComma(out[:len(out)-1]), "%q:%d}", member, number)
+	return fmt.Appendf(appendComma(out[:len(out)-1]), "%q:%d}", field, number)
 }
 
-// appendComma separates the next member or element from the one before it, if there is one.
+// appendComma separates the next field or element from the one before it, if there is one.
 func appendComma(container []byte) []byte {
 	if len(container) == 1 {
 		return container

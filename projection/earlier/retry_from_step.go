@@ -8,7 +8,7 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// A retry from a step gets what a takeover at the first begin of that step would have got. That place is the cut.
+// A retry from a step gets what a takeover at the first begin of that step would have got. That position is the cut.
 //
 // After several retries, the step can be in any of the failed runs. Activities, state, progress and tokens after the cut
 // stay. Sleeps after it start again, and the agent need not call the steps that began after it. An approved tool has its
@@ -34,7 +34,7 @@ const graphPrefix = "%graph"
 // PlanCut is [PlanRetry] for a note with From. It leaves two checks to its caller: no step of the cut may have a child, and a
 // later step needs force.
 func PlanCut(log Log, chain []*Run, id event.RunID, note event.RetryNote) (event.RetryPlan, Cut, error) {
-	t, err := readTrailToPlan(log, chain, note)
+	t, err := readChainToPlan(log, chain, note)
 	if err != nil {
 		return event.RetryPlan{}, Cut{}, err
 	}
@@ -42,32 +42,33 @@ func PlanCut(log Log, chain []*Run, id event.RunID, note event.RetryNote) (event
 }
 
 // CanCutAt reports whether a name is that of a top-level step of the agent itself.
-func CanCutAt(name string) bool { return scopeOf(name) == "" && !ofPackage(name) }
+func CanCutAt(name string) bool { return scopeOf(name) == "" && !isPackageStep(name) }
 
-// goBack removes what lies after the cut. resumes says that the chain began with the answer to a question.
-func (t *trail) goBack(resumes bool) error {
-	from, marks := t.note.From, t.timeline.marks
-	at := slices.IndexFunc(marks, func(m *mark) bool { return m.name == from && m.begins() && !m.behindCut })
+// rewindToCut removes what lies after the cut. resumes says that the chain began by resuming an interrupt.
+func (t *chainHistory) rewindToCut(resumes bool) error {
+	from, records := t.note.From, t.timeline.records
+	at := slices.IndexFunc(records, func(m *retryRecord) bool { return m.name == from && m.begins() && !m.behindCut })
 	if at < 0 || !CanCutAt(from) {
 		return &event.NotRetryable{Reason: event.RetryNoSuchStep, Step: from}
 	}
-	if step, stays := t.lastingAfter(at, resumes); stays {
+	if step, stays := t.irreversibleAfter(at, resumes); stays {
 		return &event.NotRetryable{Reason: event.RetryCannotUndo, Step: step}
 	}
-	t.cut, t.undone = describeCut(from, marks[at:]), undoing{}
+	t.cut, t.undone = describeCut(from, records[at:]), undoPlan{}
 	t.cut.leftover = event.Leftover{Messages: t.withdrawMessages(at), Calls: t.withdrawCalls(at)}
-	t.marks = t.timeline.rewind(at)
-	for _, m := range t.marks {
+	t.records = t.timeline.rewind(at)
+	for _, m := range t.records {
 		if id, isTool := callOf(m.name); isTool && m.kind.isOutcome() && t.timeline.lastUse(id) != nil {
-			t.results[id] = t.timeline.lastUse(id).answered // its failure can have come back
+			t.results[id] = t.timeline.lastUse(id).hasResult // its failure can have come back
 		}
 	}
 	return nil
 }
 
-// lastingAfter looks for something after the cut that cannot happen again.
-func (t *trail) lastingAfter(at int, resumes bool) (step string, found bool) {
-	for _, m := range t.timeline.marks[at:] {
+// irreversibleAfter looks for something after the cut that cannot happen again: a checkpoint of LangGraph, the result of a tool
+// whose call precedes the cut, or a message that was taken from the inbox. step is empty in the last case.
+func (t *chainHistory) irreversibleAfter(at int, resumes bool) (step string, found bool) {
+	for _, m := range t.timeline.records[at:] {
 		id, isTool := callOf(m.name)
 		uses := t.timeline.calls[id]
 		switch {
@@ -86,10 +87,11 @@ func (t *trail) lastingAfter(at int, resumes bool) (step string, found bool) {
 	return "", t.timeline.takenAt > at
 }
 
-func describeCut(from string, after []*mark) (cut Cut) {
+// describeCut lists the steps that have records after the cut at the step from.
+func describeCut(from string, after []*retryRecord) (cut Cut) {
 	listed := map[string]bool{}
 	for _, m := range after {
-		if m.behindCut || ofPackage(m.name) {
+		if m.behindCut || isPackageStep(m.name) {
 			continue
 		}
 		if !listed[m.name] {
@@ -106,7 +108,7 @@ func describeCut(from string, after []*mark) (cut Cut) {
 }
 
 // withdrawMessages returns the messages that were not complete at the cut.
-func (t *trail) withdrawMessages(at int) []string {
+func (t *chainHistory) withdrawMessages(at int) []string {
 	for id, last := range t.timeline.messages {
 		if last > at {
 			t.openMessages[id] = true
@@ -117,7 +119,7 @@ func (t *trail) withdrawMessages(at int) []string {
 }
 
 // withdrawCalls returns the id of each call that was not complete at the cut.
-func (t *trail) withdrawCalls(at int) (ids []string) {
+func (t *chainHistory) withdrawCalls(at int) (ids []string) {
 	for id, uses := range t.timeline.calls {
 		for i, use := range slices.Backward(uses) {
 			if isOpen := t.openCalls[id] && i == len(uses)-1; isOpen || use.madeAt > at {

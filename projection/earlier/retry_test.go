@@ -209,7 +209,7 @@ func TestAStepKeepsTheKeyOfAnEarlierRun(t *testing.T) {
 	}
 }
 
-func TestARetryThatCouldNotGetItsRecordsIsRefused(t *testing.T) {
+func TestARetryThatCouldNotGetItsRecordsIsRejected(t *testing.T) {
 	t.Parallel()
 	page := `{"step":"page","value":"` + strings.Repeat("x", MaxBytes/8) + `"}`
 	log, chain, _ := failedRuns(event.RetryNote{}, slices.Repeat([]string{page}, 8))
@@ -232,17 +232,17 @@ func FuzzRetried(f *testing.F) {
 			if !json.Valid([]byte(content)) {
 				return
 			}
-			if m := parseMark(nil, []byte(strings.TrimSpace(content)), 0); m != nil && m.kind == success && !m.empty {
+			if m := parseRetryRecord(nil, []byte(strings.TrimSpace(content)), 0); m != nil && m.kind == success && !m.empty {
 				finished++
 			}
 		}
 		steps, err := Retried(failedRuns(event.RetryNote{ByCause: true, ByCancel: true, Forced: true}, []string{a, b}, []string{c}))
 		for _, r := range steps.Records {
-			var members map[string]any
-			if json.Unmarshal(r.Event, &members) != nil || members["usage"] != nil {
+			var fields map[string]any
+			if json.Unmarshal(r.Event, &fields) != nil || fields["usage"] != nil {
 				t.Fatalf("%s", r.Event)
 			}
-			if m := parseMark(nil, r.Event, 0); m.kind == success && !m.empty {
+			if m := parseRetryRecord(nil, r.Event, 0); m.kind == success && !m.empty {
 				finished--
 			}
 		}

@@ -7,30 +7,30 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// A host waits for a recorded call or cancel as long as the earlier host has needed. It reads that time from the log, but the
-// records of a retry come without times. So they get the member ms, where another step may have to wait for them.
+// A host that replays steps waits for a recorded call or cancel as long as the earlier host has needed. It reads that time from
+// the log, but the records of a retry come without times. So a record gets the field "ms" if another step may have to wait for it.
 
-// minPaceMs is the shortest time that is worth the member. The packages use the same.
-const minPaceMs = 1000
+// minElapsedMs is the shortest time that is worth the field. The packages use the same.
+const minElapsedMs = 1000
 
-// pace follows the hosts of one run through their scopes.
-type pace map[hostScope]*scopePace
+// hostTimes tracks when each host of one run has entered each scope.
+type hostTimes map[hostScope]*scopeTime
 
 type hostScope struct {
 	epoch event.Epoch
 	scope string
 }
 
-type scopePace struct {
-	entered event.Time
-	open    map[string]bool
+type scopeTime struct {
+	entered event.Time      // the time of its first record
+	open    map[string]bool // the steps that have begun, and have no later record
 }
 
-// take sets the ms of a mark.
-func (p pace) take(m *mark, e event.Record) {
+// setElapsedMs sets the ms of a record: the time since its host has entered its scope.
+func (p hostTimes) setElapsedMs(m *retryRecord, e event.Record) {
 	key := hostScope{e.Epoch, scopeOf(m.name)}
 	if p[key] == nil {
-		p[key] = &scopePace{entered: e.Time, open: map[string]bool{}}
+		p[key] = &scopeTime{entered: e.Time, open: map[string]bool{}}
 	}
 	s := p[key]
 	delete(s.open, m.name)
@@ -42,10 +42,10 @@ func (p pace) take(m *mark, e event.Record) {
 	}
 }
 
-// withPace returns the content of a record with at least that many ms.
-func withPace(content []byte, ms int64) []byte {
+// withElapsedMs returns the content of a record with at least that many ms.
+func withElapsedMs(content []byte, ms int64) []byte {
 	stored, _ := strconv.ParseInt(string(scan.Member(content, "ms")), 10, 64) // otherwise there are none
-	if ms < minPaceMs || ms <= stored {
+	if ms < minElapsedMs || ms <= stored {
 		return content
 	}
 	return withNumber(content, "ms", ms)

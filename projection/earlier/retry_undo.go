@@ -7,27 +7,27 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// A retry tries the failures again that have ended the agent. It also tries another failed step again, unless the agent has
-// gone on without it: see handled_failures.go. Cancels and interruptions count as failures. A step whose function has returned is
-// never tried again.
+// This file decides which steps a retry runs again. These are the steps whose failures have ended the agent. Any other failed step
+// runs again, too, unless the agent has gone on without it: see handled_failures.go. Cancels and interruptions count as failures.
+// A step whose function has returned never runs again.
 
 // never is after all records.
 var never = moment{math.MaxInt, math.MaxInt}
 
-// undoing sets undone and optional in the records of failed runs.
-type undoing struct {
+// undoPlan sets undone and optional in the records of failed runs.
+type undoPlan struct {
 	note event.RetryNote
 	lost bool // the run has only lacked a host, so its waits go on
 
 	// These are the result.
-	outrun    []string // the steps without an outcome that have lost a race, or may have
-	doubts    event.RetryDoubts
-	continued []string // the steps that run again, or go on
+	outrun    []string          // the steps without an outcome that have lost a race, or may have
+	doubts    event.RetryDoubts // the steps that stay only by a guess
+	continued []string          // the steps that run again, or go on
 }
 
 // undo decides about the steps of a scope whose function runs again. causes are those whose failures have ended it. If the
-// step around it was cancelled, since is the place of the failure that may have caused this.
-func (u *undoing) undo(s *scope, causes []*call, since int) {
+// step around it was cancelled, since is the position of the failure that may have caused this.
+func (u *undoPlan) undo(s *scope, causes []*stepCall, since int) {
 	h := s.handling(causes, u.note)
 	again, first := u.choose(s, h, causes, since)
 	for _, c := range s.calls {
@@ -37,62 +37,62 @@ func (u *undoing) undo(s *scope, causes []*call, since int) {
 		for _, m := range c.failures {
 			m.undone = true
 		}
-		var inner []*call
+		var inner []*stepCall
 		if slices.Contains(causes, c) {
 			inner = c.inner.causes(c.thrown())
 		}
 		if c.isCancelled() {
-			u.undo(&c.inner, inner, min(since, first.place))
+			u.undo(&c.inner, inner, min(since, first.position))
 		} else {
-			u.undo(&c.inner, inner, never.place)
+			u.undo(&c.inner, inner, never.position)
 		}
 	}
 	for _, c := range s.calls {
-		if c.begun && (u.note.ByCause || !c.built) && c.called.after(first) {
-			for _, m := range c.marks {
+		if c.begun && (u.note.ByCause || !c.hasFinishedStep) && c.called.after(first) {
+			for _, m := range c.records {
 				m.optional = true
 			}
 		}
 		// A deadline that has passed meanwhile must not win against the step that is tried again.
-		hasPassed := c.isOver() && c.ended.place > first.place && !h.hasReactedTo(c)
+		hasPassed := c.isOver() && c.ended.position > first.position && !h.hasReactedTo(c)
 		isOpen := again[c] && c.timer && c.result == nil && (!u.lost || first != never)
 		if (hasPassed || isOpen) && u.note.ByCause {
-			c.forget()
+			c.restartWait()
 		}
 	}
 }
 
 // choose returns the steps that run again or go on, and the first of their failures.
-func (u *undoing) choose(s *scope, h *handling, causes []*call, since int) (again map[*call]bool, first moment) {
-	again, first = map[*call]bool{}, never
-	add := func(c *call) {
-		if again[c] = true; c.failed() && c.ended.place < first.place {
+func (u *undoPlan) choose(s *scope, h *handling, causes []*stepCall, since int) (again map[*stepCall]bool, first moment) {
+	again, first = map[*stepCall]bool{}, never
+	add := func(c *stepCall) {
+		if again[c] = true; c.failed() && c.ended.position < first.position {
 			first = c.ended
 		}
 	}
-	verdicts := make(map[*call]verdict, len(s.calls))
+	classes := make(map[*stepCall]stepClass, len(s.calls))
 	for _, c := range s.calls {
-		if verdicts[c] = h.verdict(c); verdicts[c] == repeat || c.open() || verdicts[c] == doubt && u.note.RetryKept {
+		if classes[c] = h.classify(c); classes[c] == runAgain || c.open() || classes[c] == probablyHandled && u.note.RetryKept {
 			add(c)
 		}
 	}
-	// A cancel that stays must happen again, or the run diverges. So each cancel goes that a failure can have caused. If the
+	// A cancel that stays must happen again, or the run diverges. So each cancel is undone that a failure can have caused. If the
 	// step has lost a race after all, the replay lets the program cancel it before it starts.
 	for _, c := range s.calls {
-		if u.note.ByCancel && verdicts[c] != settled && c.mayBeCancelledBy(first, since) {
+		if u.note.ByCancel && classes[c] != stepDone && c.mayBeCancelledBy(first, since) {
 			add(c)
 		}
 	}
-	firstDoubt := never
+	firstGuess := never
 	for _, c := range s.calls {
-		if verdicts[c] == doubt && !again[c] && c.ended.place < firstDoubt.place {
-			firstDoubt = c.ended
+		if classes[c] == probablyHandled && !again[c] && c.ended.position < firstGuess.position {
+			firstGuess = c.ended
 		}
 	}
 	for _, c := range s.calls {
-		u.report(c, verdicts[c], again[c])
-		// With retryKept, these cancels would go, too. So the user must hear of them.
-		if v := verdicts[c]; !again[c] && (v == handled || v == loser) && !c.timer && c.mayBeCancelledBy(firstDoubt, never.place) {
+		u.report(c, classes[c], again[c])
+		// With retryKept, these cancels would be undone, too. So they are reported to the user.
+		if class := classes[c]; !again[c] && (class == failureHandled || class == lostRace) && !c.timer && c.mayBeCancelledBy(firstGuess, never.position) {
 			u.doubts.Failed = append(u.doubts.Failed, c.name)
 		}
 	}
@@ -100,26 +100,26 @@ func (u *undoing) choose(s *scope, h *handling, causes []*call, since int) (agai
 }
 
 // report adds a step to the result.
-func (u *undoing) report(c *call, v verdict, again bool) {
+func (u *undoPlan) report(c *stepCall, class stepClass, again bool) {
 	hasOutcome := c.failed() && !c.hasCancel()
-	mayBeCancelledAgain := v == loser && again && c.hasCancel() // only the replay shows that
-	isDoubt := v == doubt || mayBeCancelledAgain
-	isSureToRun := again && (hasOutcome || v == repeat || v == handled)
+	mayBeCancelledAgain := class == lostRace && again && c.hasCancel() // only the replay shows that
+	isGuess := class == probablyHandled || mayBeCancelledAgain
+	isSureToRun := again && (hasOutcome || class == runAgain || class == failureHandled)
 	switch {
-	case isSureToRun, isDoubt && u.note.RetryKept:
+	case isSureToRun, isGuess && u.note.RetryKept:
 		u.continued = append(u.continued, c.name)
-	case isDoubt && hasOutcome:
+	case isGuess && hasOutcome:
 		u.doubts.Failed = append(u.doubts.Failed, c.name)
-	case isDoubt:
+	case isGuess:
 		u.outrun, u.doubts.Open = append(u.outrun, c.name), append(u.doubts.Open, c.name)
-	case v == loser && c.open():
+	case class == lostRace && c.open():
 		u.outrun = append(u.outrun, c.name)
 	}
 }
 
-// forget removes the records of a wait, so that its time starts again.
-func (c *call) forget() {
-	for _, m := range c.marks {
+// restartWait removes the records of a wait, so that its time starts again.
+func (c *stepCall) restartWait() {
+	for _, m := range c.records {
 		m.undone = m.undone || m.name == c.name && (m.kind != success || m.empty)
 	}
 }

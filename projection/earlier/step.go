@@ -6,12 +6,14 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
+// Several runs can have worked on one step, if each has resumed the same interrupt. This file merges their records.
+
 // part is what one run has stored about a step.
 type part struct {
-	run        *Run
-	name       string // of the step in this run
-	records    []*record
-	sameAnswer bool // as the present run
+	run          *Run
+	name         string // of the step in this run
+	records      []*record
+	sameDecision bool // the run had the same decision as the present run
 }
 
 // outcome returns the record with which the step itself has ended, or nil.
@@ -52,7 +54,7 @@ func (e entry) inner() string { return e.name[len(e.part.name):] }
 // merge returns the records that count. Each name has at most one outcome: its first success, or else the last failure
 // that stays. outcome is that of the step itself, or nil.
 func (s *step) merge() (entries []entry, outcome *entry) {
-	outcomes := map[string]entry{}
+	outcomes := map[string]entry{} // by [entry.inner], so "" is the step itself
 	for i := range s.parts {
 		p := &s.parts[i]
 		if e, ok := outcomes[""]; ok && e.kind == success {
@@ -62,7 +64,7 @@ func (s *step) merge() (entries []entry, outcome *entry) {
 		for _, r := range p.records {
 			e := entry{r, p}
 			open[e.inner()] = !r.kind.isOutcome() && (r.kind == begin || open[e.inner()])
-			if r.undone && p.sameAnswer || r.kind == cancel && e.inner() == "" {
+			if r.undone && p.sameDecision || r.kind == cancel && e.inner() == "" {
 				continue
 			}
 			entries = append(entries, e)
@@ -84,7 +86,7 @@ func (s *step) merge() (entries []entry, outcome *entry) {
 }
 
 // mayContinue reports whether a step without an outcome may run again: all runs that have worked on it had the same
-// answer as the present run.
+// decision as the present run.
 func (s *step) mayContinue() bool {
-	return !slices.ContainsFunc(s.parts, func(p part) bool { return !p.sameAnswer })
+	return !slices.ContainsFunc(s.parts, func(p part) bool { return !p.sameDecision })
 }

@@ -7,34 +7,35 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// timeline says when things have happened in a chain of failed runs, so that a retry can go back. A place in it is the number of
-// marks until then.
+// timeline says when things have happened in a chain of failed runs, so that a retry from a step can go back. A position in it is
+// the number of step records until then.
 type timeline struct {
-	marks    []*mark               // also those that a retry has undone
-	messages map[string]int        // the place of the last event of each
+	records  []*retryRecord        // also those that a retry has undone
+	messages map[string]int        // the position of each message's last event
 	calls    map[string][]*callUse // by id, the oldest first. Models use ids again
 	takenAt  int                   // of the last message that an inbox has taken
 }
 
 // callUse is a tool call that is in the conversation.
 type callUse struct {
-	madeAt   int // 0 for a call of a run before the chain
-	resultAt int // of its last result
-	answered bool
+	madeAt    int // a position; 0 for a call of a run before the chain
+	resultAt  int // of its last result
+	hasResult bool
 }
 
 func newTimeline() timeline {
 	return timeline{messages: map[string]int{}, calls: map[string][]*callUse{}}
 }
 
-func (l *timeline) now() int { return len(l.marks) }
+func (l *timeline) now() int { return len(l.records) }
 
+// addEvent records the position of an event that writes a message or a call.
 func (l *timeline) addEvent(typ, message, call string, raw []byte) {
 	switch typ {
 	case "TEXT_MESSAGE_START", "TEXT_MESSAGE_CHUNK", "TEXT_MESSAGE_END", "REASONING_MESSAGE_START", "REASONING_MESSAGE_CHUNK", "REASONING_MESSAGE_END":
 		l.messages[message] = l.now()
 	case "TOOL_CALL_START", "TOOL_CALL_CHUNK":
-		if last := l.lastUse(call); call != "" && (last == nil || last.answered) {
+		if last := l.lastUse(call); call != "" && (last == nil || last.hasResult) {
 			l.calls[call] = append(l.calls[call], &callUse{madeAt: l.now()})
 		}
 	case "TOOL_CALL_END":
@@ -51,12 +52,12 @@ func (l *timeline) addResult(call string) {
 		l.calls[call] = []*callUse{{}}
 	}
 	last := l.lastUse(call)
-	last.answered, last.resultAt = true, l.now()
+	last.hasResult, last.resultAt = true, l.now()
 }
 
-// addRetry notes what a retry without a cut has done to the marks, and to the calls that were open.
-func (l *timeline) addRetry(marks []*mark, openCalls map[string]bool) {
-	for _, m := range marks {
+// addRetry records what a retry without a cut has done to the records, and to the calls that were open.
+func (l *timeline) addRetry(records []*retryRecord, openCalls map[string]bool) {
+	for _, m := range records {
 		if m.undone {
 			m.undoneAt = l.now()
 		}
@@ -82,10 +83,10 @@ func (l *timeline) withdraw(call string) {
 	l.calls[call] = l.calls[call][:max(0, len(l.calls[call])-1)]
 }
 
-// rewind makes the marks what they were at a place, and returns those that a host gets. Later begins stay as optional ones. So
+// rewind makes the records what they were at a position, and returns those that a host gets. Later begins stay as optional ones. So
 // they count as attempts, and a step that must not run again ends as interrupted.
-func (l *timeline) rewind(at int) []*mark {
-	for _, m := range l.marks[:at] {
+func (l *timeline) rewind(at int) []*retryRecord {
+	for _, m := range l.records[:at] {
 		if m.undoneAt > at {
 			m.undone, m.undoneAt = false, 0
 		}
@@ -93,12 +94,13 @@ func (l *timeline) rewind(at int) []*mark {
 			m.optional, m.optionalAt = false, 0
 		}
 	}
-	begins := slices.DeleteFunc(l.marks[at:], func(m *mark) bool { return !m.begins() || m.timer })
+	begins := slices.DeleteFunc(l.records[at:], func(m *retryRecord) bool { return !m.begins() || m.timer })
 	for _, m := range begins {
 		m.optional, m.behindCut = true, true
 	}
-	l.marks = l.marks[:at+len(begins)]
-	return slices.DeleteFunc(slices.Clone(l.marks), func(m *mark) bool { return m.undone })
+	l.records = l.records[:at+len(begins)]
+	return slices.DeleteFunc(slices.Clone(l.records), func(m *retryRecord) bool { return m.undone })
 }
 
-func (m *mark) begins() bool { return m.kind == begin && !m.again }
+// begins reports whether this is a begin record. A "retry" record has the same kind, because that is the zero value.
+func (m *retryRecord) begins() bool { return m.kind == begin && !m.isRetry }

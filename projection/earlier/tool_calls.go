@@ -7,21 +7,22 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// toolFinder decides to which call each tool belongs. An id alone does not say it, because models use ids again.
+// toolFinder decides to which tool call each tool step of an earlier run belongs. An id alone does not say it, because models use
+// ids again.
 type toolFinder struct {
-	*dialogue
+	*interruptHistory
 	log         Log
 	transcripts map[*Run]projection.Fold
 	err         error // of the first transcript that could not be read
 }
 
 // findTools returns the tools that earlier runs have begun for calls that they had not made themselves.
-func findTools(log Log, d *dialogue, journals []*journal) ([]*step, error) {
-	f := &toolFinder{dialogue: d, log: log, transcripts: map[*Run]projection.Fold{nil: projection.New(projection.KindTranscript)}}
+func findTools(log Log, history *interruptHistory, journals []*journal) ([]*step, error) {
+	f := &toolFinder{interruptHistory: history, log: log, transcripts: map[*Run]projection.Fold{nil: projection.New(projection.KindTranscript)}}
 	var tools []part
 	for _, j := range journals {
 		for _, p := range f.toolsOf(j) {
-			if id, _ := callOf(p.name); hidesOutput(p.name) && f.wasReopened(j.run) && !f.meant(j.run, id).Known {
+			if id, _ := callOf(p.name); hidesOutput(p.name) && f.wasReopened(j.run) && !f.callMeantBy(j.run, id).Known {
 				j.noTools[p.name] = true // an agent can call its own step "execute:plan"
 			} else {
 				tools = append(tools, p)
@@ -39,16 +40,16 @@ func findTools(log Log, d *dialogue, journals []*journal) ([]*step, error) {
 		if !slices.ContainsFunc(calls, func(c projection.Call) bool { return c.ID == id || c.OriginalID == id }) {
 			continue // this saves reading a transcript
 		}
-		then := f.meant(p.run, id)
+		then := f.callMeantBy(p.run, id)
 		i := slices.IndexFunc(calls, func(c projection.Call) bool { return c.ID == then.ID })
-		if i < 0 || !f.sharesQuestion(p.run) && !sameCall(then, calls[i]) {
+		if i < 0 || !f.sharesInterrupt(p.run) && !sameCall(then, calls[i]) {
 			continue
 		}
 		if byCall[then.ID] == nil {
 			byCall[then.ID] = &step{call: &calls[i]}
 			steps = append(steps, byCall[then.ID])
 		}
-		p.sameAnswer = f.sameAnswer(p.run, then.ID)
+		p.sameDecision = f.sameDecision(p.run, then.ID)
 		byCall[then.ID].add(p)
 	}
 	return steps, f.err
@@ -56,21 +57,21 @@ func findTools(log Log, d *dialogue, journals []*journal) ([]*step, error) {
 
 // toolsOf returns a part for each tool whose call the run had not made.
 func (f *toolFinder) toolsOf(j *journal) (tools []part) {
-	places := map[string]int{} // in tools, or -1
+	indexes := map[string]int{} // of each tool in tools, or -1 if the run has made its call
 	for _, r := range j.records {
 		_, isTool := callOf(r.name)
-		if _, seen := places[r.name]; isTool && !seen && r.ownCall && !f.hasFinishedEdit(j, r) {
-			places[r.name] = -1
+		if _, seen := indexes[r.name]; isTool && !seen && r.callInRun && !f.hasFinishedEdit(j, r) {
+			indexes[r.name] = -1
 		} else if isTool && !seen {
-			places[r.name], tools = len(tools), append(tools, part{run: j.run, name: r.name})
+			indexes[r.name], tools = len(tools), append(tools, part{run: j.run, name: r.name})
 		}
 		for name := r.name; name != ""; name = scopeOf(name) {
-			if i, ok := places[name]; ok && i >= 0 {
+			if i, ok := indexes[name]; ok && i >= 0 {
 				tools[i].records = append(tools[i].records, r)
 			}
 		}
 	}
-	// If a run ends with a question while a tool is open, that tool has asked it. It waits, and was not cut off.
+	// If a run ends with an interrupt while a tool is open, that tool has raised it. It waits, and was not cut off.
 	return slices.DeleteFunc(tools, func(p part) bool {
 		return j.run.Status == event.StatusWaiting && !slices.ContainsFunc(p.records, func(r *record) bool { return r.name == p.name && r.kind != begin })
 	})
@@ -84,31 +85,31 @@ func (f *toolFinder) hasFinishedEdit(j *journal, first *record) bool {
 		return false
 	}
 	id, _ := callOf(first.name)
-	call := f.meant(j.run, id)
-	return slices.ContainsFunc(f.answersAbout(f.answers[j.run], call.ID), answer.approves) &&
+	call := f.callMeantBy(j.run, id)
+	return slices.ContainsFunc(f.decisionsAbout(f.decisions[j.run], call.ID), decision.approves) &&
 		!projection.CallWithID(f.transcript(j.run.Follows), call.ID).Answered
 }
 
-// openCalls returns the calls that the open questions name, and those that a run has begun after it had answered one.
+// openCalls returns the calls that the open interrupts name, and those that a run has begun after it had resumed one.
 // It describes them as the branch before the present run has them.
 func (f *toolFinder) openCalls(tools []part) (calls []projection.Call) {
-	add := func(then projection.Call, answered bool) {
+	add := func(then projection.Call, isResumed bool) {
 		now := projection.CallWithID(f.transcript(f.present.Follows), then.ID)
 		now.OriginalID = then.OriginalID
-		// Without an answer, the present run means the newer call with this id.
-		if (answered || sameCall(then, now) && !now.Reused) && !slices.Contains(calls, now) {
+		// Without a decision, the present run means the newer call with this id.
+		if (isResumed || sameCall(then, now) && !now.Reused) && !slices.Contains(calls, now) {
 			calls = append(calls, now)
 		}
 	}
-	for _, q := range f.questions() {
-		if q.callID != "" {
-			add(f.about(q), f.isAnswered(q))
+	for _, in := range f.relevantInterrupts() {
+		if in.callID != "" {
+			add(f.callOfInterrupt(in), f.isResumed(in))
 		}
 	}
 	for _, p := range tools {
 		if id, _ := callOf(p.name); f.wasReopened(p.run) {
-			if call := f.meant(p.run, id); len(f.answersAbout(f.answers[p.run], call.ID)) == 0 {
-				add(call, f.sharesQuestion(p.run))
+			if call := f.callMeantBy(p.run, id); len(f.decisionsAbout(f.decisions[p.run], call.ID)) == 0 {
+				add(call, f.sharesInterrupt(p.run))
 			}
 		}
 	}
@@ -121,48 +122,49 @@ func sameCall(a, b projection.Call) bool {
 	return a.Name == b.Name && equalJSON([]byte(a.Arguments), []byte(b.Arguments))
 }
 
-// meant returns the call that a run means with an id. The calls of the questions that it has answered come first.
-func (f *toolFinder) meant(r *Run, id string) projection.Call {
-	for _, a := range f.answers[r] {
-		if call := f.about(a.question); a.callID != "" && (a.callID == id || call.ID == id || call.OriginalID == id) {
+// callMeantBy returns the call that a run means with an id. The calls of the interrupts that it has resumed come first.
+func (f *toolFinder) callMeantBy(r *Run, id string) projection.Call {
+	for _, a := range f.decisions[r] {
+		if call := f.callOfInterrupt(a.interrupt); a.callID != "" && (a.callID == id || call.ID == id || call.OriginalID == id) {
 			return call
 		}
 	}
-	for _, a := range f.answers[r] {
-		if call := projection.CallOfEvent(f.transcript(a.asker), id); call.Known {
+	for _, a := range f.decisions[r] {
+		if call := projection.CallOfEvent(f.transcript(a.raisedBy), id); call.Known {
 			return call
 		}
 	}
 	return projection.CallOfEvent(f.transcript(r.Follows), id)
 }
 
-// about returns the call that a question names.
-func (f *toolFinder) about(q *question) projection.Call {
-	return projection.CallOfEvent(f.transcript(q.asker), q.callID)
+// callOfInterrupt returns the call that an interrupt names.
+func (f *toolFinder) callOfInterrupt(in *interrupt) projection.Call {
+	return projection.CallOfEvent(f.transcript(in.raisedBy), in.callID)
 }
 
-func (f *toolFinder) answersAbout(answers []answer, callID string) []answer {
-	return slices.DeleteFunc(slices.Clone(answers), func(a answer) bool { return a.callID == "" || f.about(a.question).ID != callID })
+// decisionsAbout returns the decisions whose interrupts name a call.
+func (f *toolFinder) decisionsAbout(decisions []decision, callID string) []decision {
+	return slices.DeleteFunc(slices.Clone(decisions), func(a decision) bool { return a.callID == "" || f.callOfInterrupt(a.interrupt).ID != callID })
 }
 
-// sharesQuestion reports whether the present run answers a question that r has answered.
-func (f *toolFinder) sharesQuestion(r *Run) bool {
-	return slices.ContainsFunc(f.answers[r], func(a answer) bool { return f.isAnswered(a.question) })
+// sharesInterrupt reports whether the present run resumes an interrupt that r has resumed.
+func (f *toolFinder) sharesInterrupt(r *Run) bool {
+	return slices.ContainsFunc(f.decisions[r], func(a decision) bool { return f.isResumed(a.interrupt) })
 }
 
-// sameAnswer reports whether the present run says the same about a call as r did. If r has answered no question that
-// names the call, all its answers count.
-func (f *toolFinder) sameAnswer(r *Run, callID string) bool {
-	then, now := f.reopened(r), f.answers[f.present]
-	if about := f.answersAbout(then, callID); len(about) > 0 {
-		return slices.EqualFunc(about, f.answersAbout(now, callID), answer.equals)
+// sameDecision reports whether the present run has the same decision about a call as r had. If r has resumed no interrupt that
+// names the call, all its decisions count.
+func (f *toolFinder) sameDecision(r *Run, callID string) bool {
+	then, now := f.reopened(r), f.decisions[f.present]
+	if aboutCall := f.decisionsAbout(then, callID); len(aboutCall) > 0 {
+		return slices.EqualFunc(aboutCall, f.decisionsAbout(now, callID), decision.equals)
 	}
 	for _, a := range then {
-		if !slices.ContainsFunc(now, func(b answer) bool { return a.id == b.id && a.equals(b) }) {
+		if !slices.ContainsFunc(now, func(b decision) bool { return a.id == b.id && a.equals(b) }) {
 			return false
 		}
 	}
-	return len(then) > 0 && len(f.answersAbout(now, callID)) == 0
+	return len(then) > 0 && len(f.decisionsAbout(now, callID)) == 0
 }
 
 // maxTranscripts limits the transcripts in memory.

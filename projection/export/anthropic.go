@@ -8,6 +8,9 @@ import (
 	"unicode"
 )
 
+// This file writes a prompt for Anthropic's Messages API. Its rules are strict: the roles alternate, the results of calls are
+// in a message of the user, and thinking needs its signature.
+
 // anthropicMaxID is the limit for the id of a call on Amazon Bedrock.
 const anthropicMaxID = 64
 
@@ -31,17 +34,17 @@ type block struct {
 	Content   any               `json:"content,omitempty"` // a string or []block
 	IsError   bool              `json:"is_error,omitempty"`
 
-	raw json.RawMessage // the whole block, if it is from a restored answer
+	raw json.RawMessage // the whole block, if it is from a restored reply
 }
 
 func (b block) isThinking() bool { return strings.HasSuffix(b.Type, "thinking") }
 
-// hasSignature reports whether a block of a restored answer is signed thinking.
+// hasSignature reports whether a block of a restored reply is signed thinking.
 func (b block) hasSignature() bool {
-	return b.Type == "redacted_thinking" || b.Type == "thinking" && len(body(b.raw, "signature")) > 0
+	return b.Type == "redacted_thinking" || b.Type == "thinking" && len(stringBody(b.raw, "signature")) > 0
 }
 
-// Anthropic returns the members system and messages for the Messages API. The roles of the messages alternate, and the
+// Anthropic returns the fields system and messages for the Messages API. The roles of the messages alternate, and the
 // first one is the user's. messages must have the same form as for [Convert].
 //
 // Deprecated: Use [Convert] with [FormatAnthropic].
@@ -50,84 +53,86 @@ func Anthropic(messages []json.RawMessage) (system string, out []json.RawMessage
 	return p.System, p.Messages
 }
 
-func writeAnthropic(turns []turn, alternate bool) (system string, out []json.RawMessage) {
+// writeAnthropic returns the system prompt and the messages. For alternate, see [Options.Alternate].
+func writeAnthropic(groups []messageGroup, alternate bool) (system string, out []json.RawMessage) {
 	var (
 		instructions []string
-		d            dialogue
+		c            anthropicConversation
 	)
-	for _, t := range turns {
-		switch parts := t.parts(); {
-		case t.own != nil:
-			d.add("assistant", anthropicAnswer(t))
-		case t.role == "reasoning":
-			d.think(&t.message)
-		case t.role == "user":
-			if alternate && len(parts) > 0 && d.lacksAnswer() {
-				d.add("assistant", []block{{Type: "text", Text: silence}})
+	for _, g := range groups {
+		switch parts := g.parts(); {
+		case g.original != nil:
+			c.add("assistant", anthropicReply(g))
+		case g.role == "reasoning":
+			c.addThinking(&g.message)
+		case g.role == "user":
+			if alternate && len(parts) > 0 && c.lacksReply() {
+				c.add("assistant", []block{{Type: "text", Text: noReplyNote}})
 			}
-			d.add("user", blocks(parts))
-		case len(parts) == 0:
-		case t.role == "assistant":
-			d.add("assistant", []block{{Type: "text", Text: joinText(parts)}})
-		default:
+			c.add("user", blocks(parts))
+		case len(parts) == 0: // nothing to write
+		case g.role == "assistant":
+			c.add("assistant", []block{{Type: "text", Text: joinText(parts)}})
+		default: // a system or developer message
 			instructions = append(instructions, joinText(parts))
 		}
-		d.addCalls(t)
+		c.addCalls(g)
 	}
-	return strings.Join(instructions, "\n\n"), d.encode()
+	return strings.Join(instructions, "\n\n"), c.encode()
 }
 
-// dialogue collects the messages.
-type dialogue struct {
+// anthropicConversation collects the messages of a prompt.
+type anthropicConversation struct {
 	messages []anthropicMessage
-	thoughts []block // they wait for the assistant's next block, because a message cannot end with thinking
+	thinking []block // these blocks wait for the assistant's next one, because a message cannot end with thinking
 	isSigned bool    // whether a message has signed thinking
 }
 
-// lacksAnswer reports whether a note must follow the last results. Anthropic needs none, but servers with a chat template do. A
-// conversation with signed thinking gets none, because the signatures of later answers can cover it without the note.
-func (d *dialogue) lacksAnswer() bool {
-	return !d.isSigned && len(d.thoughts) == 0 && len(d.messages) > 0 && d.messages[len(d.messages)-1].Content[0].Type == "tool_result"
+// lacksReply reports whether a note must follow the last results. Anthropic needs none, but servers with a chat template do. A
+// conversation with signed thinking gets none, because the signatures of later replies can cover it without the note.
+func (c *anthropicConversation) lacksReply() bool {
+	return !c.isSigned && len(c.thinking) == 0 && len(c.messages) > 0 && c.messages[len(c.messages)-1].Content[0].Type == "tool_result"
 }
 
-// think adds reasoning that Anthropic has signed. Other reasoning would be rejected.
-func (d *dialogue) think(m *message) {
-	sdk := member(m.metadata, "ai-sdk", "providerMetadata", "anthropic")
+// addThinking adds reasoning that Anthropic has signed. Other reasoning would be rejected.
+func (c *anthropicConversation) addThinking(m *message) {
+	sdk := field(m.metadata, "ai-sdk", "providerMetadata", "anthropic")
 	signature := cmp.Or(text(sdk, "signature"), m.encrypted)
 	switch data := text(sdk, "redactedData"); {
 	case data != "":
-		d.thoughts = append(d.thoughts, block{Type: "redacted_thinking", Data: data})
+		c.thinking = append(c.thinking, block{Type: "redacted_thinking", Data: data})
 	case signature != "" && !strings.HasPrefix(signature, openAIEncrypted):
-		d.thoughts = append(d.thoughts, block{Type: "thinking", Thinking: new(text(m.content)), Signature: signature})
+		c.thinking = append(c.thinking, block{Type: "thinking", Thinking: new(text(m.content)), Signature: signature})
 	}
 }
 
 // add adds blocks to the last message, or to a new one if the role changes.
-func (d *dialogue) add(role string, content []block) {
+func (c *anthropicConversation) add(role string, content []block) {
 	if len(content) == 0 {
 		return
 	}
-	if len(d.messages) == 0 && role != "user" {
-		d.messages = []anthropicMessage{{"user", []block{{Type: "text", Text: opening}}}}
+	if len(c.messages) == 0 && role != "user" {
+		c.messages = []anthropicMessage{{"user", []block{{Type: "text", Text: openingNote}}}}
 	}
-	if n := len(d.messages); n == 0 || d.messages[n-1].Role != role {
-		d.messages = append(d.messages, anthropicMessage{Role: role})
+	if n := len(c.messages); n == 0 || c.messages[n-1].Role != role {
+		c.messages = append(c.messages, anthropicMessage{Role: role})
 	}
-	last := &d.messages[len(d.messages)-1]
+	last := &c.messages[len(c.messages)-1]
 	if role == "assistant" {
 		at := len(last.Content)
 		if at > 0 && !last.Content[0].isThinking() {
 			at = 0 // a message with thinking must begin with it
 		}
-		last.Content = slices.Insert(last.Content, at, d.thoughts...)
-		d.isSigned = d.isSigned || len(d.thoughts) > 0 || slices.ContainsFunc(content, block.hasSignature)
+		last.Content = slices.Insert(last.Content, at, c.thinking...)
+		c.isSigned = c.isSigned || len(c.thinking) > 0 || slices.ContainsFunc(content, block.hasSignature)
 	}
-	last.Content, d.thoughts = append(last.Content, content...), nil
+	last.Content, c.thinking = append(last.Content, content...), nil
 }
 
-func (d *dialogue) addCalls(t turn) {
+// addCalls adds the calls of a group and their results. A restored reply has its calls already.
+func (c *anthropicConversation) addCalls(g messageGroup) {
 	var uses, results []block
-	for _, e := range t.exchanges {
+	for _, e := range g.exchanges {
 		uses = append(uses, block{Type: "tool_use", ID: e.id, Name: e.name, Input: e.input})
 		result := block{Type: "tool_result", ToolUseID: e.id, Content: joinText(e.result), IsError: e.failed}
 		if content := blocks(e.result); !e.failed && slices.ContainsFunc(content, func(b block) bool { return b.Type != "text" }) {
@@ -135,16 +140,16 @@ func (d *dialogue) addCalls(t turn) {
 		}
 		results = append(results, result)
 	}
-	if t.own == nil {
-		d.add("assistant", uses)
+	if g.original == nil {
+		c.add("assistant", uses)
 	}
-	d.add("user", results)
+	c.add("user", results)
 }
 
-func (d *dialogue) encode() []json.RawMessage {
-	out := make([]json.RawMessage, len(d.messages))
-	for i, m := range d.messages {
-		for m.Content[len(m.Content)-1].isThinking() { // a restored answer can end like this, but a message cannot
+func (c *anthropicConversation) encode() []json.RawMessage {
+	out := make([]json.RawMessage, len(c.messages))
+	for i, m := range c.messages {
+		for m.Content[len(m.Content)-1].isThinking() { // a restored reply can end like this, but a message cannot
 			m.Content = m.Content[:len(m.Content)-1]
 		}
 		if i == len(out)-1 && m.Role == "assistant" { // the model would continue this text, which must not end with a space
@@ -157,11 +162,12 @@ func (d *dialogue) encode() []json.RawMessage {
 				content[n] = encode(b)
 			}
 		}
-		out[i] = with(texts("role", m.Role), "content", array(content...))
+		out[i] = withField(stringObject("role", m.Role), "content", array(content...))
 	}
 	return out
 }
 
+// blocks converts content parts to blocks. An attachment that Anthropic cannot read becomes a text.
 func blocks(parts []part) []block {
 	out := make([]block, len(parts))
 	for i, p := range parts {

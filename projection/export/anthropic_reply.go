@@ -9,11 +9,14 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
+// This file restores a reply of Anthropic from its step record: see [Answer].
+
+// anthropicPieces returns the content blocks of a stored reply, without blank texts. A streamed reply is stored as frames.
 func anthropicPieces(value []byte) []json.RawMessage {
 	all := objects(value, "body", "content")
 	for _, frame := range objects(value, "frames") {
 		all = append(all, objects(frame, "message", "content")...) // there is some if code at the provider calls a tool
-		if start := member(frame, "content_block"); scan.IsObject(start) {
+		if start := field(frame, "content_block"); scan.IsObject(start) {
 			all = append(all, withDeltas(start, objects(frame, "deltas")))
 		}
 	}
@@ -22,94 +25,95 @@ func anthropicPieces(value []byte) []json.RawMessage {
 	})
 }
 
-// continuedMembers has the deltas that continue a text, each with the member that has it.
-var continuedMembers = map[string]string{"text_delta": "text", "thinking_delta": "thinking", "input_json_delta": "partial_json"}
+// continuedFields has the deltas that continue a text, each with the field that has it.
+var continuedFields = map[string]string{"text_delta": "text", "thinking_delta": "thinking", "input_json_delta": "partial_json"}
 
-// maxDeltaMembers is how many members of one block its deltas can set. Each of them costs a copy of the block.
-const maxDeltaMembers = 32
+// maxDeltaFields is how many fields of one block its deltas can set. Each of them costs a copy of the block.
+const maxDeltaFields = 32
 
-// withDeltas returns a block of a stream as an answer without a stream has it.
+// withDeltas returns a block of a stream as a reply without a stream has it.
 func withDeltas(b json.RawMessage, deltas []json.RawMessage) json.RawMessage {
 	continued, set, citations := map[string][]byte{}, map[string][]byte{}, objects(b, "citations")
 	for _, d := range deltas {
-		if name, ok := continuedMembers[text(d, "type")]; ok {
-			continued[name] = append(continued[name], body(d, name)...)
+		if name, ok := continuedFields[text(d, "type")]; ok {
+			continued[name] = append(continued[name], stringBody(d, name)...)
 			continue
 		}
-		members := scan.Members(d)
-		for name, v, ok := members.Next(); ok; name, v, ok = members.Next() {
+		fields := scan.Members(d)
+		for name, v, ok := fields.Next(); ok; name, v, ok = fields.Next() {
 			if string(name) == "citation" {
 				citations = append(citations, v)
-			} else if string(name) != "type" && !scan.IsNull(v) && len(set) < maxDeltaMembers {
+			} else if string(name) != "type" && !scan.IsNull(v) && len(set) < maxDeltaFields {
 				set[string(name)] = v
 			}
 		}
 	}
 	for name, more := range continued {
 		if name != "partial_json" {
-			set[name] = quoted(slices.Concat(body(b, name), more))
+			set[name] = quoted(slices.Concat(stringBody(b, name), more))
 		} else if arguments := text(quoted(more)); json.Valid([]byte(arguments)) {
-			set["input"] = input(arguments)
+			set["input"] = argumentsObject(arguments)
 		}
 	}
 	if len(citations) > 0 {
 		set["citations"] = array(citations...)
 	}
 	for _, name := range slices.Sorted(maps.Keys(set)) {
-		b = with(b, name, set[name])
+		b = withField(b, name, set[name])
 	}
 	return b
 }
 
-func anthropicShown(b json.RawMessage) ([]byte, []json.RawMessage) {
+// anthropicVisible is [formatSpec.visible] for a block.
+func anthropicVisible(b json.RawMessage) ([]byte, []json.RawMessage) {
 	if text(b, "type") == "tool_use" {
 		return nil, []json.RawMessage{b}
 	}
-	return body(b, "text"), nil
+	return stringBody(b, "text"), nil
 }
 
-// completeAnthropic removes what refers to something that the prompt lacks. A run can end before the answer with the result
+// completeAnthropic removes what refers to something that the prompt lacks. A run can end before the reply with the result
 // of a provider's tool, and a citation can be of a document that only one request had.
-func completeAnthropic(turns []turn) {
-	called, answered, pages := map[string]bool{}, map[string]bool{}, map[string]bool{}
-	for _, own := range originals(turns) {
-		for _, b := range own.pieces {
+func completeAnthropic(groups []messageGroup) {
+	called, hasResult, resultURLs := map[string]bool{}, map[string]bool{}, map[string]bool{}
+	for _, reply := range originals(groups) {
+		for _, b := range reply.pieces {
 			called[text(b, "id")] = true
 			if id := text(b, "tool_use_id"); id != "" && called[id] {
-				answered[id] = true
-				for _, page := range objects(b, "content") {
-					pages[text(page, "url")] = true
+				hasResult[id] = true
+				for _, result := range objects(b, "content") {
+					resultURLs[text(result, "url")] = true
 				}
 			}
 		}
 	}
-	delete(pages, "")
-	isOpen := func(id string) bool { return id != "" && !answered[id] }
-	for _, own := range originals(turns) {
-		own.pieces = slices.DeleteFunc(own.pieces, func(b json.RawMessage) bool {
+	delete(resultURLs, "")
+	isOpen := func(id string) bool { return id != "" && !hasResult[id] }
+	for _, reply := range originals(groups) {
+		reply.pieces = slices.DeleteFunc(reply.pieces, func(b json.RawMessage) bool {
 			kind := text(b, "type")
-			return kind != "tool_use" && (strings.HasSuffix(kind, "_tool_use") && !answered[text(b, "id")] || isOpen(text(b, "tool_use_id")))
+			return kind != "tool_use" && (strings.HasSuffix(kind, "_tool_use") && !hasResult[text(b, "id")] || isOpen(text(b, "tool_use_id")))
 		})
-		for i, b := range own.pieces {
+		for i, b := range reply.pieces {
 			if isOpen(text(b, "caller", "tool_id")) {
-				b = without(b, "caller")
+				b = withoutFields(b, "caller")
 			}
-			if slices.ContainsFunc(objects(b, "citations"), func(c json.RawMessage) bool { return !pages[text(c, "url")] }) {
-				b = without(b, "citations")
+			if slices.ContainsFunc(objects(b, "citations"), func(c json.RawMessage) bool { return !resultURLs[text(c, "url")] }) {
+				b = withoutFields(b, "citations")
 			}
-			own.pieces[i] = b
+			reply.pieces[i] = b
 		}
 	}
 }
 
-// anthropicAnswer returns the blocks of a restored turn.
-func anthropicAnswer(t turn) (content []block) {
-	left := t.exchanges
-	for _, b := range t.own.pieces {
+// anthropicReply returns the blocks of a restored group.
+func anthropicReply(g messageGroup) (content []block) {
+	remaining := g.exchanges
+	for _, b := range g.original.pieces {
 		kind := text(b, "type")
 		if kind == "tool_use" {
-			b = with(withText(withText(b, "id", left[0].id), "name", left[0].name), "input", left[0].input)
-			left = left[1:]
+			b = withField(withText(withText(b, "id", remaining[0].id), "name", remaining[0].name), "input", remaining[0].input)
+			remaining = remaining[1:]
 		}
 		content = append(content, block{Type: kind, raw: b})
 	}

@@ -10,6 +10,8 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
+// This file decodes the content parts of AG-UI messages: texts and attachments. All formats write their content from these.
+
 // part is a text or an attachment in the content of a message. An attachment has at most one of data, url and fileID.
 type part struct {
 	kind             string // "text", "image", "audio", "video", "document", or a type that AG-UI does not define
@@ -43,9 +45,9 @@ func (m *message) parts() []part {
 
 func decodePart(raw []byte) part { return decodePartWith(raw, fromBase64) }
 
-// decodePartWith leaves the base64 of an attachment to dataOf.
+// decodePartWith decodes a part, and calls dataOf to decode the base64 of an attachment.
 func decodePartWith(raw []byte, dataOf func(string) []byte) part {
-	source := member(raw, "source")
+	source := field(raw, "source")
 	p := part{
 		kind: cmp.Or(text(raw, "type"), "part"), text: text(raw, "text"),
 		mime: text(source, "mimeType"), filename: text(raw, "metadata", "filename"),
@@ -116,7 +118,7 @@ func (p part) description() string {
 	return strings.Join(strings.Fields(p.kind+" "+p.mime+" "+p.filename+" "+p.url), " ")
 }
 
-// asText returns a text, the content of an attached text file, or a note in place of another attachment.
+// asText returns a text, the content of an attached text file, or a note instead of another attachment.
 func (p part) asText() string {
 	switch {
 	case p.kind == "text":

@@ -10,38 +10,38 @@ const maxCalls = 128
 type entry struct {
 	role, name string
 	text       string
-	parts      []part     // in place of text: texts, and attachments that the format takes
+	parts      []part     // instead of text: texts, and attachments that the format accepts
 	calls      []exchange // of the assistant
-	answers    *exchange  // of a result
+	resultOf   *exchange  // the call, if the entry is a result
 }
 
-// entries returns the message of a turn, its calls and their results. Reasoning has none.
-func (t turn) entries() (out []entry) {
-	if t.role == "reasoning" {
+// entries returns the message of a group, its calls and their results. Reasoning has none.
+func (g messageGroup) entries() (out []entry) {
+	if g.role == "reasoning" {
 		return nil
 	}
-	e := entry{role: t.role, name: t.name}
-	if parts := t.parts(); len(parts) > 0 {
-		if t.role == "user" && slices.ContainsFunc(parts, t.takes) {
-			e.parts = t.withNotes(parts)
+	e := entry{role: g.role, name: g.name}
+	if parts := g.parts(); len(parts) > 0 {
+		if g.role == "user" && slices.ContainsFunc(parts, g.accepts) {
+			e.parts = g.withNotes(parts)
 		} else {
 			e.text = joinText(parts)
 		}
-		if t.role != "assistant" || len(t.exchanges) == 0 {
+		if g.role != "assistant" || len(g.exchanges) == 0 {
 			out, e = append(out, e), entry{}
 		}
 	}
-	for calls := range slices.Chunk(t.exchanges, maxCalls) {
+	for calls := range slices.Chunk(g.exchanges, maxCalls) {
 		e.role, e.calls = "assistant", calls
-		out, e = append(append(out, e), t.results(calls)...), entry{}
+		out, e = append(append(out, e), g.results(calls)...), entry{}
 	}
 	return out
 }
 
 // withNotes replaces the attachments that the model cannot read with texts.
-func (t turn) withNotes(parts []part) []part {
+func (g messageGroup) withNotes(parts []part) []part {
 	for i, p := range parts {
-		if !t.takes(p) {
+		if !g.accepts(p) {
 			parts[i] = textPart(p.asText())
 		} else if p.leftOut {
 			parts[i] = textPart(leftOutNote)
@@ -51,16 +51,16 @@ func (t turn) withNotes(parts []part) []part {
 }
 
 // results returns one entry for each call. The attachments of the results follow in an entry of the user.
-func (t turn) results(calls []exchange) (out []entry) {
+func (g messageGroup) results(calls []exchange) (out []entry) {
 	var attachments []part
 	for n, e := range calls {
 		for i, p := range e.result {
-			if t.takes(p) {
+			if g.accepts(p) {
 				attachments = append(attachments, textPart("From the result of call "+e.id+":"), p)
 				e.result[i] = textPart("[in the next user message: " + p.description() + "]")
 			}
 		}
-		out = append(out, entry{role: "tool", answers: &calls[n], text: joinText(e.result)})
+		out = append(out, entry{role: "tool", resultOf: &calls[n], text: joinText(e.result)})
 	}
 	if attachments != nil {
 		out = append(out, entry{role: "user", parts: attachments})
@@ -68,8 +68,8 @@ func (t turn) results(calls []exchange) (out []entry) {
 	return out
 }
 
-// written returns each value in the syntax of a format.
-func written[From, To any](values []From, write func(From) To) []To {
+// convertAll returns each value in the syntax of a format.
+func convertAll[From, To any](values []From, write func(From) To) []To {
 	out := make([]To, len(values))
 	for i, v := range values {
 		out[i] = write(v)

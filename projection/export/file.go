@@ -19,7 +19,7 @@ const (
 // fileFramingChars is the room for what a format writes around the data of a file.
 const fileFramingChars = 200
 
-// File is an attachment that a model does not read as text.
+// File is an attachment that a model does not read as text. Its methods estimate how much of a prompt it takes.
 type File struct {
 	head    part   // with only the first bytes of the data
 	encoded string // all data in base64. It is empty for a reference
@@ -38,13 +38,13 @@ func FileOf(raw []byte) (f File, ok bool) {
 	if value := text(raw, "source", "value"); !strings.HasPrefix(value, "data:") {
 		f.address = value
 	}
-	return f, f.head.kind != "text" && member(raw, "source") != nil
+	return f, f.head.kind != "text" && field(raw, "source") != nil
 }
 
 // TextOf returns the text of a content part that is no [File]. A text file begins with a line that names it.
 func TextOf(raw []byte) string {
-	if said := text(raw, "text"); said != "" {
-		return said
+	if content := text(raw, "text"); content != "" {
+		return content
 	}
 	return decodePart(raw).asText()
 }
@@ -63,7 +63,7 @@ func (f File) IsSentIn(format Format) bool {
 	case format == FormatResponses && f.head.isChatAudio():
 		return false
 	}
-	return forms[format].takes(f.head)
+	return formatSpecs[format].accepts(f.head)
 }
 
 // Bytes returns the size of the data in a request.

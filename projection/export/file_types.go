@@ -6,6 +6,8 @@ import (
 	"strings"
 )
 
+// Providers need the MIME type of an attachment, or the extension of its name. This file derives each from the other.
+
 // documentTypes has the types of the documents that Responses reads, by their extensions. No type appears twice.
 var documentTypes = map[string]string{
 	".pdf":  "application/pdf",

@@ -25,7 +25,7 @@ func TestFilesReachTheModel(t *testing.T) {
 		{FormatResponses, "document", "data", "Zm94", documentTypes[".docx"], `document;base64,Zm94","filename":"document.docx"`},
 		{FormatResponses, "image", "openai", "file-1", "", `{"type":"input_image","file_id":"file-1","detail":"auto"}`},
 	} {
-		source := texts("type", c.from, "value", c.value, "mimeType", c.mime)
+		source := stringObject("type", c.from, "value", c.value, "mimeType", c.mime)
 		if c.from != "url" && c.from != "data" {
 			source = withText(withText(source, "type", "file"), "provider", c.from)
 		}
@@ -46,7 +46,7 @@ func TestFilesReachTheModel(t *testing.T) {
 func TestUnreadableFilesBecomeNotes(t *testing.T) {
 	messages := objects([]byte(`[{"role":"user","content":[{"type":"document","source":{"type":"data","value":"Zm94","mimeType":"application/zip"}},` +
 		`{"type":"image","source":{"type":"url","value":"https://f.example/a","mimeType":"image/svg+xml"}}]}]`))
-	for format := range forms {
+	for format := range formatSpecs {
 		if got := array(Convert(messages, format, Options{}).Messages...); strings.Count(string(got), "[left out: ") != 2 {
 			t.Errorf("%s: %s", format, got)
 		}

@@ -6,7 +6,10 @@ import (
 	"strings"
 )
 
-// geminiContent has the parts of neighbours with the same role, because all results of an answer must be in one content.
+// This file writes a prompt for Gemini's generateContent API, which calls a message a content.
+
+// geminiContent is one content. It joins neighbouring messages with the same role, because all results for a reply must be in one
+// content.
 type geminiContent struct {
 	role  string // as in an entry
 	parts []json.RawMessage
@@ -15,47 +18,47 @@ type geminiContent struct {
 type geminiContents []geminiContent
 
 // noSignature is Google's placeholder "skip_thought_signature_validator" in base64. After the user's newest message, Gemini 3
-// rejects an answer whose first call has neither a signature nor this.
+// rejects a reply whose first call has neither a signature nor this.
 const noSignature = "c2tpcF90aG91Z2h0X3NpZ25hdHVyZV92YWxpZGF0b3I="
 
 // writeGemini returns the system instruction and the contents for Gemini.
-func writeGemini(turns []turn, alternate bool) (system string, out []json.RawMessage) {
+func writeGemini(groups []messageGroup, alternate bool) (system string, out []json.RawMessage) {
 	var (
 		instructions []string
 		contents     geminiContents
 	)
-	question := newestQuestion(turns)
-	for i, t := range turns {
-		if t.own != nil {
-			contents.addAnswer(t)
+	userAt := newestUserMessage(groups)
+	for i, g := range groups {
+		if g.original != nil {
+			contents.addReply(g)
 			continue
 		}
-		for _, e := range t.entries() {
+		for _, e := range g.entries() {
 			switch e.role {
 			case "system", "developer":
 				instructions = append(instructions, e.text)
 			case "tool":
-				contents.add(e.role, functionResponse(texts("name", e.answers.name), encode(e.text)))
+				contents.add(e.role, functionResponse(stringObject("name", e.resultOf.name), encode(e.text)))
 			default:
 				parts := geminiParts(e)
-				if firstCall := len(parts) - len(e.calls); alternate && i > question && len(e.calls) > 0 {
+				if firstCall := len(parts) - len(e.calls); alternate && i > userAt && len(e.calls) > 0 {
 					parts[firstCall] = withText(parts[firstCall], "thoughtSignature", noSignature)
 				}
 				contents.add(e.role, parts...)
 			}
 		}
 	}
-	out = written(contents, geminiContent.encode)
+	out = convertAll(contents, geminiContent.encode)
 	if alternate {
 		out = withMissingTurns(out, geminiText)
 	}
 	return strings.Join(instructions, "\n\n"), out
 }
 
-// newestQuestion returns the index of the user's last turn, or -1.
-func newestQuestion(turns []turn) int {
-	for i, t := range slices.Backward(turns) {
-		if t.role == "user" {
+// newestUserMessage returns the index of the user's last group, or -1.
+func newestUserMessage(groups []messageGroup) int {
+	for i, g := range slices.Backward(groups) {
+		if g.role == "user" {
 			return i
 		}
 	}
@@ -67,11 +70,11 @@ func (c geminiContent) encode() json.RawMessage {
 	if c.role == "assistant" {
 		role = "model"
 	}
-	return with(texts("role", role), "parts", array(c.parts...))
+	return withField(stringObject("role", role), "parts", array(c.parts...))
 }
 
 func geminiText(role, text string) json.RawMessage {
-	return geminiContent{role, []json.RawMessage{texts("text", text)}}.encode()
+	return geminiContent{role, []json.RawMessage{stringObject("text", text)}}.encode()
 }
 
 func (c *geminiContents) add(role string, parts ...json.RawMessage) {
@@ -82,18 +85,18 @@ func (c *geminiContents) add(role string, parts ...json.RawMessage) {
 	}
 }
 
-// functionResponse returns the part with a result. call has the members that name the call.
+// functionResponse returns the part with a result. call has the fields that name the call.
 func functionResponse(call, output []byte) json.RawMessage {
-	return with(nil, "functionResponse", with(call, "response", with(nil, "output", output)))
+	return withField(nil, "functionResponse", withField(call, "response", withField(nil, "output", output)))
 }
 
 func geminiParts(e entry) []json.RawMessage {
-	parts := written(e.parts, geminiPart)
+	parts := convertAll(e.parts, geminiPart)
 	if e.text != "" {
-		parts = append(parts, texts("text", e.text))
+		parts = append(parts, stringObject("text", e.text))
 	}
 	for _, c := range e.calls {
-		parts = append(parts, with(nil, "functionCall", with(texts("name", c.name), "args", c.input)))
+		parts = append(parts, withField(nil, "functionCall", withField(stringObject("name", c.name), "args", c.input)))
 	}
 	return parts
 }
@@ -105,12 +108,13 @@ func geminiReads(mime string) bool {
 	return strings.HasPrefix(mime, "audio/") || strings.HasPrefix(mime, "video/") || slices.Contains(geminiTypes, mime)
 }
 
-func geminiTakes(p part) bool {
+// geminiAccepts reports whether Gemini gets an attachment as a part of its own.
+func geminiAccepts(p part) bool {
 	if address := geminiAddress(p); address != "" {
 		mime := p.typeAt(address)
 		return geminiReads(mime) || isTextType(mime) || mime == "" && p.kind == "document"
 	}
-	return chatTakes(p) || p.data != nil && geminiReads(p.mime)
+	return chatAccepts(p) || p.data != nil && geminiReads(p.mime)
 }
 
 // geminiAddress returns where Gemini finds an attachment, or "".
@@ -124,16 +128,16 @@ func geminiAddress(p part) string {
 func geminiPart(p part) json.RawMessage {
 	switch address := geminiAddress(p); {
 	case p.isChatAudio():
-		return with(nil, "inlineData", texts("mimeType", "audio/"+openAIAudio[p.mime], "data", p.base64()))
+		return withField(nil, "inlineData", stringObject("mimeType", "audio/"+openAIAudio[p.mime], "data", p.base64()))
 	case p.kind == "text":
-		return texts("text", p.text)
+		return stringObject("text", p.text)
 	case p.data != nil:
-		return with(nil, "inlineData", texts("mimeType", p.mime, "data", p.base64()))
+		return withField(nil, "inlineData", stringObject("mimeType", p.mime, "data", p.base64()))
 	case address == "":
-		return texts("text", "[a file that only OpenAI can read]")
+		return stringObject("text", "[a file that only OpenAI can read]")
 	case p.typeAt(address) == "":
-		return with(nil, "fileData", texts("fileUri", address))
+		return withField(nil, "fileData", stringObject("fileUri", address))
 	default: // Vertex AI requires a type
-		return with(nil, "fileData", texts("fileUri", address, "mimeType", p.typeAt(address)))
+		return withField(nil, "fileData", stringObject("fileUri", address, "mimeType", p.typeAt(address)))
 	}
 }

@@ -8,9 +8,11 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// geminiMembers are those that a part may have in a prompt, each with its own members. Google's SDK for Python accepts
-// others in an answer, but not in a prompt.
-var geminiMembers = map[string][]string{
+// This file restores a reply of Gemini from its step record: see [Answer].
+
+// geminiFields are the fields that a part may have in a prompt, each with its own fields. Google's SDK for Python accepts
+// others in a reply, but not in a prompt.
+var geminiFields = map[string][]string{
 	"text": nil, "thought": nil, "thoughtSignature": nil,
 	"functionCall":        {"id", "name", "args"},
 	"inlineData":          {"mimeType", "data"},
@@ -21,10 +23,11 @@ var geminiMembers = map[string][]string{
 	"toolResponse":        {"id", "toolType", "response"},
 }
 
+// geminiPieces returns the parts of a stored reply, with only what a prompt may have.
 func geminiPieces(value []byte) (parts []json.RawMessage) {
-	for _, response := range append(objects(value, "frames"), member(value, "body")) {
-		for _, p := range objects(first(response, "candidates"), "content", "parts") {
-			if p = edited(p, geminiMember); hasContent(p) {
+	for _, response := range append(objects(value, "frames"), field(value, "body")) {
+		for _, p := range objects(firstObject(response, "candidates"), "content", "parts") {
+			if p = edited(p, geminiField); hasContent(p) {
 				parts = append(parts, p)
 			}
 		}
@@ -32,56 +35,59 @@ func geminiPieces(value []byte) (parts []json.RawMessage) {
 	return parts
 }
 
-func geminiMember(name string, value []byte) []byte {
-	switch inner, known := geminiMembers[name]; {
+// geminiField returns the value that a part's field has in a prompt, or nil if it is left out.
+func geminiField(name string, value []byte) []byte {
+	switch inner, known := geminiFields[name]; {
 	case !known || scan.IsNull(value):
 		return nil
 	case inner != nil:
-		return only(value, inner...)
+		return onlyFields(value, inner...)
 	}
 	return value
 }
 
+// hasContent reports whether a part is worth sending. An empty text is only if it has a signature.
 func hasContent(p json.RawMessage) bool {
-	if call := member(p, "functionCall"); call != nil {
+	if call := field(p, "functionCall"); call != nil {
 		return text(call, "name") != ""
 	}
-	rest := string(without(p, "thought", "thoughtSignature"))
-	return rest != `{}` && (rest != `{"text":""}` || len(body(p, "thoughtSignature")) > 0)
+	rest := string(withoutFields(p, "thought", "thoughtSignature"))
+	return rest != `{}` && (rest != `{"text":""}` || len(stringBody(p, "thoughtSignature")) > 0)
 }
 
-func geminiShown(p json.RawMessage) (said []byte, calls []json.RawMessage) {
-	if call := member(p, "functionCall"); call != nil {
+// geminiVisible is [formatSpec.visible] for a part.
+func geminiVisible(p json.RawMessage) (content []byte, calls []json.RawMessage) {
+	if call := field(p, "functionCall"); call != nil {
 		calls = append(calls, call)
 	}
-	if string(member(p, "thought")) != "true" {
-		said = body(p, "text")
+	if string(field(p, "thought")) != "true" {
+		content = stringBody(p, "text")
 	}
-	return said, calls
+	return content, calls
 }
 
 // completeGemini drops the activities, because the parts have the pictures.
-func completeGemini(turns []turn) {
-	for _, own := range originals(turns) {
-		own.activities = nil
+func completeGemini(groups []messageGroup) {
+	for _, reply := range originals(groups) {
+		reply.activities = nil
 	}
 }
 
-// addAnswer adds a restored turn, with the results of its calls.
-func (c *geminiContents) addAnswer(t turn) {
-	left := t.exchanges
-	for _, p := range t.own.pieces {
-		if call := member(p, "functionCall"); call != nil {
-			if args := left[0].input; string(args) != "{}" || member(call, "args") != nil {
-				p = with(p, "functionCall", with(call, "args", args))
+// addReply adds a restored group, with the results of its calls.
+func (c *geminiContents) addReply(g messageGroup) {
+	remaining := g.exchanges
+	for _, p := range g.original.pieces {
+		if call := field(p, "functionCall"); call != nil {
+			if args := remaining[0].input; string(args) != "{}" || field(call, "args") != nil {
+				p = withField(p, "functionCall", withField(call, "args", args))
 			}
-			left = left[1:]
+			remaining = remaining[1:]
 		}
 		c.add("assistant", p)
 	}
-	for i, e := range t.results(t.exchanges) {
-		if e.answers != nil {
-			c.add(e.role, functionResponse(only(t.own.calls[i], "id", "name"), toolValue(e.text)))
+	for i, e := range g.results(g.exchanges) {
+		if e.resultOf != nil {
+			c.add(e.role, functionResponse(onlyFields(g.original.calls[i], "id", "name"), toolValue(e.text)))
 		} else {
 			c.add(e.role, geminiParts(e)...)
 		}

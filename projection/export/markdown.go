@@ -44,28 +44,28 @@ func Markdown(kind, id string, messages []json.RawMessage) []byte {
 // document is Markdown that is being written.
 type document struct {
 	b       []byte
-	speaker string // the last heading of a message
+	heading string // the last heading of a message
 }
 
 // block adds a block after an empty line.
 func (d *document) block(s string) { d.b = append(append(append(d.b, '\n'), s...), '\n') }
 
-var speakers = map[string]string{
+var headings = map[string]string{
 	"user": "User", "assistant": "Assistant", "system": "System", "developer": "Developer", "reasoning": "Reasoning", "activity": "Activity",
 }
 
 func (d *document) message(m *message) {
-	speaker, known := speakers[m.role]
+	heading, known := headings[m.role]
 	if !known {
-		speaker = codeSpan(m.role)
+		heading = codeSpan(m.role)
 	}
 	if name := m.name + m.activity; name != "" {
-		speaker += " " + codeSpan(name)
+		heading += " " + codeSpan(name)
 	}
 	parts := m.parts()
-	if len(parts) > 0 || scan.IsObject(m.content) || len(m.calls) > 0 && speaker != d.speaker {
-		d.block("## " + speaker)
-		d.speaker = speaker
+	if len(parts) > 0 || scan.IsObject(m.content) || len(m.calls) > 0 && heading != d.heading {
+		d.block("## " + heading)
+		d.heading = heading
 	}
 	if scan.IsObject(m.content) {
 		d.code(string(m.content))
@@ -74,7 +74,7 @@ func (d *document) message(m *message) {
 		switch text := strings.Trim(printable(p.text), "\n"); {
 		case p.kind != "text":
 			d.attachment(p)
-		case contained(text):
+		case isSelfContained(text):
 			d.block(text)
 		default:
 			d.code(text)
@@ -152,7 +152,7 @@ func printable(s string) string {
 		switch {
 		case r == '\n', r == '\r':
 			return '\n'
-		case r >= 0x202a && r <= 0x202e, r >= 0x2066 && r <= 0x2069:
+		case r >= 0x202a && r <= 0x202e, r >= 0x2066 && r <= 0x2069: // these override the direction, and are replaced below
 		case r == '\t', !unicode.IsControl(r):
 			return r
 		case r < ' ':
@@ -172,9 +172,9 @@ var (
 	mayHideSpan = regexp.MustCompile(`(?i)\][(\[:]|(<|://|www\.)\S*\x00`)
 )
 
-// contained reports whether Markdown cannot change what follows it: it has no HTML, and it closes its code blocks. The
-// answer is false if only a complete parser could decide this.
-func contained(text string) bool {
+// isSelfContained reports whether Markdown cannot change what follows it: it has no HTML, and it closes its code blocks. The
+// result is false if only a complete parser could decide this.
+func isSelfContained(text string) bool {
 	var indent, fence string // of the open code block
 	simple := true           // all inline code so far has single backticks, ends in its line, and is no part of a link
 	for line := range strings.SplitSeq(text, "\n") {
@@ -184,7 +184,7 @@ func contained(text string) bool {
 				indent, fence = open[1], open[2]
 				continue
 			}
-			outside := simpleSpan.ReplaceAllString(line, "\x00") // the text has no control characters
+			outside := simpleSpan.ReplaceAllString(line, "\x00") // NUL marks inline code, because the text has no control characters
 			simple = simple && !mayHideSpan.MatchString(plainTarget.ReplaceAllString(outside, " "))
 			if simple = simple && !strings.Contains(outside, "`") && !strings.Contains(line, "\\`") && !strings.Contains(line, "``"); !simple {
 				outside = line

@@ -22,10 +22,10 @@ func TestMarkdownKeepsTextInItsBlock(t *testing.T) {
 	texts := rapid.Map(rapid.SliceOfN(pieces, 0, 14), func(s []string) string { return strings.Join(s, "") })
 	rapid.Check(t, func(t *rapid.T) {
 		for range 20 {
-			said, name, result := texts.Draw(t, "said"), texts.Draw(t, "name"), "x"+texts.Draw(t, "result")+"x"
+			content, name, result := texts.Draw(t, "said"), texts.Draw(t, "name"), "x"+texts.Draw(t, "result")+"x"
 			call := map[string]any{"id": "c", "function": map[string]string{"name": name, "arguments": texts.Draw(t, "arguments")}}
 			b := Markdown("Run", name, []json.RawMessage{
-				encode(map[string]any{"role": "assistant", "content": said, "toolCalls": []any{call}}),
+				encode(map[string]any{"role": "assistant", "content": content, "toolCalls": []any{call}}),
 				encode(map[string]string{"role": "tool", "toolCallId": "c", "content": result}),
 			})
 			doc := goldmark.DefaultParser().Parse(source.NewReader(b))
@@ -48,7 +48,7 @@ func TestBackticksInLinksHideNoHTML(t *testing.T) {
 	for _, around := range [][2]string{
 		{"[a](`)", "[b](`)"}, {"[a](x \"`\")", "`"}, {"![a](<`>)", "`"}, {"[a][b`]", "`"}, {"[a](x\n'`')", "`"}, {"<1`@a.b>", "`"}, {"https://a.b/`", "`"},
 	} {
-		if s := around[0] + " <img src=x> " + around[1]; contained(s) {
+		if s := around[0] + " <img src=x> " + around[1]; isSelfContained(s) {
 			t.Errorf("%q stays Markdown", s)
 		}
 	}
@@ -59,7 +59,7 @@ func TestUsualMarkdownStaysMarkdown(t *testing.T) {
 	for _, s := range []string{
 		"**a** < b, see <https://example.com>", "Use `List<T>`.", "[Docs](https://a.b/c): `x[i](<T>)`", "```html\n<p>\n```\n\ntext", "1. Run:\n   ```sh\n   ls\n\n   ```\n2. Done", "````\n```\n````",
 	} {
-		if !contained(s) {
+		if !isSelfContained(s) {
 			t.Errorf("%q would be put into a code block", s)
 		}
 	}

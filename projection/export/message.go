@@ -9,7 +9,7 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// message is a decoded message of a transcript. A member that has another form counts as absent.
+// message is a decoded message of a transcript. A field that has another form counts as absent.
 type message struct {
 	id         string
 	role, name string
@@ -33,8 +33,8 @@ func decode(messages []json.RawMessage) []message {
 	all := make([]message, len(messages))
 	for i, raw := range messages {
 		m := &all[i]
-		members := scan.Members(raw)
-		for name, v, ok := members.Next(); ok; name, v, ok = members.Next() {
+		fields := scan.Members(raw)
+		for name, v, ok := fields.Next(); ok; name, v, ok = fields.Next() {
 			m.set(string(name), v)
 		}
 	}
@@ -64,31 +64,31 @@ func (m *message) set(name string, v []byte) {
 	case "toolCalls":
 		calls := scan.Elements(v)
 		for c, ok := calls.Next(); ok; c, ok = calls.Next() {
-			m.calls = append(m.calls, call{text(c, "id"), text(c, "function", "name"), text(c, "function", "arguments"), member(c, "metadata")})
+			m.calls = append(m.calls, call{text(c, "id"), text(c, "function", "name"), text(c, "function", "arguments"), field(c, "metadata")})
 		}
 	}
 }
 
 // interrupted reports whether a result stands for one that never came.
-func (m *message) interrupted() bool { return string(member(m.metadata, "interrupted")) == "true" }
+func (m *message) interrupted() bool { return string(field(m.metadata, "interrupted")) == "true" }
 
 // UnansweredSuffix ends the id of a result that stands for a missing one.
 const UnansweredSuffix = "-unanswered"
 
 // unfinished reports whether a result does not come from the tool.
 func (m *message) unfinished() bool {
-	return m.interrupted() || m.id == m.callID+UnansweredSuffix || string(member(m.metadata, "denied")) == "true"
+	return m.interrupted() || m.id == m.callID+UnansweredSuffix || string(field(m.metadata, "denied")) == "true"
 }
 
 // failed reports whether a result reports an error.
 func (m *message) failed() bool { return event.MarksFailure(m.metadata) || m.errorText != "" }
 
-// member returns the value at a path of member names, or nil. If a name appears twice, the last one counts.
-func member(value []byte, path ...string) []byte {
+// field returns the value at a path of field names, or nil. If a name appears twice, the last one counts.
+func field(value []byte, path ...string) []byte {
 	for _, want := range path {
-		members := scan.Members(value)
+		fields := scan.Members(value)
 		value = nil
-		for name, v, ok := members.Next(); ok; name, v, ok = members.Next() {
+		for name, v, ok := fields.Next(); ok; name, v, ok = fields.Next() {
 			if string(scan.Text(name)) == want {
 				value = v
 			}
@@ -97,9 +97,9 @@ func member(value []byte, path ...string) []byte {
 	return value
 }
 
-// text returns the string at a path of member names, or "" if there is none.
+// text returns the string at a path of field names, or "" if there is none.
 func text(value []byte, path ...string) string {
-	if value = member(value, path...); !scan.IsString(value) {
+	if value = field(value, path...); !scan.IsString(value) {
 		return ""
 	}
 	if value = scan.Text(value[1 : len(value)-1]); !utf8.Valid(value) {

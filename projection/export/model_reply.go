@@ -12,31 +12,33 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// Answer is what a model has sent, from the record of its step. Unlike the transcript, it has what only that model
-// understands: signatures, reasoning, phases, compaction and unusual ids.
+// Answer is a model's reply as the model has sent it, from the record of its step. Unlike the transcript, it has what only that
+// model understands: signatures, reasoning, phases, compaction and unusual ids. A later prompt for the same model gets it
+// instead of the transcript's messages. This is called restoring the reply.
 type Answer struct {
 	// MessageID is the beginning of the ids of its messages.
 	MessageID string
-	// Emitted is the number of events directly before the record that have texts of the answer. See [Answer.WithTexts].
+	// Emitted is the number of events directly before the record that have texts of the reply. See [Answer.WithTexts].
 	Emitted int
 
 	format Format
 	value  []byte            // of the record, while it lacks these texts
-	pieces []json.RawMessage // afterwards. Many prompts can share them, so they are never changed
+	pieces []json.RawMessage // once it has them; see [formatSpec]. Many prompts can share them, so they are never changed
 }
 
+// modelStep matches the name of a step that calls a model.
 var modelStep = regexp.MustCompile(`(^|/)model:[^/]*$`)
 
-// ReadAnswer reads the event of a step record, which must be valid JSON. It reports whether that has an answer of the model,
-// in the format. While it lacks texts, the answer refers to the bytes of the event.
+// ReadAnswer reads the event of a step record, which must be valid JSON. It reports whether that has a reply of the model,
+// in the format. While it lacks texts, the reply refers to the bytes of the event.
 func ReadAnswer(raw []byte, format Format, model string) (a Answer, ok bool) {
-	record, f := member(raw, "event"), forms[format]
+	record, f := field(raw, "event"), formatSpecs[format]
 	if !modelStep.MatchString(text(record, "step")) {
 		return a, false
 	}
-	a.format, a.value = format, member(record, "value")
-	if shared := member(a.value, "runlog.shared"); shared != nil {
-		emitted, err := strconv.Atoi(string(member(record, "emitted")))
+	a.format, a.value = format, field(record, "value")
+	if shared := field(a.value, "runlog.shared"); shared != nil {
+		emitted, err := strconv.Atoi(string(field(record, "emitted")))
 		if err != nil || emitted <= 0 {
 			return a, false
 		}
@@ -51,22 +53,22 @@ func ReadAnswer(raw []byte, format Format, model string) (a Answer, ok bool) {
 	return a, ok
 }
 
-// withPieces returns the answer with a copy of what a prompt needs from the complete value of its record.
+// withPieces returns the reply with a copy of what a prompt needs from the complete value of its record.
 func (a Answer) withPieces(value []byte) Answer {
-	pieces := forms[a.format].pieces(value)
+	pieces := formatSpecs[a.format].pieces(value)
 	for i, piece := range pieces {
 		pieces[i] = slices.Clip(bytes.Clone(piece))
 	}
 	return Answer{MessageID: a.MessageID, format: a.format, pieces: pieces}
 }
 
-// nameInPath returns what a step knows of a model that only the address names.
+// nameInPath returns the name that a step stores for a model that is named only in the URL of the request.
 func nameInPath(model string) string {
 	name, _, _ := strings.Cut(model[strings.LastIndex(model, "/")+1:], ":")
 	return name
 }
 
-// Size returns the number of bytes that the answer has.
+// Size returns the number of bytes that the reply has.
 func (a Answer) Size() int {
 	const sliceBytes = 24
 	size := len(a.value) + sliceBytes*cap(a.pieces)
@@ -83,7 +85,7 @@ const (
 	maxPathLength  = 16
 )
 
-// WithTexts returns the answer with the texts of its events in place of the references to them. It reports whether the events
+// WithTexts returns the reply with the texts of its events instead of the references to them. It reports whether the events
 // have all of these texts.
 func (a Answer) WithTexts(events []json.RawMessage) (Answer, bool) {
 	if a.Emitted == 0 {
@@ -97,7 +99,7 @@ func (a Answer) WithTexts(events []json.RawMessage) (Answer, bool) {
 			return a.withPieces(bytes.Join(append(pieces, rest), nil)), true
 		}
 		end := scan.ValueEnd(rest, at)
-		found := valueAt(all, member(rest[at:end], "runlog.textAt"))
+		found := valueAt(all, field(rest[at:end], "runlog.textAt"))
 		if !scan.IsString(found) {
 			break
 		}
@@ -106,7 +108,7 @@ func (a Answer) WithTexts(events []json.RawMessage) (Answer, bool) {
 	return a, false
 }
 
-// valueAt follows a JSON array of member names and indexes. It returns nil if there is no such value.
+// valueAt follows a JSON array of field names and indexes. It returns nil if there is no such value.
 func valueAt(value, path []byte) []byte {
 	keys := scan.Elements(path)
 	for range maxPathLength {
@@ -117,7 +119,7 @@ func valueAt(value, path []byte) []byte {
 		if index, err := strconv.Atoi(string(key)); err == nil {
 			value = element(value, index)
 		} else {
-			value = member(value, text(key))
+			value = field(value, text(key))
 		}
 	}
 	return nil
@@ -134,10 +136,10 @@ func element(list []byte, index int) []byte {
 	return nil
 }
 
-// AnswerIDs returns for each message the values of [Answer.MessageID] that its answer can have.
+// AnswerIDs returns for each message the values of [Answer.MessageID] that its reply can have.
 func AnswerIDs(messages []json.RawMessage) (ids [][]string) {
 	for _, m := range decode(messages) {
-		ids = append(ids, m.answerIDs())
+		ids = append(ids, m.replyIDs())
 	}
 	return ids
 }
@@ -160,8 +162,8 @@ func cutNumber(id string) (rest string, found bool) {
 	return id, false
 }
 
-// answerIDs returns the ids that the message's answer can have.
-func (m *message) answerIDs() []string {
+// replyIDs returns the ids that the message's reply can have.
+func (m *message) replyIDs() []string {
 	if m.role != "assistant" && m.role != "activity" {
 		return nil
 	}

@@ -8,73 +8,76 @@ import (
 	"unicode"
 )
 
-// original is an answer that replaces its messages. The exchanges of its turn are its calls of functions, in their order.
+// A transcript shows a model's reply as several messages, and lacks what only that model understands. This file replaces those
+// messages by the stored [Answer], unless they were changed since.
+
+// originalReply is a reply that replaces its messages. The exchanges of its group are its function calls, in their order.
 //
 // Edits of only reasoning, activities or built-in tools have no effect on it. A reply of Chat Completions with built-in
 // tools, as in Groq's executed_tools, is not restored. The export has these tools as calls with results.
-type original struct {
-	pieces     []json.RawMessage
-	calls      []json.RawMessage
-	builtIn    []exchange        // the calls of the provider's tools
-	lost       []exchange        // those of builtIn that pieces cannot have. They become calls of functions
-	outputs    []json.RawMessage // for Responses: the results of the built-in tools that the program runs
-	activities []turn            // those that pieces does not cover
+type originalReply struct {
+	pieces          []json.RawMessage // see [formatSpec]
+	calls           []json.RawMessage // the function calls in pieces
+	builtIn         []exchange        // the calls of the provider's tools
+	asFunctionCalls []exchange        // those of builtIn that pieces cannot have. They become calls of functions
+	outputs         []json.RawMessage // for Responses: the results of the built-in tools that the program runs
+	activities      []messageGroup    // those that pieces does not cover
 }
 
-// restore replaces the turns of each answer with one that has the original.
-func (f form) restore(turns []turn, answers []Answer) []turn {
-	if len(answers) == 0 {
-		return turns
+// restore replaces the groups of each reply with one group that has the original.
+func (f formatSpec) restore(groups []messageGroup, replies []Answer) []messageGroup {
+	if len(replies) == 0 {
+		return groups
 	}
-	merged, out := make([]turn, 0, len(turns)), make([]turn, 0, len(turns)+len(answers))
-	replacements, placed := f.replacements(turns, answers), map[*turn]bool{}
+	merged, out := make([]messageGroup, 0, len(groups)), make([]messageGroup, 0, len(groups)+len(replies))
+	replacements, added := f.replacements(groups, replies), map[*messageGroup]bool{}
 	for i, whole := range replacements {
 		if whole == nil {
-			merged = append(merged, turns[i])
+			merged = append(merged, groups[i])
 			continue
 		}
-		for len(merged) > 0 && merged[len(merged)-1].role == "reasoning" {
+		for len(merged) > 0 && merged[len(merged)-1].role == "reasoning" { // the original has its own reasoning
 			merged = merged[:len(merged)-1]
 		}
-		if !placed[whole] {
-			merged, placed[whole] = append(merged, *whole), true
+		if !added[whole] {
+			merged, added[whole] = append(merged, *whole), true
 		}
 	}
 	f.restoreIDs(merged)
 	if f.complete != nil {
 		f.complete(merged)
 	}
-	for _, t := range merged {
-		if t.own == nil {
-			out = append(out, t)
+	for _, g := range merged {
+		if g.original == nil {
+			out = append(out, g)
 			continue
 		}
-		out = append(append(out, turn{message: t.message, exchanges: t.own.lost}, t), t.own.activities...)
+		out = append(append(out, messageGroup{message: g.message, exchanges: g.original.asFunctionCalls}, g), g.original.activities...)
 	}
 	return out
 }
 
-// replacements returns for each turn the one that has its whole answer, or nil.
-func (f form) replacements(turns []turn, answers []Answer) []*turn {
-	pieces, places := make(map[string][]json.RawMessage, len(answers)), make(map[string][]int, len(answers))
-	for _, a := range answers {
+// replacements returns for each group the one that has its whole reply, or nil.
+func (f formatSpec) replacements(groups []messageGroup, replies []Answer) []*messageGroup {
+	pieces, indexes := make(map[string][]json.RawMessage, len(replies)), make(map[string][]int, len(replies))
+	for _, a := range replies {
 		pieces[a.MessageID] = a.pieces
 	}
-	for i, t := range turns {
-		for _, id := range t.answerIDs() {
+	for i, g := range groups {
+		for _, id := range g.replyIDs() {
 			if _, ok := pieces[id]; ok {
-				places[id] = append(places[id], i)
+				indexes[id] = append(indexes[id], i)
 				break
 			}
 		}
 	}
-	all := make([]*turn, len(turns))
-	for id, at := range places {
-		shown := make([]turn, len(at))
+	all := make([]*messageGroup, len(groups))
+	for id, at := range indexes {
+		visible := make([]messageGroup, len(at))
 		for n, i := range at {
-			shown[n] = turns[i]
+			visible[n] = groups[i]
 		}
-		whole := f.merge(shown, slices.Clone(pieces[id]))
+		whole := f.merge(visible, slices.Clone(pieces[id]))
 		for _, i := range at {
 			all[i] = whole
 		}
@@ -82,31 +85,31 @@ func (f form) replacements(turns []turn, answers []Answer) []*turn {
 	return all
 }
 
-// merge joins the turns of one answer. It returns nil if a snapshot or a limit has changed their text, or has removed a call.
-// The original would bring back what was removed.
-func (f form) merge(turns []turn, pieces []json.RawMessage) *turn {
-	own := &original{pieces: pieces}
-	whole := &turn{message: message{role: "assistant"}, own: own}
-	var shown, sent []byte
-	for _, t := range turns {
-		if t.role == "activity" {
-			own.activities = append(own.activities, t)
+// merge joins the groups of one reply. It returns nil if a snapshot or a limit has changed their text, or has removed a call.
+// The original would bring back what was removed. pieces are those of the original.
+func (f formatSpec) merge(groups []messageGroup, pieces []json.RawMessage) *messageGroup {
+	reply := &originalReply{pieces: pieces}
+	whole := &messageGroup{message: message{role: "assistant"}, original: reply}
+	var visible, sent []byte
+	for _, g := range groups {
+		if g.role == "activity" {
+			reply.activities = append(reply.activities, g)
 			continue
 		}
-		shown = join(shown, textBody(t.content))
-		for _, e := range t.exchanges {
+		visible = appendText(visible, textBody(g.content))
+		for _, e := range g.exchanges {
 			if e.providerID != "" {
-				own.builtIn = append(own.builtIn, e)
+				reply.builtIn = append(reply.builtIn, e)
 			} else {
 				whole.exchanges = append(whole.exchanges, e)
 			}
 		}
 	}
 	for _, piece := range pieces {
-		said, calls := f.shown(piece)
-		sent, own.calls = join(sent, said), append(own.calls, calls...)
+		content, calls := f.visible(piece)
+		sent, reply.calls = appendText(sent, content), append(reply.calls, calls...)
 	}
-	if len(pieces) == 0 || len(own.calls) != len(whole.exchanges) || !looksSame(shown, sent) {
+	if len(pieces) == 0 || len(reply.calls) != len(whole.exchanges) || !looksSame(visible, sent) {
 		return nil
 	}
 	return whole
@@ -115,23 +118,24 @@ func (f form) merge(turns []turn, pieces []json.RawMessage) *turn {
 // textBody returns a content as the body of one JSON string. The content is a string or a list of parts.
 func textBody(content []byte) (joined []byte) {
 	for _, p := range objects(content) {
-		joined = append(append(joined, body(p, "text")...), body(p, "refusal")...)
+		joined = append(append(joined, stringBody(p, "text")...), stringBody(p, "refusal")...)
 	}
-	return join(joined, body(content))
+	return appendText(joined, stringBody(content))
 }
 
-// join appends b to a. Most answers have one text, which it does not copy.
-func join(a, b []byte) []byte {
+// appendText appends b to a. Most replies have one text, which it does not copy.
+func appendText(a, b []byte) []byte {
 	if len(a) == 0 {
 		return slices.Clip(b)
 	}
 	return append(a, b...)
 }
 
-func looksSame(a, b []byte) bool { return bytes.Equal(a, b) || visible(a) == visible(b) }
+// looksSame reports whether the bodies of two JSON strings differ only in white space and in replacement characters.
+func looksSame(a, b []byte) bool { return bytes.Equal(a, b) || withoutSpaces(a) == withoutSpaces(b) }
 
-// visible decodes the body of a string, without its white space. Blank pieces are not kept.
-func visible(body []byte) string {
+// withoutSpaces decodes the body of a string, without its white space. A reply loses its blank pieces, so these must not count.
+func withoutSpaces(body []byte) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsSpace(r) || r == unicode.ReplacementChar {
 			return -1
@@ -140,14 +144,14 @@ func visible(body []byte) string {
 	}, text(quoted(body)))
 }
 
-// restoreIDs gives the calls of the answers the ids of their provider, as far as these are unique.
-func (f form) restoreIDs(turns []turn) {
+// restoreIDs gives the calls of the replies the ids of their provider, as far as these are unique.
+func (f formatSpec) restoreIDs(groups []messageGroup) {
 	used := map[string]bool{"": true}
-	for _, t := range turns {
-		for i := range t.exchanges {
-			e := &t.exchanges[i]
-			if t.own != nil {
-				if id := text(t.own.calls[i], f.callID); !used[id] {
+	for _, g := range groups {
+		for i := range g.exchanges {
+			e := &g.exchanges[i]
+			if g.original != nil {
+				if id := text(g.original.calls[i], f.callID); !used[id] {
 					e.id = id
 				}
 			}
@@ -160,7 +164,7 @@ func (f form) restoreIDs(turns []turn) {
 // rejects in a prompt.
 func (e exchange) repair(function []byte) json.RawMessage {
 	arguments := strings.TrimSpace(text(function, "arguments"))
-	isBlank := arguments == "" && body(function, "arguments") != nil && string(e.input) == "{}"
+	isBlank := arguments == "" && stringBody(function, "arguments") != nil && string(e.input) == "{}"
 	if !isBlank && arguments != string(e.input) {
 		function = withText(function, "arguments", string(e.input))
 	}
@@ -169,16 +173,17 @@ func (e exchange) repair(function []byte) json.RawMessage {
 
 // repairCustom gives the call of a tool that takes free text the text of the exchange.
 func (e exchange) repairCustom(call []byte) json.RawMessage {
-	if body(e.input, "value") == nil || text(e.input, "value") == text(call, "input") {
+	if stringBody(e.input, "value") == nil || text(e.input, "value") == text(call, "input") {
 		return call
 	}
-	return with(call, "input", member(e.input, "value"))
+	return withField(call, "input", field(e.input, "value"))
 }
 
-func originals(turns []turn) (all []*original) {
-	for _, t := range turns {
-		if t.own != nil {
-			all = append(all, t.own)
+// originals returns the restored replies among the groups.
+func originals(groups []messageGroup) (all []*originalReply) {
+	for _, g := range groups {
+		if g.original != nil {
+			all = append(all, g.original)
 		}
 	}
 	return all

@@ -5,6 +5,9 @@ import (
 	"encoding/json"
 )
 
+// This file writes a prompt for OpenAI's Chat Completions API, which many other providers serve, too. Names that begin with
+// "chat" refer to that API.
+
 // openAIMaxID is the limit for the id of a call.
 const openAIMaxID = 40
 
@@ -40,26 +43,26 @@ func OpenAI(messages []json.RawMessage) []json.RawMessage {
 	return Convert(messages, FormatOpenAI, Options{}).Messages
 }
 
-func writeOpenAI(turns []turn, alternate bool) (_ string, out []json.RawMessage) {
+func writeOpenAI(groups []messageGroup, alternate bool) (_ string, out []json.RawMessage) {
 	out = []json.RawMessage{}
-	for _, t := range turns {
+	for _, g := range groups {
 		var entries []entry
-		if t.own != nil {
-			out, entries = append(out, chatAnswer(t)), t.results(t.exchanges)
+		if g.original != nil {
+			out, entries = append(out, chatReply(g)), g.results(g.exchanges)
 		} else {
-			entries = t.entries()
+			entries = g.entries()
 		}
 		for _, e := range entries {
 			out = append(out, chatMessage(e))
 		}
 	}
 	if alternate {
-		out = withMissingTurns(withJoinedAnswers(out), chatText)
+		out = withMissingTurns(withJoinedReplies(out), chatText)
 	}
 	return "", out
 }
 
-func chatText(role, text string) json.RawMessage { return texts("role", role, "content", text) }
+func chatText(role, text string) json.RawMessage { return stringObject("role", role, "content", text) }
 
 func chatMessage(e entry) json.RawMessage {
 	m := openAIMessage{Role: e.role}
@@ -67,10 +70,10 @@ func chatMessage(e entry) json.RawMessage {
 		m.Name = plainName(e.name)
 	}
 	switch {
-	case e.answers != nil:
-		m.ToolCallID, m.Content = e.answers.id, e.text
+	case e.resultOf != nil:
+		m.ToolCallID, m.Content = e.resultOf.id, e.text
 	case e.parts != nil:
-		m.Content = written(e.parts, chatPart)
+		m.Content = convertAll(e.parts, chatPart)
 	case e.text != "":
 		m.Content = e.text
 	}
@@ -82,11 +85,13 @@ func chatMessage(e entry) json.RawMessage {
 	return encode(m)
 }
 
+// openAIAudio maps the types of audio that Chat Completions accepts to its names for them.
 var openAIAudio = map[string]string{"audio/wav": "wav", "audio/x-wav": "wav", "audio/mpeg": "mp3", "audio/mp3": "mp3"}
 
 func (p part) isChatAudio() bool { return p.data != nil && openAIAudio[p.mime] != "" }
 
-func chatTakes(p part) bool {
+// chatAccepts reports whether Chat Completions gets an attachment as a part of its own.
+func chatAccepts(p part) bool {
 	return p.isImage() || p.isChatAudio() || p.data != nil && p.isPDF() || p.provider == "openai" && p.kind == "document"
 }
 
@@ -102,7 +107,7 @@ func chatPart(p part) openAIPart {
 	return openAIPart{Type: "file", File: openAIFile(p)}
 }
 
-// openAIFile returns the members that have or name a document.
+// openAIFile returns the fields that have or name a document.
 func openAIFile(p part) map[string]string {
 	switch {
 	case p.data != nil:

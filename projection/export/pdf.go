@@ -14,8 +14,8 @@ const (
 
 const pdfSpace = " \t\r\n\f\x00"
 
-// pdfPages counts the page objects of a PDF. Its size says little, because one scanned page is larger than a hundred pages of
-// text. The result is 0 if the objects are encrypted.
+// pdfPages counts the pages of a PDF, for [File.Chars]. The size of the file says little, because one scanned page is larger than
+// a hundred pages of text. The result is 0 if the objects are encrypted.
 func pdfPages(file []byte) int {
 	pages, room := pageObjects(file), maxInflation*len(file)
 	for range maxObjectStreams {
@@ -42,6 +42,7 @@ func inflated(stream []byte, limit int) []byte {
 	return data
 }
 
+// pageObjects counts the occurrences of "/Type /Page", but not of "/Type /Pages".
 func pageObjects(objects []byte) (n int) {
 	for value := range bytes.SplitSeq(objects, []byte("/Type")) {
 		rest, isPage := bytes.CutPrefix(bytes.TrimLeft(value, pdfSpace), []byte("/Page"))

@@ -18,37 +18,37 @@ const (
 	FormatGemini    Format = "gemini"
 )
 
-// form describes a format. A piece is one of the objects that an answer consists of: a message, an item, a block or a part.
-type form struct {
-	maxID int
-	write func(turns []turn, alternate bool) (system string, out []json.RawMessage)
-	// takes reports whether an attachment is a part of its own in an [entry]. Other attachments become text.
-	takes func(part) bool
+// formatSpec describes a format. A piece is one of the objects that a reply consists of: a message, an item, a block or a part.
+type formatSpec struct {
+	maxID int // the limit for the length of a call's id
+	write func(groups []messageGroup, alternate bool) (system string, out []json.RawMessage)
+	// accepts reports whether an attachment is a part of its own in an [entry]. Other attachments become text.
+	accepts func(part) bool
 
 	stored      string // the format in a step record
-	modelInPath bool   // an address can name the model
-	callID      string // the member of a call that has its id
+	modelInPath bool   // the URL of a request can name the model
+	callID      string // the field of a call that has its id
 	// pieces reads the value of a step record. It leaves out what a prompt may not have.
 	pieces func(value []byte) []json.RawMessage
-	// shown returns what the transcript has of a piece: its text, as the body of a JSON string, and its calls of functions.
-	shown func(piece json.RawMessage) (text []byte, calls []json.RawMessage)
-	// complete adapts the restored answers to the rest of the prompt. It can be nil.
-	complete func([]turn)
+	// visible returns what the transcript has of a piece: its text, as the body of a JSON string, and its calls of functions.
+	visible func(piece json.RawMessage) (text []byte, calls []json.RawMessage)
+	// complete adapts the restored replies to the rest of the prompt. It can be nil.
+	complete func([]messageGroup)
 }
 
-var forms = map[Format]form{
-	FormatOpenAI: {maxID: openAIMaxID, write: writeOpenAI, takes: chatTakes, stored: "chat", callID: "id", pieces: chatPieces, shown: chatShown},
+var formatSpecs = map[Format]formatSpec{
+	FormatOpenAI: {maxID: openAIMaxID, write: writeOpenAI, accepts: chatAccepts, stored: "chat", callID: "id", pieces: chatPieces, visible: chatVisible},
 	FormatResponses: {
-		maxID: openAIMaxID, write: writeResponses, takes: responsesTakes, stored: "responses", callID: "call_id",
-		pieces: responsesPieces, shown: responsesShown, complete: completeResponses,
+		maxID: openAIMaxID, write: writeResponses, accepts: responsesAccepts, stored: "responses", callID: "call_id",
+		pieces: responsesPieces, visible: responsesVisible, complete: completeResponses,
 	},
 	FormatAnthropic: {
 		maxID: anthropicMaxID, write: writeAnthropic, stored: "anthropic", modelInPath: true, callID: "id",
-		pieces: anthropicPieces, shown: anthropicShown, complete: completeAnthropic,
+		pieces: anthropicPieces, visible: anthropicVisible, complete: completeAnthropic,
 	},
 	FormatGemini: {
-		maxID: openAIMaxID, write: writeGemini, takes: geminiTakes, stored: "gemini", modelInPath: true, callID: "id",
-		pieces: geminiPieces, shown: geminiShown, complete: completeGemini,
+		maxID: openAIMaxID, write: writeGemini, accepts: geminiAccepts, stored: "gemini", modelInPath: true, callID: "id",
+		pieces: geminiPieces, visible: geminiVisible, complete: completeGemini,
 	},
 }
 
@@ -64,12 +64,12 @@ type Prompt struct {
 
 // Options adapt a prompt to one model.
 type Options struct {
-	// Answers replace the messages that show them. They must have the format of the prompt.
+	// Answers are stored replies. They replace the messages that show them, and must have the format of the prompt.
 	Answers []Answer
 	// LeftOut has the attachments that a note replaces. A key is the first 4 bytes of the SHA-256 of a message's id in hex,
 	// a dot, and the index of the part.
 	LeftOut map[string]bool
-	// Alternate makes the user begin, and the roles take turns. A note stands for each missing answer.
+	// Alternate makes the user begin, and the roles alternate. A note stands for each missing reply.
 	Alternate bool
 	// ChatFilesOnly gives Responses and Gemini only the attachments that Chat Completions takes.
 	ChatFilesOnly bool
@@ -83,25 +83,27 @@ type Options struct {
 // by one result for each call, in the same order. The content of an activity is absent, or a list with a picture that
 // the model has made.
 func Convert(messages []json.RawMessage, format Format, o Options) (p Prompt) {
-	f := forms[format]
+	f := formatSpecs[format]
 	if o.ChatFilesOnly {
-		f.takes = chatTakes
+		f.accepts = chatAccepts
 	}
-	turns := f.restore(turnsOf(messages, f.maxID), o.Answers)
-	turns = slices.DeleteFunc(turns, func(t turn) bool { return t.role == "activity" && !slices.ContainsFunc(t.parts(), part.isImage) })
-	for i := range turns {
-		t := &turns[i]
-		t.takes = f.takes
+	groups := f.restore(groupsOf(messages, f.maxID), o.Answers)
+	groups = slices.DeleteFunc(groups, func(g messageGroup) bool {
+		return g.role == "activity" && !slices.ContainsFunc(g.parts(), part.isImage)
+	})
+	for i := range groups {
+		g := &groups[i]
+		g.accepts = f.accepts
 		if len(o.LeftOut) > 0 {
-			sum := sha256.Sum256([]byte(t.id))
-			t.isLeftOut = func(part int) bool { return o.LeftOut[fmt.Sprintf("%x.%d", sum[:4], part)] }
+			sum := sha256.Sum256([]byte(g.id))
+			g.isLeftOut = func(part int) bool { return o.LeftOut[fmt.Sprintf("%x.%d", sum[:4], part)] }
 		}
-		if t.role == "activity" { // only the user's messages take pictures in all formats
-			t.role, t.content = "user", array(first(t.content), texts("type", "text", "text", "[The assistant has made this picture.]"))
-			p.Pictures = append(p.Pictures, t.id)
+		if g.role == "activity" { // only the user's messages take pictures in all formats
+			g.role, g.content = "user", array(firstObject(g.content), stringObject("type", "text", "text", "[The assistant has made this picture.]"))
+			p.Pictures = append(p.Pictures, g.id)
 		}
 	}
-	p.System, p.Messages = f.write(turns, o.Alternate)
+	p.System, p.Messages = f.write(groups, o.Alternate)
 	if o.AfterSummary && format == FormatOpenAI {
 		addEmptyReasoning(p.Messages, o.Answers)
 	}

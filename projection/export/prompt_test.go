@@ -7,11 +7,11 @@ import (
 	"testing"
 )
 
-func recordOf(format Format, members string) string {
-	return fmt.Sprintf(`{"event":{"step":"model:x#1","value":{"format":%q,"model":"m","messageId":"a",%s}}}`, forms[format].stored, members)
+func recordOf(format Format, fields string) string {
+	return fmt.Sprintf(`{"event":{"step":"model:x#1","value":{"format":%q,"model":"m","messageId":"a",%s}}}`, formatSpecs[format].stored, fields)
 }
 
-// promptOf converts a list of messages with the answer in a record.
+// promptOf converts a list of messages with the reply in a record.
 func promptOf(format Format, messages, record string) string {
 	var o Options
 	a, ok := ReadAnswer([]byte(record), format, "m")
@@ -94,7 +94,7 @@ var answerCases = []struct {
 	{"an approval", FormatResponses, calling(builtIn, `"content":"true"`), output(`{"type":"mcp_approval_request","id":"c"}`), `"approve":true`, "function"},
 }
 
-func TestOwnAnswers(t *testing.T) {
+func TestOriginalReplies(t *testing.T) {
 	for _, c := range answerCases {
 		if got := promptOf(c.format, c.messages, recordOf(c.format, c.answer)); !strings.Contains(got, c.has) || strings.Contains(got, c.lacks) {
 			t.Errorf("%s:\ngot  %s\nwant %s, without %s", c.name, got, c.has, c.lacks)
@@ -103,7 +103,7 @@ func TestOwnAnswers(t *testing.T) {
 }
 
 // Each record gives a prompt that is valid JSON.
-func FuzzAnswer(f *testing.F) {
+func FuzzReply(f *testing.F) {
 	for i, c := range answerCases {
 		f.Add(uint(i), recordOf(c.format, c.answer))
 	}

@@ -10,9 +10,9 @@ import (
 
 // The functions of this file read and change JSON without decoding it. All that they do not change keeps its bytes.
 
-// objects returns the objects of the array at a path of member names.
+// objects returns the objects of the array at a path of field names.
 func objects(value []byte, path ...string) (all []json.RawMessage) {
-	elements := scan.Elements(member(value, path...))
+	elements := scan.Elements(field(value, path...))
 	for v, ok := elements.Next(); ok; v, ok = elements.Next() {
 		if scan.IsObject(v) {
 			all = append(all, v)
@@ -21,23 +21,24 @@ func objects(value []byte, path ...string) (all []json.RawMessage) {
 	return all
 }
 
-// first returns the first of [objects], or nil.
-func first(value []byte, path ...string) json.RawMessage {
+// firstObject returns the first of [objects], or nil.
+func firstObject(value []byte, path ...string) json.RawMessage {
 	if all := objects(value, path...); len(all) > 0 {
 		return all[0]
 	}
 	return nil
 }
 
-// body returns what stands between the quotes of the string at a path, or nil.
-func body(value []byte, path ...string) []byte {
-	if value = member(value, path...); scan.IsString(value) {
+// stringBody returns what stands between the quotes of the string at a path, or nil.
+func stringBody(value []byte, path ...string) []byte {
+	if value = field(value, path...); scan.IsString(value) {
 		return value[1 : len(value)-1]
 	}
 	return nil
 }
 
-func quoted(body []byte) []byte { return slices.Concat([]byte(`"`), body, []byte(`"`)) }
+// quoted returns the JSON string with this content between its quotes.
+func quoted(content []byte) []byte { return slices.Concat([]byte(`"`), content, []byte(`"`)) }
 
 // AppendArray appends values as a JSON array.
 func AppendArray(dst []byte, values []json.RawMessage) []byte {
@@ -53,12 +54,12 @@ func AppendArray(dst []byte, values []json.RawMessage) []byte {
 
 func array(values ...json.RawMessage) json.RawMessage { return AppendArray(nil, values) }
 
-// edited returns an object with the values that change returns. nil removes a member. Any other value than an object counts
+// edited returns an object with the values that change returns. nil removes a field. Any other value than an object counts
 // as an empty one.
 func edited(object []byte, change func(name string, value []byte) []byte) json.RawMessage {
 	out := append(make([]byte, 0, len(object)), '{')
-	members := scan.Members(object)
-	for name, v, ok := members.Next(); ok; name, v, ok = members.Next() {
+	fields := scan.Members(object)
+	for name, v, ok := fields.Next(); ok; name, v, ok = fields.Next() {
 		if v = change(string(scan.Text(name)), v); v != nil {
 			out = append(append(append(append(out, quoted(name)...), ':'), v...), ',')
 		}
@@ -66,8 +67,8 @@ func edited(object []byte, change func(name string, value []byte) []byte) json.R
 	return append(bytes.TrimSuffix(out, []byte(",")), '}')
 }
 
-// with sets a member. One that exists keeps its place.
-func with(object []byte, name string, value []byte) json.RawMessage {
+// withField sets a field. One that exists keeps its position.
+func withField(object []byte, name string, value []byte) json.RawMessage {
 	out := edited(object, func(other string, v []byte) []byte {
 		if other == name {
 			v, value = value, nil
@@ -84,13 +85,16 @@ func with(object []byte, name string, value []byte) json.RawMessage {
 }
 
 func withText(object []byte, name, value string) json.RawMessage {
-	return with(object, name, encode(value))
+	return withField(object, name, encode(value))
 }
 
-func only(object []byte, names ...string) json.RawMessage { return selected(object, names, true) }
+func onlyFields(object []byte, names ...string) json.RawMessage { return selected(object, names, true) }
 
-func without(object []byte, names ...string) json.RawMessage { return selected(object, names, false) }
+func withoutFields(object []byte, names ...string) json.RawMessage {
+	return selected(object, names, false)
+}
 
+// selected keeps only the named fields, or only the others if named is false.
 func selected(object []byte, names []string, named bool) json.RawMessage {
 	return edited(object, func(name string, v []byte) []byte {
 		if slices.Contains(names, name) != named {
@@ -100,8 +104,8 @@ func selected(object []byte, names []string, named bool) json.RawMessage {
 	})
 }
 
-// texts returns an object of strings. Its arguments are a name, its value, the next name, and so on.
-func texts(pairs ...string) (object json.RawMessage) {
+// stringObject returns an object of strings. Its arguments are a name, its value, the next name, and so on.
+func stringObject(pairs ...string) (object json.RawMessage) {
 	for pair := range slices.Chunk(pairs, 2) {
 		object = withText(object, pair[0], pair[1])
 	}

@@ -2,15 +2,17 @@ package export
 
 import "encoding/json"
 
+// This file writes a prompt for OpenAI's Responses API. Its input is a list of items: messages, calls and their outputs.
+
 // writeResponses returns the input for the Responses API.
-func writeResponses(turns []turn, alternate bool) (_ string, out []json.RawMessage) {
+func writeResponses(groups []messageGroup, alternate bool) (_ string, out []json.RawMessage) {
 	out = []json.RawMessage{}
-	for _, t := range turns {
-		if t.own != nil {
-			out = append(out, responsesAnswer(t)...)
+	for _, g := range groups {
+		if g.original != nil {
+			out = append(out, responsesReply(g)...)
 			continue
 		}
-		for _, e := range t.entries() {
+		for _, e := range g.entries() {
 			out = append(out, responsesItems(e)...)
 		}
 	}
@@ -22,28 +24,29 @@ func writeResponses(turns []turn, alternate bool) (_ string, out []json.RawMessa
 
 func responsesItems(e entry) (items []json.RawMessage) {
 	switch {
-	case e.answers != nil:
-		items = append(items, texts("type", "function_call_output", "call_id", e.answers.id, "output", e.text))
+	case e.resultOf != nil:
+		items = append(items, stringObject("type", "function_call_output", "call_id", e.resultOf.id, "output", e.text))
 	case e.parts != nil:
-		items = append(items, with(texts("role", e.role), "content", array(written(e.parts, responsesPart)...)))
+		items = append(items, withField(stringObject("role", e.role), "content", array(convertAll(e.parts, responsesPart)...)))
 	case e.text != "":
 		items = append(items, responsesText(e.role, e.text))
 	}
 	for _, c := range e.calls {
-		items = append(items, texts("type", "function_call", "call_id", c.id, "name", c.name, "arguments", string(c.input)))
+		items = append(items, stringObject("type", "function_call", "call_id", c.id, "name", c.name, "arguments", string(c.input)))
 	}
 	return items
 }
 
 func responsesText(role, text string) json.RawMessage {
 	if role == "assistant" { // llama.cpp needs the type
-		return texts("type", "message", "role", role, "content", text)
+		return stringObject("type", "message", "role", role, "content", text)
 	}
-	return texts("role", role, "content", text)
+	return stringObject("role", role, "content", text)
 }
 
-func responsesTakes(p part) bool {
-	if chatTakes(p) || p.kind == "image" && p.provider == "openai" {
+// responsesAccepts reports whether Responses gets an attachment as a part of its own.
+func responsesAccepts(p part) bool {
+	if chatAccepts(p) || p.kind == "image" && p.provider == "openai" {
 		return true
 	}
 	if p.kind != "document" {
@@ -56,13 +59,13 @@ func responsesTakes(p part) bool {
 func responsesPart(p part) json.RawMessage {
 	switch {
 	case p.isChatAudio():
-		return texts("type", "input_text", "text", "[audio, which this API does not take]")
+		return stringObject("type", "input_text", "text", "[audio, which this API does not take]")
 	case p.isImage():
-		return texts("type", "input_image", "image_url", p.asURL(), "detail", "auto")
+		return stringObject("type", "input_image", "image_url", p.asURL(), "detail", "auto")
 	case p.kind == "image":
-		return texts("type", "input_image", "file_id", p.fileID, "detail", "auto")
+		return stringObject("type", "input_image", "file_id", p.fileID, "detail", "auto")
 	case p.kind == "document":
 		return withText(encode(openAIFile(p)), "type", "input_file")
 	}
-	return texts("type", "input_text", "text", p.text)
+	return stringObject("type", "input_text", "text", p.text)
 }

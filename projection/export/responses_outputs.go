@@ -7,44 +7,47 @@ import (
 	"strings"
 )
 
-// outputTypes has the items whose result has another type than theirs with "_output".
+// In the Responses API, the program runs some built-in tools itself, such as a shell or a browser. Each of these needs its result
+// as an item of a special form. This file makes such items from the results in a transcript.
+
+// outputTypes has the types of the results that are not named like their call with the suffix "_output".
 var outputTypes = map[string]string{"tool_search_call": "tool_search_output", "mcp_approval_request": "mcp_approval_response"}
 
-// outputFor returns the items that answer the call of a built-in tool that the program runs. If the result is such an item, it
+// outputFor returns the items with the result of a built-in tool that the program runs. If the stored result is such an item, it
 // stays as it is. For any other result of an unknown tool, outputFor returns nil.
 //
 // A call without a result gets a failure for a shell or a patch, a blank screenshot, or a denied approval.
 func outputFor(call json.RawMessage, e exchange) []json.RawMessage {
-	kind, id, said := text(call, "type"), text(call, pairMember(call)), joinText(e.result)
+	kind, id, resultText := text(call, "type"), text(call, pairField(call)), joinText(e.result)
 	outputType, reference := cmp.Or(outputTypes[kind], kind+"_output"), "call_id"
 	if kind == "mcp_approval_request" {
 		reference = "approval_request_id"
 	}
 	var value []byte
-	if json.Valid([]byte(said)) {
-		value = []byte(strings.TrimSpace(said))
+	if json.Valid([]byte(resultText)) {
+		value = []byte(strings.TrimSpace(resultText))
 	}
-	out, worked := texts("type", outputType, reference, id), !e.failed && !e.unfinished
+	out, succeeded := stringObject("type", outputType, reference, id), !e.failed && !e.unfinished
 	switch {
 	case text(value, "type") == outputType:
-		if out = value; member(value, reference) != nil || member(value, "id") == nil { // the output of a local shell can have only an id
+		if out = value; field(value, reference) != nil || field(value, "id") == nil { // the output of a local shell can have only an id
 			out = withText(value, reference, id)
 		}
 	case kind == "shell_call":
-		out = with(out, "output", shellOutput(said, value, worked))
+		out = withField(out, "output", shellOutput(resultText, value, succeeded))
 	case kind == "local_shell_call":
-		out = withText(out, "output", said)
+		out = withText(out, "output", resultText)
 	case kind == "apply_patch_call":
 		status := "completed"
-		if !worked || text(value, "status") == "failed" {
+		if !succeeded || text(value, "status") == "failed" {
 			status = "failed"
 		}
-		out = withText(withText(out, "status", status), "output", cmp.Or(text(value, "output"), said))
+		out = withText(withText(out, "status", status), "output", cmp.Or(text(value, "output"), resultText))
 	case kind == "tool_search_call":
-		out = with(withText(withText(out, "execution", "client"), "status", "completed"), "tools", array(listIn(value, "tools", "type")...))
+		out = withField(withText(withText(out, "execution", "client"), "status", "completed"), "tools", array(listIn(value, "tools", "type")...))
 	case kind == "mcp_approval_request":
-		answer := cmp.Or(string(member(value, "approve")), string(member(value, "approved")), string(value))
-		out = with(out, "approve", encode(worked && answer == "true"))
+		decision := cmp.Or(string(field(value, "approve")), string(field(value, "approved")), string(value))
+		out = withField(out, "approve", encode(succeeded && decision == "true"))
 	case kind == "computer_call":
 		return computerOutput(out, e, value)
 	default:
@@ -53,23 +56,24 @@ func outputFor(call json.RawMessage, e exchange) []json.RawMessage {
 	return []json.RawMessage{out}
 }
 
-// listIn returns the objects of a value, or of its member name, if all of them have a required member.
+// listIn returns the objects of a value, or of its field name, if all of them have a required field.
 func listIn(value []byte, name, required string) []json.RawMessage {
 	list := append(objects(value), objects(value, name)...)
-	if slices.ContainsFunc(list, func(one json.RawMessage) bool { return member(one, required) == nil }) {
+	if slices.ContainsFunc(list, func(one json.RawMessage) bool { return field(one, required) == nil }) {
 		return nil
 	}
 	return list
 }
 
-func shellOutput(said string, value []byte, worked bool) json.RawMessage {
+// shellOutput returns the output of a shell call. value is the result as JSON, or nil if it is not JSON.
+func shellOutput(resultText string, value []byte, succeeded bool) json.RawMessage {
 	if list := listIn(value, "output", "outcome"); len(list) > 0 {
 		return array(list...)
 	}
-	if worked {
-		return array(with(texts("stdout", said, "stderr", ""), "outcome", []byte(`{"type":"exit","exit_code":0}`)))
+	if succeeded {
+		return array(withField(stringObject("stdout", resultText, "stderr", ""), "outcome", []byte(`{"type":"exit","exit_code":0}`)))
 	}
-	return array(with(texts("stdout", "", "stderr", said), "outcome", []byte(`{"type":"exit","exit_code":1}`)))
+	return array(withField(stringObject("stdout", "", "stderr", resultText), "outcome", []byte(`{"type":"exit","exit_code":1}`)))
 }
 
 // blankScreen is a PNG with one white pixel.
@@ -78,10 +82,10 @@ const blankScreen = "data:image/png;base64,iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAIAA
 // computerOutput completes an item that must have a screenshot, and can have no text. Any other result follows in a message.
 func computerOutput(out json.RawMessage, e exchange, value []byte) []json.RawMessage {
 	showing := func(url string) json.RawMessage {
-		return with(out, "output", texts("type", "computer_screenshot", "image_url", url))
+		return withField(out, "output", stringObject("type", "computer_screenshot", "image_url", url))
 	}
 	if text(value, "type") == "computer_screenshot" {
-		return []json.RawMessage{with(out, "output", value)}
+		return []json.RawMessage{withField(out, "output", value)}
 	}
 	for _, p := range e.result {
 		if p.isImage() {
@@ -92,5 +96,5 @@ func computerOutput(out json.RawMessage, e exchange, value []byte) []json.RawMes
 		}
 	}
 	note := "Call " + text(out, "call_id") + " has no screenshot. Its result:\n" + joinText(e.result)
-	return []json.RawMessage{showing(blankScreen), texts("role", "user", "content", note)}
+	return []json.RawMessage{showing(blankScreen), stringObject("role", "user", "content", note)}
 }

@@ -7,23 +7,24 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// Gemini and the chat templates of many open models require that the user begins, and that the assistant has answered before the
-// user speaks again. A conversation breaks these rules after a failed or stopped answer, for example.
+// Gemini and the chat templates of many open models require that the user begins, and that the assistant has replied before the
+// next user message. A conversation breaks these rules after a failed or stopped reply, for example. This file repairs it with
+// short notes.
 //
 // The formats of Anthropic and Gemini join two user messages instead of adding a note. Anthropic gets no note after signed
 // thinking.
 
 const (
-	// opening is the first message if a conversation does not begin with the user.
-	opening = "[The earlier part of the conversation is not available.]"
-	// silence stands for a missing answer.
-	silence = "[The assistant said nothing here.]"
+	// openingNote is the first message if a conversation does not begin with the user.
+	openingNote = "[The earlier part of the conversation is not available.]"
+	// noReplyNote stands for a missing reply.
+	noReplyNote = "[The assistant said nothing here.]"
 )
 
-// SilenceChars is the most that [Options.Alternate] adds for one missing answer.
-const SilenceChars = len(`{"role":"assistant","content":[{"type":"text","text":""}]},{"role":"user","content":[]},`) + len(silence)
+// SilenceChars is the most that [Options.Alternate] adds for one missing reply.
+const SilenceChars = len(`{"role":"assistant","content":[{"type":"text","text":""}]},{"role":"user","content":[]},`) + len(noReplyNote)
 
-// withMissingTurns adds the opening and the missing answers. note writes a message in the format of the others.
+// withMissingTurns adds the opening and the missing replies. note writes a message in the format of the others.
 func withMissingTurns(messages []json.RawMessage, note func(role, text string) json.RawMessage) []json.RawMessage {
 	out, last := make([]json.RawMessage, 0, len(messages)), ""
 	for _, m := range messages {
@@ -32,9 +33,9 @@ func withMissingTurns(messages []json.RawMessage, note func(role, text string) j
 		case role == "system" || role == "developer":
 			role = last
 		case role != "user" && last == "":
-			out = append(out, note("user", opening))
+			out = append(out, note("user", openingNote))
 		case role == "user" && (last == "user" || last == "tool"):
-			out = append(out, note("assistant", silence))
+			out = append(out, note("assistant", noReplyNote))
 		}
 		out, last = append(out, m), role
 	}
@@ -43,8 +44,8 @@ func withMissingTurns(messages []json.RawMessage, note func(role, text string) j
 
 // roleOf returns the role of a message, a content or an item. It reads no further than it must, because texts can be long.
 func roleOf(m json.RawMessage) string {
-	members := scan.Members(m)
-	for name, v, ok := members.Next(); ok; name, v, ok = members.Next() {
+	fields := scan.Members(m)
+	for name, v, ok := fields.Next(); ok; name, v, ok = fields.Next() {
 		if string(name) == "role" {
 			return text(v)
 		}
@@ -55,13 +56,13 @@ func roleOf(m json.RawMessage) string {
 	return "assistant"
 }
 
-// withJoinedAnswers joins the neighbouring messages of the assistant, for Chat Completions. If that would lose something, such as
+// withJoinedReplies joins the neighbouring messages of the assistant, for Chat Completions. If that would lose something, such as
 // the reasoning of the first one, a note of the user stands between them.
-func withJoinedAnswers(messages []json.RawMessage) []json.RawMessage {
+func withJoinedReplies(messages []json.RawMessage) []json.RawMessage {
 	out, from := make([]json.RawMessage, 0, len(messages)), 0
 	for i, m := range messages {
 		goesOn := i+1 < len(messages) && roleOf(m) == "assistant" && roleOf(messages[i+1]) == "assistant"
-		if goesOn && isOnlyText(m) && !scan.IsArray(member(messages[i+1], "content")) {
+		if goesOn && isOnlyText(m) && !scan.IsArray(field(messages[i+1], "content")) {
 			continue
 		}
 		out, from = append(out, joined(messages[from:i+1])), i+1
@@ -73,8 +74,8 @@ func withJoinedAnswers(messages []json.RawMessage) []json.RawMessage {
 }
 
 func isOnlyText(m json.RawMessage) bool {
-	members := scan.Members(m)
-	for name, v, ok := members.Next(); ok; name, v, ok = members.Next() {
+	fields := scan.Members(m)
+	for name, v, ok := fields.Next(); ok; name, v, ok = fields.Next() {
 		if isText := string(name) == "content" && scan.IsString(v); !isText && string(name) != "role" && !scan.IsNull(v) {
 			return false
 		}
@@ -89,11 +90,11 @@ func joined(messages []json.RawMessage) json.RawMessage {
 	}
 	var all []byte
 	for _, m := range messages {
-		said := body(m, "content")
-		if len(all) > 0 && len(said) > 0 {
+		content := stringBody(m, "content")
+		if len(all) > 0 && len(content) > 0 {
 			all = append(all, `\n\n`...)
 		}
-		all = append(all, said...)
+		all = append(all, content...)
 	}
-	return with(messages[len(messages)-1], "content", quoted(all))
+	return withField(messages[len(messages)-1], "content", quoted(all))
 }

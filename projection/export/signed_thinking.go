@@ -8,6 +8,8 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
+// This file recognises Anthropic's signed thinking, which a shortened conversation must leave out.
+//
 // Anthropic signs thinking together with all messages before it, and rejects it after a summary. Other providers need their
 // reasoning back. Gateways pass Anthropic's thinking on in other formats, so a signature of unknown origin counts as Anthropic's.
 
@@ -17,12 +19,12 @@ const openAIEncrypted = "gAAAAA"
 // signatureDepth is how many objects and arrays can enclose a signature.
 const signatureDepth = 8
 
-// HasSignedThinking reports whether the answer can have Anthropic's signed thinking.
+// HasSignedThinking reports whether the reply can have Anthropic's signed thinking.
 func (a Answer) HasSignedThinking() bool {
 	return slices.ContainsFunc(a.pieces, func(piece json.RawMessage) bool { return containsSignature(piece, signatureDepth) })
 }
 
-// WithoutThinking returns a copy of an answer in Anthropic's format, without its thinking.
+// WithoutThinking returns a copy of a reply in Anthropic's format, without its thinking.
 func (a Answer) WithoutThinking() Answer {
 	a.pieces = slices.DeleteFunc(slices.Clone(a.pieces), func(piece json.RawMessage) bool {
 		return block{Type: text(piece, "type")}.isThinking()
@@ -32,13 +34,14 @@ func (a Answer) WithoutThinking() Answer {
 
 // IsSignedThinking reports whether a reasoning message of a transcript can be Anthropic's signed thinking.
 func IsSignedThinking(reasoning json.RawMessage) bool {
-	encrypted, metadata := text(reasoning, "encryptedValue"), member(reasoning, "metadata")
+	encrypted, metadata := text(reasoning, "encryptedValue"), field(reasoning, "metadata")
 	isOfResponses := strings.HasPrefix(encrypted, openAIEncrypted) ||
 		strings.HasPrefix(encrypted, `{"id":`) || strings.HasPrefix(encrypted, `{"encrypted_content":`) || // of TanStack AI
 		strings.HasPrefix(text(metadata, "openai-agents", "id"), "rs_")
 	return encrypted != "" && !isOfResponses || containsSignature(metadata, signatureDepth)
 }
 
+// containsSignature searches a JSON value for a signature that can be Anthropic's, at most depth levels deep.
 func containsSignature(value []byte, depth int) bool {
 	if depth == 0 {
 		return false
@@ -52,13 +55,13 @@ func containsSignature(value []byte, depth int) bool {
 	case "openai", "azure", "google", "xai":
 		return false
 	}
-	members := scan.Members(value)
-	for name, v, ok := members.Next(); ok; name, v, ok = members.Next() {
+	fields := scan.Members(value)
+	for name, v, ok := fields.Next(); ok; name, v, ok = fields.Next() {
 		var found bool
 		switch string(name) {
 		case "input", "args": // the arguments of a call can have any names
 		case "signature", "redactedData", "redactedContent", "reasoning_opaque":
-			found = len(body(v)) > 0
+			found = len(stringBody(v)) > 0
 		case "type":
 			found = text(v) == "redacted_thinking" || text(v) == "reasoning.encrypted"
 		default:

@@ -30,7 +30,7 @@ func TestSignedThinkingInTranscripts(t *testing.T) {
 	}
 }
 
-func TestSignedThinkingInAnswers(t *testing.T) {
+func TestSignedThinkingInReplies(t *testing.T) {
 	t.Parallel()
 	for piece, signed := range map[string]bool{
 		`{"type":"thinking","signature":"x"}`:                                   true,

@@ -14,7 +14,7 @@ const ImageChars = 4000
 // because a model does not read its data as text.
 func Chars(message json.RawMessage) int {
 	n := utf8.RuneCount(message)
-	content := scan.Elements(member(message, "content"))
+	content := scan.Elements(field(message, "content"))
 	for b, ok := content.Next(); ok; b, ok = content.Next() {
 		size := utf8.RuneCount(b)
 		switch text(b, "type") {

@@ -11,52 +11,54 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
+// This file pairs each tool call with its result, and makes its id, its name and its arguments acceptable to providers.
+
 // exchange is a call in the form that providers require, with its result.
 type exchange struct {
 	id, name   string
 	input      json.RawMessage // an object
 	result     []part
 	failed     bool
-	unfinished bool
+	unfinished bool   // the result does not come from the tool
 	providerID string // only for a built-in tool of the provider
 }
 
-// turn is a message that is not a result, with its calls.
-type turn struct {
+// messageGroup is a message that is not a result, with its calls.
+type messageGroup struct {
 	message
 	exchanges []exchange
-	own       *original       // nil, unless the turn is a restored answer
-	takes     func(part) bool // see [form]
+	original  *originalReply  // nil, unless the group is a restored reply
+	accepts   func(part) bool // see [formatSpec]
 }
 
-// turnsOf joins each call with its result. maxID is the provider's limit for the length of ids.
-func turnsOf(raw []json.RawMessage, maxID int) []turn {
-	turns := make([]turn, 0, len(raw))
+// groupsOf joins each call with its result. maxID is the provider's limit for the length of ids.
+func groupsOf(raw []json.RawMessage, maxID int) []messageGroup {
+	groups := make([]messageGroup, 0, len(raw))
 	used := map[string]bool{}
 	for rest := decode(raw); len(rest) > 0; {
-		t := turn{message: rest[0]}
-		for i, c := range t.calls {
+		g := messageGroup{message: rest[0]}
+		for i, c := range g.calls {
 			result := &rest[1+i]
-			e := exchange{callID(c.id, maxID, used), plainName(c.name), input(c.arguments), result.parts(), result.failed(), result.unfinished(), c.providerID()}
+			e := exchange{callID(c.id, maxID, used), plainName(c.name), argumentsObject(c.arguments), result.parts(), result.failed(), result.unfinished(), c.providerID()}
 			if e.failed && len(e.result) == 0 {
 				e.result = []part{textPart("The call failed.")} // Anthropic rejects an empty error
 			}
-			t.exchanges = append(t.exchanges, e)
+			g.exchanges = append(g.exchanges, e)
 		}
-		turns, rest = append(turns, t), rest[1+len(t.calls):]
+		groups, rest = append(groups, g), rest[1+len(g.calls):]
 	}
-	return turns
+	return groups
 }
 
-// repeated matches what a transcript adds to an id that was used before.
-var repeated = regexp.MustCompile(`(--r?\d+)+$`)
+// reuseSuffix matches what a transcript adds to an id that was used before.
+var reuseSuffix = regexp.MustCompile(`(--r?\d+)+$`)
 
 // providerID returns the id that the provider has given to the call of a built-in tool. For other calls it is empty.
 func (c call) providerID() string {
-	if string(member(c.metadata, "providerTool")) != "true" {
+	if string(field(c.metadata, "providerTool")) != "true" {
 		return ""
 	}
-	return cmp.Or(text(c.metadata, "providerCallId"), repeated.ReplaceAllLiteralString(c.id, ""))
+	return cmp.Or(text(c.metadata, "providerCallId"), reuseSuffix.ReplaceAllLiteralString(c.id, ""))
 }
 
 // notPlain matches the characters that providers reject in ids and names.
@@ -76,6 +78,7 @@ func callID(id string, maxLength int, used map[string]bool) string {
 // maxName is the limit for the names of tools and participants.
 const maxName = 64
 
+// plainName returns the name of a tool or a participant in a form that providers accept.
 func plainName(name string) string {
 	if name == "" {
 		return "unnamed"
@@ -100,8 +103,8 @@ func withoutHalfPairs(text string) string {
 	})
 }
 
-// input returns the arguments of a call as an object.
-func input(arguments string) json.RawMessage {
+// argumentsObject returns the arguments of a call as an object.
+func argumentsObject(arguments string) json.RawMessage {
 	value := []byte(withoutHalfPairs(strings.TrimSpace(arguments)))
 	switch {
 	case scan.IsObject(value):

@@ -11,28 +11,28 @@ import (
 	"github.com/runlog/runlog/projection"
 )
 
-// The limits of one run. Its span counts what has not fitted.
+// The limits of one run. The run's span counts what was omitted.
 const (
 	maxSpans  = 10_000
 	maxEvents = 128
 )
 
-// Builder collects the records of one ended run.
+// Builder collects the records of one ended run, and computes its spans.
 type Builder struct {
-	run     event.Run
-	id      traceparent.SpanID
-	texts   *texts // nil: spans have none
-	answers string // the id of the first question that the run answers
-	spent   projection.Spending
-	hosts   hosts
-	steps   steps
-	calls   calls
-	stages  []Span         // from STEP_STARTED to STEP_FINISHED
-	open    map[string]int // in stages, by lane and name
-	room    int            // for further spans
-	omitted int64
-	failure string // the name of the agent's exception
-	last    []byte // the terminal event
+	run              event.Run
+	id               traceparent.SpanID
+	texts            *spanTexts // nil: spans have none
+	resumedInterrupt string     // the id of the first interrupt that the run resumes
+	spent            projection.Spending
+	hosts            hosts
+	steps            steps
+	calls            calls
+	aguiSteps        []Span         // from STEP_STARTED to STEP_FINISHED
+	openAGUISteps    map[string]int // indexes in aguiSteps, by subagent and name
+	room             int            // for further spans
+	omitted          int64
+	failure          string // the name of the agent's exception
+	terminal         []byte // the terminal event
 }
 
 // New returns a builder for a run. withTexts adds messages, arguments, results and the texts of errors.
@@ -46,9 +46,9 @@ func New(run event.Run, withTexts bool) *Builder {
 
 // Add reads the next record, with the content of step records. The bytes must not change until [Builder.Spans] has returned.
 func (b *Builder) Add(r event.Record) {
-	b.hosts.note(r)
+	b.hosts.add(r)
 	if b.run.TerminalOffset != nil && r.Offset == *b.run.TerminalOffset {
-		b.last = r.Raw
+		b.terminal = r.Raw
 	}
 	if b.texts == nil && bytes.HasPrefix(r.Raw, []byte(`{"type":"TEXT_MESSAGE_CONTENT"`)) { // most events
 		return
@@ -58,7 +58,7 @@ func (b *Builder) Add(r event.Record) {
 	case "RUN_STARTED":
 		b.hosts.queued = r.Epoch == 0
 		if resume := elements(scan.Member(scan.Member(r.Raw, "input"), "resume")); len(resume) > 0 {
-			b.answers = textIn(resume[0], "interruptId")
+			b.resumedInterrupt = textIn(resume[0], "interruptId")
 		}
 	case "RAW":
 		if event.IsStepRecord(r.Raw) {
@@ -70,18 +70,18 @@ func (b *Builder) Add(r event.Record) {
 			b.hosts.current().released = r.Time
 		}
 	case "STEP_STARTED", "STEP_FINISHED":
-		b.addStage(r, kind == "STEP_STARTED")
+		b.addAGUIStep(r, kind == "STEP_STARTED")
 	case "TOOL_CALL_START", "TOOL_CALL_CHUNK", "TOOL_CALL_ARGS", "TOOL_CALL_END", "TOOL_CALL_RESULT":
 		b.addCallEvent(r, kind)
 	}
 	b.texts.add(r.Raw, kind)
 }
 
-// Answers returns the id of a question that the run answers, or "".
-func (b *Builder) Answers() string { return b.answers }
+// Answers returns the id of an interrupt that the run resumes, or "".
+func (b *Builder) Answers() string { return b.resumedInterrupt }
 
-// fits takes the room for one more span.
-func (b *Builder) fits() bool {
+// reserveSpan reports whether the run may have one more span, and counts it.
+func (b *Builder) reserveSpan() bool {
 	if b.room == 0 {
 		b.omitted++
 		return false
@@ -90,26 +90,28 @@ func (b *Builder) fits() bool {
 	return true
 }
 
-func (b *Builder) part(name string) traceparent.SpanID {
+// partID returns the id of a span that is no attempt of a step.
+func (b *Builder) partID(name string) traceparent.SpanID {
 	return traceparent.OfPart(string(b.run.RunID), name)
 }
 
-func (b *Builder) addStage(r event.Record, starts bool) {
+// addAGUIStep reads a STEP_STARTED or a STEP_FINISHED. Both end an open step with their name.
+func (b *Builder) addAGUIStep(r event.Record, starts bool) {
 	name := textIn(r.Raw, "stepName")
 	key := textIn(r.Raw, "subagentRunId") + "\x00" + name
-	if at, open := b.open[key]; open {
-		b.stages[at].End = r.Time
-		delete(b.open, key)
+	if at, isOpen := b.openAGUISteps[key]; isOpen {
+		b.aguiSteps[at].End = r.Time
+		delete(b.openAGUISteps, key)
 	}
-	if !starts || !b.fits() {
+	if !starts || !b.reserveSpan() {
 		return
 	}
-	if b.open == nil {
-		b.open = map[string]int{}
+	if b.openAGUISteps == nil {
+		b.openAGUISteps = map[string]int{}
 	}
-	s := Span{ID: b.part("stage " + strconv.Itoa(len(b.stages))), Parent: b.id, Name: cut(name, maxNameBytes), Start: r.Time, End: b.end()}
+	s := Span{ID: b.partID("stage " + strconv.Itoa(len(b.aguiSteps))), Parent: b.id, Name: cut(name, maxNameBytes), Start: r.Time, End: b.end()}
 	s.set("runlog.kind", "step")
-	b.open[key], b.stages = len(b.stages), append(b.stages, s)
+	b.openAGUISteps[key], b.aguiSteps = len(b.aguiSteps), append(b.aguiSteps, s)
 }
 
 func (b *Builder) end() event.Time {
@@ -121,11 +123,11 @@ func (b *Builder) end() event.Time {
 
 // Spans returns the spans of the run. The first one is the run's own, below parent.
 func (b *Builder) Spans(parent traceparent.SpanID) []Span {
-	spans := append(b.appendCalls(b.appendSteps([]Span{b.runSpan(parent)})), b.stages...)
+	spans := append(b.appendCalls(b.appendSteps([]Span{b.runSpan(parent)})), b.aguiSteps...)
 	if b.hosts.queued && (b.run.Epoch > 0 || b.run.Skipped || b.run.Tail <= 2 && b.run.Status != event.StatusCompleted) {
-		queue := Span{ID: b.part("queue"), Parent: b.id, Name: "queue", Start: b.run.StartedAt, End: b.end()}
-		if len(b.hosts.terms) > 0 {
-			queue.End = b.hosts.terms[0].began
+		queue := Span{ID: b.partID("queue"), Parent: b.id, Name: "queue", Start: b.run.StartedAt, End: b.end()}
+		if len(b.hosts.epochs) > 0 {
+			queue.End = b.hosts.epochs[0].began
 		}
 		for _, s := range spans[1:] {
 			queue.End = min(queue.End, s.Start)
@@ -158,7 +160,7 @@ func (b *Builder) runSpan(parent traceparent.SpanID) Span {
 	if b.omitted > 0 {
 		s.count("runlog.omitted", b.omitted)
 	}
-	failure, _, usage, result := projection.Terminal(b.last)
+	failure, _, usage, result := projection.Terminal(b.terminal)
 	if len(usage) <= len("[]") {
 		usage = b.spent.JSON()
 	}

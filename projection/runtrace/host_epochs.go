@@ -7,55 +7,58 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// Each host that acquires a run has an epoch of its own. This file records when each host began and left, for the takeovers in a
+// trace, and for the end of steps that were cut off.
+
 // hosts has the epochs in which a run got events.
 type hosts struct {
 	queued   bool // the run began without a host
-	terms    []term
-	unleased term // stands for the time before the first of them
+	epochs   []hostEpoch
+	unleased hostEpoch // stands for the time before the first of them
 }
 
-// term is the work of one host.
-type term struct {
+// hostEpoch is the work of one host.
+type hostEpoch struct {
 	epoch    event.Epoch
 	holder   event.HolderID // if a step record names it
 	began    event.Time
 	released event.Time // 0: the host has not said that it leaves
 }
 
-func (h *hosts) note(r event.Record) {
+func (h *hosts) add(r event.Record) {
 	if r.Epoch > h.current().epoch {
-		h.terms = append(h.terms, term{epoch: r.Epoch, began: r.Time})
+		h.epochs = append(h.epochs, hostEpoch{epoch: r.Epoch, began: r.Time})
 	}
 }
 
-// current returns the newest term.
-func (h *hosts) current() *term {
-	if len(h.terms) == 0 {
+// current returns the newest epoch.
+func (h *hosts) current() *hostEpoch {
+	if len(h.epochs) == 0 {
 		return &h.unleased
 	}
-	return &h.terms[len(h.terms)-1]
+	return &h.epochs[len(h.epochs)-1]
 }
 
 // endOf returns when the work of an epoch was over at the latest, and whether its host has left on purpose.
 func (h *hosts) endOf(epoch event.Epoch, runEnd event.Time) (end event.Time, released bool) {
-	switch at, found := slices.BinarySearchFunc(h.terms, epoch, func(t term, e event.Epoch) int { return cmp.Compare(t.epoch, e) }); {
-	case found && h.terms[at].released != 0:
-		return h.terms[at].released, true
-	case found && at+1 < len(h.terms):
-		return h.terms[at+1].began, false
+	switch at, found := slices.BinarySearchFunc(h.epochs, epoch, func(host hostEpoch, e event.Epoch) int { return cmp.Compare(host.epoch, e) }); {
+	case found && h.epochs[at].released != 0:
+		return h.epochs[at].released, true
+	case found && at+1 < len(h.epochs):
+		return h.epochs[at+1].began, false
 	}
 	return runEnd, false
 }
 
 // holderOf returns the host of an epoch, or "" if that is no longer known.
-func (b *Builder) holderOf(t term) string {
-	holder := t.holder
+func (b *Builder) holderOf(host hostEpoch) string {
+	holder := host.holder
 	for _, h := range b.run.EarlierHolders {
-		if h.Epoch == t.epoch {
+		if h.Epoch == host.epoch {
 			holder = h.Holder
 		}
 	}
-	if b.run.Lease != nil && t.epoch == b.run.Epoch {
+	if b.run.Lease != nil && host.epoch == b.run.Epoch {
 		holder = b.run.Lease.Holder
 	}
 	return string(holder)
@@ -64,21 +67,21 @@ func (b *Builder) holderOf(t term) string {
 // hostEvents returns an event for each host after the first: a resume if the one before it has released the run, and otherwise a
 // takeover.
 func (b *Builder) hostEvents() (events []Event) {
-	var before term
-	for _, t := range b.hosts.terms {
+	var before hostEpoch
+	for _, host := range b.hosts.epochs {
 		name := "runlog.takeover"
-		if before.released != 0 && before.epoch.Leases()+1 == t.epoch.Leases() {
+		if before.released != 0 && before.epoch.Leases()+1 == host.epoch.Leases() {
 			name = "runlog.resume"
 		}
-		switch before = t; {
-		case t.epoch.Leases() == 1:
+		switch before = host; {
+		case host.epoch.Leases() == 1: // the first host
 		case len(events) == maxEvents:
 			b.omitted++
 		default:
 			var s Span
-			s.count("runlog.epoch", int64(t.epoch))
-			s.set("runlog.host", b.holderOf(t))
-			events = append(events, Event{name, t.began, s.Attributes})
+			s.count("runlog.epoch", int64(host.epoch))
+			s.set("runlog.host", b.holderOf(host))
+			events = append(events, Event{name, host.began, s.Attributes})
 		}
 	}
 	return events

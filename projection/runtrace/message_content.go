@@ -14,17 +14,18 @@ const (
 	maxTextsBytes = 4 << 20  // of one run
 )
 
-// texts has what the people and models of a run have said. All methods of a nil value do nothing, so no text gets into a span.
-type texts struct {
-	input   []message
-	open    map[string]*joined // the assistant's messages, by id
-	chunk   string             // the id of the last TEXT_MESSAGE_CHUNK that had one
-	said    []part             // since the last step has ended
-	answer  *joined            // the newest message
-	told    map[string]string  // instructions, by their digest
-	failure string             // the message of the agent's exception
-	joined  int                // bytes of deltas that were kept
-	sent    int                // bytes in spans
+// spanTexts collects the texts of a run for its spans: user messages, replies, instructions and errors. Texts are optional. All
+// methods of a nil value do nothing, so no text gets into a span.
+type spanTexts struct {
+	input        []message
+	open         map[string]*joinedDeltas // the assistant's messages, by id
+	chunk        string                   // the id of the last TEXT_MESSAGE_CHUNK that had one
+	output       []part                   // the messages and calls since the last step has ended
+	reply        *joinedDeltas            // the newest message
+	instructions map[string]string        // instructions, by their digest
+	failure      string                   // the message of the agent's exception
+	keptBytes    int                      // bytes of deltas that were kept
+	spanBytes    int                      // bytes in spans
 }
 
 // message and part have the JSON of gen_ai.input.messages and gen_ai.output.messages.
@@ -44,24 +45,27 @@ type part struct {
 
 func textPart(text string) part { return part{Type: "text", Content: cut(text, maxTextBytes)} }
 
-// joined has the insides of JSON strings. They are decoded together, because a character can be split between two deltas.
-type joined []byte
+// joinedDeltas has the bodies of JSON strings. They are decoded together, because a character can be split between two deltas.
+type joinedDeltas []byte
 
-func (j joined) String() string { return string(scan.Text(j)) }
+func (j joinedDeltas) String() string { return string(scan.Text(j)) }
 
-func newTexts() *texts { return &texts{open: map[string]*joined{}, told: map[string]string{}} }
+func newTexts() *spanTexts {
+	return &spanTexts{open: map[string]*joinedDeltas{}, instructions: map[string]string{}}
+}
 
 // join adds the delta of an event.
-func (t *texts) join(to *joined, raw []byte) {
-	if t == nil || len(*to) > 2*maxTextBytes || t.joined > 2*maxTextsBytes {
+func (t *spanTexts) join(to *joinedDeltas, raw []byte) {
+	if t == nil || len(*to) > 2*maxTextBytes || t.keptBytes > 2*maxTextsBytes {
 		return
 	}
 	if delta := scan.Member(raw, "delta"); scan.IsString(delta) {
-		*to, t.joined = append(*to, delta[1:len(delta)-1]...), t.joined+len(delta)
+		*to, t.keptBytes = append(*to, delta[1:len(delta)-1]...), t.keptBytes+len(delta)
 	}
 }
 
-func (t *texts) add(raw []byte, kind string) {
+// add reads an event. kind is its type.
+func (t *spanTexts) add(raw []byte, kind string) {
 	if t == nil {
 		return
 	}
@@ -70,20 +74,20 @@ func (t *texts) add(raw []byte, kind string) {
 		t.readInput(scan.Member(raw, "input"))
 	case "TEXT_MESSAGE_START":
 		if role := textIn(raw, "role"); role == "" || role == "assistant" {
-			t.open[id] = new(joined)
+			t.open[id] = new(joinedDeltas)
 		}
 	case "TEXT_MESSAGE_CONTENT":
 		if text := t.open[id]; text != nil {
 			t.join(text, raw)
 		}
 	case "TEXT_MESSAGE_CHUNK":
-		if id != "" && id != t.chunk || t.answer == nil {
-			t.chunk, t.answer = id, new(joined)
+		if id != "" && id != t.chunk || t.reply == nil {
+			t.chunk, t.reply = id, new(joinedDeltas)
 		}
-		t.join(t.answer, raw)
+		t.join(t.reply, raw)
 	case "TEXT_MESSAGE_END":
 		if text := t.open[id]; text != nil && len(*text) > 0 && !isWithdrawal(raw) {
-			t.answer, t.said = text, append(t.said, textPart(text.String()))
+			t.reply, t.output = text, append(t.output, textPart(text.String()))
 		}
 		delete(t.open, id)
 	}
@@ -91,7 +95,7 @@ func (t *texts) add(raw []byte, kind string) {
 
 // readInput keeps the messages after the assistant's last one. The others belong to earlier runs. A job has none, and its whole
 // input counts.
-func (t *texts) readInput(input []byte) {
+func (t *spanTexts) readInput(input []byte) {
 	messages := elements(scan.Member(input, "messages"))
 	if len(messages) == 0 && len(input) > len("{}") {
 		t.input = []message{{Role: "user", Parts: []part{textPart(string(input))}}}
@@ -115,86 +119,88 @@ func (t *texts) readInput(input []byte) {
 	}
 }
 
-func (t *texts) noteCall(c *call) {
-	if t != nil && len(t.said) < maxSpans {
-		t.said = append(t.said, part{Type: "tool_call", ID: c.id, Name: c.name, Arguments: cut(c.arguments.String(), maxTextBytes)})
+func (t *spanTexts) recordCall(c *call) {
+	if t != nil && len(t.output) < maxSpans {
+		t.output = append(t.output, part{Type: "tool_call", ID: c.id, Name: c.name, Arguments: cut(c.arguments.String(), maxTextBytes)})
 	}
 }
 
-func (t *texts) noteFailure(message string) {
+func (t *spanTexts) recordFailure(message string) {
 	if t != nil {
 		t.failure = message
 	}
 }
 
-// takeSaid returns the messages and calls of the step whose record follows. They end in the same append.
-func (t *texts) takeSaid() (said []part) {
+// popOutput returns the messages and calls of the step whose record follows. They end in the same append.
+func (t *spanTexts) popOutput() (output []part) {
 	if t != nil {
-		said, t.said = t.said, nil
+		output, t.output = t.output, nil
 	}
-	return said
+	return output
 }
 
 // set adds an attribute with a text.
-func (t *texts) set(s *Span, key, text string) {
+func (t *spanTexts) set(s *Span, key, text string) {
 	if t != nil && text != "" {
 		t.setWhole(s, key, cut(text, maxTextBytes))
 	}
 }
 
-func (t *texts) setWhole(s *Span, key, text string) {
-	if t.sent+len(text) <= maxTextsBytes {
-		s.Attributes, t.sent = append(s.Attributes, Attribute{key, text}), t.sent+len(text)
+// setWhole adds an attribute without cutting it, unless the texts of the run would exceed their limit.
+func (t *spanTexts) setWhole(s *Span, key, text string) {
+	if t.spanBytes+len(text) <= maxTextsBytes {
+		s.Attributes, t.spanBytes = append(s.Attributes, Attribute{key, text}), t.spanBytes+len(text)
 	}
 }
 
-func (t *texts) setMessages(s *Span, key string, messages []message) {
+func (t *spanTexts) setMessages(s *Span, key string, messages []message) {
 	if len(messages) > 0 {
 		text, _ := json.Marshal(messages) // texts cannot fail
 		t.setWhole(s, key, string(text))
 	}
 }
 
-func (t *texts) setMessage(s *Span, text string) {
+// setMessage sets the message of a span's failure.
+func (t *spanTexts) setMessage(s *Span, text string) {
 	if t != nil {
 		s.Message = cut(text, 4*maxNameBytes)
 	}
 }
 
-// instructionsIn returns what a step record says that a model was told. Only the first record with a digest has the text.
-func (t *texts) instructionsIn(content []byte) string {
+// instructionsIn returns a model's instructions from a step record. Only the first record with a digest has the text.
+func (t *spanTexts) instructionsIn(content []byte) string {
 	if t == nil {
 		return ""
 	}
 	digest := textIn(content, "digest")
-	if text := textIn(content, "instructions"); text != "" && t.joined <= 2*maxTextsBytes {
-		t.told[digest] = cut(text, maxTextBytes)
-		t.joined += len(t.told[digest])
+	if text := textIn(content, "instructions"); text != "" && t.keptBytes <= 2*maxTextsBytes {
+		t.instructions[digest] = cut(text, maxTextBytes)
+		t.keptBytes += len(t.instructions[digest])
 	}
-	return t.told[digest]
+	return t.instructions[digest]
 }
 
-func (t *texts) setInstructions(s *Span, told string) {
-	if t != nil && told != "" {
-		text, _ := json.Marshal([]part{{Type: "text", Content: told}}) // texts cannot fail
+func (t *spanTexts) setInstructions(s *Span, instructions string) {
+	if t != nil && instructions != "" {
+		text, _ := json.Marshal([]part{{Type: "text", Content: instructions}}) // texts cannot fail
 		t.setWhole(s, "gen_ai.system_instructions", string(text))
 	}
 }
 
-// setOutput adds the answer of a model.
-func (t *texts) setOutput(s *Span, said []part) {
-	if t == nil || len(said) == 0 {
+// setOutput adds the reply of a model.
+func (t *spanTexts) setOutput(s *Span, output []part) {
+	if t == nil || len(output) == 0 {
 		return
 	}
 	reason := "stop"
-	if said[len(said)-1].Type == "tool_call" {
+	if output[len(output)-1].Type == "tool_call" {
 		reason = "tool_call"
 	}
-	t.setMessages(s, "gen_ai.output.messages", []message{{"assistant", said, reason}})
+	t.setMessages(s, "gen_ai.output.messages", []message{{"assistant", output, reason}})
 }
 
-// setConversation adds the question and the answer of a run, and the message of the agent's exception.
-func (t *texts) setConversation(s *Span, result []byte, status event.Status) {
+// setConversation adds the input and the reply of a run, and the message of the agent's exception.
+func (t *spanTexts) setConversation(s *Span, result []byte, status event.Status) {
 	if t == nil {
 		return
 	}
@@ -205,7 +211,7 @@ func (t *texts) setConversation(s *Span, result []byte, status event.Status) {
 		reason = "error"
 		t.setMessage(s, cmp.Or(t.failure, s.Message))
 	}
-	if t.answer != nil {
-		t.setMessages(s, "gen_ai.output.messages", []message{{"assistant", []part{textPart(t.answer.String())}, reason}})
+	if t.reply != nil {
+		t.setMessages(s, "gen_ai.output.messages", []message{{"assistant", []part{textPart(t.reply.String())}, reason}})
 	}
 }

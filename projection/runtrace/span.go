@@ -44,6 +44,7 @@ func (s *Span) set(key, text string) {
 	}
 }
 
+// count adds a number.
 func (s *Span) count(key string, n int64) { s.Attributes = append(s.Attributes, Attribute{key, n}) }
 
 func (s *Span) fail(kind string) {
@@ -57,7 +58,7 @@ func (s *Span) operation(name, subject string) {
 	s.set("gen_ai.operation.name", name)
 }
 
-// tokenAttributes maps the members of AG-UI's usage.
+// tokenAttributes maps the fields of AG-UI's usage.
 var tokenAttributes = [...][2]string{
 	{"inputTokens", "gen_ai.usage.input_tokens"},
 	{"outputTokens", "gen_ai.usage.output_tokens"},
@@ -110,6 +111,7 @@ func providerName(given string) string {
 	return given
 }
 
+// maxNumber is the largest number that JSON readers can represent exactly.
 const maxNumber = 1<<53 - 1
 
 // numberOf returns a JSON number that is not negative, or 0.
@@ -142,10 +144,10 @@ func elements(array []byte) (all [][]byte) {
 	return all
 }
 
-// cut returns valid UTF-8 that ends with an ellipsis after most bytes.
-func cut(text string, most int) string {
-	if len(text) > most {
-		return strings.ToValidUTF8(text[:most], "") + "…"
+// cut returns a text as valid UTF-8. After maxBytes, it ends with an ellipsis.
+func cut(text string, maxBytes int) string {
+	if len(text) > maxBytes {
+		return strings.ToValidUTF8(text[:maxBytes], "") + "…"
 	}
 	return strings.ToValidUTF8(text, "\uFFFD")
 }

@@ -9,6 +9,8 @@ import (
 	"github.com/runlog/runlog/internal/traceparent"
 )
 
+// This file turns step records into spans: one for each attempt, and one around the attempts of a step that has several.
+
 // steps has what the step records say.
 type steps struct {
 	all   []*step // in the order of their first start
@@ -21,29 +23,31 @@ type step struct {
 	attempts    []*attempt
 }
 
+// attempt is one execution of a step.
 type attempt struct {
-	id, parent traceparent.SpanID
-	term       term
-	number     int // in its epoch
-	start, end event.Time
-	until      bool   // it began as a wait with a time
-	outcome    []byte // the content of the record that has ended it, or nil
-	said       []part
-	told       string // the instructions of a model, if texts are wanted
+	id, parent   traceparent.SpanID
+	host         hostEpoch
+	number       int // in its epoch
+	start, end   event.Time
+	isTimedWait  bool   // it began as a wait with a time
+	outcome      []byte // the content of the record that has ended it, or nil
+	output       []part // the messages and calls that it has written, if texts are wanted
+	instructions string // the instructions of a model, if texts are wanted
 }
 
+// addStepRecord reads a step record. content is its field "event".
 func (b *Builder) addStepRecord(r event.Record, content []byte) {
 	var begun, ended string
-	members := scan.Members(content)
-	for name, value, ok := members.Next(); ok; name, value, ok = members.Next() {
+	fields := scan.Members(content)
+	for name, value, ok := fields.Next(); ok; name, value, ok = fields.Next() {
 		switch string(name) {
 		case "begin":
 			begun = textOf(value)
 		case "step", "retry", "cancelled":
 			ended = textOf(value)
 		case "told":
-			if told, s := b.texts.instructionsIn(content), b.steps.named[textOf(value)]; s != nil {
-				s.newest().told = told
+			if instructions, s := b.texts.instructionsIn(content), b.steps.named[textOf(value)]; s != nil {
+				s.newest().instructions = instructions
 			}
 		case "host":
 			b.hosts.current().holder = event.HolderID(textOf(value))
@@ -51,22 +55,23 @@ func (b *Builder) addStepRecord(r event.Record, content []byte) {
 			b.hosts.current().released = r.Time
 		case "failure":
 			b.failure = cmp.Or(textIn(value, "code"), textIn(value, "name"))
-			b.texts.noteFailure(textIn(value, "message"))
+			b.texts.recordFailure(textIn(value, "message"))
 		}
 	}
 	switch {
 	case ended != "":
 		b.endAttempt(r, ended, content)
 	case begun != "":
-		if t := b.hosts.current(); !strings.Contains(begun, "/") { // the host has been in the agent for so long
+		if t := b.hosts.current(); !strings.Contains(begun, "/") { // "ms" says how long the host has been running the agent
 			t.began = max(min(t.began, r.Time-event.Time(numberOf(scan.Member(content, "ms")))), b.run.StartedAt)
 		}
 		if a := b.beginAttempt(r, begun); a != nil {
-			a.until = scan.Member(content, "until") != nil
+			a.isTimedWait = scan.Member(content, "until") != nil
 		}
 	}
 }
 
+// unescaper decodes the label in a step's name.
 var unescaper = strings.NewReplacer("%25", "%", "%2F", "/", "%23", "#")
 
 // labelOf returns the name that the agent has given to a step. It is empty if the step belongs to a package, except for a
@@ -82,7 +87,7 @@ func labelOf(name string) string {
 // beginAttempt returns nil for an attempt that gets no span.
 func (b *Builder) beginAttempt(r event.Record, name string) *attempt {
 	label := labelOf(name)
-	if label == "" || !b.fits() {
+	if label == "" || !b.reserveSpan() {
 		return nil
 	}
 	outer, s := b.steps.around(name), b.steps.named[name]
@@ -90,7 +95,7 @@ func (b *Builder) beginAttempt(r event.Record, name string) *attempt {
 		s = &step{name: name, label: label}
 		if kind, id, _ := strings.Cut(label, ":"); id != "" && (kind == "tool" || kind == "execute") {
 			if s.label = kind; outer == nil || outer.callID != id {
-				s.callID, b.calls.of(id).hasStep = id, true
+				s.callID, b.calls.byID(id).hasStep = id, true
 			}
 		}
 		if b.steps.named == nil {
@@ -98,11 +103,11 @@ func (b *Builder) beginAttempt(r event.Record, name string) *attempt {
 		}
 		b.steps.all, b.steps.named[name] = append(b.steps.all, s), s
 	}
-	a := &attempt{parent: b.id, term: *b.hosts.current(), number: 1, start: r.Time}
+	a := &attempt{parent: b.id, host: *b.hosts.current(), number: 1, start: r.Time}
 	if outer != nil {
 		a.parent = outer.newest().id
 	}
-	if len(s.attempts) > 0 && s.newest().term.epoch == a.term.epoch {
+	if len(s.attempts) > 0 && s.newest().host.epoch == a.host.epoch {
 		a.number = s.newest().number + 1
 	}
 	a.id = traceparent.OfAttempt(string(b.run.RunID), uint64(r.Epoch), name, a.number)
@@ -131,11 +136,12 @@ func (b *Builder) endAttempt(r event.Record, name string, content []byte) {
 	if a == nil || a.outcome != nil {
 		return
 	}
-	a.outcome, a.end, a.said = content, r.Time, b.texts.takeSaid()
+	a.outcome, a.end, a.output = content, r.Time, b.texts.popOutput()
 	// The start record of a quick step is stored together with its result.
 	a.start = min(a.start, r.Time-event.Time(numberOf(scan.Member(content, "tookMs"))))
 }
 
+// appendSteps appends the spans of all steps.
 func (b *Builder) appendSteps(spans []Span) []Span {
 	for _, s := range b.steps.all {
 		first := len(spans)
@@ -143,13 +149,13 @@ func (b *Builder) appendSteps(spans []Span) []Span {
 			spans = append(spans, b.attemptSpan(s, n))
 		}
 		// If the step around it has run again, each attempt stays below the one that has called it.
-		own := spans[first:]
-		if last := own[len(own)-1]; len(own) > 1 && last.Parent == own[0].Parent {
-			whole := Span{ID: b.part("step " + s.name), Parent: last.Parent, Name: "attempts of " + last.Name, Start: own[0].Start, End: last.End, Failed: last.Failed}
+		attempts := spans[first:]
+		if last := attempts[len(attempts)-1]; len(attempts) > 1 && last.Parent == attempts[0].Parent {
+			whole := Span{ID: b.partID("step " + s.name), Parent: last.Parent, Name: "attempts of " + last.Name, Start: attempts[0].Start, End: last.End, Failed: last.Failed}
 			whole.set("runlog.kind", "attempts")
 			whole.set("runlog.step", s.name)
-			for i := range own {
-				own[i].Parent = whole.ID
+			for i := range attempts {
+				attempts[i].Parent = whole.ID
 			}
 			spans = append(spans, whole)
 		}
@@ -157,32 +163,33 @@ func (b *Builder) appendSteps(spans []Span) []Span {
 	return spans
 }
 
-func (b *Builder) attemptSpan(of *step, n int) Span {
-	a := of.attempts[n]
-	s := Span{ID: a.id, Parent: a.parent, Name: cut(of.label, maxNameBytes), Start: a.start, End: a.end}
+// attemptSpan returns the span of the step's attempt with index n.
+func (b *Builder) attemptSpan(st *step, n int) Span {
+	a := st.attempts[n]
+	s := Span{ID: a.id, Parent: a.parent, Name: cut(st.label, maxNameBytes), Start: a.start, End: a.end}
 	usage := scan.Member(a.outcome, "usage")
 	model, kind := s.setUsage(usage), "step"
 	switch {
-	case of.callID != "":
+	case st.callID != "":
 		kind = "tool"
-		b.describeCall(&s, b.calls.of(of.callID), n == len(of.attempts)-1)
-	case a.until || a.outcome != nil && scan.Member(a.outcome, "tookMs") == nil && !isInterruption(a.outcome):
+		b.describeCall(&s, b.calls.byID(st.callID), n == len(st.attempts)-1)
+	case a.isTimedWait || a.outcome != nil && scan.Member(a.outcome, "tookMs") == nil && !isInterruption(a.outcome):
 		kind = "wait" // for a time, a message or a child
-	case len(usage) > len("[]") || of.label == "model" || strings.HasPrefix(of.label, "model:"):
+	case len(usage) > len("[]") || st.label == "model" || strings.HasPrefix(st.label, "model:"):
 		kind, s.Remote = "model", true
 		s.operation("chat", model)
-		b.texts.setInstructions(&s, a.told)
-		b.texts.setOutput(&s, a.said)
+		b.texts.setInstructions(&s, a.instructions)
+		b.texts.setOutput(&s, a.output)
 	}
-	if of.callID == "" && len(a.said) == 0 {
+	if st.callID == "" && len(a.output) == 0 {
 		b.texts.set(&s, "runlog.result", string(scan.Member(a.outcome, "value")))
 	}
 	s.set("runlog.kind", kind)
-	s.set("runlog.step", of.name)
+	s.set("runlog.step", st.name)
 	s.count("runlog.attempt", int64(n+1))
-	s.count("runlog.epoch", int64(a.term.epoch))
-	s.set("runlog.host", b.holderOf(a.term))
-	s.set("runlog.status", b.conclude(&s, of, n))
+	s.count("runlog.epoch", int64(a.host.epoch))
+	s.set("runlog.host", b.holderOf(a.host))
+	s.set("runlog.status", b.setOutcome(&s, st, n))
 	return s
 }
 
@@ -190,13 +197,13 @@ func isInterruption(outcome []byte) bool {
 	return string(scan.Member(outcome, "interrupted")) == "true"
 }
 
-// conclude gives the span of an attempt its end and its error, and returns its status.
-func (b *Builder) conclude(s *Span, of *step, n int) string {
-	a := of.attempts[n]
+// setOutcome gives the span of an attempt its end and its error, and returns its status.
+func (b *Builder) setOutcome(s *Span, st *step, n int) string {
+	a := st.attempts[n]
 	code, cause := textIn(a.outcome, "code"), scan.Member(a.outcome, "cause")
 	switch failure := scan.Member(a.outcome, "error"); {
 	case a.outcome == nil:
-		return b.concludeOpen(s, of, n)
+		return b.setOpenOutcome(s, st, n)
 	case isInterruption(a.outcome):
 		s.fail(cmp.Or(code, "interrupted"))
 		return "interrupted"
@@ -210,20 +217,20 @@ func (b *Builder) conclude(s *Span, of *step, n int) string {
 	return "finished"
 }
 
-// concludeOpen is conclude for an attempt without a last record.
-func (b *Builder) concludeOpen(s *Span, of *step, n int) string {
-	a, isLast := of.attempts[n], n == len(of.attempts)-1
-	end, released := b.hosts.endOf(a.term.epoch, b.end())
+// setOpenOutcome is conclude for an attempt without a last record.
+func (b *Builder) setOpenOutcome(s *Span, st *step, n int) string {
+	a, isLast := st.attempts[n], n == len(st.attempts)-1
+	end, released := b.hosts.endOf(a.host.epoch, b.end())
 	if s.End = end; !isLast {
-		s.End = min(end, of.attempts[n+1].start)
+		s.End = min(end, st.attempts[n+1].start)
 	}
 	switch {
-	case a.until && isLast:
+	case a.isTimedWait && isLast:
 		s.End = b.end()
 		return "cancelled"
 	case released:
 		return "released"
-	case isLast && a.term.epoch == b.run.Epoch && b.run.Status != event.StatusLost:
+	case isLast && a.host.epoch == b.run.Epoch && b.run.Status != event.StatusLost:
 		return "cancelled" // the run has ended without it
 	}
 	s.fail("cut_off")

@@ -7,7 +7,8 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// calls has the tool calls that a run has made or answered.
+// calls has the tool calls that a run has made, or to which it has given a result. A call adds its name and its arguments to the
+// span of its step. A call without a step gets a span of its own.
 type calls struct {
 	all   []*call // in the order of their first mention
 	named map[string]*call
@@ -19,12 +20,12 @@ type call struct {
 	start, end event.Time
 	hasStep    bool
 	failed     bool
-	arguments  joined
+	arguments  joinedDeltas
 	result     []byte // JSON
 }
 
-// of returns a call. Above the limit, it is not remembered.
-func (all *calls) of(id string) *call {
+// byID returns the call with an id, and adds it if it is new. Above the limit, a new call is not stored.
+func (all *calls) byID(id string) *call {
 	c := all.named[id]
 	if c == nil {
 		if c = (&call{id: id}); all.named == nil {
@@ -48,17 +49,17 @@ func (all *calls) idIn(raw []byte, kind string) string {
 }
 
 func (b *Builder) addCallEvent(r event.Record, kind string) {
-	c := b.calls.of(b.calls.idIn(r.Raw, kind))
+	c := b.calls.byID(b.calls.idIn(r.Raw, kind))
 	if kind != "TOOL_CALL_RESULT" {
 		c.start = r.Time
 		b.describeFrom(c, r.Raw, kind)
 		if kind == "TOOL_CALL_END" && !isWithdrawal(r.Raw) {
-			b.texts.noteCall(c)
+			b.texts.recordCall(c)
 		}
 		return
 	}
-	marks := scan.Member(r.Raw, "metadata")
-	c.end, c.failed = r.Time, string(scan.Member(marks, "failed")) == "true" || isInterruption(marks)
+	metadata := scan.Member(r.Raw, "metadata")
+	c.end, c.failed = r.Time, string(scan.Member(metadata, "failed")) == "true" || isInterruption(metadata)
 	if b.texts != nil {
 		c.result = scan.Member(r.Raw, "content")
 	}
@@ -85,7 +86,7 @@ func (b *Builder) LacksCalls() bool {
 	return false
 }
 
-// AddEarlier reads a record of the run that this one answers or retries, for the names and arguments of such calls.
+// AddEarlier reads a record of the run that this one resumes or retries, for the names and arguments of such calls.
 func (b *Builder) AddEarlier(r event.Record) {
 	switch kind := textIn(r.Raw, "type"); kind {
 	case "TOOL_CALL_START", "TOOL_CALL_CHUNK", "TOOL_CALL_ARGS":
@@ -98,10 +99,10 @@ func (b *Builder) AddEarlier(r event.Record) {
 // appendCalls adds the calls that have got a result without a step.
 func (b *Builder) appendCalls(spans []Span) []Span {
 	for _, c := range b.calls.all {
-		if c.hasStep || c.end == 0 || !b.fits() {
+		if c.hasStep || c.end == 0 || !b.reserveSpan() {
 			continue
 		}
-		s := Span{ID: b.part("call " + c.id), Parent: b.id, Start: cmp.Or(c.start, c.end), End: c.end}
+		s := Span{ID: b.partID("call " + c.id), Parent: b.id, Start: cmp.Or(c.start, c.end), End: c.end}
 		s.set("runlog.kind", "tool")
 		if b.describeCall(&s, c, true); c.failed {
 			s.fail("tool_error")

@@ -9,47 +9,48 @@ import (
 
 // The limits of one entry. The packages store less.
 const (
-	maxToldBytes   = 512 << 10 // of the instructions, and of the settings
-	maxToldTools   = 1000
-	maxDigestBytes = 64
+	maxInstructionBytes = 512 << 10 // of the instructions, and of the settings
+	maxTools            = 1000
+	maxDigestBytes      = 64
 )
 
-// toldSet has what the models of a run were told. A host stores each content once, and later only its digest.
-type toldSet struct {
+// instructionSet has the instructions, tools and settings that a run has sent to its models. A host stores each of them once,
+// and later only its digest. Above the limit of a tree, the oldest are dropped.
+type instructionSet struct {
 	entries map[string]event.Told
 	digests []string // oldest first
 	bytes   int
 }
 
 // add reads a record with "told", and returns its digest.
-func (t *toldSet) add(f fields) string {
+func (t *instructionSet) add(f fields) string {
 	digest := cut(f.text("digest"), maxDigestBytes)
 	if _, known := t.entries[digest]; known || digest == "" || !scan.IsString(f["instructions"]) {
 		return digest
 	}
-	told := event.Told{Instructions: shortened(f.text("instructions"), maxToldBytes), Tools: []string{}}
+	entry := event.Told{Instructions: shortened(f.text("instructions"), maxInstructionBytes), Tools: []string{}}
 	for _, name := range find(f["tools"], "*") {
-		if len(told.Tools) < maxToldTools {
-			told.Tools = append(told.Tools, cut(textOf(name), event.MaxIDBytes))
+		if len(entry.Tools) < maxTools {
+			entry.Tools = append(entry.Tools, cut(textOf(name), event.MaxIDBytes))
 		}
 	}
-	if settings := f["settings"]; scan.IsObject(settings) && len(settings) <= maxToldBytes {
-		told.Settings = slices.Clone(settings)
+	if settings := f["settings"]; scan.IsObject(settings) && len(settings) <= maxInstructionBytes {
+		entry.Settings = slices.Clone(settings)
 	}
 	if t.entries == nil {
 		t.entries = map[string]event.Told{}
 	}
-	t.entries[digest], t.digests, t.bytes = told, append(t.digests, digest), t.bytes+toldSize(told)
+	t.entries[digest], t.digests, t.bytes = entry, append(t.digests, digest), t.bytes+instructionSize(entry)
 	for ; t.bytes > maxBytes; t.digests = t.digests[1:] {
-		t.bytes -= toldSize(t.entries[t.digests[0]])
+		t.bytes -= instructionSize(t.entries[t.digests[0]])
 		delete(t.entries, t.digests[0])
 	}
 	return digest
 }
 
-func toldSize(told event.Told) int {
-	n := len(told.Instructions) + len(told.Settings) + 2*maxDigestBytes
-	for _, name := range told.Tools {
+func instructionSize(entry event.Told) int {
+	n := len(entry.Instructions) + len(entry.Settings) + 2*maxDigestBytes
+	for _, name := range entry.Tools {
 		n += len(name) + 3
 	}
 	return n

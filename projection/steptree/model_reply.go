@@ -9,128 +9,128 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// answerOf reads the value of a model step in the forms that the packages store. It is nil for any other step, and for an
-// answer with neither text nor calls.
-func answerOf(label string, value []byte) *event.ModelAnswer {
+// replyOf reads a model's reply from the value of its step. Each provider and framework has its own form. The result is nil for
+// any other step, and for a reply with neither text nor calls.
+func replyOf(label string, value []byte) *event.ModelAnswer {
 	if label != "model" && !strings.HasPrefix(label, "model:") && !strings.HasSuffix(label, ":model") {
 		return nil
 	}
-	if inner := member(value, "runlog.shared"); inner != nil { // its long texts are in the step's events
+	if inner := field(value, "runlog.shared"); inner != nil { // its long texts are in the step's events
 		value = inner
 	}
-	var a answer
+	var r reply
 	switch textAt(value, "format") {
 	case "chat":
-		a.chat(find(value, "body.choices.0.message", "frames.*.choices.0.delta", "frames.*.choices.0.message"))
+		r.addChat(find(value, "body.choices.0.message", "frames.*.choices.0.delta", "frames.*.choices.0.message"))
 	case "responses":
-		a.responses(find(value, "body.output.*", "frames.*.response.output.*"))
+		r.addResponses(find(value, "body.output.*", "frames.*.response.output.*"))
 	case "anthropic":
-		a.anthropic(value)
+		r.addAnthropic(value)
 	case "gemini":
-		a.gemini(find(value, "body.candidates.0.content.parts.*", "frames.*.candidates.0.content.parts.*"))
+		r.addGemini(find(value, "body.candidates.0.content.parts.*", "frames.*.candidates.0.content.parts.*"))
 	default:
-		a.responses(find(value, "output.*")) // the OpenAI Agents SDK
-		a.chat(find(value, "message"))       // LangGraph
-		a.aiSDK(find(value, "parts.*"))
-		a.tanStack(find(value, "*"))
+		r.addResponses(find(value, "output.*")) // the OpenAI Agents SDK
+		r.addChat(find(value, "message"))       // LangGraph
+		r.addAISDK(find(value, "parts.*"))
+		r.addTanStack(find(value, "*"))
 	}
-	if len(a.text) == 0 && len(a.calls) == 0 {
+	if len(r.text) == 0 && len(r.calls) == 0 {
 		return nil
 	}
-	shown := &event.ModelAnswer{Text: shortened(string(a.text), maxTextBytes)}
-	for _, c := range a.calls[:min(len(a.calls), maxCalls)] {
-		shown.Calls = append(shown.Calls, event.ModelCall{Name: cut(c.Name, event.MaxIDBytes), Arguments: shortened(c.Arguments, maxTextBytes)})
+	result := &event.ModelAnswer{Text: shortened(string(r.text), maxTextBytes)}
+	for _, c := range r.calls[:min(len(r.calls), maxCalls)] {
+		result.Calls = append(result.Calls, event.ModelCall{Name: cut(c.Name, event.MaxIDBytes), Arguments: shortened(c.Arguments, maxTextBytes)})
 	}
-	return shown
+	return result
 }
 
-// answer collects the parts of a model's answer. Reasoning is left out.
-type answer struct {
+// reply collects the parts of a model's reply. Reasoning is left out.
+type reply struct {
 	text  []byte
 	calls []event.ModelCall
 }
 
-func (a *answer) say(text string) { a.text = append(a.text, text...) }
+func (r *reply) addText(text string) { r.text = append(r.text, text...) }
 
-func (a *answer) call(name, arguments string) {
-	a.calls = append(a.calls, event.ModelCall{Name: name, Arguments: arguments})
+func (r *reply) addCall(name, arguments string) {
+	r.calls = append(r.calls, event.ModelCall{Name: name, Arguments: arguments})
 }
 
-func (a *answer) chat(messages [][]byte) {
+func (r *reply) addChat(messages [][]byte) {
 	for _, m := range messages {
-		a.say(textAt(m, "content", "content.*.text", "refusal"))
+		r.addText(textAt(m, "content", "content.*.text", "refusal"))
 		for _, c := range find(m, "tool_calls.*.function", "tool_calls.*.custom") {
 			if name, arguments := textAt(c, "name"), textAt(c, "arguments", "input"); name != "" || arguments != "" {
-				a.call(name, arguments) // Snowflake sends an empty custom beside each function
+				r.addCall(name, arguments) // Snowflake sends an empty custom beside each function
 			}
 		}
 	}
 }
 
-func (a *answer) responses(items [][]byte) {
+func (r *reply) addResponses(items [][]byte) {
 	for _, item := range items {
 		switch textAt(item, "type") {
 		case "message":
-			a.say(textAt(item, "content.*.text", "content.*.refusal"))
+			r.addText(textAt(item, "content.*.text", "content.*.refusal"))
 		case "function_call", "custom_tool_call":
-			a.call(textAt(item, "name"), textAt(item, "arguments", "input"))
+			r.addCall(textAt(item, "name"), textAt(item, "arguments", "input"))
 		}
 	}
 }
 
-func (a *answer) anthropic(value []byte) {
+func (r *reply) addAnthropic(value []byte) {
 	add := func(block, frame []byte) {
 		switch textAt(block, "type") {
 		case "text":
-			a.say(textAt(block, "text") + textAt(frame, "deltas.*.text"))
+			r.addText(textAt(block, "text") + textAt(frame, "deltas.*.text"))
 		case "tool_use":
-			a.call(textAt(block, "name"), cmp.Or(textAt(frame, "deltas.*.partial_json"), string(member(block, "input"))))
+			r.addCall(textAt(block, "name"), cmp.Or(textAt(frame, "deltas.*.partial_json"), string(field(block, "input"))))
 		}
 	}
 	for _, block := range find(value, "body.content.*") {
 		add(block, nil)
 	}
 	for _, frame := range find(value, "frames.*") {
-		add(member(frame, "content_block"), frame)
+		add(field(frame, "content_block"), frame)
 	}
 }
 
-func (a *answer) gemini(parts [][]byte) {
+func (r *reply) addGemini(parts [][]byte) {
 	for _, part := range parts {
-		if c := member(part, "functionCall"); scan.IsObject(c) {
-			a.call(textAt(c, "name"), string(member(c, "args")))
-		} else if string(member(part, "thought")) != "true" {
-			a.say(textAt(part, "text"))
+		if c := field(part, "functionCall"); scan.IsObject(c) {
+			r.addCall(textAt(c, "name"), string(field(c, "args")))
+		} else if string(field(part, "thought")) != "true" {
+			r.addText(textAt(part, "text"))
 		}
 	}
 }
 
-func (a *answer) aiSDK(parts [][]byte) {
+func (r *reply) addAISDK(parts [][]byte) {
 	for _, part := range parts {
 		switch textAt(part, "type") {
 		case "text-delta":
-			a.say(textAt(part, "delta"))
+			r.addText(textAt(part, "delta"))
 		case "tool-call":
-			a.call(textAt(part, "toolName"), textAt(part, "input"))
+			r.addCall(textAt(part, "toolName"), textAt(part, "input"))
 		}
 	}
 }
 
-func (a *answer) tanStack(chunks [][]byte) {
-	first := len(a.calls)
+func (r *reply) addTanStack(chunks [][]byte) {
+	first := len(r.calls)
 	var ids []string
 	for _, chunk := range chunks {
 		switch id := textAt(chunk, "toolCallId"); textAt(chunk, "type") {
 		case "TEXT_MESSAGE_CONTENT":
-			a.say(textAt(chunk, "delta"))
+			r.addText(textAt(chunk, "delta"))
 		case "TOOL_CALL_START":
 			if len(ids) < maxCalls && !slices.Contains(ids, id) {
 				ids = append(ids, id)
-				a.call(cmp.Or(textAt(chunk, "toolCallName"), textAt(chunk, "toolName")), "")
+				r.addCall(cmp.Or(textAt(chunk, "toolCallName"), textAt(chunk, "toolName")), "")
 			}
 		case "TOOL_CALL_ARGS":
-			if i := slices.Index(ids, id); i >= 0 && len(a.calls[first+i].Arguments) <= maxTextBytes {
-				a.calls[first+i].Arguments += textAt(chunk, "delta")
+			if i := slices.Index(ids, id); i >= 0 && len(r.calls[first+i].Arguments) <= maxTextBytes {
+				r.calls[first+i].Arguments += textAt(chunk, "delta")
 			}
 		}
 	}
@@ -144,7 +144,7 @@ func find(raw []byte, paths ...string) (found [][]byte) {
 		case path == "":
 			found = append(found, raw)
 		case name != "*" && name != "0":
-			found = append(found, find(member(raw, name), rest)...)
+			found = append(found, find(field(raw, name), rest)...)
 		case raw[0] == '[':
 			list := scan.Elements(raw)
 			for v, ok := list.Next(); ok; v, ok = list.Next() {
@@ -157,7 +157,7 @@ func find(raw []byte, paths ...string) (found [][]byte) {
 	return found
 }
 
-func member(raw []byte, name string) []byte {
+func field(raw []byte, name string) []byte {
 	if !scan.IsObject(raw) {
 		return nil
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-func TestAnswers(t *testing.T) {
+func TestReplies(t *testing.T) {
 	const args = `"{\"n\":12345678901234567890}"`
 	const object = `{"n":12345678901234567890}`
 	const message = `{"content":"Hi","tool_calls":[{"custom":{"name":"","input":""},"function":{"name":"pay","arguments":` + args + `}}]}`
@@ -36,16 +36,16 @@ func TestAnswers(t *testing.T) {
 		}
 	}
 	for _, value := range []string{`null`, `"Hi"`, `[1,[2]]`, `{"output":"Hi","parts":{}}`, `{"format":"chat","body":[]}`} {
-		if got := answerOf("model", []byte(value)); got != nil {
+		if got := replyOf("model", []byte(value)); got != nil {
 			t.Errorf("%s: %+v", value, got)
 		}
 	}
-	if got := answerOf("search", []byte(output)); got != nil {
+	if got := replyOf("search", []byte(output)); got != nil {
 		t.Errorf("another step: %+v", got)
 	}
 }
 
-func TestTold(t *testing.T) {
+func TestInstructions(t *testing.T) {
 	tree := treeOf(event.StatusRunning,
 		`{"begin":"model#1"}`, `{"told":"model#1","digest":"a","instructions":"Be brief.","tools":["pay"],"settings":{"seed":12345678901234567890}}`,
 		"takeover", `{"begin":"model#2"}`, `{"told":"model#2","digest":"a"}`, `{"begin":"other#1"}`, `{"told":"none#1","digest":1}`)
@@ -55,12 +55,12 @@ func TestTold(t *testing.T) {
 	}
 }
 
-func TestToldHasALimit(t *testing.T) {
+func TestInstructionsHaveALimit(t *testing.T) {
 	records := []string{`{"begin":"model#1"}`}
 	for i := range 12 {
-		records = append(records, fmt.Sprintf(`{"told":"model#1","digest":"%d","instructions":%q}`, i, strings.Repeat("x", maxToldBytes)))
+		records = append(records, fmt.Sprintf(`{"told":"model#1","digest":"%d","instructions":%q}`, i, strings.Repeat("x", maxInstructionBytes)))
 	}
-	if told := treeOf(event.StatusRunning, records...).Told; len(told) != 7 || told["11"].Instructions == "" {
-		t.Errorf("%d entries", len(told))
+	if instructions := treeOf(event.StatusRunning, records...).Told; len(instructions) != 7 || instructions["11"].Instructions == "" {
+		t.Errorf("%d entries", len(instructions))
 	}
 }

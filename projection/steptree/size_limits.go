@@ -7,13 +7,16 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// A run can have any number of steps, and their texts can be large. This file cuts texts and omits old steps, so that a tree
+// stays small.
+
 // The limits of a tree.
 const (
 	maxSteps      = 2000
 	maxBytes      = 4 << 20  // of all texts, without the results of tools
 	maxAttempts   = 50       // of one step
 	maxModels     = 20       // of one step
-	maxCalls      = 50       // of one answer
+	maxCalls      = 50       // of one reply
 	maxTextBytes  = 2000     // of a result, and of the error of an attempt
 	maxStackBytes = 32 << 10 // of a stack, and of the error of a step
 	maxReadBytes  = 64 << 20 // of the events with the results of tools. Older tools get no result
@@ -56,7 +59,7 @@ func (s *step) size() int {
 	return n
 }
 
-// shrink leaves out old steps until the tree has its limits. Those that have finished go first, because a reader looks
+// shrink leaves out old steps until the tree is within its limits. Those that have finished go first, because a reader looks
 // for the others. A step stays as long as a step inside it does.
 func (b *Builder) shrink() {
 	for _, onlyFinished := range []bool{true, false} {

@@ -9,10 +9,10 @@ func (b *Builder) status(s *step, run Run) (event.StepStatus, error) {
 		return s.Status, nil
 	case b.run.Status == event.StatusCancelled:
 		return event.StepCancelled, nil
-	case b.run.Ended && s.rests:
+	case b.run.Ended && s.awaitsRetry:
 		return event.StepFailed, nil
 	}
-	waits := s.rests || s.Until != 0
+	waits := s.awaitsRetry || s.Until != 0
 	if !waits && s.children == 0 {
 		var err error
 		if waits, err = run.HasChild(s.Name); err != nil {

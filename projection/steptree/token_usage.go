@@ -7,11 +7,13 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
+// This file adds up the tokens of each step, by model.
+
 // maxUsageBytes limits the JSON of one model's tokens.
 const maxUsageBytes = 1000
 
-// counts are the members of AG-UI's usage that a tree shows.
-var counts = []string{"inputTokens", "outputTokens", "totalTokens", "reasoningTokens", "cachedInputTokens", "cacheWriteInputTokens"}
+// usageFields are the fields of AG-UI's usage that a tree shows.
+var usageFields = []string{"inputTokens", "outputTokens", "totalTokens", "reasoningTokens", "cachedInputTokens", "cacheWriteInputTokens"}
 
 // tokens has a sum for each model.
 type tokens []modelTokens
@@ -24,17 +26,17 @@ type modelTokens struct {
 // addTokens adds the tokens of an attempt. The records of older packages have tokens only in their notes. Those include
 // the notes of the steps inside, so they count only for the innermost step.
 func (s *step) addTokens(f fields) {
-	noted := false
+	hasUsageNote := false
 	notes := scan.Elements(f["notes"])
 	for note, ok := notes.Next(); ok; note, ok = notes.Next() {
 		if usage := scan.Member(note, "usage"); scan.IsObject(usage) {
-			if noted = true; f["usage"] == nil && !s.notedIn {
+			if hasUsageNote = true; f["usage"] == nil && !s.innerHasUsageNotes {
 				s.tokens.add(usage)
 			}
 		}
 	}
-	for outer := s.parent; noted && outer != nil; outer = outer.parent {
-		outer.notedIn = true
+	for outer := s.parent; hasUsageNote && outer != nil; outer = outer.parent {
+		outer.innerHasUsageNotes = true
 	}
 	list := scan.Elements(f["usage"])
 	for usage, ok := list.Next(); ok; usage, ok = list.Next() {
@@ -54,13 +56,14 @@ func (t *tokens) add(usage []byte) {
 	if at < 0 {
 		at, *t = len(*t), append(*t, modelTokens{provider, model, map[string]int64{}})
 	}
-	for _, name := range counts {
+	for _, name := range usageFields {
 		if value := scan.Member(usage, name); value != nil && !scan.IsNull(value) {
 			(*t)[at].counts[name] += fields{name: value}.number(name)
 		}
 	}
 }
 
+// list returns the sums in the form of AG-UI's usage.
 func (t tokens) list() (list []json.RawMessage) {
 	for _, m := range t {
 		usage := map[string]any{}

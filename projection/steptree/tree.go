@@ -10,28 +10,28 @@ import (
 	"github.com/runlog/runlog/event/scan"
 )
 
-// Builder collects the step records of one run.
+// Builder collects the step records of one run, and builds their tree.
 type Builder struct {
-	run      event.Run
-	steps    []*step // in the order of their first start
-	named    map[string]*step
-	hosts    map[event.Epoch]event.HolderID
-	failure  *event.AgentFailure
-	returned string
-	told     toldSet
-	omitted  int
-	bytes    int // of all steps; see [step.size]
+	run          event.Run
+	steps        []*step // in the order of their first start
+	named        map[string]*step
+	hosts        map[event.Epoch]event.HolderID
+	failure      *event.AgentFailure
+	returned     string // the result of the agent, as JSON
+	instructions instructionSet
+	omitted      int
+	bytes        int // of all steps; see [step.size]
 }
 
 // step is a step while its records are read. Its Status is empty until it has an outcome.
 type step struct {
 	event.Step
-	parent   *step
-	children int          // that are in the tree
-	rests    bool         // an attempt has failed, and the next one has not begun
-	resultAt event.Offset // of the TOOL_CALL_RESULT that has its value, or 0
-	tokens   tokens
-	notedIn  bool // a step inside it has noted tokens
+	parent             *step
+	children           int          // that are in the tree
+	awaitsRetry        bool         // an attempt has failed, and the next one has not begun
+	resultAt           event.Offset // of the TOOL_CALL_RESULT that has its value, or 0
+	tokens             tokens
+	innerHasUsageNotes bool // a step inside it has tokens in its notes; see [step.addTokens]
 }
 
 // New returns an empty tree of a run.
@@ -53,8 +53,8 @@ func (b *Builder) Add(r event.Record) {
 		return
 	}
 	f := fields{}
-	members := scan.Members(content)
-	for name, value, ok := members.Next(); ok; name, value, ok = members.Next() {
+	it := scan.Members(content)
+	for name, value, ok := it.Next(); ok; name, value, ok = it.Next() {
 		f[string(scan.Text(name))] = value
 	}
 	if failure := f["failure"]; scan.IsObject(failure) {
@@ -66,7 +66,7 @@ func (b *Builder) Add(r event.Record) {
 	}
 	if s := b.named[f.text("told")]; s != nil {
 		b.bytes -= s.size()
-		s.Told = b.told.add(f)
+		s.Told = b.instructions.add(f)
 		b.bytes += s.size()
 	}
 	name := cmp.Or(f.text("step"), f.text("begin"), f.text("retry"), f.text("cancelled"))
@@ -97,8 +97,10 @@ func (b *Builder) Add(r event.Record) {
 	}
 }
 
+// unescaper decodes the label in a step's name.
 var unescaper = strings.NewReplacer("%25", "%", "%2F", "/", "%23", "#")
 
+// insert adds a step below the nearest known step around it. A name is a path, such as "plan#1/tool:CALL#1".
 func (b *Builder) insert(name string, first event.Record) *step {
 	s := &step{Step: event.Step{Name: name, Offset: first.Offset, StartedAt: first.Time}}
 	for outer := name; s.parent == nil && strings.Contains(outer, "/"); {
@@ -124,7 +126,7 @@ func (s *step) begin(r event.Record, f fields) {
 		s.Attempts, s.AttemptsOmitted = slices.Delete(s.Attempts, 0, 1), s.AttemptsOmitted+1
 	}
 	s.Attempts = append(s.Attempts, event.StepAttempt{Epoch: r.Epoch, StartedAt: r.Time})
-	s.Status, s.EndedAt, s.Until, s.rests = "", 0, event.Time(f.number("until")), false
+	s.Status, s.EndedAt, s.Until, s.awaitsRetry = "", 0, event.Time(f.number("until")), false
 	s.Error, s.Stack, s.Result, s.ResultBytes, s.resultAt, s.Answer = "", "", nil, 0, 0, nil
 }
 
@@ -144,7 +146,7 @@ func (s *step) end(r event.Record, f fields) {
 	}
 	switch s.EndedAt = r.Time; {
 	case f.text("step") == "" && f.text("retry") != "":
-		s.Status, s.EndedAt, s.Until, s.rests = "", 0, event.Time(f.number("until")), true
+		s.Status, s.EndedAt, s.Until, s.awaitsRetry = "", 0, event.Time(f.number("until")), true
 	case f.text("step") == "":
 		s.Status = event.StepCancelled
 	case interrupted:
@@ -157,7 +159,7 @@ func (s *step) end(r event.Record, f fields) {
 			s.resultAt = r.Offset - 1
 		} else if value := f["value"]; value != nil {
 			s.setResult(string(value))
-			s.Answer = answerOf(s.Label, value)
+			s.Answer = replyOf(s.Label, value)
 		}
 	}
 }
@@ -178,7 +180,7 @@ type Run interface {
 func (b *Builder) Tree(run Run) (event.StepTree, error) {
 	b.shrink()
 	tree := event.StepTree{Steps: make([]event.Step, len(b.steps)), StepsOmitted: b.omitted, Failure: b.failure, Tail: b.run.Tail}
-	tree.Told, tree.Returned = b.told.entries, b.returned
+	tree.Told, tree.Returned = b.instructions.entries, b.returned
 	read := 0
 	for i, s := range slices.Backward(b.steps) {
 		if s.resultAt != 0 && read < maxReadBytes {
@@ -196,23 +198,23 @@ func (b *Builder) Tree(run Run) (event.StepTree, error) {
 		for i := range s.Attempts {
 			s.Attempts[i].Host = b.hosts[s.Attempts[i].Epoch]
 		}
-		shown := s.Step
-		shown.Usage = s.tokens.list()
+		out := s.Step
+		out.Usage = s.tokens.list()
 		var err error
-		if shown.Status, err = b.status(s, run); err != nil {
+		if out.Status, err = b.status(s, run); err != nil {
 			return event.StepTree{}, err
 		}
-		tree.Steps[i] = shown
+		tree.Steps[i] = out
 	}
 	return tree, nil
 }
 
-// fields are the members of a record.
+// fields has the JSON values of a record, by their names.
 type fields map[string][]byte
 
 func (f fields) text(name string) string { return textOf(f[name]) }
 
-// number returns a member that is a time or a duration, or 0.
+// number returns a field that is a time or a duration, or 0.
 func (f fields) number(name string) int64 {
 	n, err := strconv.ParseFloat(string(f[name]), 64)
 	if err != nil || n < 0 || n > 1<<53 {

@@ -17,9 +17,11 @@ var caseFold = cases.Fold()
 // canonical form can be traced back only to the beginning of its piece.
 const pieceBytes = 32
 
-// canonical returns the form in which texts are compared: NFKC, without case and invisible characters, with the quotes and
-// dashes of a keyboard, and with one space for each sequence of white space. It appends to buf. It stops when the result is longer than limit, and then returns the position
-// in text at which the last piece began.
+// canonical appends to buf the form in which texts are compared: NFKC, without case and invisible characters, with the quotes and
+// dashes of a keyboard, and with one space for each sequence of white space. It stops when the result is longer than limit, and
+// then returns the position in text at which the last piece began.
+//
+// It has two fast paths: for ASCII, and for plain characters (see [plainForm]). All other text is converted in pieces.
 func canonical(buf, text []byte, limit int) (out []byte, at int) {
 	out = buf
 	for i := 0; i < len(text) && len(out) <= limit; {
@@ -54,7 +56,7 @@ var canonicalASCII = func() (table [utf8.RuneSelf]byte) {
 	return table
 }()
 
-// plainForms remembers the results of plainForm, because Unicode's algorithms take many times longer than a lookup. An
+// plainForms caches the results of plainForm, because Unicode's algorithms take many times longer than a lookup. An
 // element is 0 until it is needed, and then the result plus 1.
 var plainForms [1 << 16]atomic.Int32
 
@@ -143,7 +145,7 @@ func typed(r rune) rune {
 	return r
 }
 
-// dropDots makes the Turkish letters İ and ı equal to i, because the language of a text is not known. It changes text.
+// dropDots makes the Turkish letters İ and ı equal to i, because the language of a text is not known. It changes text in place.
 func dropDots(text []byte) []byte {
 	const dotless, dot = "ı", "\u0307"
 	out := text[:0]

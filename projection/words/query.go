@@ -38,7 +38,7 @@ func Parse(query string) (*Query, error) {
 	q := new(Query)
 	for i, part := range strings.Split(strings.Map(typed, query), `"`) {
 		terms := []string{part}
-		if i%2 == 0 {
+		if i%2 == 0 { // outside of quotes
 			terms = strings.Fields(part)
 		}
 		for _, term := range terms {
@@ -62,7 +62,7 @@ func (q *Query) add(text string) {
 	}
 }
 
-// Match is the place of a query's first word in a text.
+// Match is the position of a query's first word in a text.
 type Match struct {
 	text []byte
 	from int // where a part of text begins
