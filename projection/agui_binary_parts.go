@@ -26,18 +26,19 @@ func (a *binaryPartUpgrader) upgrade(part []byte) (upgraded []byte, isBinary boo
 	if !scan.IsString(mime) {
 		return nil, false
 	}
-	if !scan.IsString(value) || len(value) == 2 {
+	if !isNonEmptyString(value) {
 		sourceType, value = "url", scan.Member(part, "url")
 	}
-	if !scan.IsString(value) || len(value) == 2 {
+	if !isNonEmptyString(value) {
 		return nil, false
 	}
 	kind := "document"
-	if family, _, _ := bytes.Cut(keyBytes(mime), []byte("/")); string(family) == "image" || string(family) == "audio" || string(family) == "video" {
+	switch family, _, _ := bytes.Cut(keyBytes(mime), []byte("/")); string(family) {
+	case "image", "audio", "video":
 		kind = string(family)
 	}
 	file := scan.Member(part, "filename")
-	if !scan.IsString(file) || len(file) == 2 {
+	if !isNonEmptyString(file) {
 		file = nil
 	}
 	if a.has(attachmentKey(kind, sourceType, value, mime, file)) {
@@ -75,3 +76,5 @@ func (a *binaryPartUpgrader) has(key string) bool {
 func attachmentKey(kind, sourceType string, value, mime, file []byte) string {
 	return strings.Join([]string{kind, sourceType, string(keyBytes(value)), string(keyBytes(mime)), string(keyBytes(file))}, "\x00")
 }
+
+func isNonEmptyString(value []byte) bool { return scan.IsString(value) && len(value) != len(`""`) }

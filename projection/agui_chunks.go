@@ -131,7 +131,9 @@ func (l *chunkStreams) agentOfChunk(f *eventFields, kind streamKind, idField fie
 	if f.has(fSubagent) {
 		return subagent, true
 	}
+	// The chunk names neither a stream nor an agent. The run's own agent comes first, and then the only subagent with such a stream.
 	var only *chunkStream
+	ambiguous := false
 	for _, stream := range l.open {
 		if stream.kind != kind {
 			continue
@@ -140,12 +142,12 @@ func (l *chunkStreams) agentOfChunk(f *eventFields, kind streamKind, idField fie
 			return absentKey, true
 		}
 		if only != nil {
-			ok = true // a second one: ambiguous, unless the run's own agent has one
+			ambiguous = true
 		}
 		only = stream
 	}
 	switch {
-	case ok:
+	case ambiguous:
 		return nil, false
 	case only != nil:
 		return []byte(only.owner), true

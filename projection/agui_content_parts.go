@@ -13,23 +13,33 @@ import (
 // current form, and unknown fields are dropped. A part of an unknown type is kept as it was sent, while the published client
 // ignores it.
 
-// partFields lists the fields that a part or a source can have: 's' is an optional string, 'S' a required one, 'v'
-// any value except null, 'O' the required source.
-var partFields = map[string]map[string]byte{
-	"text":     {"type": 's', "id": 's', "text": 'S', "metadata": 'v'},
+// fieldRule says which values a field of a part or of a source can have.
+type fieldRule byte
+
+const (
+	unknownField fieldRule = iota
+	optionalString
+	requiredString
+	optionalValue  // any value except null
+	requiredSource // an object with [sourceFields]
+)
+
+// partFields lists the fields that each type of part can have.
+var partFields = map[string]map[string]fieldRule{
+	"text":     {"type": optionalString, "id": optionalString, "text": requiredString, "metadata": optionalValue},
 	"image":    mediaFields,
 	"audio":    mediaFields,
 	"video":    mediaFields,
 	"document": mediaFields,
 }
 
-var mediaFields = map[string]byte{"type": 's', "id": 's', "source": 'O', "metadata": 'v'}
+var mediaFields = map[string]fieldRule{"type": optionalString, "id": optionalString, "source": requiredSource, "metadata": optionalValue}
 
 // sourceFields is like partFields for the source of an attachment.
-var sourceFields = map[string]map[string]byte{
-	"data": {"type": 's', "value": 'S', "mimeType": 'S'},
-	"url":  {"type": 's', "value": 'S', "mimeType": 's'},
-	"file": {"type": 's', "value": 'S', "provider": 's', "mimeType": 's'},
+var sourceFields = map[string]map[string]fieldRule{
+	"data": {"type": optionalString, "value": requiredString, "mimeType": requiredString},
+	"url":  {"type": optionalString, "value": requiredString, "mimeType": optionalString},
+	"file": {"type": optionalString, "value": requiredString, "provider": optionalString, "mimeType": optionalString},
 }
 
 // partCheck is the result of checking a part or a source against its allowed fields.
@@ -49,16 +59,18 @@ func normalizedParts(raw []byte) []byte {
 	it := scan.Elements(raw)
 	for v, ok := it.Next(); ok; v, ok = it.Next() {
 		if upgraded, isBinary := upgrader.upgrade(v); isBinary {
-			if v = upgraded; v == nil {
+			if upgraded == nil {
 				continue
 			}
+			v = upgraded
 		}
 		if len(out) > 1 {
 			out = append(out, ',')
 		}
 		start := len(out)
 		var check partCheck
-		switch out, check = appendTypedObject(out, v, partFields); check {
+		out, check = appendTypedObject(out, v, partFields)
+		switch check {
 		case partUnknown:
 			out = append(out[:start], v...)
 		case partMalformed:
@@ -69,7 +81,7 @@ func normalizedParts(raw []byte) []byte {
 }
 
 // appendTypedObject appends an object with only the fields that kinds allows for its "type".
-func appendTypedObject(dst, raw []byte, kinds map[string]map[string]byte) ([]byte, partCheck) {
+func appendTypedObject(dst, raw []byte, kinds map[string]map[string]fieldRule) ([]byte, partCheck) {
 	if !scan.IsObject(raw) {
 		return dst, partMalformed
 	}
@@ -81,8 +93,8 @@ func appendTypedObject(dst, raw []byte, kinds map[string]map[string]byte) ([]byt
 	if !ok {
 		return dst, partUnknown
 	}
-	for name, kind := range allowed { // the order does not matter, only which fields are there
-		if (kind == 'S' || kind == 'O') && scan.Member(raw, name) == nil {
+	for name, rule := range allowed { // the order does not matter, only which fields are there
+		if (rule == requiredString || rule == requiredSource) && scan.Member(raw, name) == nil {
 			return dst, partMalformed
 		}
 	}
@@ -90,7 +102,7 @@ func appendTypedObject(dst, raw []byte, kinds map[string]map[string]byte) ([]byt
 }
 
 // appendAllowedFields appends an object with only the allowed fields, and checks their values.
-func appendAllowedFields(dst, raw []byte, allowed map[string]byte) ([]byte, partCheck) {
+func appendAllowedFields(dst, raw []byte, allowed map[string]fieldRule) ([]byte, partCheck) {
 	dst = append(dst, '{')
 	it := scan.Members(raw)
 	for {
@@ -98,20 +110,20 @@ func appendAllowedFields(dst, raw []byte, allowed map[string]byte) ([]byte, part
 		if !ok {
 			return append(dst, '}'), partValid
 		}
-		kind := allowed[string(scan.Text(name))]
-		switch kind {
-		case 0:
+		rule := allowed[string(scan.Text(name))]
+		switch rule {
+		case unknownField:
 			continue
-		case 's', 'v':
+		case optionalString, optionalValue:
 			if scan.IsNull(v) {
 				continue // an optional field that is null, as producers older than 1.0 write it
 			}
 		}
-		if (kind == 's' || kind == 'S') && !scan.IsString(v) {
+		if (rule == optionalString || rule == requiredString) && !scan.IsString(v) {
 			return dst, partMalformed
 		}
 		dst = appendFieldName(dst, string(name))
-		if kind != 'O' {
+		if rule != requiredSource {
 			dst = append(dst, v...)
 			continue
 		}

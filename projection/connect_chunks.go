@@ -44,7 +44,7 @@ func (j *Joined) restoreStream(f *eventFields) (out [][]byte) {
 	case s.start && clientStream != nil && clientStream.kind == streamTool: // the arguments start again
 		out = j.endStream(clientStream)
 	}
-	if delta := f.get(fDelta); s.stream.kind == streamTool && len(delta) > 2 {
+	if delta := f.get(fDelta); s.stream.kind == streamTool && len(delta) > len(`""`) {
 		put(&streams.args, s.stream.owner, streams.args[s.stream.owner].with(delta[1:len(delta)-1]))
 	}
 	return out

@@ -54,7 +54,13 @@ func (j *Joined) convert(raw []byte, ofRun bool) [][]byte {
 		return [][]byte{raw} // the client ignores it
 	}
 	var f eventFields
-	if e.Header.Flaw != "" && !f.parseRepaired(e.Raw) || e.Header.Flaw == "" && !f.parse(e.Raw) {
+	var usable bool
+	if e.Header.Flaw == "" {
+		usable = f.parse(e.Raw)
+	} else {
+		usable = f.parseRepaired(e.Raw)
+	}
+	if !usable {
 		return nil
 	}
 	var before [][]byte
@@ -136,8 +142,11 @@ func (j *Joined) chunk(f *eventFields) (out [][]byte) {
 			f.parse(withoutFields(f.raw, "subagentRunId"))
 		} else if stream == nil {
 			delete(v.reassigned, sender)
-			if v.recordOwner(f); sender != string(f.key(fSubagent)) {
-				v.reassigned[sender] = string(appendField(appendField(nil, "messageId", string(f.get(fMessageID))), "toolCallId", string(f.get(fToolCallID))))
+			v.recordOwner(f)
+			if sender != string(f.key(fSubagent)) { // recordOwner has given the chunk to another agent
+				idField := appendField(nil, "messageId", string(f.get(fMessageID)))
+				idField = appendField(idField, "toolCallId", string(f.get(fToolCallID)))
+				v.reassigned[sender] = string(idField)
 			}
 		}
 	}
@@ -164,23 +173,27 @@ func (j *Joined) substitute(f *eventFields) (out [][]byte) {
 
 // withRunIDs returns a RUN_STARTED or RUN_FINISHED with the ids that the client needs, also in the run's input.
 func (j *Joined) withRunIDs(f *eventFields) []byte {
-	ids := [][2]string{{"threadId", j.thread}, {"runId", j.run}}
+	ids := []defaultField{{"threadId", j.thread}, {"runId", j.run}}
 	var edits []edit
 	if input := f.get(fInput); f.typ == event.TypeRunStarted && scan.IsObject(input) {
-		edits = append(edits, addMissingFields(f.raw, input, append(ids, [2]string{"messages", "[]"}))...)
+		edits = append(edits, addMissingFields(f.raw, input, append(ids, defaultField{"messages", "[]"}))...)
 	}
-	if edits = append(edits, addMissingFields(f.raw, f.raw, ids)...); len(edits) == 0 {
+	edits = append(edits, addMissingFields(f.raw, f.raw, ids)...)
+	if len(edits) == 0 {
 		return f.raw
 	}
 	return splice(f.raw, edits)
 }
 
+// defaultField is a field that the client needs, with the JSON value that it gets if it is missing.
+type defaultField struct{ name, value string }
+
 // addMissingFields returns the edit that adds the missing fields to object, which must be a slice of the event raw.
-func addMissingFields(raw, object []byte, wanted [][2]string) []edit {
+func addMissingFields(raw, object []byte, wanted []defaultField) []edit {
 	var added []byte
 	for _, m := range wanted {
-		if v := scan.Member(object, m[0]); v == nil || scan.IsNull(v) {
-			added = appendField(added, m[0], m[1])
+		if v := scan.Member(object, m.name); v == nil || scan.IsNull(v) {
+			added = appendField(added, m.name, m.value)
 		}
 	}
 	if added == nil {

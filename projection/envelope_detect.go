@@ -42,7 +42,7 @@ func (m *message) removeEnvelopes() {
 		m.text = trimLeadingSpace(m.text)
 	}
 	if m.isBlank() {
-		m.meta.merge([]byte(`{"` + envelopeMark + `":1}`))
+		m.markAsEnvelope()
 	}
 }
 

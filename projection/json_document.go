@@ -47,6 +47,11 @@ func (d *document) clone() *document {
 
 func (d *document) appendJSON(dst []byte) []byte { return d.root.appendJSON(dst) }
 
+// isScalar reports whether the value is neither an object nor an array.
+func (n *jsonNode) isScalar() bool {
+	return n.obj == nil && !n.isArray && !scan.IsObject(n.raw) && !scan.IsArray(n.raw)
+}
+
 // parse parses a leaf if it is an object or an array.
 func (n *jsonNode) parse() {
 	switch {

@@ -80,7 +80,8 @@ func appendMerged(dst, target, patch []byte) []byte {
 // objectOf parses the top level of an object. Any other value gives an empty object.
 func objectOf(raw []byte) *objectNode {
 	n := &jsonNode{raw: raw}
-	if n.parse(); n.obj == nil {
+	n.parse()
+	if n.obj == nil {
 		return new(objectNode)
 	}
 	return n.obj

@@ -148,7 +148,7 @@ func (d *document) applyOp(op patchOp) bool {
 	}
 	switch op.op {
 	case "add":
-		if len(op.path) == 1 && d.root.obj == nil && !d.root.isArray && !scan.IsObject(d.root.raw) && !scan.IsArray(d.root.raw) {
+		if len(op.path) == 1 && d.root.isScalar() {
 			return !scan.IsNull(d.root.raw)
 		}
 		if d.find(op.path[:len(op.path)-1], true) == nil {

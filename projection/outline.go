@@ -63,12 +63,8 @@ func (o *outlineFold) Apply(r event.Record) {
 	}
 	o.bursts = append(o.bursts, burst{now, now.at})
 	o.joinBursts(len(o.bursts) - 1)
-	for len(o.bursts) > maxBursts {
-		for o.resolution = max(1, 2*o.resolution); ; o.resolution *= 2 {
-			if o.joinBursts(1); len(o.bursts) <= maxBursts/2 {
-				break
-			}
-		}
+	if len(o.bursts) > maxBursts {
+		o.halveBursts()
 	}
 	var f eventFields
 	if !f.parse(r.Raw) {
@@ -80,6 +76,14 @@ func (o *outlineFold) Apply(r event.Record) {
 	o.ids.apply(&f)
 	if s := o.chunks.apply(&f); !s.reject {
 		o.applyMessageEvent(&f, s, now)
+	}
+}
+
+// halveBursts doubles the resolution until at most half of [maxBursts] remain.
+func (o *outlineFold) halveBursts() {
+	for len(o.bursts) > maxBursts/2 {
+		o.resolution = max(1, 2*o.resolution)
+		o.joinBursts(1)
 	}
 }
 
@@ -174,7 +178,8 @@ func (o *outlineFold) AppendJSON(dst []byte) []byte {
 	for i, e := range o.epochs {
 		dst = append(appendSeparator(dst, i), `{"epoch":`...)
 		dst = strconv.AppendUint(dst, uint64(e.epoch), 10)
-		if dst = appendMoment(dst, "started", &e.first); e.waitsFor != "" {
+		dst = appendMoment(dst, "started", &e.first)
+		if e.waitsFor != "" {
 			dst = appendMoment(appendField(dst, "waitsFor", e.waitsFor), "wait", &e.wait)
 		}
 		dst = append(dst, '}')

@@ -12,7 +12,7 @@ import (
 type Statistics struct {
 	runs        map[event.Status]uint64
 	tools       map[string]*toolStatistics
-	usage       map[[2]string]*event.ModelUsage
+	usage       map[modelKey]*event.ModelUsage
 	lateResults map[threadCall][]LateResult // results whose call has not been added yet, the newest first
 }
 
@@ -33,7 +33,7 @@ func NewStatistics() *Statistics {
 			event.StatusRunning: 0, event.StatusCompleted: 0, event.StatusWaiting: 0,
 			event.StatusCancelled: 0, event.StatusFailed: 0, event.StatusLost: 0,
 		},
-		tools: make(map[string]*toolStatistics), usage: make(map[[2]string]*event.ModelUsage), lateResults: make(map[threadCall][]LateResult),
+		tools: make(map[string]*toolStatistics), usage: make(map[modelKey]*event.ModelUsage), lateResults: make(map[threadCall][]LateResult),
 	}
 }
 
@@ -46,7 +46,8 @@ func (s *Statistics) Add(t *Tally, thread event.ThreadID, status event.Status, i
 			key := threadCall{thread, c.Waiting}
 			if late := s.lateResults[key]; len(late) > 0 {
 				first := late[len(late)-1]
-				c.Failed, c.Interrupted, s.lateResults[key] = first.Failed, first.Interrupted, late[:len(late)-1]
+				s.lateResults[key] = late[:len(late)-1]
+				c.Failed, c.Interrupted = first.Failed, first.Interrupted
 				if first.Timed {
 					c.LoggedMs, c.RecordedMs = first.TookMs, first.TookMs
 				}
@@ -55,7 +56,7 @@ func (s *Statistics) Add(t *Tally, thread event.ThreadID, status event.Status, i
 		s.addCall(&c, imported)
 	}
 	for _, u := range t.Usage {
-		key := [2]string{u.Provider, u.Model}
+		key := modelKey{u.Provider, u.Model}
 		if sum := s.usage[key]; sum != nil {
 			AddUsage(sum, u)
 		} else {

@@ -62,7 +62,8 @@ func (s *RunSummary) Encode() []byte {
 		w.Byte(summaryVersion)
 	}
 	w.Text(s.Title)
-	if w.Flag(s.threadTitle == s.Title); s.threadTitle != s.Title {
+	w.Flag(s.threadTitle == s.Title)
+	if s.threadTitle != s.Title {
 		w.Text(s.threadTitle)
 	}
 	for _, n := range []uint64{s.ToolCalls, s.FailedToolCalls, s.InputTokens, s.OutputTokens} {
@@ -93,7 +94,8 @@ func DecodeRunSummary(data []byte) (*RunSummary, error) {
 	}
 	s := new(RunSummary)
 	s.Title = r.Text()
-	if s.threadTitle = s.Title; !r.Flag() {
+	s.threadTitle = s.Title
+	if sameTitle := r.Flag(); !sameTitle {
 		s.threadTitle = r.Text()
 	}
 	s.ToolCalls, s.FailedToolCalls, s.InputTokens, s.OutputTokens = r.Uvarint(), r.Uvarint(), r.Uvarint(), r.Uvarint()
@@ -133,7 +135,8 @@ func (t ThreadSummary) With(run *RunSummary) ThreadSummary {
 	t.CachedInputTokens = AddTokens(t.CachedInputTokens, run.CachedInputTokens)
 	for _, late := range newestCalls(run.Late) {
 		if i := slices.Index(t.waiting, late.Call); i >= 0 {
-			if t.waiting = slices.Concat(t.waiting[:i], t.waiting[i+1:]); late.Failed {
+			t.waiting = slices.Concat(t.waiting[:i], t.waiting[i+1:])
+			if late.Failed {
 				t.FailedToolCalls++
 			}
 		}

@@ -94,7 +94,8 @@ func (t *Tallier) apply(f eventFields, r event.Record) {
 	if t.reading == nil {
 		return
 	}
-	switch t.reading.apply(&f, now.offset); {
+	t.reading.apply(&f, now.offset)
+	switch {
 	case t.reading.transcript.Size() > maxTitleSearch:
 		t.title, t.threadTitle = t.reading.titles()
 		t.reading = nil
@@ -122,7 +123,8 @@ func (t *Tallier) countCallsAndTokens(f eventFields, now moment) {
 // finishTitles computes the titles and drops the messages. But if the user message has no text, the title must come from later
 // events, so the reading goes on.
 func (t *Tallier) finishTitles() {
-	if t.title, t.threadTitle = t.reading.titles(); t.threadTitle != "" {
+	t.title, t.threadTitle = t.reading.titles()
+	if t.threadTitle != "" {
 		t.reading = nil
 	} else {
 		t.reading.hasUserMessage, t.reading.hasReply = false, false
@@ -261,7 +263,8 @@ func (r *Reading) titles() (title, threadTitle string) {
 		switch m := e.msg; {
 		case m.role == roleUser:
 			if text := m.title(); text != "" {
-				if title = text; threadTitle == "" {
+				title = text
+				if threadTitle == "" {
 					threadTitle = text
 				}
 			}

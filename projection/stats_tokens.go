@@ -14,8 +14,10 @@ import (
 // usage: the run is open, or the cluster has ended it. The zero value has no records.
 type Spending struct {
 	models  []event.ModelUsage
-	indexes map[[2]string]int // in models, by provider and model
+	indexes map[modelKey]int // in models
 }
+
+type modelKey struct{ provider, model string }
 
 // Apply processes one record, which must have the content of step records.
 func (s *Spending) Apply(r event.Record) {
@@ -27,13 +29,13 @@ func (s *Spending) Apply(r event.Record) {
 // add takes the content of a step record.
 func (s *Spending) add(record []byte) {
 	for _, u := range usageOf(scan.Member(record, "usage")) {
-		key := [2]string{u.Provider, u.Model}
+		key := modelKey{u.Provider, u.Model}
 		if i, known := s.indexes[key]; known {
 			AddUsage(&s.models[i], u)
 			continue
 		}
 		if s.indexes == nil {
-			s.indexes = make(map[[2]string]int)
+			s.indexes = make(map[modelKey]int)
 		}
 		s.indexes[key], s.models = len(s.models), append(s.models, u)
 	}

@@ -146,7 +146,8 @@ func (s *newestSummary) abandonedCalls(msgs []*message) (calls map[string]bool) 
 // survivors returns the messages before the cut that the summary does not replace: the instructions, and the calls whose
 // outcome it cannot know, with their results.
 func (s *newestSummary) survivors(covered []*message, abandonedCalls map[string]bool) (instructions, calls []*message) {
-	isUncovered, stays := func(c *call) bool { return s.uncovered[keyOf(c.id)] && !abandonedCalls[keyOf(c.id)] }, false
+	isUncovered := func(c *call) bool { return s.uncovered[keyOf(c.id)] && !abandonedCalls[keyOf(c.id)] }
+	stays := false
 	for _, m := range covered {
 		if m.role != roleTool { // results follow the message with their call
 			stays = slices.ContainsFunc(m.calls, isUncovered)

@@ -19,6 +19,7 @@ func (s ShortConversation) countStableParts(parts [][]*message) int {
 	for _, call := range s.fullTranscript.summary.interruptCalls {
 		hasInterrupt[call] = true
 	}
+	lacksResult := func(c *call) bool { return withoutResult[keyOf(c.id)] }
 	for i, part := range parts {
 		for at, m := range part {
 			run := s.fullTranscript.ids.runOf(keyOf(m.id))
@@ -28,7 +29,7 @@ func (s ShortConversation) countStableParts(parts [][]*message) int {
 				return max(0, i-1) // the open run has no message yet, and will continue the part before
 			case sinceOpen[run]:
 				return i
-			case slices.ContainsFunc(m.calls, func(c *call) bool { return withoutResult[keyOf(c.id)] }), m.isUnsuccessful() && hasInterrupt[keyOf(m.toolCallID)]:
+			case slices.ContainsFunc(m.calls, lacksResult), m.isUnsuccessful() && hasInterrupt[keyOf(m.toolCallID)]:
 				return i // the open run can be the approval of this call
 			}
 		}

@@ -107,8 +107,12 @@ func (s ShortConversation) splitIntoTurns() (parts [][]*message) {
 		}
 		seen[keyOf(m.id)] = true
 	}
-	for n := len(cuts) - 1; n > 0 && cuts[n-1]+1 == cuts[n] && s.fullTranscript.runOf(msgs[cuts[n-1]]) == s.fullTranscript.runOf(msgs[cuts[n]]); n-- {
-		cuts = cuts[:n]
+	for len(cuts) > 1 { // the last user messages stay together if they are neighbours of one run
+		previous, last := cuts[len(cuts)-2], cuts[len(cuts)-1]
+		if previous+1 != last || s.fullTranscript.runOf(msgs[previous]) != s.fullTranscript.runOf(msgs[last]) {
+			break
+		}
+		cuts = cuts[:len(cuts)-1]
 	}
 	from := 0
 	for _, cut := range cuts[min(1, len(cuts)):] {

@@ -86,7 +86,8 @@ func (t *toolsFold) apply(f *eventFields, now moment) {
 	case event.TypeToolCallArgs:
 		t.appendArguments(f.key(fToolCallID), f.body(fDelta))
 	case event.TypeToolCallEnd:
-		if t.end(f.key(fToolCallID), now); f.withdraws() {
+		t.end(f.key(fToolCallID), now)
+		if f.withdraws() {
 			t.withdraw(string(f.key(fToolCallID)))
 		}
 	case event.TypeToolCallResult:
@@ -161,7 +162,8 @@ func (t *toolsFold) applyResult(f *eventFields, now moment) {
 	if c == nil || t.ids.closesCompleted(f) {
 		return
 	}
-	corrects, replaces := message != "" && message == c.resultMessageID, (c.failed || c.interrupted) && c.resultRun != t.run
+	corrects := message != "" && message == c.resultMessageID
+	replaces := (c.failed || c.interrupted) && c.resultRun != t.run
 	if c.resulted != nil && !c.provisional && !corrects && !replaces {
 		return
 	}

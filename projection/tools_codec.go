@@ -99,7 +99,8 @@ func (e *encoder) toolCall(c *toolCall) {
 		}
 	}
 	for _, s := range []stamp{c.startStamp, c.endStamp} {
-		if e.Flag(s.set); s.set {
+		e.Flag(s.set)
+		if s.set {
 			e.Uvarint(uint64(s.at))
 		}
 	}

@@ -45,7 +45,8 @@ func (t *toolsFold) listedResults(messages []byte, wanted func(*toolCall) bool) 
 				continue
 			}
 			if m := parseMessage(v); m.role == roleTool && !m.isFromEnvelope() {
-				if put(&seen, c, true); !yield(c, m) {
+				put(&seen, c, true)
+				if !yield(c, m) {
 					return
 				}
 			}

@@ -174,7 +174,7 @@ func (t *transcriptFold) callStart(f *eventFields, id, name, parent, subagent st
 // findOrAddCallOwner finds or creates the assistant message for a new call.
 func (t *transcriptFold) findOrAddCallOwner(callID, parent, subagent string) *entry {
 	id := callID
-	if len(parent) > 2 { // an empty string does not name a parent
+	if len(parent) > len(`""`) { // an empty string does not name a parent
 		existing := t.conv.byID[keyOf(parent)].beforeEdit()
 		if existing != nil && existing.msg.role == roleAssistant {
 			return existing

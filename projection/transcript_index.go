@@ -142,7 +142,8 @@ func (c *conversation) insertResult(owner *entry, m *message) {
 	c.len++
 	key := keyOf(m.id)
 	other := c.byID[key]
-	if c.hasDuplicates = c.hasDuplicates || other != nil; other == nil || e.before(other) {
+	c.hasDuplicates = c.hasDuplicates || other != nil
+	if other == nil || e.before(other) {
 		c.byID[key] = e
 	}
 }
@@ -170,7 +171,8 @@ func (c *conversation) remove(e *entry) (bytes int) {
 	if c.hasDuplicates || e.prev == nil || e.prev.sequence != nil && e.next != nil && e.next.sequence != nil {
 		return c.removeAll(func(m *message) bool { return m == e.msg }) // the indexes change, or two result sequences become one
 	}
-	if e.prev.next = e.next; e.next != nil {
+	e.prev.next = e.next
+	if e.next != nil {
 		e.next.prev = e.prev
 	} else {
 		c.tail = e.prev

@@ -44,16 +44,7 @@ func AppendBrief(dst []byte, tools Fold) []byte {
 func beginning(body []byte, n int) []byte {
 	at := 0
 	for at < len(body) {
-		_, size := utf8.DecodeRune(body[at:])
-		if body[at] == '\\' {
-			size = 2
-			if escape := body[at:]; len(escape) >= 6 && escape[1] == 'u' {
-				size = 6
-				if len(escape) >= 12 && escape[6] == '\\' && escape[7] == 'u' && isSurrogate(escape, "89ab") && isSurrogate(escape[6:], "cdef") {
-					size = 12 // two halves of a surrogate pair
-				}
-			}
-		}
+		size := firstCharBytes(body[at:])
 		if at+size > min(n, len(body)) {
 			break
 		}
@@ -62,7 +53,26 @@ func beginning(body []byte, n int) []byte {
 	return body[:at]
 }
 
+// firstCharBytes returns the size of the first character in a JSON string's body. An escaped surrogate pair is one character.
+func firstCharBytes(body []byte) int {
+	const escapeBytes = len(`\uXXXX`)
+	if body[0] != '\\' {
+		_, size := utf8.DecodeRune(body)
+		return size
+	}
+	if len(body) < escapeBytes || body[1] != 'u' {
+		return len(`\n`)
+	}
+	next := body[escapeBytes:]
+	nextIsEscape := len(next) >= escapeBytes && next[0] == '\\' && next[1] == 'u'
+	if nextIsEscape && isSurrogate(body, "89ab") && isSurrogate(next, "cdef") {
+		return 2 * escapeBytes
+	}
+	return escapeBytes
+}
+
 // isSurrogate reports whether an escape \uXXXX begins with the digit d, and has one of these digits after it.
 func isSurrogate(escape []byte, digits string) bool {
-	return escape[2]|0x20 == 'd' && strings.IndexByte(digits, escape[3]|0x20) >= 0
+	const lowerCase = 0x20 // this bit makes an ASCII letter lower case
+	return escape[2]|lowerCase == 'd' && strings.IndexByte(digits, escape[3]|lowerCase) >= 0
 }

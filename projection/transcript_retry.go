@@ -14,8 +14,10 @@ import (
 func (f *eventFields) leftover(list string) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		ids := scan.Elements(scan.Member(scan.Member(f.get(fMetadata), event.RetryKey), list))
-		for id, ok := ids.Next(); ok && (!scan.IsString(id) || yield(string(keyBytes(id)))); {
-			id, ok = ids.Next()
+		for id, ok := ids.Next(); ok; id, ok = ids.Next() {
+			if scan.IsString(id) && !yield(string(keyBytes(id))) {
+				return
+			}
 		}
 	}
 }

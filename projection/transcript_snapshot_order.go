@@ -87,7 +87,9 @@ func (s *snapshotMerge) findTurns(isOld []bool) {
 	s.turns = make([]int, len(s.listed)+1)
 	s.turns[len(s.listed)] = len(s.listed)
 	for at, m := range slices.Backward(s.listed) {
-		if s.turns[at] = at; !isOld[at] && (m.role == roleUser || s.turns[at+1] > at+1) {
+		s.turns[at] = at
+		userFollows := s.turns[at+1] > at+1
+		if !isOld[at] && (m.role == roleUser || userFollows) {
 			s.turns[at] = s.turns[at+1]
 		}
 	}

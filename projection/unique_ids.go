@@ -298,7 +298,8 @@ func (n *uniqueIDs) recordResult(uniqueID string) {
 		if !c.hasResult {
 			c.hasResult, n.withResult = true, append(n.withResult, c.id)
 		}
-		for _, id := range []string{uniqueID, strings.TrimSuffix(uniqueID, runMark+strconv.FormatUint(n.used[hashID(callIDs, uniqueID)], 10))} {
+		runSuffix := runMark + strconv.FormatUint(n.used[hashID(callIDs, uniqueID)], 10)
+		for _, id := range []string{uniqueID, strings.TrimSuffix(uniqueID, runSuffix)} {
 			if n.aliases[id] == c {
 				delete(n.aliases, id)
 			}

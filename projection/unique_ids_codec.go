@@ -103,7 +103,8 @@ func (d *decoder) uniqueIDs(n *uniqueIDs) {
 	for range d.count() {
 		id := d.Text()
 		c := &callUse{id: id, uniqueID: d.Text(), owner: d.Text(), count: int(d.Uvarint()), hasResult: d.Flag()}
-		if put(&n.calls, id, c); c.hasResult {
+		put(&n.calls, id, c)
+		if c.hasResult {
 			n.withResult = append(n.withResult, id)
 		} else {
 			n.addAliases(id, c)

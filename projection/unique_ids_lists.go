@@ -37,7 +37,8 @@ func (l listIDs) next(n *uniqueIDs, space idSpace, id string) (string, bool) {
 	key := idKey{space, id}
 	at, uses := l[key], n.reused[key]
 	if at.seen == 0 {
-		if at.inConversation = len(uses); at.inConversation == 0 && n.isUsed(space, n.latest(space, id)) {
+		at.inConversation = len(uses)
+		if at.inConversation == 0 && n.isUsed(space, n.latest(space, id)) {
 			at.inConversation = 1
 		}
 		at.missingAtStart = max(0, at.inConversation-at.inList-at.missingAtEnd)

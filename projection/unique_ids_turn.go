@@ -89,7 +89,8 @@ func countTurnCalls(list []listedMessage, beginning int) map[string]int {
 // recordTurnCalls records how many calls with an id the turn has in a snapshot; see [countTurnCalls]. A START event may have seemed
 // to continue an older call. If the turn has a further call with its id, that event has begun a new call, and wasNew is true.
 func (t *turnIDs) recordTurnCalls(id string, inTurn int) (wasNew bool) {
-	if wasNew = t.continued[id] > 0 && inTurn > t.streamed[id]+t.listed[id]; wasNew {
+	wasNew = t.continued[id] > 0 && inTurn > t.streamed[id]+t.listed[id]
+	if wasNew {
 		put(&t.streamed, id, t.streamed[id]+1)
 		delete(t.continued, id)
 	}

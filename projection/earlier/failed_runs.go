@@ -45,7 +45,8 @@ func readChainOfRetry(log Log, chain []*Run, retry *Run) (*chainHistory, error) 
 func readChain(log Log, chain []*Run, last event.RetryNote) (_ *chainHistory, err error) {
 	t := &chainHistory{calls: map[string]bool{}, results: map[string]bool{}, chunked: map[string]bool{}, timeline: newTimeline()}
 	for i, r := range chain {
-		if t.note = last; i+1 < len(chain) {
+		t.note = last
+		if i+1 < len(chain) {
 			t.note, err = readNote(log, chain[i+1])
 		}
 		before := len(t.records)
@@ -160,29 +161,44 @@ func isStartEvent(typ string) bool {
 
 // add reads the next event of a run.
 func (t *chainHistory) add(r *Run, e event.Record) {
-	if t.bytes += len(e.Raw); event.IsStepRecord(e.Raw) {
-		content := scan.Member(e.Raw, "event")
-		if thrown, ok := parseException(content); ok {
-			t.thrown = &thrown
-		}
-		if scan.Member(content, "takes") != nil {
-			t.timeline.takenAt = t.timeline.now()
-		}
-		if loser := textOf(content, "lost"); loser != "" {
-			t.recordLoss(loser, raceLoss{textOf(content, "to"), string(scan.Member(content, "awaitable")) == "true"})
-		}
-		if m := parseRetryRecord(r, content, e.Offset); m != nil {
-			t.times.setElapsedMs(m, e)
-			m.time, t.timeline.records = e.Time, append(t.timeline.records, m)
-			if id, isTool := callOf(m.name); isTool && id == t.interruptedCall && m.kind.isOutcome() {
-				t.addResult(id)
-			}
-			if t.records, t.hasSteps = append(t.records, m), true; m.kind == success {
-				maps.DeleteFunc(t.openMessages, func(id string, _ bool) bool { return t.chunked[id] })
-			}
-		}
+	t.bytes += len(e.Raw)
+	if event.IsStepRecord(e.Raw) {
+		t.addStepRecord(r, e)
+	} else {
+		t.addEvent(r, e)
+	}
+}
+
+func (t *chainHistory) addStepRecord(r *Run, e event.Record) {
+	content := scan.Member(e.Raw, "event")
+	if thrown, ok := parseException(content); ok {
+		t.thrown = &thrown
+	}
+	if scan.Member(content, "takes") != nil {
+		t.timeline.takenAt = t.timeline.now()
+	}
+	if loser := textOf(content, "lost"); loser != "" {
+		t.recordLoss(loser, raceLoss{textOf(content, "to"), string(scan.Member(content, "awaitable")) == "true"})
+	}
+	m := parseRetryRecord(r, content, e.Offset)
+	if m == nil {
 		return
 	}
+	t.times.setElapsedMs(m, e)
+	m.time = e.Time
+	t.timeline.records = append(t.timeline.records, m)
+	if id, isTool := callOf(m.name); isTool && id == t.interruptedCall && m.kind.isOutcome() {
+		t.addResult(id)
+	}
+	t.records = append(t.records, m)
+	t.hasSteps = true
+	if m.kind == success {
+		maps.DeleteFunc(t.openMessages, func(id string, _ bool) bool { return t.chunked[id] })
+	}
+}
+
+// addEvent reads an event that is no step record.
+func (t *chainHistory) addEvent(r *Run, e event.Record) {
 	message, call := textOf(e.Raw, "messageId"), textOf(e.Raw, "toolCallId")
 	typ := textOf(e.Raw, "type")
 	t.timeline.addEvent(typ, message, call, e.Raw)

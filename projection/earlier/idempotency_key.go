@@ -8,7 +8,9 @@ func Key(run event.RunID, steps []event.EarlierStep, name string) string {
 	for outer := name; outer != ""; outer = scopeOf(outer) {
 		id, isTool := callOf(outer)
 		for _, s := range steps {
-			if isTool && (s.ToolCallID == id || s.OriginalID == id) || s.ToolCallID == "" && s.Name == outer && outer == name {
+			sameTool := isTool && (s.ToolCallID == id || s.OriginalID == id)
+			sameStep := s.ToolCallID == "" && s.Name == outer && outer == name
+			if sameTool || sameStep {
 				return event.StepKey(s.RunID, s.Name+name[len(outer):])
 			}
 		}

@@ -94,7 +94,9 @@ func readJournal(log Log, run *Run) (*journal, error) {
 // isForgotten reports whether r is a failure or a cancel, and a step around it has begun another attempt since. The failure of a
 // tool stays, and so does a final one.
 func (r *record) isForgotten(lastRetry map[string]event.Offset) bool {
-	if _, isTool := callOf(r.name); r.kind != cancel && (r.kind != failure || isTool || r.final) {
+	_, isTool := callOf(r.name)
+	canBeForgotten := r.kind == cancel || r.kind == failure && !isTool && !r.final
+	if !canBeForgotten {
 		return false
 	}
 	for outer := scopeOf(r.name); outer != ""; outer = scopeOf(outer) {
@@ -135,7 +137,9 @@ func parseRecord(content []byte, at event.Offset) *record {
 // them have no outcome that stays. It also finds the cancels that such a failure or a cancelled tool has caused. They
 // must disappear too, because a cancelled step never returns.
 func (j *journal) markUndone() {
-	wentOn, keepsOutcome, last := map[string]bool{}, map[string]bool{}, map[*record]bool{}
+	wentOn := map[string]bool{}       // the scopes in which a later step has begun
+	keepsOutcome := map[string]bool{} // the steps with an outcome that stays
+	last := map[*record]bool{}        // the records on which nobody has acted
 	cancelledTools := map[string]bool{}
 	for _, r := range slices.Backward(j.records) {
 		last[r] = !wentOn[scopeOf(r.name)] && !within(r.name, keepsOutcome)

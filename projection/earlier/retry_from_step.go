@@ -71,11 +71,13 @@ func (t *chainHistory) irreversibleAfter(at int, resumes bool) (step string, fou
 	for _, m := range t.timeline.records[at:] {
 		id, isTool := callOf(m.name)
 		uses := t.timeline.calls[id]
+		wasApproved := len(uses) == 0 && resumes && scopeOf(m.name) == "" // its call is in a run before the chain
+		calledBeforeCut := len(uses) > 0 && uses[len(uses)-1].madeAt <= at
 		switch {
 		case strings.HasPrefix(m.name, graphPrefix):
 			return m.name, true
 		case !isTool || m.kind != success: // readers can get the result of a tool later than its record
-		case len(uses) == 0 && resumes && scopeOf(m.name) == "", len(uses) > 0 && uses[len(uses)-1].madeAt <= at:
+		case wasApproved, calledBeforeCut:
 			return m.name, true
 		}
 	}
@@ -125,7 +127,9 @@ func (t *chainHistory) withdrawCalls(at int) (ids []string) {
 			if isOpen := t.openCalls[id] && i == len(uses)-1; isOpen || use.madeAt > at {
 				ids = append(ids, id)
 				t.timeline.withdraw(id)
-				t.calls[id], t.results[id] = i > 0 && uses[i-1].madeAt > 0, i > 0
+				// The id now refers to its previous use, which has a result.
+				t.calls[id] = i > 0 && uses[i-1].madeAt > 0
+				t.results[id] = i > 0
 			}
 		}
 	}

@@ -66,13 +66,16 @@ func (u *undoPlan) undo(s *scope, causes []*stepCall, since int) {
 func (u *undoPlan) choose(s *scope, h *handling, causes []*stepCall, since int) (again map[*stepCall]bool, first moment) {
 	again, first = map[*stepCall]bool{}, never
 	add := func(c *stepCall) {
-		if again[c] = true; c.failed() && c.ended.position < first.position {
+		again[c] = true
+		if c.failed() && c.ended.position < first.position {
 			first = c.ended
 		}
 	}
 	classes := make(map[*stepCall]stepClass, len(s.calls))
 	for _, c := range s.calls {
-		if classes[c] = h.classify(c); classes[c] == runAgain || c.open() || classes[c] == probablyHandled && u.note.RetryKept {
+		class := h.classify(c)
+		classes[c] = class
+		if class == runAgain || c.open() || class == probablyHandled && u.note.RetryKept {
 			add(c)
 		}
 	}

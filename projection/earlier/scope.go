@@ -160,7 +160,8 @@ func (s *scope) pathTo(name string) (path []*stepCall) {
 	}
 	c := s.byName[name]
 	if c == nil {
-		if c = (&stepCall{name: name, in: s}); s.byName == nil {
+		c = &stepCall{name: name, in: s}
+		if s.byName == nil {
 			s.byName = map[string]*stepCall{}
 		}
 		s.byName[name], s.calls = c, append(s.calls, c)
@@ -174,8 +175,12 @@ func (c *stepCall) apply(m *retryRecord, position int) {
 	case m.isRetry:
 		c.inner.resetForAttempt()
 	case m.kind == begin:
-		if c.begun, c.timer = true, c.timer || m.timer; !c.ordered {
-			c.called, c.ordered, c.afterThrow = moment{position, len(c.in.outcomes)}, !m.optional, m.afterThrow
+		c.begun = true
+		c.timer = c.timer || m.timer
+		if !c.ordered {
+			c.called = moment{position, len(c.in.outcomes)}
+			c.ordered = !m.optional
+			c.afterThrow = m.afterThrow
 			if m.seen >= 0 {
 				c.called.results = m.seen
 			}
@@ -186,8 +191,11 @@ func (c *stepCall) apply(m *retryRecord, position int) {
 		}
 		if m.kind != success {
 			c.failures = append(c.failures, m)
-		} else if c.result = m; c.failed() {
-			return
+		} else {
+			c.result = m
+			if c.failed() {
+				return // the step has ended with its earlier failure
+			}
 		}
 		c.ended = moment{position, len(c.in.outcomes)}
 	}
@@ -201,10 +209,12 @@ func (s *scope) resetForAttempt() {
 	for _, c := range calls {
 		if _, isTool := callOf(c.name); isTool && c.failed() {
 			*c = stepCall{name: c.name, in: s, inner: c.inner, failures: c.failures, ended: moment{position: c.ended.position}, inherited: true}
-		} else if c.inner.resetForAttempt(); c.result == nil && len(c.inner.calls) > 0 {
-			*c = stepCall{name: c.name, in: s, inner: c.inner}
 		} else {
-			continue
+			c.inner.resetForAttempt()
+			if c.result != nil || len(c.inner.calls) == 0 {
+				continue
+			}
+			*c = stepCall{name: c.name, in: s, inner: c.inner} // it stays only for the failed tools inside it
 		}
 		s.byName[c.name], s.calls = c, append(s.calls, c)
 	}

@@ -63,7 +63,9 @@ func (s *step) merge() (entries []entry, outcome *entry) {
 		open := map[string]bool{}
 		for _, r := range p.records {
 			e := entry{r, p}
-			open[e.inner()] = !r.kind.isOutcome() && (r.kind == begin || open[e.inner()])
+			if r.kind != cancel {
+				open[e.inner()] = r.kind == begin
+			}
 			if r.undone && p.sameDecision || r.kind == cancel && e.inner() == "" {
 				continue
 			}

@@ -158,7 +158,8 @@ func (c *anthropicConversation) encode() []json.RawMessage {
 		}
 		content := make([]json.RawMessage, len(m.Content))
 		for n, b := range m.Content {
-			if content[n] = b.raw; b.raw == nil {
+			content[n] = b.raw
+			if b.raw == nil {
 				content[n] = encode(b)
 			}
 		}

@@ -92,7 +92,9 @@ func completeAnthropic(groups []messageGroup) {
 	for _, reply := range originals(groups) {
 		reply.pieces = slices.DeleteFunc(reply.pieces, func(b json.RawMessage) bool {
 			kind := text(b, "type")
-			return kind != "tool_use" && (strings.HasSuffix(kind, "_tool_use") && !hasResult[text(b, "id")] || isOpen(text(b, "tool_use_id")))
+			callLacksResult := strings.HasSuffix(kind, "_tool_use") && !hasResult[text(b, "id")]
+			resultLacksCall := isOpen(text(b, "tool_use_id"))
+			return kind != "tool_use" && (callLacksResult || resultLacksCall)
 		})
 		for i, b := range reply.pieces {
 			if isOpen(text(b, "caller", "tool_id")) {

@@ -186,7 +186,8 @@ func isSelfContained(text string) bool {
 			}
 			outside := simpleSpan.ReplaceAllString(line, "\x00") // NUL marks inline code, because the text has no control characters
 			simple = simple && !mayHideSpan.MatchString(plainTarget.ReplaceAllString(outside, " "))
-			if simple = simple && !strings.Contains(outside, "`") && !strings.Contains(line, "\\`") && !strings.Contains(line, "``"); !simple {
+			simple = simple && !strings.Contains(outside, "`") && !strings.Contains(line, "\\`") && !strings.Contains(line, "``")
+			if !simple {
 				outside = line
 			}
 			if strings.Contains(line, "```") || strings.Contains(line, "~~~") || htmlStart.MatchString(autolink.ReplaceAllString(outside, " ")) {

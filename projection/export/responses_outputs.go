@@ -30,7 +30,8 @@ func outputFor(call json.RawMessage, e exchange) []json.RawMessage {
 	out, succeeded := stringObject("type", outputType, reference, id), !e.failed && !e.unfinished
 	switch {
 	case text(value, "type") == outputType:
-		if out = value; field(value, reference) != nil || field(value, "id") == nil { // the output of a local shell can have only an id
+		out = value
+		if field(value, reference) != nil || field(value, "id") == nil { // the output of a local shell can have only an id
 			out = withText(value, reference, id)
 		}
 	case kind == "shell_call":

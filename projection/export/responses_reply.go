@@ -103,7 +103,10 @@ func (c builtInCalls) complete(reply *originalReply) {
 	covered := map[string]bool{}
 	for _, item := range items {
 		id, needsID := text(item, pairField(item)), !slices.Contains(optionalID, text(item, "type"))
-		if isResult := isOutput(item) && id != ""; isResult && !c.inPrompt[id] || !isResult && !isWhole && needsID {
+		isResult := isOutput(item) && id != ""
+		lacksCall := isResult && !c.inPrompt[id]
+		lacksNeighbours := !isResult && !isWhole && needsID
+		if lacksCall || lacksNeighbours {
 			continue
 		}
 		covered[cmp.Or(id, text(item, "id"))] = true
@@ -148,7 +151,8 @@ func responsesReply(g messageGroup) []json.RawMessage {
 	for _, item := range g.original.pieces {
 		if isFunctionCall(item) {
 			e, kind := g.exchanges[calls], text(item, "type")
-			if item = withText(item, "call_id", e.id); kind == "function_call" {
+			item = withText(item, "call_id", e.id)
+			if kind == "function_call" {
 				item = e.repair(item)
 			} else {
 				item = e.repairCustom(item)

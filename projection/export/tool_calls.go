@@ -39,7 +39,15 @@ func groupsOf(raw []json.RawMessage, maxID int) []messageGroup {
 		g := messageGroup{message: rest[0]}
 		for i, c := range g.calls {
 			result := &rest[1+i]
-			e := exchange{callID(c.id, maxID, used), plainName(c.name), argumentsObject(c.arguments), result.parts(), result.failed(), result.unfinished(), c.providerID()}
+			e := exchange{
+				id:         callID(c.id, maxID, used),
+				name:       plainName(c.name),
+				input:      argumentsObject(c.arguments),
+				result:     result.parts(),
+				failed:     result.failed(),
+				unfinished: result.unfinished(),
+				providerID: c.providerID(),
+			}
 			if e.failed && len(e.result) == 0 {
 				e.result = []part{textPart("The call failed.")} // Anthropic rejects an empty error
 			}

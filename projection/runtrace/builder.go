@@ -124,7 +124,8 @@ func (b *Builder) end() event.Time {
 // Spans returns the spans of the run. The first one is the run's own, below parent.
 func (b *Builder) Spans(parent traceparent.SpanID) []Span {
 	spans := append(b.appendCalls(b.appendSteps([]Span{b.runSpan(parent)})), b.aguiSteps...)
-	if b.hosts.queued && (b.run.Epoch > 0 || b.run.Skipped || b.run.Tail <= 2 && b.run.Status != event.StatusCompleted) {
+	endedInQueue := b.run.Skipped || b.run.Tail <= 2 && b.run.Status != event.StatusCompleted // it has only its start and its end
+	if b.hosts.queued && (b.run.Epoch > 0 || endedInQueue) {
 		queue := Span{ID: b.partID("queue"), Parent: b.id, Name: "queue", Start: b.run.StartedAt, End: b.end()}
 		if len(b.hosts.epochs) > 0 {
 			queue.End = b.hosts.epochs[0].began

@@ -73,7 +73,8 @@ func (b *Builder) hostEvents() (events []Event) {
 		if before.released != 0 && before.epoch.Leases()+1 == host.epoch.Leases() {
 			name = "runlog.resume"
 		}
-		switch before = host; {
+		before = host
+		switch {
 		case host.epoch.Leases() == 1: // the first host
 		case len(events) == maxEvents:
 			b.omitted++

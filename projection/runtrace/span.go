@@ -59,7 +59,7 @@ func (s *Span) operation(name, subject string) {
 }
 
 // tokenAttributes maps the fields of AG-UI's usage.
-var tokenAttributes = [...][2]string{
+var tokenAttributes = [...]struct{ field, attribute string }{
 	{"inputTokens", "gen_ai.usage.input_tokens"},
 	{"outputTokens", "gen_ai.usage.output_tokens"},
 	{"cachedInputTokens", "gen_ai.usage.cache_read.input_tokens"},
@@ -76,12 +76,12 @@ func (s *Span) setUsage(usage []byte) (model string) {
 	for _, names := range tokenAttributes {
 		sum, known := int64(0), false
 		for _, one := range all {
-			if value := scan.Member(one, names[0]); value != nil && !scan.IsNull(value) {
+			if value := scan.Member(one, names.field); value != nil && !scan.IsNull(value) {
 				sum, known = min(sum+numberOf(value), maxNumber), true
 			}
 		}
 		if known {
-			s.count(names[1], sum)
+			s.count(names.attribute, sum)
 		}
 	}
 	if len(all) == 1 {

@@ -94,7 +94,8 @@ func (b *Builder) beginAttempt(r event.Record, name string) *attempt {
 	if s == nil {
 		s = &step{name: name, label: label}
 		if kind, id, _ := strings.Cut(label, ":"); id != "" && (kind == "tool" || kind == "execute") {
-			if s.label = kind; outer == nil || outer.callID != id {
+			s.label = kind
+			if outer == nil || outer.callID != id {
 				s.callID, b.calls.byID(id).hasStep = id, true
 			}
 		}
@@ -221,7 +222,8 @@ func (b *Builder) setOutcome(s *Span, st *step, n int) string {
 func (b *Builder) setOpenOutcome(s *Span, st *step, n int) string {
 	a, isLast := st.attempts[n], n == len(st.attempts)-1
 	end, released := b.hosts.endOf(a.host.epoch, b.end())
-	if s.End = end; !isLast {
+	s.End = end
+	if !isLast {
 		s.End = min(end, st.attempts[n+1].start)
 	}
 	switch {

@@ -28,7 +28,8 @@ type call struct {
 func (all *calls) byID(id string) *call {
 	c := all.named[id]
 	if c == nil {
-		if c = (&call{id: id}); all.named == nil {
+		c = &call{id: id}
+		if all.named == nil {
 			all.named = map[string]*call{}
 		}
 		if len(all.all) < 2*maxSpans {
@@ -104,7 +105,8 @@ func (b *Builder) appendCalls(spans []Span) []Span {
 		}
 		s := Span{ID: b.partID("call " + c.id), Parent: b.id, Start: cmp.Or(c.start, c.end), End: c.end}
 		s.set("runlog.kind", "tool")
-		if b.describeCall(&s, c, true); c.failed {
+		b.describeCall(&s, c, true)
+		if c.failed {
 			s.fail("tool_error")
 		}
 		spans = append(spans, s)

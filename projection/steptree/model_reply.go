@@ -148,7 +148,8 @@ func find(raw []byte, paths ...string) (found [][]byte) {
 		case raw[0] == '[':
 			list := scan.Elements(raw)
 			for v, ok := list.Next(); ok; v, ok = list.Next() {
-				if found = append(found, find(v, rest)...); name == "0" {
+				found = append(found, find(v, rest)...)
+				if name == "0" {
 					break
 				}
 			}

@@ -3,6 +3,7 @@ package steptree
 import (
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/runlog/runlog/event"
 )
@@ -25,7 +26,7 @@ const (
 // cut returns the beginning of a text, as valid UTF-8 in memory of its own.
 func cut(text string, limit int) string {
 	if len(text) > limit {
-		for back := 0; back < 3 && text[limit]&0xC0 == 0x80; back++ {
+		for back := 0; back < utf8.UTFMax-1 && !utf8.RuneStart(text[limit]); back++ {
 			limit--
 		}
 		text = text[:limit]
@@ -47,7 +48,8 @@ func (s *step) size() int {
 	if s.Result != nil {
 		n += len(*s.Result)
 	}
-	if n += len(s.Told); s.Answer != nil {
+	n += len(s.Told)
+	if s.Answer != nil {
 		n += len(s.Answer.Text)
 		for _, c := range s.Answer.Calls {
 			n += len(c.Name) + len(c.Arguments)

@@ -30,7 +30,8 @@ func (s *step) addTokens(f fields) {
 	notes := scan.Elements(f["notes"])
 	for note, ok := notes.Next(); ok; note, ok = notes.Next() {
 		if usage := scan.Member(note, "usage"); scan.IsObject(usage) {
-			if hasUsageNote = true; f["usage"] == nil && !s.innerHasUsageNotes {
+			hasUsageNote = true
+			if f["usage"] == nil && !s.innerHasUsageNotes {
 				s.tokens.add(usage)
 			}
 		}

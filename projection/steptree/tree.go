@@ -92,7 +92,8 @@ func (b *Builder) Add(r event.Record) {
 	} else {
 		s.end(r, f)
 	}
-	if b.bytes += s.size(); len(b.steps) > 2*maxSteps || b.bytes > 2*maxBytes {
+	b.bytes += s.size()
+	if len(b.steps) > 2*maxSteps || b.bytes > 2*maxBytes {
 		b.shrink()
 	}
 }
@@ -144,7 +145,8 @@ func (s *step) end(r event.Record, f fields) {
 	if failed {
 		s.Error, s.Stack = cut(f.text("error"), maxStackBytes), cmp.Or(cut(f.text("stack"), maxStackBytes), s.Stack)
 	}
-	switch s.EndedAt = r.Time; {
+	s.EndedAt = r.Time
+	switch {
 	case f.text("step") == "" && f.text("retry") != "":
 		s.Status, s.EndedAt, s.Until, s.awaitsRetry = "", 0, event.Time(f.number("until")), true
 	case f.text("step") == "":

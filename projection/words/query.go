@@ -87,12 +87,14 @@ func (q *Query) Find(texts [][]byte) (m Match, ok bool) {
 					continue
 				}
 				if at := bytes.Index(q.buf, term); at >= 0 {
-					if found |= 1 << i; i == 0 {
+					found |= 1 << i
+					if i == 0 {
 						m = Match{text, from, max(0, at-kept)}
 					}
 				}
 			}
-			if from = to; found == all {
+			from = to
+			if found == all {
 				return m, true
 			}
 		}
