@@ -283,15 +283,3 @@ func readableMessages(list []byte) []byte {
 	}
 	return append(out, ']')
 }
-
-// withoutFields returns an object without some fields.
-func withoutFields(object []byte, names ...string) []byte {
-	b := []byte{'{'}
-	it := scan.Members(object)
-	for name, value, ok := it.Next(); ok; name, value, ok = it.Next() {
-		if !slices.Contains(names, string(name)) {
-			b = appendField(b, string(name), string(value))
-		}
-	}
-	return append(b, '}')
-}

@@ -29,7 +29,7 @@
 //
 //	agui        the protocol: fields of events, chunks, spans, content parts, older forms
 //	unique_ids  a unique id for each message and call
-//	json        JSON strings, documents and patches
+//	json        JSON strings, objects, documents and patches
 //
 // The subpackages are export (the formats of model providers, and Markdown), earlier (the steps that a run continues from
 // earlier runs), steptree (the steps of a run as a tree), runtrace (OpenTelemetry spans) and words (the queries of the search).

@@ -54,26 +54,3 @@ func parseNumber(raw []byte) (float64, error) {
 	}
 	return x, err
 }
-
-const hexDigits = "0123456789abcdef"
-
-// quote writes WTF-8 as a JSON string; lone surrogate halves are escaped.
-func quote(s string) string {
-	b := append(make([]byte, 0, len(s)+2), '"')
-	for i := 0; i < len(s); i++ {
-		c := s[i]
-		switch {
-		case c == '"' || c == '\\':
-			b = append(b, '\\', c)
-		case c < 0x20:
-			b = append(b, '\\', 'u', '0', '0', hexDigits[c>>4], hexDigits[c&15])
-		case c == 0xed && i+2 < len(s) && s[i+1] >= 0xa0:
-			u := 0xd000 | int(s[i+1]&0x3f)<<6 | int(s[i+2]&0x3f)
-			b = append(b, '\\', 'u', hexDigits[u>>12], hexDigits[u>>8&15], hexDigits[u>>4&15], hexDigits[u&15])
-			i += 2
-		default:
-			b = append(b, c)
-		}
-	}
-	return string(append(b, '"'))
-}

@@ -44,3 +44,46 @@ func goString(raw []byte) string {
 	}
 	return strings.ToValidUTF8(string(scan.Text(raw[1:len(raw)-1])), "\uFFFD")
 }
+
+// decoded is goString for a value that can be absent.
+func decoded(raw string) string { return goString([]byte(raw)) }
+
+const hexDigits = "0123456789abcdef"
+
+// quote writes WTF-8 as a JSON string; lone surrogate halves are escaped.
+func quote(s string) string {
+	b := append(make([]byte, 0, len(s)+2), '"')
+	for i := 0; i < len(s); i++ {
+		c := s[i]
+		switch {
+		case c == '"' || c == '\\':
+			b = append(b, '\\', c)
+		case c < 0x20:
+			b = append(b, '\\', 'u', '0', '0', hexDigits[c>>4], hexDigits[c&15])
+		case c == 0xed && i+2 < len(s) && s[i+1] >= 0xa0:
+			u := 0xd000 | int(s[i+1]&0x3f)<<6 | int(s[i+2]&0x3f)
+			b = append(b, '\\', 'u', hexDigits[u>>12], hexDigits[u>>8&15], hexDigits[u>>4&15], hexDigits[u&15])
+			i += 2
+		default:
+			b = append(b, c)
+		}
+	}
+	return string(append(b, '"'))
+}
+
+// quoted returns the JSON string with this body.
+func quoted(body []byte) string { return `"` + string(body) + `"` }
+
+// bodyOf returns a text as the body of a JSON string.
+func bodyOf(s string) []byte {
+	q := quote(s)
+	return []byte(q[1 : len(q)-1])
+}
+
+// orEmpty returns a JSON string, or the empty JSON string if it is absent.
+func orEmpty(s string) string {
+	if s == "" {
+		return `""`
+	}
+	return s
+}

@@ -334,13 +334,5 @@ func appendMoment(dst []byte, what string, m *moment) []byte {
 	return strconv.AppendInt(appendFieldName(dst, what+"At"), int64(m.at), 10)
 }
 
-// orEmpty returns a JSON string, or the empty JSON string if it is absent.
-func orEmpty(s string) string {
-	if s == "" {
-		return `""`
-	}
-	return s
-}
-
 // Size estimates the serialised size in bytes.
 func (t *toolsFold) Size() int { return t.bytes + overhead }

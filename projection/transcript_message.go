@@ -155,24 +155,6 @@ func (c *call) appendJSON(dst []byte) []byte {
 	return append(dst, '}')
 }
 
-// appendField appends a field. value must be JSON. If it is "", the field is absent and nothing is appended.
-func appendField(dst []byte, name, value string) []byte {
-	if value == "" {
-		return dst
-	}
-	return append(appendFieldName(dst, name), value...)
-}
-
-// appendFieldName appends the name of a field and its colon, after a comma if one is needed.
-func appendFieldName(dst []byte, name string) []byte {
-	if n := len(dst); n > 0 && dst[n-1] != '{' {
-		dst = append(dst, ',')
-	}
-	dst = append(dst, '"')
-	dst = append(dst, name...)
-	return append(dst, '"', ':')
-}
-
 // overhead is the approximate size of a message or a call without its content.
 const overhead = 64
 

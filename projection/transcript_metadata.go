@@ -47,9 +47,6 @@ func (m *metadata) merge(raw []byte) int {
 	}
 }
 
-// quoted returns the JSON string with this body.
-func quoted(body []byte) string { return `"` + string(body) + `"` }
-
 func (m *metadata) add(mf metadataField) {
 	m.fields = append(m.fields, mf)
 	switch {

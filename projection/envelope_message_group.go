@@ -184,15 +184,6 @@ func validArguments(args []byte) []byte {
 	return bodyOf(`{"incomplete":` + quote(text) + `}`)
 }
 
-// decoded is goString for a value that can be absent.
-func decoded(raw string) string { return goString([]byte(raw)) }
-
-// bodyOf returns a text as the body of a JSON string.
-func bodyOf(s string) []byte {
-	q := quote(s)
-	return []byte(q[1 : len(q)-1])
-}
-
 func (m *message) markAsEnvelope() { m.meta.merge([]byte(`{"` + envelopeMark + `":1}`)) }
 
 func (m *message) setText(s string) { m.kind, m.text = contentText, bodyOf(s) }
