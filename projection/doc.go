@@ -25,7 +25,7 @@
 //	prompt      a conversation that is shortened for a model call
 //	summarize   a summary instead of the older messages of a long chat
 //
-// The other groups use these:
+// These groups are the base of all others:
 //
 //	agui        the protocol: fields of events, chunks, spans, content parts, older forms
 //	unique_ids  a unique id for each message and call

@@ -16,7 +16,7 @@ import (
 type interrupt struct {
 	raisedBy *Run
 	callID   string // as in the events of raisedBy; empty if it names no call
-	// repeats is the interrupt that had this id and was still open. A decision to this interrupt also closes that one.
+	// repeats is the interrupt that had this id and was still open. A decision on this interrupt also closes that one.
 	repeats *interrupt
 	closed  bool // its decision stays, or another interrupt has replaced it
 }
