@@ -1,6 +1,6 @@
-"""The types of what the cluster answers. They are dicts with the members of the HTTP API, and times are milliseconds.
+"""The public types of the cluster's responses. They are dicts with the fields of the HTTP API.
 
-Python 3.10 has no NotRequired, so a private base has the members that are always there.
+Times are milliseconds. Python 3.10 has no NotRequired, so a private base class has the fields that are always there.
 """
 
 from typing import TYPE_CHECKING, Any, Literal, TypedDict, overload
@@ -60,13 +60,13 @@ class _Interrupt(TypedDict):
 
 
 class Interrupt(_Interrupt, total=False):
-    """A question of an agent, with its answer."""
+    """An interrupt of an agent, with its decision."""
 
     response: Any
     byRunId: str
     answeredBy: dict[str, str]
     toolCall: _Function
-    """In `Run.history`, if that run resolves the question: the call as the approver has seen it, without any edit."""
+    """In `Run.history`, if that run resolves the interrupt: the call as the approver has seen it, without any edit."""
 
 
 class _Page(TypedDict, total=False):
@@ -89,7 +89,7 @@ _Objects = Literal["lease", "createdBy", "error", "limit", "metadata", "open", "
 
 
 class RunInfo(dict[str, Any]):
-    """A run. The schema `Run` of the HTTP API describes the members.
+    """A run. The schema `Run` of the HTTP API describes the fields.
 
     Unlike a TypedDict, it can be passed as a dict. A type checker knows the names in `run[name]`. `get` takes any name.
     Results have the type `RunInfo | Any`, so that a list of runs also counts as a list of dicts.

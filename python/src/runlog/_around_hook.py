@@ -1,4 +1,4 @@
-"""The option `around` of a client."""
+"""The public side of the client's option `around`, a hook that encloses each agent and each attempt of a step."""
 
 import inspect
 from collections.abc import Callable
@@ -36,7 +36,7 @@ def checked_around(around: Around | None) -> Around | None:
 
 
 def hook_for(around: Around, run: Run[Any]) -> Callable[[Attempt | None, bool], object]:
-    """Returns the `hook` of a run's hold."""
+    """Returns the `around_hook` of a held run."""
 
     def hook(attempt: Attempt | None, in_thread: bool) -> object:
         if attempt and attempt.writer is run._execution.writer:  # a step of another run can have called `record`

@@ -1,15 +1,23 @@
-"""Creates runs that wait for a host."""
+"""The requests of `Client.ask` and `Client.retry`, which create runs that wait for a host, and their options."""
 
 import uuid
 from datetime import datetime
 from typing import Literal, TypedDict, get_args
 
 from ._clock import wall_time
-from ._cluster._levels import CANCEL_CAUSES, DAILY_WORK, ENDINGS, JOBS, LIFETIMES, QUEUES, Levels
+from ._cluster._levels import (
+    LEVEL_8_CLAIMS,
+    LEVEL_9_RETRIES,
+    LEVEL_10_ENDINGS,
+    LEVEL_11_JOBS,
+    LEVEL_13_LIFETIMES,
+    LEVEL_16_CANCEL_CAUSES,
+    Levels,
+)
 from ._cluster._lists import time_of_date
 from ._cluster._nodes import Nodes, milliseconds, run_path
 from ._errors import RunlogError
-from ._events import Json, without_none
+from ._events import JsonObject, without_none
 from ._input_attachments import naming_attachments
 from ._option_names import check_names
 
@@ -24,25 +32,25 @@ class Limit(TypedDict):
     max: int
 
 
-class Asking:
+class RunCreator:
     """The requests that create a run without a lease."""
 
     def __init__(self, nodes: Nodes, levels: Levels) -> None:
         self._nodes, self._levels = nodes, levels
         self._is_open: bool | None = None
 
-    async def ask(self, members: Json, key: str | None) -> str:
-        """Creates a run with the members that are not None, and returns its id."""
-        body = without_none(members)
-        new: list[str] = [name for name in ("agent", "startAt", "limit") if name in body]
-        new += [f"onBusy: {body['onBusy']}"] if body.get("onBusy") in ("enqueue", "interrupt") else []
-        if of_jobs := [name for name in ("keepWaiting", "priority") if name in body]:
-            await self._levels.require(JOBS, ", ".join(of_jobs))
-        if new:
-            await self._levels.require(QUEUES, ", ".join(new))
+    async def ask(self, fields: JsonObject, key: str | None) -> str:
+        """Creates a run with the fields that are not None, and returns its id."""
+        body = without_none(fields)
+        queue_options: list[str] = [name for name in ("agent", "startAt", "limit") if name in body]
+        queue_options += [f"onBusy: {body['onBusy']}"] if body.get("onBusy") in ("enqueue", "interrupt") else []
+        if job_options := [name for name in ("keepWaiting", "priority") if name in body]:
+            await self._levels.require(LEVEL_11_JOBS, ", ".join(job_options))
+        if queue_options:
+            await self._levels.require(LEVEL_8_CLAIMS, ", ".join(queue_options))
         if "timeoutMs" in body:
-            await self._levels.require(ENDINGS, "the timeout of a run")
-        headers: Json = {"Idempotency-Key": uuid.uuid4() if key in (None, "") else key}
+            await self._levels.require(LEVEL_10_ENDINGS, "the timeout of a run")
+        headers: JsonObject = {"Idempotency-Key": uuid.uuid4() if key in (None, "") else key}
         if "startAt" in body:  # the node converts the time to its own clock
             headers["Runlog-Now"] = lambda: round(wall_time())
         try:
@@ -50,17 +58,17 @@ class Asking:
         except RunlogError as error:
             if error.code != "forbidden" or "onBusy" in body:
                 raise
-        return await self._create(body, headers)  # the credential can have another value than this package's default
+        return await self._create(body, headers)  # the credential can fix another `onBusy` than this package's default
 
-    async def retry(self, run_id: str, *, force: bool, from_step: str | None, retry_kept: bool) -> Json:
+    async def retry(self, run_id: str, *, force: bool, from_step: str | None, retry_kept: bool) -> JsonObject:
         """Creates the retry of a run, unless it exists. Returns the response."""
-        await self._levels.require(DAILY_WORK, "a retry")
+        await self._levels.require(LEVEL_9_RETRIES, "a retry")
         if force:
-            await self._levels.require(ENDINGS, "force")
+            await self._levels.require(LEVEL_10_ENDINGS, "force")
         if from_step is not None:
-            await self._levels.require(LIFETIMES, "a retry from a step")
+            await self._levels.require(LEVEL_13_LIFETIMES, "a retry from a step")
         if retry_kept:
-            await self._levels.require(CANCEL_CAUSES, "retry_kept")
+            await self._levels.require(LEVEL_16_CANCEL_CAUSES, "retry_kept")
         body = {"force": force, "from": from_step, "retryKept": retry_kept or None}
         return await self._nodes.send("POST", run_path(run_id, "/retry"), body)
 
@@ -70,9 +78,9 @@ class Asking:
             self._is_open = bool((await self._nodes.send("GET", "/v1/access")).get("open"))
         return self._is_open
 
-    async def _create(self, body: Json, headers: Json) -> str:
+    async def _create(self, body: JsonObject, headers: JsonObject) -> str:
         with naming_attachments(body.get("input")):
-            run = await self._nodes.send("POST", "/v1/runs", body, headers=headers, final=["queue_full"])
+            run = await self._nodes.send("POST", "/v1/runs", body, headers=headers, final_codes=["queue_full"])
         return str(run["runId"])
 
 
@@ -98,6 +106,7 @@ def start_time(start_at: datetime | float | None) -> int | None:
         return None
     if not isinstance(start_at, datetime | int | float):
         raise TypeError(f"start_at must be a datetime or seconds since 1970, not {type(start_at).__name__}")
-    if not isinstance(start_at, datetime) and 1 < start_at < 1e9:  # the run would start at once
+    # This is a delay, and as a time since 1970 it would start the run at once.
+    if not isinstance(start_at, datetime) and 1 < start_at < 1e9:
         raise ValueError(f"start_at must be a time such as time.time() + delay, not {start_at}")
     return time_of_date(start_at) if isinstance(start_at, datetime) else milliseconds(start_at)

@@ -1,9 +1,13 @@
 """Decides from the model calls of earlier runs which attachments a model has rejected.
 
-1. Each refused prompt counts against its most likely attachments, and an answer clears the count. After one to four
-   refusals, notes replace them. While the refusals go on, the next likely ones follow. So the thread gets free.
-2. A note is final if the error names an attachment, and no longer comes without it. Otherwise the attachment comes
-   back after two answered runs, for a last try.
+A provider that cannot read an attachment rejects the whole prompt, and often does not say why. The attachment stays in
+the conversation, so all later runs would fail, too. These rules find it:
+
+1. Each rejected prompt counts against its most likely attachments, and a successful call clears the count. After one to
+   four rejections, placeholders replace them. While the rejections go on, the next likely ones follow. So the thread
+   recovers.
+2. A placeholder is final if the error names an attachment, and no longer comes without it. Otherwise the attachment
+   comes back after two successful runs, for a last try.
 3. If a prompt without any attachments fails in the same way, they come back at once.
 
 JavaScript has the same rules.
@@ -14,20 +18,21 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from ._events import Json
+from ._events import JsonObject
 
 MAX_NAMES = 32
-"""A record names only the last attachments of its prompt."""
+"""A record names only so many attachments, the last ones of its prompt."""
 
-REFUSALS = (400, 413, 415, 422)
+REJECTION_STATUSES = (400, 413, 415, 422)
 
 _MAX_UNLIKELY_FAILURES = 3
-_ANSWERS_BEFORE_LAST_TRY = 2
+_SUCCESSES_BEFORE_LAST_TRY = 2
 # What a library says about an attachment that it cannot send. It then makes no request, so there is no status.
 _UNSUPPORTED = re.compile("unsupported|not support|only .{1,80} supported", re.IGNORECASE)
-_BLAMED = {  # the first match counts
+# What the text of an error blames. The first match counts, and "" means that no attachment is the cause.
+_ERROR_PATTERNS = {
     "": r"api.?key (not|exp)|credit balance|schema for|\btools[.\[]\d|tool_result\.|_tokens is",
-    "unknown": "timeout while|timed out",  # OpenAI and Gemini answer 400 if a good link is slow
+    "unknown": "timeout while|timed out",  # OpenAI and Gemini return 400 if a good link is slow
     "attachment": (
         r"(?<![\w/-])(invalid_|input_)?"
         r"(image|file|pdf|document|audio|video|media|mime|base64|download|vision|multimodal|provided url)"
@@ -39,39 +44,43 @@ _BLAMED = {  # the first match counts
 }
 
 
-class Call(NamedTuple):
+class ModelCall(NamedTuple):
     """How a model call has ended."""
 
     names: list[str] | None  # of its attachments. Records of earlier versions have none
-    models: list[str]  # for which it counts, first the one that was asked. Without any, it counts for all
+    models: list[str]  # the models for which it counts, first the one that was called. Without any, it counts for all
     status: int | None
-    blames: str  # a key of _BLAMED
+    blamed: str  # a key of _ERROR_PATTERNS. It is empty unless the prompt was rejected
+    # Of the error.
     text: str
     reason: str  # the text without numbers and ids
-    is_answered: bool
+    has_succeeded: bool
     is_other: bool = False  # the failure of another step or of the agent, which may have called a model
 
 
 @dataclass
 class _Rejection:
+    """Why and when an attachment was replaced by a placeholder."""
+
     reason: str
     turn: int
     is_final: bool
-    answers: int = 0  # the runs that have worked since
+    successes: int = 0  # the runs that have succeeded since
 
 
 @dataclass(eq=False)
-class File:
+class Attachment:
     """An attachment of the conversation, and what is known about it."""
 
-    at: int  # the place of its message
-    part: Json
+    index: int  # of its message in the conversation
+    part: JsonObject
     name: str
     sent_as: str = ""  # its name in the last prompt. A host can have converted it
+    # The rejections that count against it.
     failures: int = 0
-    is_readable: bool = False  # for any model
-    is_answered: bool = False  # by any call of this model
-    is_accepted: bool = False  # by its last call of a run
+    is_readable: bool = False  # whether a call of any model has succeeded with it
+    has_succeeded: bool = False  # whether any call of this model has
+    is_accepted: bool = False  # whether the last call of a run has
     is_last_try: bool = False
     was_rejected: bool = False
     rejection: _Rejection | None = None
@@ -83,126 +92,162 @@ class File:
         link = str(source.get("value") or "") if source.get("type") != "data" else ""
         return re.sub(r"^.*\bfiles/(?=\w{10})", "", link)  # Gemini quotes only the id
 
-    def is_quoted(self, call: Call) -> bool:
+    def is_quoted(self, call: ModelCall) -> bool:
         """Reports whether the error of a call has its link."""
         return bool(self.link) and any(not re.match(r"\w", rest, re.A) for rest in call.text.split(self.link)[1:])
 
 
-def call_of(record: Json) -> Call:
+def model_call_of(record: JsonObject) -> ModelCall:
     """Reads the record of a model step, also one from JavaScript."""
     cause = _object(record.get("cause"))
     status = cause.get("status") or _object(cause.get("members")).get("statusCode")
     text = str(cause.get("message", record.get("error")))[:2000]
     value = record.get("value") or record
+    # The mark is what the record says about the prompt.
     mark = _object(value[0] if isinstance(value, list) else value)  # a list has the chunks of TanStack AI
     otherwise = "size" if status == 413 else "unknown"
-    blames = next((what for what, words in _BLAMED.items() if re.search(words, text, re.I | re.A)), otherwise)
-    is_refusal = status in REFUSALS or (status in (403, 404) and blames == "attachment")
+    blamed = next((what for what, words in _ERROR_PATTERNS.items() if re.search(words, text, re.I | re.A)), otherwise)
+    is_rejection = status in REJECTION_STATUSES or (status in (403, 404) and blamed == "attachment")
     if cause.get("name") == "AI_DownloadError":  # it has the mark of the call before
         is_final = status in (400, 401, 403, 404, 410) or re.search("not allowed|exceed", text)
-        mark, blames = {}, "attachment" if is_final else "setting"
-    elif not (is_refusal if status else _UNSUPPORTED.search(text)):
-        blames = ""
+        mark, blamed = {}, "attachment" if is_final else "setting"
+    elif not (is_rejection if status else _UNSUPPORTED.search(text)):
+        blamed = ""
     names = [] if mark.get("textOnly") else mark.get("attachments")
-    reason, is_answered = re.sub(r"\b\w*\d\w*", "", text), "error" not in record and not record.get("interrupted")
+    reason, has_succeeded = re.sub(r"\b\w*\d\w*", "", text), "error" not in record and not record.get("interrupted")
     names = [*map(str, names)] if isinstance(names, list) else None
-    return Call(names, mark.get("promptFor", []), status, blames, text, reason, is_answered)
+    return ModelCall(names, mark.get("promptFor", []), status, blamed, text, reason, has_succeeded)
 
 
-def _object(value: object) -> Json:
+def _object(value: object) -> JsonObject:
     return value if isinstance(value, dict) else {}
 
 
 class Verdicts:
-    """Gets the runs of a branch in their order. A turn is the place of a user's message in the conversation."""
+    """Applies the rules to the runs of a branch, in their order. A turn is the index of a user message."""
 
-    def __init__(self, messages: list[Json], files: list[File]) -> None:
-        self._messages, self.files = messages, files
-        self._unrelated: set[str] = set()  # the reasons for which prompts without attachments fail
+    def __init__(self, messages: list[JsonObject], attachments: list[Attachment]) -> None:
+        self._messages, self.attachments = messages, attachments
+        self._unrelated_reasons: set[str] = set()  # the reasons for which prompts without attachments fail
 
-    def judge(self, made: list[Call], calls: list[Call], end: int) -> None:
-        """Takes the calls of the next run, those that count for the model, and the place of its last message."""
-        turn = next((at for at in range(end, -1, -1) if self._messages[at]["role"] == "user"), -1)
-        files = [file for file in self.files if file.at <= end]
-        sent = [file for file in files if not file.rejection or file.rejection.turn == turn]  # a retry has it again
-        has, failed = _matcher_of(made, sent), list[tuple[File, Call]]()
-        for file in sent:
-            has_reply = self._has_reply(file.at, end)
-            own = [one for one in calls if has(one, file) and not (one.is_other and has_reply)]
-            refusal = next((one for one in reversed(own[-1:] if has_reply else own) if one.blames), None)
-            is_answered = any(one.is_answered for one in own)
-            file.is_readable |= any(one.is_answered and has(one, file) for one in made)
-            file.is_answered |= is_answered
-            if refusal and not (is_answered and file.is_accepted and refusal.blames != "attachment"):
-                failed.append((file, refusal))
-            elif is_answered:
-                file.is_accepted, file.is_last_try, file.rejection, file.failures = True, False, None, 0
+    def judge(self, all_calls: list[ModelCall], calls: list[ModelCall], end: int) -> None:
+        """Updates the attachments with the next run.
+
+        `all_calls` are its model calls, and `calls` those that count for the model. `end` is the index of its last
+        message.
+        """
+        turn = next((index for index in range(end, -1, -1) if self._messages[index]["role"] == "user"), -1)
+        attachments = [attachment for attachment in self.attachments if attachment.index <= end]
+        # A retry of the same turn has sent it again.
+        sent = [
+            attachment for attachment in attachments if not attachment.rejection or attachment.rejection.turn == turn
+        ]
+        had_file, failed = _matcher_of(all_calls, sent), list[tuple[Attachment, ModelCall]]()
+        for attachment in sent:
+            has_reply = self._has_reply(attachment.index, end)
+            calls_with_file = [one for one in calls if had_file(one, attachment) and not (one.is_other and has_reply)]
+            rejected_call = next(
+                (one for one in reversed(calls_with_file[-1:] if has_reply else calls_with_file) if one.blamed), None
+            )
+            has_succeeded = any(one.has_succeeded for one in calls_with_file)
+            attachment.is_readable |= any(one.has_succeeded and had_file(one, attachment) for one in all_calls)
+            attachment.has_succeeded |= has_succeeded
+            if rejected_call and not (
+                has_succeeded and attachment.is_accepted and rejected_call.blamed != "attachment"
+            ):
+                failed.append((attachment, rejected_call))
+            elif has_succeeded:
+                attachment.is_accepted, attachment.is_last_try, attachment.rejection, attachment.failures = (
+                    True,
+                    False,
+                    None,
+                    0,
+                )
         suspects = self._suspects(failed)
-        self._review(calls, [file for file in files if file not in sent], suspects)
-        for file, call in suspects:
-            self._blame(file, call, turn, has_worked=file.is_answered and self._has_reply(file.at, end))
+        self._restore_attachments(calls, [attachment for attachment in attachments if attachment not in sent], suspects)
+        for attachment, call in suspects:
+            self._blame(
+                attachment, call, turn, has_worked=attachment.has_succeeded and self._has_reply(attachment.index, end)
+            )
 
-    def _suspects(self, failed: list[tuple[File, Call]]) -> list[tuple[File, Call]]:
-        signs: list[Callable[[File, Call], object]] = [
-            File.is_quoted,
-            lambda file, call: file.link and re.search("download|fetch|expired|not (exist|found)", call.text, re.I),
-            lambda file, _: not file.is_accepted,
-            lambda file, _: not file.is_readable,
-            self._is_at_named_place,
+    def _suspects(self, failed: list[tuple[Attachment, ModelCall]]) -> list[tuple[Attachment, ModelCall]]:
+        """Returns the most likely causes. Each sign narrows them down, unless none of them has it."""
+        signs: list[Callable[[Attachment, ModelCall], object]] = [
+            Attachment.is_quoted,
+            lambda attachment, call: (
+                attachment.link and re.search("download|fetch|expired|not (exist|found)", call.text, re.I)
+            ),
+            lambda attachment, _: not attachment.is_accepted,
+            lambda attachment, _: not attachment.is_readable,
+            self._is_at_named_position,
         ]
         for sign in signs:
             failed = [one for one in failed if sign(*one)] or failed
         return failed
 
-    def _is_at_named_place(self, file: File, call: Call) -> bool:
-        place = re.search(r"content[.\[](\d+)", call.text)
-        return place is not None and self._messages[file.at]["content"][int(place[1]) :][:1] == [file.part]
+    def _is_at_named_position(self, attachment: Attachment, call: ModelCall) -> bool:
+        """Reports whether an error names the index of the attachment in its message, as in `content[2]`."""
+        position = re.search(r"content[.\[](\d+)", call.text)
+        return position is not None and self._messages[attachment.index]["content"][int(position[1]) :][:1] == [
+            attachment.part
+        ]
 
-    def _blame(self, file: File, call: Call, turn: int, *, has_worked: bool) -> None:
-        is_unrelated = call.reason in self._unrelated
-        is_sure = not is_unrelated and (call.blames == "attachment" or (call.blames == "size" and not has_worked))
-        is_unlikely = not is_sure and (is_unrelated or call.blames == "setting" or file.is_accepted)
+    def _blame(self, attachment: Attachment, call: ModelCall, turn: int, *, has_worked: bool) -> None:
+        """Counts a rejection against an attachment, by rule 1."""
+        is_unrelated = call.reason in self._unrelated_reasons
+        is_sure = not is_unrelated and (call.blamed == "attachment" or (call.blamed == "size" and not has_worked))
+        is_unlikely = not is_sure and (is_unrelated or call.blamed == "setting" or attachment.is_accepted)
         # After an answer, the result of a tool is the more likely reason.
-        allowed = _MAX_UNLIKELY_FAILURES if is_unlikely else 1 if has_worked and not file.is_quoted(call) else 0
-        file.failures += 1
-        if file.failures > allowed:
-            file.rejection, file.was_rejected = _Rejection(call.reason, turn, file.is_last_try or is_sure), True
+        allowed = _MAX_UNLIKELY_FAILURES if is_unlikely else 1 if has_worked and not attachment.is_quoted(call) else 0
+        attachment.failures += 1
+        if attachment.failures > allowed:
+            attachment.rejection, attachment.was_rejected = (
+                _Rejection(call.reason, turn, attachment.is_last_try or is_sure),
+                True,
+            )
 
-    def _review(self, calls: list[Call], left_out: list[File], suspects: list[tuple[File, Call]]) -> None:
-        """Gives attachments back, by the rules 2 and 3."""
-        has_answer, reasons = any(one.is_answered for one in calls), {one.reason for one in calls if one.blames}
+    def _restore_attachments(
+        self, calls: list[ModelCall], left_out: list[Attachment], suspects: list[tuple[Attachment, ModelCall]]
+    ) -> None:
+        """Takes placeholders back, by the rules 2 and 3."""
+        has_success, reasons = any(one.has_succeeded for one in calls), {one.reason for one in calls if one.blamed}
         if calls and not suspects:
-            self._unrelated = set() if has_answer else reasons
-        for file, rejection in ((file, file.rejection) for file in left_out if file.rejection):
+            self._unrelated_reasons = set() if has_success else reasons
+        for attachment, rejection in (
+            (attachment, attachment.rejection) for attachment in left_out if attachment.rejection
+        ):
             if rejection.reason not in reasons:
-                rejection.answers += has_answer
-                if rejection.answers == _ANSWERS_BEFORE_LAST_TRY and not rejection.is_final:
-                    file.rejection, file.is_last_try = None, True
-            elif rejection.answers == 0:
-                if self._unrelated and not suspects:
-                    file.rejection, file.is_last_try, file.failures = None, False, 0
-                elif all(other.is_answered and not other.is_quoted(call) for other, call in suspects):
+                rejection.successes += has_success
+                if rejection.successes == _SUCCESSES_BEFORE_LAST_TRY and not rejection.is_final:
+                    attachment.rejection, attachment.is_last_try = None, True
+            elif rejection.successes == 0:
+                if self._unrelated_reasons and not suspects:
+                    attachment.rejection, attachment.is_last_try, attachment.failures = None, False, 0
+                elif all(other.has_succeeded and not other.is_quoted(call) for other, call in suspects):
                     rejection.is_final = False  # no new attachment explains the error
 
     def _has_reply(self, after: int, end: int) -> bool:
-        return any(self._messages[at]["role"] == "assistant" for at in range(after + 1, end + 1))
+        return any(self._messages[index]["role"] == "assistant" for index in range(after + 1, end + 1))
 
 
-def _matcher_of(calls: list[Call], files: list[File]) -> Callable[[Call, File], bool]:
+def _matcher_of(calls: list[ModelCall], attachments: list[Attachment]) -> Callable[[ModelCall, Attachment], bool]:
     """Returns a function that tells whether a call had an attachment.
 
     A library can download or convert one, so unknown names stand for the last attachments that no call names.
     """
-    lists, known = [call.names or [] for call in calls], {file.name for file in files}
+    lists, known = [call.names or [] for call in calls], {attachment.name for attachment in attachments}
     named = {name for names in lists for name in names}
     unknown = (name for name in reversed(max([[], *lists], key=len)) if name not in known)
-    found = {file: file.name if file.name in named else next(unknown, None) for file in reversed(files)}
-    for file, name in found.items():
-        file.sent_as = name or file.sent_as
+    found = {
+        attachment: attachment.name if attachment.name in named else next(unknown, None)
+        for attachment in reversed(attachments)
+    }
+    for attachment, name in found.items():
+        attachment.sent_as = name or attachment.sent_as
 
-    def has(call: Call, file: File) -> bool:
+    def had_file(call: ModelCall, attachment: Attachment) -> bool:
         if call.names is None:  # an earlier version, or a call before the first attachment came by steering
-            return not (call.is_answered and named)
-        return found[file] in call.names if found[file] else len(call.names) >= MAX_NAMES
+            return not (call.has_succeeded and named)
+        return found[attachment] in call.names if found[attachment] else len(call.names) >= MAX_NAMES
 
-    return has
+    return had_file

@@ -1,18 +1,22 @@
-"""The integrations turn model calls into streams. The clients of providers do not repeat a stream that breaks."""
+"""Recognizes the errors of a model's stream that breaks after it has begun.
+
+The integrations turn model calls into streams, so that readers see live text. The clients of providers retry a plain
+request, but not a broken stream. So the integrations must do that themselves.
+"""
 
 import json
 
 # By name, because each client brings its own HTTP library: httpx, httpx2, aiohttp or requests.
-_OF_CONNECTIONS = {"TransportError", "ClientPayloadError", "ClientConnectionError", "ChunkedEncodingError"}
-_BEFORE_A_REQUEST = {"ConnectError", "ConnectTimeout", "PoolTimeout", "ClientConnectorError"}
-_OF_LANGCHAIN_STREAMS = {"StreamChunkTimeoutError", "OpenAIResponsesServerError"}
+_CONNECTION_ERRORS = {"TransportError", "ClientPayloadError", "ClientConnectionError", "ChunkedEncodingError"}
+_ERRORS_BEFORE_REQUEST = {"ConnectError", "ConnectTimeout", "PoolTimeout", "ClientConnectorError"}
+_LANGCHAIN_STREAM_ERRORS = {"StreamChunkTimeoutError", "OpenAIResponsesServerError"}
 
 
 class StreamEndedEarly(ConnectionError):
-    """A stream has ended without an error, but before its answer was complete."""
+    """A stream has ended without an error, but before its reply was complete."""
 
 
-def is_break(error: BaseException, *, has_begun: bool) -> bool:
+def is_broken_stream(error: BaseException, *, has_begun: bool) -> bool:
     """Reports whether a stream may have failed after the provider had accepted its request.
 
     The same request without a stream can then succeed, or it fails as it does without runlog.
@@ -23,11 +27,11 @@ def is_break(error: BaseException, *, has_begun: bool) -> bool:
     """
     causes = _with_causes(error)
     names = {kind.__name__ for one in causes for kind in type(one).__mro__}
-    if names & _BEFORE_A_REQUEST:
+    if names & _ERRORS_BEFORE_REQUEST:
         return False
     if "APITimeoutError" in names:
         return has_begun
-    return bool(names & (_OF_CONNECTIONS | _OF_LANGCHAIN_STREAMS)) or any(map(_is_inside_stream, causes))
+    return bool(names & (_CONNECTION_ERRORS | _LANGCHAIN_STREAM_ERRORS)) or any(map(_is_inside_stream, causes))
 
 
 def _with_causes(error: BaseException) -> list[BaseException]:

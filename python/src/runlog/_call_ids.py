@@ -1,48 +1,49 @@
-"""How the id of a tool call in the log differs from that of the provider.
+"""Converts between the id of a tool call in the log and the id that the model provider knows.
 
 LiteLLM puts the thought signature of Gemini into an id, which is then too long for an event. The framework and the
-provider keep such an id. Events, questions and the names of steps have a short one.
+provider keep such an id. Events, interrupts and the names of steps have a short one.
 """
 
 import hashlib
 import re
 
-from ._events import Json
+from ._events import JsonObject
 
 _MAX_BYTES = 1024 - len("-result")  # the id of a result's message has this suffix
-_ORIGINAL = "runlog.callId"
+_ORIGINAL_ID_FIELD = "runlog.callId"
 
 
 def logged_id(call_id: str) -> str:
-    """Returns the id that a call has in the log. Such an id stays as it is."""
+    """Returns the id that a call has in the log: a hash if it is too long. An id from the log stays as it is."""
     encoded = call_id.encode(errors="surrogatepass")
     return call_id if len(encoded) <= _MAX_BYTES else f"call_{hashlib.sha256(encoded).hexdigest()[:32]}"
 
 
-def id_metadata(call_id: str) -> Json:
+def id_metadata(call_id: str) -> JsonObject:
     """Returns the metadata in which a call keeps a long id."""
-    return {} if logged_id(call_id) == call_id else {_ORIGINAL: call_id}
+    return {} if logged_id(call_id) == call_id else {_ORIGINAL_ID_FIELD: call_id}
 
 
-def provider_id(call: Json) -> str:
+def provider_id(call: JsonObject) -> str:
     """Returns the id that a model gets for a call of a transcript. The suffix of an id that was used before stays."""
-    id, original = str(call["id"]), (call.get("metadata") or {}).get(_ORIGINAL)
+    id, original = str(call["id"]), (call.get("metadata") or {}).get(_ORIGINAL_ID_FIELD)
     return id.replace(logged_id(original), original) if isinstance(original, str) else id
 
 
-def as_sent(call_id: str) -> str:
+def without_suffix(call_id: str) -> str:
     """Returns an id as its event has it. A transcript adds `--2` or `--r5` to an id that was used before."""
     return re.sub(r"(--r?\d+)+$", "", call_id)
 
 
-def find_call(messages: list[Json], call_id: str) -> Json | None:
+def find_call(messages: list[JsonObject], call_id: str) -> JsonObject | None:
     """Returns the newest call with an id of the thread's transcript. A branch can have another suffix, or none."""
     calls = [call for message in messages for call in message.get("toolCalls") or ()]
-    alike = [call for call in reversed(calls) if as_sent(call["id"]) == as_sent(call_id)]
+    alike = [call for call in reversed(calls) if without_suffix(call["id"]) == without_suffix(call_id)]
+    # The call with exactly this id wins, because False is less than True.
     return min(alike, key=lambda call: call["id"] != call_id, default=None)
 
 
-def open_call_ids(messages: list[Json]) -> set[str]:
+def open_call_ids(messages: list[JsonObject]) -> set[str]:
     """Returns the ids of the calls without a result. A new call with such an id would replace the earlier one."""
     made = {call["id"] for message in messages for call in message.get("toolCalls") or ()}
     return made - {message.get("toolCallId") for message in messages}

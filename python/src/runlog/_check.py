@@ -1,4 +1,7 @@
-"""New code replays the records of open runs as their next host would, but without a lease and without writes."""
+"""`Client.check`: finds the open runs that new code cannot continue.
+
+The new code replays the records of each run as its next host would, but without a lease and without writes.
+"""
 
 import asyncio
 import contextlib
@@ -9,20 +12,21 @@ from collections import Counter
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from ._cluster._append_batching import Appends
+from ._cluster._append_batching import AppendBatcher
 from ._cluster._lists import read_rows
 from ._cluster._nodes import logger
 from ._errors import RunlogError, describe
-from ._events import Json
+from ._events import JsonObject
 from ._hosting import Host, Hosting
-from ._lease._leases import Hold, Leases
+from ._lease._leases import HeldRun, Leases
 from ._records._same_name_order import REORDERED
 from ._run import Agent, Run
 from ._steps._execution import Execution
 
-_LANES = 16  # so many runs are read and replayed at the same time
-_LANE_TIME = 0.1  # an agent that needs longer probably waits for a missing call. These waits overlap
-_PATIENCE = 30.0  # for code outside steps before the end of the records
+_MAX_PARALLEL_REPLAYS = 16
+# A replay that needs longer probably waits for a missing call. It frees its slot, so that such waits overlap.
+_SLOT_TIME = 0.1
+_AGENT_TIMEOUT = 30.0  # for code outside steps before the end of the records
 _GRAPH = "%graph#1"  # the first record of a graph
 
 
@@ -68,7 +72,7 @@ class _Finding(NamedTuple):
 
 async def check(host: Host, agent: Agent, name: str | None, tenant: str, prefix: str, limit: int | None) -> Checked:
     """Replays the selected runs. The ids of all runs or threads that the program can see begin with `tenant`."""
-    lanes = asyncio.Semaphore(_LANES)
+    slots = asyncio.Semaphore(_MAX_PARALLEL_REPLAYS)
     tasks: list[asyncio.Task[_Finding | None]] = []
     left_out = Counter[str | None]()  # by agent
     try:
@@ -78,9 +82,9 @@ async def check(host: Host, agent: Agent, name: str | None, tenant: str, prefix:
             if (its_name := run.get("agent") or None) != name or not _has_prefix(run, prefix) or len(tasks) == limit:
                 left_out[its_name] += 1
                 continue
-            await lanes.acquire()
+            await slots.acquire()
             replay = _Replay(host, run, agent)
-            replay.begun.add_done_callback(lambda _: lanes.release())
+            replay.slot_freed.add_done_callback(lambda _: slots.release())
             tasks.append(asyncio.create_task(replay.run()))
         if left_out and not tasks:
             warning = "check has left out all %d open runs. The oldest has agent=%r. `agent` and `prefix` select runs"
@@ -95,53 +99,53 @@ async def check(host: Host, agent: Agent, name: str | None, tenant: str, prefix:
         await asyncio.gather(*tasks, return_exceptions=True)
 
 
-def _has_prefix(run: Json, prefix: str) -> bool:
+def _has_prefix(run: JsonObject, prefix: str) -> bool:
     """The list of an older node can only select by the id of the run, and `serve` selects by that of the thread."""
     return any(run[id].startswith(prefix) for id in ("runId", "threadId"))
 
 
 class _NoLeases(Leases):
-    async def release(self, hold: Hold, *, end: bool) -> None:
+    async def release(self, held_run: HeldRun, *, end: bool) -> None:
         """The run belongs to another host."""
 
 
-class _Replay(Appends):
-    """One run. It takes the place of the host's appends, and drops them."""
+class _Replay(AppendBatcher):
+    """The replay of one run. It stands in for the host's `AppendBatcher`, and drops all appends."""
 
-    def __init__(self, host: Host, run: Json, agent: Agent) -> None:
+    def __init__(self, host: Host, run: JsonObject, agent: Agent) -> None:
         super().__init__(host.nodes)
         leases = _NoLeases(host.nodes, host.leases.lease, host.leases.takeover)
         self._host = dataclasses.replace(host, appends=self, leases=leases, max_takeovers=sys.maxsize)
         as_next_host = {"holder": "check", "epoch": max(run["epoch"], 1) + 1}
-        self._hold = Hold(run | as_next_host, leases.lease, time.monotonic(), claimed=False)
-        self._hold.only_reads = True
+        self._held_run = HeldRun(run | as_next_host, leases.lease, time.monotonic(), claimed=False)
+        self._held_run.is_read_only = True
         self._agent, self._is_held = agent, (run.get("lease") or {}).get("state") == "held"
         self._execution: Execution | None = None
-        self.begun: asyncio.Future[None] = self._hold.loop.create_future()
-        """Is done when the replay no longer needs its lane."""
+        self.slot_freed: asyncio.Future[None] = self._held_run.loop.create_future()
+        """Is done when the replay no longer counts for `_MAX_PARALLEL_REPLAYS`."""
 
-    async def send(self, run_id: str, head: Json, events: bytes, **times: object) -> Json:
+    async def send(self, run_id: str, numbers: JsonObject, events: bytes, **options: object) -> JsonObject:
         if self._is_complete():  # the agent must not get an outcome that the log does not have
-            raise _over()
+            raise _check_over_error()
         return {}
 
     async def run(self) -> _Finding | None:
-        """Returns None if the run is skipped."""
-        hosting = asyncio.create_task(Hosting(self._host, self._hold).run(self._call))
-        deadline, pause = time.monotonic() + _PATIENCE, 0.005
+        """Replays the run up to the end of its records. Returns None if the run is skipped."""
+        hosting = asyncio.create_task(Hosting(self._host, self._held_run).run(self._call))
+        deadline, pause = time.monotonic() + _AGENT_TIMEOUT, 0.005
         try:
             while not hosting.done() and not self._is_complete():
                 if not self._execution:
-                    deadline = time.monotonic() + _PATIENCE
+                    deadline = time.monotonic() + _AGENT_TIMEOUT
                 elif time.monotonic() > deadline:
                     break
                 await asyncio.wait([hosting], timeout=pause)
                 pause = min(2 * pause, 0.5) if self._execution else pause
-                if pause > _LANE_TIME:
-                    self.begun.cancel()
+                if pause > _SLOT_TIME:
+                    self.slot_freed.cancel()
         finally:
-            self.begun.cancel()
-            self._hold.stop(_over())
+            self.slot_freed.cancel()
+            self._held_run.stop(_check_over_error())
             with contextlib.suppress(asyncio.CancelledError):
                 await asyncio.wait([hosting])
         outcome = hosting.result()
@@ -159,20 +163,22 @@ class _Replay(Appends):
         self._execution = run._execution
         self._execution.verdict.is_hurried = True
         if not _has_steps(self._execution):
-            self._hold.stop(_over())
+            self._held_run.stop(_check_over_error())
             return None
         return await self._agent(run)
 
     def _is_complete(self) -> bool:
+        """Returns whether the agent has reached the end of the records."""
         if not (execution := self._execution) or execution.scopes.agent.behind:
             return False
         return not execution.owes_graph or execution.skips_graph
 
     def _reordering(self, execution: Execution) -> Reordered | None:
         step = execution.scopes.agent.early_calls.reordered
-        return Reordered(self._hold.run_id, step, REORDERED % step) if step else None
+        return Reordered(self._held_run.run_id, step, REORDERED % step) if step else None
 
     def _divergence(self, execution: Execution, error: BaseException | None) -> Diverged | None:
+        """Returns how the agent differs from the records, if it does. `error` is what it has raised."""
         entry, verdict = execution.scopes.agent.missing, execution.verdict.error
         if entry and entry.kind == "cancel" and not verdict and not error:  # a long timeout may still cancel it
             return None
@@ -186,14 +192,14 @@ class _Replay(Appends):
         elif error:
             message = f"The agent throws before it calls the step {step}: {describe(error)}"
         else:
-            message = f"The agent has not called the step {step} within {_PATIENCE:g} s."
-        return Diverged(self._hold.run_id, step, message)
+            message = f"The agent has not called the step {step} within {_AGENT_TIMEOUT:g} s."
+        return Diverged(self._held_run.run_id, step, message)
 
 
 def _has_steps(execution: Execution) -> bool:
     return bool(execution.journal.begun or execution.journal.finished)
 
 
-def _over() -> RunlogError:
+def _check_over_error() -> RunlogError:
     """With this code, a host leaves a run without any request."""
     return RunlogError("fenced", "the check is over")

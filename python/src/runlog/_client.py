@@ -1,4 +1,7 @@
-"""The client of a cluster."""
+"""`Client`, the entry point of the package.
+
+It checks the arguments of each call, and leaves the work to other modules.
+"""
 
 import asyncio
 import dataclasses
@@ -21,7 +24,14 @@ from ._check import Checked, check
 from ._cluster._access import read_access
 from ._cluster._change_feed import EDITS, follow_changes, sync_runs
 from ._cluster._history import read_history, read_state
-from ._cluster._levels import CHANGES, DAILY_WORK, ENDINGS, JOBS, LIFETIMES, Levels
+from ._cluster._levels import (
+    LEVEL_9_RETRIES,
+    LEVEL_10_ENDINGS,
+    LEVEL_11_JOBS,
+    LEVEL_12_CHANGES,
+    LEVEL_13_LIFETIMES,
+    Levels,
+)
 from ._cluster._lists import Filter, Metadata, period_of, query_of, read_rows
 from ._cluster._nodes import Nodes, logger, milliseconds, run_path, schedule_path, thread_path
 from ._cluster._run_reads import find_run, read_completed, read_events, read_unset_of_result
@@ -34,9 +44,9 @@ from ._events import to_bytes
 from ._handler import LONGEST_INVOCATION, WakeHandler
 from ._hosting import Host, Hosting, Outcome
 from ._lease._claims import MAX_TAKEOVERS, Claims
-from ._lease._leases import Hold
+from ._lease._leases import HeldRun
 from ._option_names import check_names, flag_of, with_checked_methods
-from ._run import Agent, Run, declared
+from ._run import Agent, Run, with_typed_input
 from ._runtime._signals import handle_in_this_process
 from ._serve import Serving
 from ._session import Session, Settings
@@ -48,7 +58,7 @@ from ._typed import (
     RunId,
     TypedAgent,
     agent_of_id,
-    input_members,
+    input_fields,
     name_of_agent,
     read_returned,
     typed_id,
@@ -150,10 +160,10 @@ class Client:
         if max_takeovers < 0:
             raise ValueError(f"max_takeovers must be 0 or more, not {max_takeovers}")
         self._tenant = Tenant(tenant)
-        read = read_access(access)
-        nodes = ((urls,) if isinstance(urls, str) else tuple(urls)) if urls else read.servers
-        headers = _checked_headers(headers, read.headers())
-        self._first_session = Session(Settings(nodes, read, headers, lease, takeover, holder))
+        parsed_access = read_access(access)
+        nodes = ((urls,) if isinstance(urls, str) else tuple(urls)) if urls else parsed_access.servers
+        headers = _checked_headers(headers, parsed_access.headers())
+        self._first_session = Session(Settings(nodes, parsed_access, headers, lease, takeover, holder))
         self._keep_waiting = flag_of(keep_waiting, "keep_waiting")
         self._max_takeovers = max_takeovers
         self._around, self._global_hooks = checked_around(around), flag_of(global_hooks, "global_hooks")
@@ -234,8 +244,8 @@ class Client:
         tenant, host = self._tenant, self._host(isinstance(agent, TypedAgent) if result is None else result)
         run_id = tenant.in_cluster(await self._new_run_id(thread_id, None) if run_id is None else run_id)
         new = tenant.sent({"input": input, "metadata": metadata, "parentRunId": parent_run_id, "onBusy": on_busy})
-        hold = await host.leases.acquire(run_id, tenant.in_cluster(thread_id), new, name, wait)
-        return await self._answer(host, fn, None, hold)
+        held_run = await host.leases.acquire(run_id, tenant.in_cluster(thread_id), new, name, wait)
+        return await self._execute(host, fn, None, held_run)
 
     @overload
     async def serve(
@@ -280,7 +290,7 @@ class Client:
         result: bool | None = None,
         summarize: Summarize | None = None,
     ) -> None:
-        """Claims the runs that were created without a host, and answers them with `fn`, also after a host has died.
+        """Claims the runs that were created without a host, and executes them with `fn`, also after a host has died.
 
         - `agent` selects the runs with this name. Without it, the runs have no name.
         - `prefix` selects the threads whose id begins with it.
@@ -341,10 +351,10 @@ class Client:
 
         - For `work` after the request has arrived, it claims runs and begins steps.
         - Running steps then have `within` to finish. The limit of the platform must be 3 s more than both times.
-        - It answers early after `idle` without a run. The other arguments are those of `serve`.
+        - It returns early after `idle` without a run. The other arguments are those of `serve`.
 
-        It answers 401 to a wrong or old signature, 409 to a repeated request, and 400 to a subscription for other
-        runs. It answers 503 after `drain`, and if the cluster cannot be used or has an older node. A run fails with
+        It returns 401 to a wrong or old signature, 409 to a repeated request, and 400 to a subscription for other
+        runs. It returns 503 after `drain`, and if the cluster cannot be used or has an older node. A run fails with
         `too_many_takeovers` if more than `max_takeovers` invocations in a row cut its step off.
         """
         fn, name = _function_and_name(fn, agent)
@@ -395,7 +405,7 @@ class Client:
             raise ValueError(f"max must be a whole number from 1, not {max!r}")
         fn = summarizing(fn, summarize)
         if summarize:
-            await self._session.levels.require(LIFETIMES, "summarize")
+            await self._session.levels.require(LEVEL_13_LIFETIMES, "summarize")
         found = await check(self._host(False), fn, name, self._tenant.prefix, self._tenant.in_cluster(prefix), max)
         diverged = [dataclasses.replace(one, run_id=self._tenant.in_program(one.run_id)) for one in found.diverged]
         reordered = [dataclasses.replace(one, run_id=self._tenant.in_program(one.run_id)) for one in found.reordered]
@@ -405,7 +415,7 @@ class Client:
         """Hands the runs of `serve` and `record` over to other hosts without cutting off a step.
 
         The client takes no more runs. Running steps finish, and no new step begins. After `within`, it releases the
-        remaining runs as the end of `async with` does. If the cluster then does not answer, it returns 2 s later, and
+        remaining runs as the end of `async with` does. If the cluster then does not respond, it returns 2 s later, and
         the leases expire. The other methods still work.
         """
         _check_drain_time(within)
@@ -448,7 +458,7 @@ class Client:
         new_branch: bool = False,
         takeover: float | timedelta | None = None,
     ) -> str:
-        """Creates a run for `serve` to answer, and returns its id. The same `key` gives the same run.
+        """Creates a run for `serve` to execute, and returns its id. The same `key` gives the same run.
 
         - `agent` is a name or a TypedAgent. Only a `serve` with this name gets the run.
         - `on_busy` says what happens if the thread has open runs. `reject` raises, `enqueue` waits for their end,
@@ -460,7 +470,8 @@ class Client:
         - `retain` is how long the run is kept after its end. `math.inf` is for ever.
         - `keep_waiting` lets the run wait however long no host is alive, so it never ends as `lost`. Use it for jobs.
           The default is that of the client.
-        - `priority` orders the ready runs of one tenant. Children, answers and retries inherit it, and `keep_waiting`.
+        - `priority` orders the ready runs of one tenant. Children, resumed runs and retries inherit it, and
+          `keep_waiting`.
         - `metadata` is for filters, and the agent can read it.
         - The run follows `parent_run_id`, by default the newest run of its thread. With `new_branch`, it follows none.
         - `takeover` is how long the run may be ready while no host is alive. The default is that of the client.
@@ -469,14 +480,18 @@ class Client:
         """
         if key == "":
             warn_once("the key of ask is empty, so a repeated call creates another run")
-        members = _run_members(input, agent, limit, priority, timeout, metadata)
-        window = self._session.settings.takeover if takeover is None else seconds_of(takeover, "takeover")
-        members |= {"takeoverMs": milliseconds(window), "onBusy": on_busy, "threadId": thread_id}
-        members |= {"parentRunId": parent_run_id, "newBranch": flag_of(new_branch, "new_branch") or None}
-        keeps = self._keep_waiting if keep_waiting is None else flag_of(keep_waiting, "keep_waiting")
-        members |= {"keepWaiting": keeps or None, "startAt": start_time(start_at), "retainMs": _retain_ms(retain)}
-        members |= {"runId": await self._new_run_id(thread_id, key) if run_id is None else run_id}
-        return typed_id(self._tenant.in_program(await self._session.asking.ask(self._tenant.sent(members), key)), agent)
+        fields = _run_fields(input, agent, limit, priority, timeout, metadata)
+        takeover_window = self._session.settings.takeover if takeover is None else seconds_of(takeover, "takeover")
+        fields |= {"takeoverMs": milliseconds(takeover_window), "onBusy": on_busy, "threadId": thread_id}
+        fields |= {"parentRunId": parent_run_id, "newBranch": flag_of(new_branch, "new_branch") or None}
+        keeps_waiting = self._keep_waiting if keep_waiting is None else flag_of(keep_waiting, "keep_waiting")
+        fields |= {
+            "keepWaiting": keeps_waiting or None,
+            "startAt": start_time(start_at),
+            "retainMs": _retain_ms(retain),
+        }
+        fields |= {"runId": await self._new_run_id(thread_id, key) if run_id is None else run_id}
+        return typed_id(self._tenant.in_program(await self._session.asking.ask(self._tenant.sent(fields), key)), agent)
 
     @overload
     async def retry(
@@ -569,25 +584,25 @@ class Client:
         - Without `paused`, a pause stays as it is.
         - The other arguments apply to each run, as in `ask`.
         """
-        members = _run_members(input, agent, limit, priority, timeout, metadata)
-        members |= {"cron": cron, "zone": zone, "paused": paused}
+        fields = _run_fields(input, agent, limit, priority, timeout, metadata)
+        fields |= {"cron": cron, "zone": zone, "paused": paused}
         if retain is not None:
-            members["retainMs"] = _retain_ms(retain)
-            await self._levels.require(CHANGES, "retain of a schedule")
-        await self._levels.require(JOBS, "schedules")
+            fields["retainMs"] = _retain_ms(retain)
+            await self._levels.require(LEVEL_12_CHANGES, "retain of a schedule")
+        await self._levels.require(LEVEL_11_JOBS, "schedules")
         return self._received(
-            await self._nodes.send("PUT", schedule_path(self._tenant.in_cluster(schedule_id)), members)
+            await self._nodes.send("PUT", schedule_path(self._tenant.in_cluster(schedule_id)), fields)
         )
 
     async def schedules(self, *, prefix: str | None = None) -> AsyncIterator[dict[str, Any]]:
         """Yields the schedules whose id begins with `prefix`, in order of their ids."""
-        await self._levels.require(JOBS, "schedules")
+        await self._levels.require(LEVEL_11_JOBS, "schedules")
         async for schedule in self._list("schedules", Filter(), self._tenant.selection(prefix)):
             yield schedule
 
     async def unschedule(self, schedule_id: str) -> None:
         """Removes a schedule, if it exists. Its runs stay."""
-        await self._levels.require(JOBS, "schedules")
+        await self._levels.require(LEVEL_11_JOBS, "schedules")
         await self._nodes.send("DELETE", schedule_path(self._tenant.in_cluster(schedule_id)))
 
     @overload
@@ -643,7 +658,7 @@ class Client:
         run_id, sent = self._tenant.in_cluster(run_id), self._tenant.sent_event
         body = to_bytes(sent(events) if isinstance(events, dict) else [*map(sent, events)])
         session = self._session
-        async with session.appending.take(run_id):
+        async with session.appending.locked(run_id):
             # Without the caller's numbers, each call begins a producer epoch. So a failed call leaves no gap.
             head = {
                 "producerId": session.producer if producer is None else producer,
@@ -668,13 +683,13 @@ class Client:
         return cast(ThreadInfo, self._received(await self._nodes.read(self._thread_path(thread_id))))
 
     async def history(self, thread_id: str, *, turns: int | None = None, before: str | None = None) -> History:
-        """Returns the branch of a thread's newest run: without the answers that the user has replaced.
+        """Returns the branch of a thread's newest run: without the replies that the user has replaced.
 
-        With `turns`, it has only so many of the newest questions, with their answers. If there are older ones, pass
+        With `turns`, it has only so many of the newest user messages, with their replies. If there are older ones, pass
         `nextCursor` as `before` to get them.
         """
         if turns is not None or before is not None:
-            await self._levels.require(LIFETIMES, "a page of a history")
+            await self._levels.require(LEVEL_13_LIFETIMES, "a page of a history")
         history = await read_history(self._nodes, self._tenant.in_cluster(thread_id), turns, before)
         return cast(History, self._received(history))
 
@@ -733,13 +748,13 @@ class Client:
         thread_id: str | None = None,
         agent: AnyAgent | None = None,
     ) -> AsyncIterator[dict[str, Any]]:
-        """Yields the questions of all threads whose id begins with `prefix`, each with its `threadId` and `runId`.
+        """Yields the interrupts of all threads whose id begins with `prefix`, each with its `threadId` and `runId`.
 
-        `thread_id` selects those of one thread, and `agent` those that the runs of an agent have asked.
+        `thread_id` selects those of one thread, and `agent` those that the runs of an agent have raised.
         """
-        await self._levels.require(DAILY_WORK, "a request for the list of interrupts")
+        await self._levels.require(LEVEL_9_RETRIES, "a request for the list of interrupts")
         if thread_id is not None or agent is not None:
-            await self._levels.require(ENDINGS, "the thread or the agent in a request for interrupts")
+            await self._levels.require(LEVEL_10_ENDINGS, "the thread or the agent in a request for interrupts")
         query = self._tenant.selection(prefix, thread_id) | {"status": status, "agent": name_of_agent(agent)}
         async for interrupt in self._list("interrupts", Filter(), query):
             yield interrupt
@@ -752,13 +767,13 @@ class Client:
         thread_prefix: str | None = None,
         edits: bool = False,
     ) -> AsyncIterator[dict[str, Any]]:
-        """Yields the changes of runs, for ever: the new ones, or those behind the `offset` that `after` names.
+        """Yields the changes of runs, for ever: the new ones, or those after the `offset` that `after` names.
 
         `edits` adds `deleted`, `purged`, `updated` and `threadUpdated`, which have no `status`.
         """
         selection = self._tenant.selection(prefix, None, thread_prefix) if prefix or thread_prefix else {}
         if selection or edits:
-            await self._levels.require(CHANGES, "the prefixes and edits of changes")
+            await self._levels.require(LEVEL_12_CHANGES, "the prefixes and edits of changes")
         async for change in follow_changes(self._nodes, selection, after):
             if change["threadId"].startswith(self._tenant.prefix) and (edits or change["change"] not in EDITS):
                 yield self._received(change)
@@ -776,7 +791,7 @@ class Client:
 
         If an item has `next`, save it in one transaction with your rows, and pass it as `offset` after a restart.
         """
-        await self._levels.require(CHANGES, "deletions and patches in the changes", math.inf)
+        await self._levels.require(LEVEL_12_CHANGES, "deletions and patches in the changes", math.inf)
         selection = self._tenant.selection(prefix, None, thread_prefix)
         async for item in sync_runs(self._nodes, selection, None if offset is None else int(offset)):
             yield self._received(item)
@@ -788,18 +803,18 @@ class Client:
         metadata: dict[str, Any] | None = None,
         retain: float | timedelta | EllipsisType | None = ...,
     ) -> RunInfo:
-        """Merges members into the metadata of a run, also after its end, and returns the run. None removes one.
+        """Merges fields into the metadata of a run, also after its end, and returns the run. None removes one.
 
         `retain` is how long the run is kept after its end. `math.inf` is for ever, and None leaves it to the cluster.
         """
-        members: dict[str, Any] = {} if metadata is None else {"metadata": metadata}
-        members |= {} if retain is ... else {"retainMs": _retain_ms(retain)}
+        fields: dict[str, Any] = {} if metadata is None else {"metadata": metadata}
+        fields |= {} if retain is ... else {"retainMs": _retain_ms(retain)}
         path = run_path(self._tenant.in_cluster(run_id))
-        return cast(RunInfo, self._received(await self._nodes.send("PATCH", path, to_bytes(members))))
+        return cast(RunInfo, self._received(await self._nodes.send("PATCH", path, to_bytes(fields))))
 
     async def patch_thread(self, thread_id: str, *, metadata: dict[str, Any]) -> dict[str, Any]:
-        """Merges members into the metadata of a thread, and returns `threadId` and `metadata`. None removes one."""
-        await self._levels.require(DAILY_WORK, "the metadata of a thread")
+        """Merges fields into the metadata of a thread, and returns `threadId` and `metadata`. None removes one."""
+        await self._levels.require(LEVEL_9_RETRIES, "the metadata of a thread")
         return self._received(await self._nodes.send("PATCH", self._thread_path(thread_id), {"metadata": metadata}))
 
     async def delete_thread(self, thread_id: str, *, cancel: bool = False, children: bool = False) -> None:
@@ -810,7 +825,7 @@ class Client:
         """
         path = self._thread_path(thread_id)
         if chosen := [name for name, value in (("cancel", cancel), ("children", children)) if flag_of(value, name)]:
-            await self._levels.require(LIFETIMES, f"the option {chosen[0]} of delete_thread")
+            await self._levels.require(LEVEL_13_LIFETIMES, f"the option {chosen[0]} of delete_thread")
             path += "?" + "&".join(f"{name}=true" for name in chosen)
         await self._nodes.send("DELETE", path)
 
@@ -870,10 +885,10 @@ class Client:
 
         If the host does not end the run `within` that time, the cluster does.
         """
-        members: dict[str, Any] = {"reason": reason} if reason else {}
-        members |= {} if within is None else {"withinMs": milliseconds(seconds_of(within, "within"))}
+        fields: dict[str, Any] = {"reason": reason} if reason else {}
+        fields |= {} if within is None else {"withinMs": milliseconds(seconds_of(within, "within"))}
         try:
-            await self._nodes.send("POST", run_path(self._tenant.in_cluster(run_id), "/cancel"), members)
+            await self._nodes.send("POST", run_path(self._tenant.in_cluster(run_id), "/cancel"), fields)
         except RunlogError as error:
             if error.code != "run_ended":
                 raise
@@ -881,16 +896,20 @@ class Client:
     async def ticket(
         self, grants: Sequence[Grant], *, expires_in: float | timedelta = 3600.0, sub: str | None = None
     ) -> str:
-        """Returns a credential with a part of this client's permissions, for a web page or an untrusted host.
+        """Returns a credential with a part of this client's permissions, for a frontend or an untrusted host.
 
         It is valid for at most a day. `sub` names its user in the audit log.
         """
-        members: dict[str, Any] = {"grants": [self._tenant.grant(_checked_grant(grant)) for grant in grants]}
-        members |= {"expiresInMs": milliseconds(seconds_of(expires_in, "expires_in"))} | ({"sub": sub} if sub else {})
-        return str((await self._nodes.send("POST", "/v1/tickets", members))["ticket"])
+        fields: dict[str, Any] = {"grants": [self._tenant.grant(_checked_grant(grant)) for grant in grants]}
+        fields |= {"expiresInMs": milliseconds(seconds_of(expires_in, "expires_in"))} | ({"sub": sub} if sub else {})
+        return str((await self._nodes.send("POST", "/v1/tickets", fields))["ticket"])
 
-    async def _answer(self, host: Host, fn: Agent, on_end: Callable[[Outcome], object] | None, hold: Hold) -> Outcome:
-        outcome = dataclasses.replace(await Hosting(host, hold).run(fn), run_id=self._tenant.in_program(hold.run_id))
+    async def _execute(
+        self, host: Host, fn: Agent, on_end: Callable[[Outcome], object] | None, held_run: HeldRun
+    ) -> Outcome:
+        outcome = dataclasses.replace(
+            await Hosting(host, held_run).run(fn), run_id=self._tenant.in_program(held_run.run_id)
+        )
         if on_end:
             try:
                 on_end(outcome)
@@ -899,7 +918,10 @@ class Client:
         return outcome
 
     async def _new_run_id(self, thread_id: str | None, key: str | None) -> str | None:
-        """Only a secure cluster gives a run the tenant of its thread. There, a ticket for a thread may name no run."""
+        """Returns an id for a new run of a tenant, or None if the cluster should choose it.
+
+        Only a secure cluster gives a run the tenant of its thread. There, a ticket for a thread may name no run.
+        """
         if not self._tenant.prefix or (thread_id is not None and not await self._session.asking.is_open()):
             return None
         return str(uuid.uuid5(uuid.NAMESPACE_OID, f"{thread_id or ''} {key}") if key else uuid.uuid4())
@@ -910,11 +932,11 @@ class Client:
 
     async def _events(self, events: Any) -> AsyncIterator[tuple[Any, dict[str, Any]]]:
         async with aclosing(events):
-            async for place, event in events:
-                yield place, self._tenant.received_event(event)
+            async for position, event in events:
+                yield position, self._tenant.received_event(event)
 
-    def _received(self, answer: dict[str, Any]) -> dict[str, Any]:
-        return cast(dict[str, Any], self._tenant.received(answer))
+    def _received(self, response: dict[str, Any]) -> dict[str, Any]:
+        return cast(dict[str, Any], self._tenant.received(response))
 
     def _thread_path(self, thread_id: str) -> str:
         return thread_path(self._tenant.in_cluster(thread_id))
@@ -927,7 +949,7 @@ class Client:
         concurrency: int,
         idle: float | None,
         on_end: Callable[[Outcome], object] | None,
-        shows_result: bool,
+        publishes_result: bool,
         summarize: Summarize | None,
     ) -> Callable[[Session], Awaitable[int]]:
         """Checks the arguments of `serve`, and returns a function that serves with them."""
@@ -937,25 +959,27 @@ class Client:
             raise ValueError(f"idle must be 0 or more seconds, not {idle}")
         if on_end is not None and (not callable(on_end) or inspect.iscoroutinefunction(on_end)):
             raise TypeError(f"on_end must be a function that takes the outcome and is not async, not {on_end!r}")
-        wanted: dict[str, Any] = {"prefix": self._tenant.in_cluster(prefix)} | ({} if name is None else {"agent": name})
-        wanted |= {"maxTakeovers": int(min(self._max_takeovers, MAX_TAKEOVERS))}
+        selection: dict[str, Any] = {"prefix": self._tenant.in_cluster(prefix)} | (
+            {} if name is None else {"agent": name}
+        )
+        selection |= {"maxTakeovers": int(min(self._max_takeovers, MAX_TAKEOVERS))}
         fn = summarizing(fn, summarize, trusts_claims=True)
 
         def serve(session: Session) -> Awaitable[int]:
             leases = session.leases
-            terms = leases.terms() | wanted | {"takeoverMs": milliseconds(leases.takeover)}
+            claim_fields = leases.lease_fields() | selection | {"takeoverMs": milliseconds(leases.takeover)}
             above_chars = summarize.above_chars if summarize else None
-            claims = Claims(session.nodes, session.levels, terms, self._session.works_on, above_chars)
-            host = dataclasses.replace(self._host(shows_result, session), summarizes=summarize is not None)
-            answer = functools.partial(self._answer, host, fn, on_end)
-            return Serving(claims, leases, answer, concurrency, math.inf if idle is None else idle).run()
+            claims = Claims(session.nodes, session.levels, claim_fields, self._session.works_on, above_chars)
+            host = dataclasses.replace(self._host(publishes_result, session), summarizes=summarize is not None)
+            execute = functools.partial(self._execute, host, fn, on_end)
+            return Serving(claims, leases, execute, concurrency, math.inf if idle is None else idle).run()
 
         return serve
 
-    def _host(self, shows_result: bool, session: Session | None = None) -> Host:
+    def _host(self, publishes_result: bool, session: Session | None = None) -> Host:
         of, takeovers = session or self._session, self._max_takeovers
         parts = (of.nodes, of.appends, of.leases, of.levels, of.skips)
-        return Host(*parts, takeovers, shows_result, self._tenant, self._around, self._global_hooks)
+        return Host(*parts, takeovers, publishes_result, self._tenant, self._around, self._global_hooks)
 
     @property
     def _session(self) -> Session:
@@ -970,7 +994,7 @@ class Client:
         return self._session.levels
 
 
-def _run_members(
+def _run_fields(
     input: Any,
     agent: AnyAgent | None,
     limit: Limit | None,
@@ -978,26 +1002,26 @@ def _run_members(
     timeout: float | timedelta | None,
     metadata: dict[str, Any] | None,
 ) -> dict[str, Any]:
-    """Returns the members that a new run and a schedule have in common."""
-    members = input_members(input, agent, metadata) | {"limit": checked_limit(limit)}
-    return members | {"priority": checked_priority(priority), "timeoutMs": timeout_ms(timeout)}
+    """Returns the fields that a new run and a schedule have in common."""
+    fields = input_fields(input, agent, metadata) | {"limit": checked_limit(limit)}
+    return fields | {"priority": checked_priority(priority), "timeoutMs": timeout_ms(timeout)}
 
 
 def _checked_headers(headers: Mapping[str, str] | None, of_access: Iterable[str]) -> Mapping[str, str] | None:
     if headers is not None and not isinstance(headers, Mapping):
         raise TypeError(f"headers must be a mapping, not {type(headers).__name__}")
-    own = {"accept", "content-length", "content-type", "host", "runlog-client-level", "user-agent"}
-    own.update(map(str.lower, of_access))
+    reserved = {"accept", "content-length", "content-type", "host", "runlog-client-level", "user-agent"}
+    reserved.update(map(str.lower, of_access))
     for name, value in (headers or {}).items():
         if not isinstance(value, str) or not re.fullmatch(r"[\w-]+:[!-~]([ -~]*[!-~])?", f"{name}:{value}", re.ASCII):
             raise ValueError(f"the header {name!r} needs a valid name, and a str of printable ASCII as its value")
-        if name.lower() in own:
+        if name.lower() in reserved:
             raise ValueError(f"the client sets the header {name} itself")
     return headers
 
 
 def _checked_grant(grant: Grant) -> dict[str, Any]:
-    """A member that a node ignores would give the ticket more rights than the program means."""
+    """Rejects unknown fields. A field that a node ignores would give the ticket more rights than the program means."""
     if not isinstance(grant, dict):
         raise TypeError(f"ticket takes a list of grants, which are dicts, not {grant!r}")
     check_names("a grant", grant, Grant.__annotations__)
@@ -1008,12 +1032,12 @@ def _checked_grant(grant: Grant) -> dict[str, Any]:
 
 
 def _function_and_name(fn: Agent | None, agent: AnyAgent | Agent | None) -> tuple[Agent, str | None]:
-    """Before agents had names, `agent` was the parameter for the function."""
+    """Returns the agent's function and its name. In the deprecated form of a call, `agent` is the function."""
     if fn is None and not isinstance(agent, str | TypedAgent):
         fn, agent = agent, None
     if not callable(fn):
         raise TypeError(f"the agent must be an async function that takes the run, not {type(fn).__name__}")
-    return declared(fn, agent if isinstance(agent, TypedAgent) else None), name_of_agent(agent)
+    return with_typed_input(fn, agent if isinstance(agent, TypedAgent) else None), name_of_agent(agent)
 
 
 def _retain_ms(retain: float | timedelta | None) -> int | None:

@@ -1,4 +1,8 @@
-"""The clock by which the steps of one run wait. Its times are milliseconds since 1970."""
+"""The clock by which the steps of one run wait. Its times are milliseconds since 1970.
+
+A wait is stored with its end, and another host can continue it. The clocks of hosts differ, so the record also says how
+the writer's clock relates to the log's time. In tests, a temporary node can skip time, and this clock follows it.
+"""
 
 import asyncio
 import math
@@ -6,12 +10,13 @@ import time
 from collections.abc import Callable
 from datetime import datetime, timedelta
 
-from ._events import Json
+from ._events import JsonObject
 
 _MAX_SECONDS = 1e9
 _MAX_DRIFT = 1000  # after a larger difference, somebody has set the clock of this host
 _MAX_DRIFT_IN_TESTS = 2
-_MAX_ANSWER_TIME = 2000
+# The cluster's clock can seem so far ahead only because its response took time.
+_MAX_RESPONSE_TIME = 2000
 
 
 def wall_time() -> float:
@@ -22,19 +27,21 @@ def wall_time() -> float:
 class Clock:
     """Follows the clock of this host, unless that is set during the run. No wait ends early because of any clock."""
 
-    def __init__(self, run: Json, asked: float) -> None:
-        """The cluster has answered with `run` after the monotonic time `asked`."""
+    def __init__(self, run: JsonObject, requested_at: float) -> None:
+        """`run` is the cluster's response to a request that was sent at the monotonic time `requested_at`."""
         # A test can freeze the clocks of the module time. Its waits must still end, also directly after a skip.
         is_test = run.get("skippedMs") is not None
         self._steady_time = asyncio.get_running_loop().time if is_test else time.monotonic
         self._max_drift = _MAX_DRIFT_IN_TESTS if is_test else _MAX_DRIFT
-        self._wall, self._began = wall_time(), self._steady_time()
+        self._start_wall_time, self._start_steady_time = wall_time(), self._steady_time()
         now = run.get("now")
-        self.skew: int = math.floor(now - self._wall) if now else 0
+        self.skew: int = math.floor(now - self._start_wall_time) if now else 0
         """The log's time is at least so far ahead."""
-        self._most_skew = self.skew + math.ceil(max(time.monotonic() - asked, 0) * 1000)
+        # The log's time is at most so far ahead, because the response can be as old as the request.
+        self._max_skew = self.skew + math.ceil(max(time.monotonic() - requested_at, 0) * 1000)
         self._leaps: int | None = run.get("leaps")  # how far the log's time has moved while no leader measured it
-        self._cluster_ahead: float | None = run["clock"] - self._wall if run.get("clock") else None
+        # How far the clock on which the nodes agree is ahead of this host's.
+        self._cluster_ahead: float | None = run["clock"] - self._start_wall_time if run.get("clock") else None
         self._skipped_before: int | None = run.get("skippedMs")
         self._skipped = 0
         self.on_skip: Callable[[], None] = lambda: None
@@ -42,11 +49,11 @@ class Clock:
 
     @property
     def can_skip(self) -> bool:
-        """Whether the run is at a temporary node."""
+        """Whether the run is at a temporary node, whose time a test can skip."""
         return self._skipped_before is not None
 
     def skip_to(self, total: int) -> None:
-        """Follows a temporary node, whose skips have reached a sum."""
+        """Follows a temporary node, which has skipped `total` milliseconds since its start."""
         if self._skipped_before is not None and total - self._skipped_before > self._skipped:
             self._skipped = total - self._skipped_before
             self.on_skip()
@@ -60,21 +67,21 @@ class Clock:
         return math.ceil(self.now() + min(seconds, _MAX_SECONDS) * 1000)
 
     def of_wall_time(self, moment: float) -> float:
-        """Converts a time that the agent has named."""
-        difference = self._wall + (self._steady_time() - self._began) * 1000 - wall_time()
+        """Converts a time of this host's wall clock, such as one that the agent has named, to this clock."""
+        difference = self._start_wall_time + (self._steady_time() - self._start_steady_time) * 1000 - wall_time()
         return moment + self._skipped + (difference if abs(difference) > self._max_drift else 0)
 
     def for_cluster(self, moment: datetime) -> datetime:
         """Converts a time that the agent has named to the clock on which the nodes agree. It never gets earlier."""
         ahead = 0 if self._cluster_ahead is None else self._cluster_ahead + self.of_wall_time(0)
-        return moment + timedelta(milliseconds=ahead) if ahead > _MAX_ANSWER_TIME else moment
+        return moment + timedelta(milliseconds=ahead) if ahead > _MAX_RESPONSE_TIME else moment
 
-    def members(self, until: int) -> Json:
-        """Returns the members of a record from which a host with another clock learns when a wait ends."""
-        clock = {"skew": self._most_skew, "leaps": self._leaps}
+    def wait_fields(self, until: int) -> JsonObject:
+        """Returns the fields of a record from which a host with another clock learns when a wait ends."""
+        clock = {"skew": self._max_skew, "leaps": self._leaps}
         return {"until": until} | ({} if self._leaps is None else {"clock": clock})
 
-    def convert(self, record: Json) -> None:
+    def convert(self, record: JsonObject) -> None:
         """Changes the `until` in the record of another host to this clock."""
         clock = record.get("clock")
         if self._leaps is None or not isinstance(clock, dict) or not record.get("until"):

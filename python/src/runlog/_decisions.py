@@ -1,15 +1,15 @@
-"""The decisions in the input of a run, and the calls that they are about.
+"""Reads the decisions with which a run resumes interrupts, and the tool calls that they are about.
 
-An approver sees a call as the asking run has stored it. Later runs can change or replace it in the conversation.
+An approver sees a call as the interrupted run has stored it. Later runs can change or replace it in the conversation.
 """
 
 from dataclasses import dataclass
 from typing import Any
 
-from ._approval_payload import says
-from ._cluster._history import read_asked_call, read_branch, read_questions
+from ._approval_payload import has_approved_value
+from ._cluster._history import read_branch, read_interrupted_call, read_thread_interrupts
 from ._errors import RunlogError
-from ._events import Json, object_in
+from ._events import JsonObject, object_in
 from ._steps._execution import Execution
 
 
@@ -20,15 +20,15 @@ class Decision:
     id: str
     is_cancel: bool
     payload: Any
-    asked: Json
-    """The interrupt as the thread lists it. It is empty if the asking run was deleted."""
+    entry: JsonObject
+    """The interrupt as the thread lists it. It is empty if the interrupted run was deleted."""
     is_in_branch: bool
-    """Whether this run follows the run that asked."""
+    """Whether this run follows the interrupted run."""
 
     @property
-    def interrupt(self) -> Json:
+    def interrupt(self) -> JsonObject:
         """The interrupt as the agent has raised it."""
-        return object_in(self.asked, "interrupt")
+        return object_in(self.entry, "interrupt")
 
     @property
     def call_id(self) -> str:
@@ -38,59 +38,64 @@ class Decision:
     @property
     def approves(self) -> bool:
         """Whether the decision is a clear yes."""
-        return says(self.payload, True)
+        return has_approved_value(self.payload, True)
 
     @property
     def approves_replaced(self) -> bool:
         """Whether it approves a call of another branch. That must not run, as its replacement can be approved, too."""
-        return self.approves and not self.is_in_branch and bool(self.call_id or not self.asked)
+        return self.approves and not self.is_in_branch and bool(self.call_id or not self.entry)
 
 
-async def read_decisions(execution: Execution) -> tuple[list[Decision], list[Json]]:
+async def read_decisions(execution: Execution) -> tuple[list[Decision], list[JsonObject]]:
     """Returns the decisions of a run, and all interrupts of the runs that it follows."""
-    hold, journal, branch = execution.hold, execution.journal, execution.branch
-    if hold.is_retry or "runIds" not in branch:
-        branch = await read_branch(execution.nodes, hold.first_run_id, messages=0, patience=hold.patience)
-    questions, run_ids = await read_questions(execution.nodes, hold.thread_id, hold.patience), {*branch["runIds"][:-1]}
-    by_id, decisions = {one["interruptId"]: one for one in questions}, []
-    for entry in (journal.started or {})["input"]["resume"] if journal.has_answers else ():
-        asked, is_cancel = by_id.get(id := entry["interruptId"], {}), entry["status"] != "resolved"
-        payload = None if is_cancel else entry.get("payload")
-        decisions.append(Decision(id, is_cancel, payload, asked, asked.get("runId") in run_ids))
-    return decisions, [one for one in questions if one["runId"] in run_ids]
+    held_run, journal, branch = execution.held_run, execution.journal, execution.branch
+    if held_run.is_retry or "runIds" not in branch:
+        branch = await read_branch(
+            execution.nodes, held_run.first_run_id, messages=0, retry_timeout=held_run.retry_timeout
+        )
+    interrupts, run_ids = (
+        await read_thread_interrupts(execution.nodes, held_run.thread_id, held_run.retry_timeout),
+        {*branch["runIds"][:-1]},
+    )
+    by_id, decisions = {one["interruptId"]: one for one in interrupts}, []
+    for resumed in (journal.started or {})["input"]["resume"] if journal.has_answers else ():
+        entry, is_cancel = by_id.get(id := resumed["interruptId"], {}), resumed["status"] != "resolved"
+        payload = None if is_cancel else resumed.get("payload")
+        decisions.append(Decision(id, is_cancel, payload, entry, entry.get("runId") in run_ids))
+    return decisions, [one for one in interrupts if one["runId"] in run_ids]
 
 
-async def read_interrupts(execution: Execution) -> list[Json]:
+async def read_interrupts(execution: Execution) -> list[JsonObject]:
     """Returns the interrupts for `Run.history`. Only those that this run resolves have a `toolCall`."""
-    decisions, questions = await read_decisions(execution)
+    decisions, interrupts = await read_decisions(execution)
     for one in decisions:
         if one.call_id and one.approves_replaced:
-            raise outdated(one.id)
-    calls = {one.id: await shown_call(execution, one) for one in decisions if one.is_in_branch and not one.is_cancel}
-    for asked in questions:
-        asked.pop("toolCall", None)
-        if call := calls.get(asked["interruptId"]):
-            asked["toolCall"] = call
-    return questions
+            raise outdated_error(one.id)
+    calls = {one.id: await reviewed_call(execution, one) for one in decisions if one.is_in_branch and not one.is_cancel}
+    for entry in interrupts:
+        entry.pop("toolCall", None)
+        if call := calls.get(entry["interruptId"]):
+            entry["toolCall"] = call
+    return interrupts
 
 
-async def shown_call(execution: Execution, decision: Decision) -> Json | None:
+async def reviewed_call(execution: Execution, decision: Decision) -> JsonObject | None:
     """Returns the `name` and the `arguments` that the approver has seen. Only an older node needs a request."""
-    call = decision.asked.get("toolCall")
+    call = decision.entry.get("toolCall")
     if decision.call_id and not call:
-        asker, patience = decision.asked["runId"], execution.hold.patience
-        call = await read_asked_call(execution.nodes, asker, decision.call_id, patience)
+        interrupted_run_id, retry_timeout = decision.entry["runId"], execution.held_run.retry_timeout
+        call = await read_interrupted_call(execution.nodes, interrupted_run_id, decision.call_id, retry_timeout)
     return call and {"name": call["name"], "arguments": call.get("arguments") or "{}"}
 
 
-def outdated(interrupt_id: str) -> RunlogError:
+def outdated_error(interrupt_id: str) -> RunlogError:
     """Returns the error for a decision that can no longer have its effect."""
     cause = "The decision has no effect, because the conversation has gone on without it."
     remedy = "If its run is an independent job, approve it again with that run as parentRunId."
     return RunlogError("interrupt_outdated", f"{cause} Cancel the interrupt {interrupt_id}. {remedy}")
 
 
-def skipped(interrupt_id: str, advice: str) -> RunlogError:
+def skipped_call_error(interrupt_id: str, advice: str) -> RunlogError:
     """Returns the error for an approval that the host's code does not bring to its tool."""
     remedy = f"{advice} Then approve the interrupt {interrupt_id} again, or cancel it."
     return RunlogError("approved_call_skipped", f"The approved call has not run. {remedy}")

@@ -1,4 +1,7 @@
-"""The times that users give. The package takes seconds, and the log has milliseconds since 1970."""
+"""Checks and converts the durations and times that users give.
+
+The package takes seconds, and the log has milliseconds since 1970.
+"""
 
 import math
 from datetime import datetime, timedelta, timezone
@@ -20,7 +23,10 @@ def seconds_of(duration: float | timedelta, what: str) -> float:
 
 
 def seconds_left(duration: float | timedelta, what: str) -> float:
-    """Takes a negative duration as 0. A later host gets one from `deadline - time.time()`, and must find its step."""
+    """Like `seconds_of`, but a negative duration counts as 0.
+
+    A later host can get one from `deadline - time.time()`, and must still find its step.
+    """
     seconds = duration.total_seconds() if isinstance(duration, timedelta) else duration
     return 0.0 if isinstance(seconds, int | float) and seconds < 0 else seconds_of(duration, what)
 

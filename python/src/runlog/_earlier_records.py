@@ -1,4 +1,7 @@
-"""The step records of the earlier runs of a branch. They have what the conversation does not show."""
+"""Reads the step records of the earlier runs of a branch.
+
+They have what the conversation does not show, such as the errors of model calls.
+"""
 
 import json
 import re
@@ -6,56 +9,63 @@ import weakref
 from collections.abc import AsyncIterator, Awaitable, Callable, Collection
 from typing import Any
 
-from ._cluster._conversation_cache import Recent
+from ._cluster._conversation_cache import BoundedCache
 from ._cluster._nodes import Nodes, run_path
 from ._cluster._prompt import MAY_NOT_READ_STEPS
-from ._cluster._run_reads import members_of
+from ._cluster._run_reads import record_content
 from ._errors import RunlogError
-from ._events import Json
+from ._events import JsonObject
 from ._steps._execution import Execution
 from ._warnings import warn_once
 
-_memories = weakref.WeakKeyDictionary[Nodes, Recent]()
+_caches = weakref.WeakKeyDictionary[Nodes, BoundedCache]()
 
 
-def memory_of(nodes: Nodes) -> Recent:
-    """Returns what a client has read last of earlier runs. Each later turn needs it again."""
-    return _memories.setdefault(nodes, Recent())
+def cache_of(nodes: Nodes) -> BoundedCache:
+    """Returns a client's cache of what it has read about earlier runs. Each later turn needs that again."""
+    return _caches.setdefault(nodes, BoundedCache())
 
 
 class EarlierRecords:
-    """Reads for the host of one run, in its event loop."""
+    """Reads earlier runs for the host of one run, in its event loop."""
 
     def __init__(self, execution: Execution) -> None:
-        self._nodes, self._own, self._patience = execution.nodes, execution.hold.run_id, execution.hold.patience
+        self._nodes, self._run_id, self._retry_timeout = (
+            execution.nodes,
+            execution.held_run.run_id,
+            execution.held_run.retry_timeout,
+        )
         self._run_ids: list[str] | None = execution.branch.get("runIds")
 
     async def run_ids(self) -> list[str]:
         """Returns the earlier runs, the oldest first."""
         if self._run_ids is None:
-            branch = await self.read(self._own, "/transcript", scope="branch", at=0, messages=0)
+            branch = await self.read(self._run_id, "/transcript", scope="branch", at=0, messages=0)
             self._run_ids = [*branch.get("runIds", ())]
-        return [run_id for run_id in self._run_ids if run_id != self._own]
+        return [run_id for run_id in self._run_ids if run_id != self._run_id]
 
-    async def of(self, run_id: str) -> AsyncIterator[Json]:
+    async def records_of(self, run_id: str) -> AsyncIterator[JsonObject]:
         """Yields the contents of a run's records."""
-        page: Json = {"next": 0, "tail": 1}
+        page: JsonObject = {"next": 0, "tail": 1}
         while page and page["next"] < page["tail"]:
             page = await self.read(run_id, "/records", from_=page["next"])
             for record in page.get("records", ()):
-                yield members_of(record)
+                yield record_content(record)
 
-    async def once(self, find: Callable[["EarlierRecords", str], Awaitable[object]], run_id: str) -> Any:
-        """Returns what a function has found out about an ended run, as a copy that has passed through JSON."""
-        memory = memory_of(self._nodes)
-        text = memory.get((find, run_id)) or json.dumps(await find(self, run_id)).encode()
-        memory.keep((find, run_id), text)
+    async def cached(self, find: Callable[["EarlierRecords", str], Awaitable[object]], run_id: str) -> Any:
+        """Returns what `find` finds out about an ended run.
+
+        The result is cached as JSON, so each caller gets a copy.
+        """
+        cache = cache_of(self._nodes)
+        text = cache.get((find, run_id)) or json.dumps(await find(self, run_id)).encode()
+        cache.put((find, run_id), text)
         return json.loads(text)
 
-    async def read(self, run_id: str, path: str, **query: Any) -> Json:
-        """Returns an empty answer if this host may not read it, or if the run is gone."""
+    async def read(self, run_id: str, path: str, **query: Any) -> JsonObject:
+        """Reads a path below a run. The result is empty if this host may not read it, or if the run is gone."""
         try:
-            return await self._nodes.read(run_path(run_id, path), patience=self._patience, **query)
+            return await self._nodes.read(run_path(run_id, path), retry_timeout=self._retry_timeout, **query)
         except RunlogError as error:
             if error.code == "forbidden":
                 warn_once(MAY_NOT_READ_STEPS)
@@ -64,8 +74,8 @@ class EarlierRecords:
             raise
 
 
-def writer_of(id: str, run_ids: Collection[str]) -> str | None:
-    """Returns the run whose step has said a message. The id of such a message contains `RUN-EPOCH-NUMBER`."""
+def run_of_message(id: str, run_ids: Collection[str]) -> str | None:
+    """Returns the run whose step has written a message. The id of such a message contains `RUN-EPOCH-NUMBER`."""
     ends = [one.start() for one in re.finditer(r"(?=-\d+-\d+)", id)]
     parts = (id[start.end() : end] for start in re.finditer("^|-", id) for end in reversed(ends))
     return next((part for part in parts if part in run_ids), None)

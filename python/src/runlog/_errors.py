@@ -1,4 +1,4 @@
-"""The exceptions of the package."""
+"""The exceptions of the package, and the texts with which the log describes any exception."""
 
 from dataclasses import dataclass
 from typing import Any
@@ -13,7 +13,7 @@ _MAX_CHARACTERS = 100_000  # of the text of an error, so that its record always 
 class RunlogError(Exception):
     """A request that runlog or this package rejected.
 
-    `code` names the cause, for example `lease_held`. `problem` is the answer of the node, if there was one.
+    `code` names the cause, for example `lease_held`. `problem` is the response of the node, if there was one.
     """
 
     def __init__(self, code: str, detail: str = "", problem: dict[str, Any] | None = None) -> None:
@@ -101,11 +101,11 @@ def message_of(error: BaseException) -> str:
         text = str(error)
     except Exception:
         return "<exception str() failed>"
-    inside = "; ".join(describe(one) for one in members_of(error)[:10])
+    inside = "; ".join(describe(one) for one in exceptions_in(error)[:10])
     return f"{text}: {inside}" if inside else text
 
 
-def members_of(error: BaseException) -> tuple[BaseException, ...]:
+def exceptions_in(error: BaseException) -> tuple[BaseException, ...]:
     """Returns the exceptions in a group. In Python 3.10, groups come from the package `exceptiongroup`."""
     is_group = any(cls.__name__ == "BaseExceptionGroup" for cls in type(error).__mro__)
     return tuple(getattr(error, "exceptions", ())) if is_group else ()

@@ -1,9 +1,9 @@
-"""The AG-UI events and step records that this package writes, and their JSON."""
+"""Builds the AG-UI events and step records that this package writes, and encodes and reads their JSON."""
 
 import json
 from typing import Any, NoReturn
 
-Json = dict[str, Any]
+JsonObject = dict[str, Any]
 
 WITHDRAWN = {"runlog.withdrawn": True}
 """The metadata of an END event that removes its message or call from the transcript."""
@@ -11,12 +11,12 @@ WITHDRAWN = {"runlog.withdrawn": True}
 UNSET = "runlog.unset"
 """In the metadata of a run or of RUN_FINISHED: the fields of its typed input or result that were not set."""
 NEEDS = "runlog.needs"
-"""The member of a question's metadata with the permission that an answer needs."""
+"""The field of an interrupt's metadata with the permission that a decision needs."""
 
 SUMMARY = "runlog.summary"
-"""The type of the activity with a summary, and the member of the metadata that marks it in a short conversation."""
+"""The type of the activity with a summary, and the field of the metadata that marks it in a short conversation."""
 EXPECTS = "runlog.expects"
-"""The member of a question's metadata with the form that an answer must have."""
+"""The field of an interrupt's metadata with the form that a decision must have."""
 
 INTERRUPTED = '{"status":"interrupted","reason":"host_lost"}'
 """The result of a tool call that was cut off and must not run again."""
@@ -28,15 +28,15 @@ CANCELLED = '{"status":"interrupted","reason":"cancelled"}'
 """The result of a tool call whose run was cancelled."""
 
 BY_ALIAS = 'For an object of AG-UI or another pydantic model, pass model_dump(mode="json", by_alias=True)'
-"""Without the option, the fields have the names of Python, such as `message_id`."""
+"""Advice for errors. Without `by_alias`, the fields have the names of Python, such as `message_id`."""
 
 
-def _refuse(value: object) -> NoReturn:
+def _raise_not_serializable(value: object) -> NoReturn:
     advice = f". {BY_ALIAS}" if hasattr(type(value), "model_dump") else ""
     raise TypeError(f"Object of type {type(value).__name__} is not JSON serializable{advice}")
 
 
-_ENCODER = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=_refuse)
+_ENCODER = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=_raise_not_serializable)
 
 
 def to_text(value: Any) -> str:
@@ -49,12 +49,14 @@ def to_bytes(value: Any) -> bytes:
     return to_text(value).encode(errors="backslashreplace")
 
 
-def step_record(members: Json) -> Json:
+def step_record(fields: JsonObject) -> JsonObject:
     """Returns the event that carries a step record."""
-    return {"type": "RAW", "source": "runlog.record", "event": members}
+    return {"type": "RAW", "source": "runlog.record", "event": fields}
 
 
-def call_events(message_id: str, call_id: str, name: str, arguments: Json | str, metadata: Json | None) -> list[Json]:
+def call_events(
+    message_id: str, call_id: str, name: str, arguments: JsonObject | str, metadata: JsonObject | None
+) -> list[JsonObject]:
     """Returns the events of a complete tool call."""
     start = {"type": "TOOL_CALL_START", "toolCallId": call_id, "toolCallName": name, "parentMessageId": message_id}
     return [
@@ -64,52 +66,52 @@ def call_events(message_id: str, call_id: str, name: str, arguments: Json | str,
     ]
 
 
-def result_event(call_id: str, content: str | list[Json], metadata: Json | None = None) -> Json:
+def result_event(call_id: str, content: str | list[JsonObject], metadata: JsonObject | None = None) -> JsonObject:
     """Returns the event with the result of a tool call."""
     event = {"type": "TOOL_CALL_RESULT", "messageId": f"{call_id}-result", "toolCallId": call_id, "role": "tool"}
     return with_metadata({**event, "content": content}, metadata)
 
 
-def needs_metadata(needs: str | None) -> Json:
-    """Returns the metadata of a question for the option `needs`."""
+def needs_metadata(needs: str | None) -> JsonObject:
+    """Returns the metadata of an interrupt for the option `needs`."""
     if needs not in (None, "write"):
         raise ValueError(f'an interrupt can need only the permission "write", not {needs!r}')
     return {NEEDS: needs} if needs else {}
 
 
-def expects_metadata(expects: str | None) -> Json:
-    """Returns the metadata of a question for the option `expects`."""
+def expects_metadata(expects: str | None) -> JsonObject:
+    """Returns the metadata of an interrupt for the option `expects`."""
     if expects not in (None, "approval"):
         raise ValueError(f'expects must be "approval", not {expects!r}')
     return {EXPECTS: expects} if expects else {}
 
 
-def with_metadata(event: Json, metadata: Json | None) -> Json:
+def with_metadata(event: JsonObject, metadata: JsonObject | None) -> JsonObject:
     """Returns the event with metadata, unless there is none."""
     return {**event, "metadata": metadata} if metadata else event
 
 
-def of_subagent(event: Json, subagent: str | None) -> Json:
+def of_subagent(event: JsonObject, subagent: str | None) -> JsonObject:
     """Returns the event with a `subagentRunId`, unless there is none."""
     return {**event, "subagentRunId": subagent} if subagent else event
 
 
-def without_none(members: Json) -> Json:
-    """Returns the members that have a value."""
-    return {name: value for name, value in members.items() if value is not None}
+def without_none(fields: JsonObject) -> JsonObject:
+    """Returns the fields that have a value."""
+    return {name: value for name, value in fields.items() if value is not None}
 
 
-def object_in(holder: Json, name: str) -> Json:
-    """Returns a member if it is an object, or else an empty one."""
-    return value if isinstance(value := holder.get(name), dict) else {}
+def object_in(parent: JsonObject, name: str) -> JsonObject:
+    """Returns the value of a field if it is an object, or else an empty object."""
+    return value if isinstance(value := parent.get(name), dict) else {}
 
 
-def dicts_in(*lists: object) -> list[Json]:
+def dicts_in(*lists: object) -> list[JsonObject]:
     """Returns the objects in those arguments that are lists."""
     return [one for items in lists if isinstance(items, list | tuple) for one in items if isinstance(one, dict)]
 
 
-def parse_object(text: str | bytes) -> Json | None:
+def parse_object(text: str | bytes) -> JsonObject | None:
     """Returns None unless a text is a JSON object."""
     try:
         value = json.loads(text)
@@ -123,16 +125,16 @@ def as_text(value: Any) -> str:
     return value if isinstance(value, str) else to_text(value)
 
 
-def has_summary(messages: list[Json]) -> bool:
+def has_summary(messages: list[JsonObject]) -> bool:
     """Returns whether a summary replaces the older messages of a conversation."""
     return any(SUMMARY in (message.get("metadata") or ()) for message in messages)
 
 
-def text_start(message_id: str) -> Json:
+def text_start(message_id: str) -> JsonObject:
     """Returns the event that starts a text of the assistant."""
     return {"type": "TEXT_MESSAGE_START", "messageId": message_id, "role": "assistant"}
 
 
-def withdrawal_events(message_id: str) -> list[Json]:
+def withdrawal_events(message_id: str) -> list[JsonObject]:
     """Returns the events that withdraw a text of this run after its end."""
     return [text_start(message_id), {"type": "TEXT_MESSAGE_END", "messageId": message_id, "metadata": WITHDRAWN}]

@@ -20,7 +20,10 @@ class Framework:
     """The last such release."""
 
     def warn_if_untested(self) -> None:
-        """A name can stay and change its meaning. No check at import notices that."""
+        """Warns of a version outside the tested ones.
+
+        A name can stay and change its meaning, and no check notices that.
+        """
         if not (release := _release(self._version())) or not _release(self.oldest) <= release <= _release(self.newest):
             logger.warning("%s, and may not work with it. %s", self._describe("is not tested with"), self._advice())
 
@@ -29,9 +32,10 @@ class Framework:
         try:
             found = importlib.import_module(module)
         except ModuleNotFoundError as error:
+            # The module exists, but one of its imports is missing.
             if not f"{module}.".startswith(f"{error.name}."):
                 raise
-            raise self._lacks(module) from error
+            raise self._missing_name_error(module) from error
         self.require_in(found, module, *names)
         return found
 
@@ -43,9 +47,9 @@ class Framework:
             for part in path:
                 owner = getattr(owner, part, None)
             if not hasattr(owner, last) and last not in getattr(owner, "__dataclass_fields__", ()):
-                raise self._lacks(f"{label}.{name}")
+                raise self._missing_name_error(f"{label}.{name}")
 
-    def _lacks(self, name: str) -> ImportError:
+    def _missing_name_error(self, name: str) -> ImportError:
         return ImportError(f"{self._describe('does not work with')}, which lacks {name}. {self._advice()}")
 
     def _describe(self, verb: str) -> str:

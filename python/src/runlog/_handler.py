@@ -1,4 +1,8 @@
-"""The handler of a serverless host."""
+"""The webhook handler of a serverless host.
+
+When runs are ready, the cluster sends a webhook, a *wake*. The handler serves runs during that request, and drains
+before it responds.
+"""
 
 import asyncio
 import json
@@ -7,7 +11,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from ._cluster._levels import JOBS
+from ._cluster._levels import LEVEL_11_JOBS
 from ._cluster._nodes import logger
 from ._errors import RunlogError
 from ._lease._drain import avoid_silent_nodes
@@ -15,13 +19,13 @@ from ._session import Session
 from ._wakes import Refusal, Wake, require_cryptography
 
 LONGEST_INVOCATION = 3600.0
-"""For so long, the cluster waits for the answer to a wake."""
+"""For so many seconds, the cluster waits for the response to a wake."""
 
 _TOO_LATE = "the cluster has not responded within the time for the work"
 
 
 class WakeAnswer(NamedTuple):
-    """The answer to a webhook. The cluster reads both parts."""
+    """The response to a webhook. The cluster reads both parts."""
 
     status: int
     body: str
@@ -30,7 +34,7 @@ class WakeAnswer(NamedTuple):
 
 @dataclass(frozen=True)
 class WakeHandler:
-    """Answers the webhooks of a subscription to ready runs. `Client.handler` makes one."""
+    """Handles the webhooks of a subscription to ready runs. `Client.handler` makes one."""
 
     _session: Callable[[], Session]
     _serve: Callable[[Session], Awaitable[int]]
@@ -47,9 +51,9 @@ class WakeHandler:
         """Takes the body as it has arrived, and returns when the process may be frozen."""
         if not isinstance(body, bytes | str):
             raise TypeError(f"the body must be bytes or a string, as it has arrived, not {type(body).__name__}")
-        end = time.monotonic() + self._work
+        deadline = time.monotonic() + self._work
         try:
-            runs = await self._answer(Wake.read(body.encode() if isinstance(body, str) else body, headers), end)
+            runs = await self._handle(Wake.read(body.encode() if isinstance(body, str) else body, headers), deadline)
         except Refusal as refusal:
             logger.error("a wake is refused: %s", refusal)
             return WakeAnswer(refusal.status, json.dumps({"error": str(refusal)}))
@@ -58,28 +62,31 @@ class WakeHandler:
             return WakeAnswer(503, json.dumps({"error": f"the host cannot work: {error.code}"}))
         return WakeAnswer(200, json.dumps({"runs": runs}))
 
-    async def _answer(self, wake: Wake, end: float) -> int:
+    async def _handle(self, wake: Wake, deadline: float) -> int:
+        """Accepts a wake, serves until the deadline or until the host is idle, and returns the number of runs."""
         session = self._session()
         async with session.invocation() as invocation:
             probing = asyncio.create_task(avoid_silent_nodes(invocation.nodes))
             try:
-                await asyncio.wait_for(self._take(wake, session, invocation), end - time.monotonic())
+                await asyncio.wait_for(self._accept(wake, session, invocation), deadline - time.monotonic())
             except asyncio.TimeoutError:
                 raise Refusal(503, _TOO_LATE) from None
             finally:
                 probing.cancel()
             drain = invocation.leases.begin_drain
-            timer = asyncio.get_running_loop().call_later(end - time.monotonic(), drain, self._within)
+            timer = asyncio.get_running_loop().call_later(deadline - time.monotonic(), drain, self._within)
             try:
                 runs = await self._serve(invocation)
             finally:
                 timer.cancel()
-            if not runs and self._idle < self._work and time.monotonic() >= end:  # no claim has shown that it is idle
+            if (
+                not runs and self._idle < self._work and time.monotonic() >= deadline
+            ):  # no claim has shown that it is idle
                 raise Refusal(503, _TOO_LATE)
             return runs
 
-    async def _take(self, wake: Wake, session: Session, invocation: Session) -> None:
+    async def _accept(self, wake: Wake, session: Session, invocation: Session) -> None:
         await session.wakes.check(wake, invocation.nodes)
         wake.check_runs(self._agent, self._prefix)
-        await invocation.levels.require(JOBS, "that a handler needs long for its response")
-        session.wakes.take(wake)
+        await invocation.levels.require(LEVEL_11_JOBS, "that a handler needs long for its response")
+        session.wakes.accept(wake)

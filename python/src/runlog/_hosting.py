@@ -1,4 +1,8 @@
-"""The work of one host on one run, from the acquisition to the end."""
+"""Executes the agent of one held run, and ends or releases the run.
+
+`Hosting.run` waits for one of two things. If the agent returns or raises, `_work` stores the terminal event. If the run
+stops first, for example after a cancel, a drain or a lost lease, `_leave` cancels the agent and tells the cluster.
+"""
 
 import asyncio
 import contextlib
@@ -10,16 +14,16 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from ._around_hook import Around, hook_for
-from ._cluster._append_batching import Appends
-from ._cluster._conversation_cache import Copies
-from ._cluster._levels import DAILY_WORK, JOBS, LIFETIMES, Levels
+from ._cluster._append_batching import AppendBatcher
+from ._cluster._conversation_cache import ConversationCache
+from ._cluster._levels import LEVEL_9_RETRIES, LEVEL_11_JOBS, LEVEL_13_LIFETIMES, Levels
 from ._cluster._nodes import Nodes, run_path
 from ._cluster._run_reads import find_run, read_first_input
 from ._cluster._tenant import Tenant
 from ._errors import RUN_TIMEOUT, RunlogError, original_of
-from ._events import CANCELLED, EXPECTS, NEEDS, UNSET, Json, result_event, step_record, with_metadata
-from ._lease._leases import Hold, Leases
-from ._lease._run_writer import REJECTIONS, Writer
+from ._events import CANCELLED, EXPECTS, NEEDS, UNSET, JsonObject, result_event, step_record, with_metadata
+from ._lease._leases import HeldRun, Leases
+from ._lease._run_writer import REJECTIONS, RunWriter
 from ._records._failures import failure_of
 from ._records._journal import Journal, read_journal
 from ._records._terminal_event import error_event, finished_event, usage_member
@@ -32,10 +36,10 @@ from ._runtime._user_functions import uninterrupted
 from ._steps._execution import Execution
 from ._steps._test_clock import Skips
 from ._steps._waits import Waits
-from ._typed import unset_of_result, written_result
+from ._typed import result_to_json, unset_of_result
 
 _NOT_THE_AGENTS_FAULT = ("unreachable", "unavailable", "overloaded", "closed")
-_LOOK_TIME = 0.5  # between two looks at a stopped run whose code has not returned
+_POLL_INTERVAL = 0.5  # between two checks of a stopped run whose code has not returned
 _END_TIME = 10.0  # how long an end waits for functions. A cancel has the same default
 
 
@@ -64,74 +68,79 @@ class Host:
     """What the runs of one call of `serve` or `record` share."""
 
     nodes: Nodes
-    appends: Appends
+    appends: AppendBatcher
     leases: Leases
     levels: Levels
-    skips: Skips
+    test_clock: Skips
     max_takeovers: int
-    shows_result: bool
+    publishes_result: bool
     """Whether RUN_FINISHED gets what the agent returns."""
     tenant: Tenant
     around: Around | None = None
     global_hooks: bool = True
     summarizes: bool = False
     """Whether the agent reads its conversation itself, after its summaries."""
-    copies: Copies = field(default_factory=Copies)
+    conversations: ConversationCache = field(default_factory=ConversationCache)
 
 
 class Hosting:
     """Runs an agent for as long as this process has the run."""
 
-    def __init__(self, host: Host, hold: Hold) -> None:
-        self._host, self._nodes, self._leases, self._hold = host, host.nodes, host.leases, hold
-        patience = hold.patience if hold.claim else host.leases.lease + host.leases.takeover + 10
-        self._writer = Writer(host.appends, hold, patience)
+    def __init__(self, host: Host, held_run: HeldRun) -> None:
+        self._host, self._nodes, self._leases, self._held_run = host, host.nodes, host.leases, held_run
+        retry_timeout = held_run.retry_timeout if held_run.claim else host.leases.lease + host.leases.takeover + 10
+        self._writer = RunWriter(host.appends, held_run, retry_timeout)
         self._journal: Journal | None = None
         self._execution: Execution | None = None
-        self._ending: Outcome | None = None  # set while the last event is on its way
+        self._ending: Outcome | None = None  # set while the terminal event is on its way
 
     async def run(self, agent: Agent) -> Outcome:
         """Returns when this host is done. If its task is cancelled, it releases the run."""
-        self._hold.has_global_hooks = self._host.global_hooks
+        self._held_run.has_global_hooks = self._host.global_hooks
         if self._host.global_hooks:
-            watch_tasks(self._hold.loop)
+            watch_tasks(self._held_run.loop)
             watch_threads()
-        self._host.skips.watch(self._hold, self._waits)
+        self._host.test_clock.watch(self._held_run, self._idle_waits)
         context = copy_context()
-        context.run(current_run.set, self._hold)
+        context.run(current_run.set, self._held_run)
         work = context.run(asyncio.create_task, self._work(agent))
         try:
-            await _WorkOrStop(work, self._hold)
-            if self._ending:  # the answer to that append tells best how the run has ended
+            await _WorkOrStop(work, self._held_run)
+            if self._ending:  # the result of that append tells best how the run has ended
                 with contextlib.suppress(asyncio.TimeoutError):
                     await self._leases.last_requests.send(asyncio.wait([work]))
             if work.done() and not work.cancelled():
                 return work.result()
         except asyncio.CancelledError:
-            self._hold.functions.abandon()
+            self._held_run.functions.abandon()
             await uninterrupted(self._leave(work))
             raise
         else:
-            return await uninterrupted(self._leave(work), hurry=self._hold.functions.abandon)
+            return await uninterrupted(self._leave(work), hurry=self._held_run.functions.abandon)
         finally:
-            self._hold.stop(RunlogError("run_ended"))
-            self._host.skips.forget(self._hold)
-            self._leases.drop(self._hold)
+            self._held_run.stop(RunlogError("run_ended"))
+            self._host.test_clock.forget(self._held_run)
+            self._leases.drop(self._held_run)
             if self._execution:
                 self._execution.waits.close()
                 for racer in self._execution.racers:
                     racer.cancel()
             await self._writer.close()
 
-    def _waits(self) -> Waits | None:
+    def _idle_waits(self) -> Waits | None:
+        """Returns the waits of the run for the test clock, if all its events are stored."""
         return self._execution.waits if self._execution and self._writer.is_idle else None
 
     def _stop_diverged(self, error: RunlogError) -> None:
-        """Another host may have the right code. It must not find records of how this agent has handled the error."""
-        if self._hold.claim and not self._hold.probe.is_test:
-            self._hold.stop(error)
+        """Stops a claimed run whose agent has diverged from its records.
+
+        Another host may have the right code. It must not find records of how this agent has handled the error.
+        """
+        if self._held_run.claim and not self._held_run.probe.is_test:
+            self._held_run.stop(error)
 
     async def _work(self, agent: Agent) -> Outcome:
+        """Calls the agent, and stores the end of the run. It raises CancelledError if the run has stopped."""
         result, failure = None, None
         try:
             result = await contained(self._call(agent))
@@ -141,21 +150,21 @@ class Hosting:
             failure = RuntimeError("the agent raised CancelledError")
             failure.__cause__ = error
         if self._execution:
-            if not self._hold.has_stopped:
+            if not self._held_run.has_stopped:
                 await self._execution.finish(returned=failure is None)
             failure = self._execution.verdict.error or failure
-            self._hold.probe.reach("end")
+            self._held_run.probe.reach("end")
         elif isinstance(failure, RunlogError) and failure.code in _NOT_THE_AGENTS_FAULT:
-            self._hold.stop(failure)
-        self._hold.check()
+            self._held_run.stop(failure)
+        self._held_run.raise_if_stopped()
         if failure is None:
             try:
                 return await self._complete(result)
             except (RunlogError, TypeError, ValueError) as error:  # for example, the agent has left a message open
                 failure = error
         await self._await_functions_before("failed")
-        self._hold.check()
-        self._ending = Outcome(self._hold.run_id, "failed", error=original_of(failure))
+        self._held_run.raise_if_stopped()
+        self._ending = Outcome(self._held_run.run_id, "failed", error=original_of(failure))
         await self._fail(failure)
         return self._ending
 
@@ -163,28 +172,31 @@ class Hosting:
         execution = await self._prepare()
         run: Run[Any] = Run(execution, self._host.tenant)
         run_of_agent.set(run)
-        self._hold.hook = hook_for(self._host.around, run) if self._host.around else None
-        working_runs.add(self._hold)
-        self._hold.stopped.add_done_callback(lambda _: working_runs.remove(self._hold))
+        self._held_run.around_hook = hook_for(self._host.around, run) if self._host.around else None
+        working_runs.add(self._held_run)
+        self._held_run.stopped.add_done_callback(lambda _: working_runs.remove(self._held_run))
 
         def begin() -> Awaitable[Any]:
-            self._hold.context = copy_context()
+            self._held_run.context = copy_context()
             return agent(run)
 
         with execution.spans.of_run():
-            return await hooked_in_task(self._hold, None, begin)
+            return await hooked_in_task(self._held_run, None, begin)
 
     async def _prepare(self) -> Execution:
-        hold = self._hold
-        if hold.replaced:
-            await hold.replaced.dropped.wait()
-            hold.replaced = None
-        if hold.slots:
-            await hold.slots.granted(hold)
-        claim = hold.claim or {}
-        journal = self._journal = await read_journal(self._nodes, hold)
+        """Reads what earlier hosts have stored, and everything else that the agent needs."""
+        held_run = self._held_run
+        if held_run.replaced:
+            await held_run.replaced.dropped.wait()
+            held_run.replaced = None
+        if held_run.slots:
+            await held_run.slots.granted(held_run)
+        claim = held_run.claim or {}
+        journal = self._journal = await read_journal(self._nodes, held_run)
         if journal.started is None:  # the earlier host died before its first event
-            await self._writer.commit([{"type": "RUN_STARTED", "threadId": hold.thread_id, "runId": hold.run_id}])
+            await self._writer.commit(
+                [{"type": "RUN_STARTED", "threadId": held_run.thread_id, "runId": held_run.run_id}]
+            )
         for withdrawal in journal.withdrawals.values():
             self._writer.stream(withdrawal)
         if not claim and journal.takeovers > self._host.max_takeovers:  # for a claim, the cluster has counted
@@ -192,43 +204,51 @@ class Hosting:
         if self._leases.is_invocation and (times := journal.cut_offs) > self._host.max_takeovers:
             why = f"A step was cut off {times} times in a row. It takes longer than one invocation of the handler."
             raise RunlogError("too_many_takeovers", why, {"cutOffs": times})
-        if hold.is_retry and not claim:
-            hold.created_by = (await find_run(self._nodes, hold.first_run_id) or {}).get("createdBy")
-        if hold.metadata is None:
-            hold.metadata = (await find_run(self._nodes, hold.run_id) or {}).get("metadata") or {}
-        if journal.has_answers or hold.run.get("callerStatus"):  # a deferred child has no metadata
-            journal.first_input, journal.first_unset = await read_first_input(self._nodes, hold.run_id)
-        execution = Execution(self._nodes, self._host.levels, hold, self._writer, journal, await self._branch())
-        execution.result_is_stored |= self._host.shows_result
+        if held_run.is_retry and not claim:
+            held_run.created_by = (await find_run(self._nodes, held_run.first_run_id) or {}).get("createdBy")
+        if held_run.metadata is None:
+            held_run.metadata = (await find_run(self._nodes, held_run.run_id) or {}).get("metadata") or {}
+        if journal.has_answers or held_run.run.get("callerStatus"):  # a deferred child has no metadata
+            journal.first_input, journal.first_unset = await read_first_input(self._nodes, held_run.run_id)
+        execution = Execution(self._nodes, self._host.levels, held_run, self._writer, journal, await self._branch())
+        execution.result_is_stored |= self._host.publishes_result
         execution.verdict.on_divergence = self._stop_diverged
         await execution.show_earlier_results()
         self._execution = execution
         return execution
 
-    async def _branch(self) -> Json:
-        hold = self._hold
-        if hold.claim and hold.claim.get("messages") is not None:
-            branch: Json = {name: hold.claim[name] for name in ("messages", "runIds") if name in hold.claim}
+    async def _branch(self) -> JsonObject:
+        """Returns the conversation of the run. A short one has come with the claim."""
+        held_run = self._held_run
+        if held_run.claim and held_run.claim.get("messages") is not None:
+            branch: JsonObject = {
+                name: held_run.claim[name] for name in ("messages", "runIds") if name in held_run.claim
+            }
         elif self._host.summarizes:
             branch = {"messages": []}
         else:
-            branch = await self._host.copies.read_branch(self._nodes, hold.thread_id, hold.first_run_id)
-        return {"messages": branch["messages"]} if hold.is_retry else branch
+            branch = await self._host.conversations.read_branch(self._nodes, held_run.thread_id, held_run.first_run_id)
+        return {"messages": branch["messages"]} if held_run.is_retry else branch
 
     async def _complete(self, result: Any) -> Outcome:
-        execution, hold = self._execution, self._hold
+        """Stores RUN_FINISHED for an agent that has returned."""
+        execution, held_run = self._execution, self._held_run
         assert execution is not None
-        event = finished_event(hold.run_id, hold.thread_id, execution.notes) | self._usage()
+        event = finished_event(held_run.run_id, held_run.thread_id, execution.notes) | self._usage()
         interrupts = event["outcome"]["interrupts"] if "outcome" in event else []
         if any(EXPECTS in interrupt.get("metadata", ()) for interrupt in interrupts):
-            await self._host.levels.require(LIFETIMES, "what an interrupt expects", patience=hold.patience)
+            await self._host.levels.require(
+                LEVEL_13_LIFETIMES, "what an interrupt expects", retry_timeout=held_run.retry_timeout
+            )
         if any(NEEDS in interrupt.get("metadata", ()) for interrupt in interrupts):
-            await self._host.levels.require(DAILY_WORK, "who may resume an interrupt", patience=hold.patience)
+            await self._host.levels.require(
+                LEVEL_9_RETRIES, "who may resume an interrupt", retry_timeout=held_run.retry_timeout
+            )
         is_stored = execution.result_is_stored and not interrupts
-        returned = written_result(execution.for_caller(result), execution.declared) if is_stored else None
+        returned = result_to_json(execution.for_caller(result), execution.declared) if is_stored else None
         unset = unset_of_result(execution.for_caller(result), execution.declared) if returned is not None else []
-        for_caller: Json = {"unset": unset} if unset else {}
-        if returned is not None and self._host.shows_result:  # a caller gets this, too
+        for_caller: JsonObject = {"unset": unset} if unset else {}
+        if returned is not None and self._host.publishes_result:  # a caller gets this, too
             event = with_metadata(event, event.get("metadata", {}) | {UNSET: unset} if unset else None)
             event["result"] = returned
         elif returned is not None:
@@ -236,39 +256,42 @@ class Hosting:
         records = [step_record(for_caller)] if for_caller else []
         status = "waiting" if interrupts else "completed"
         await self._await_functions_before(status)
-        hold.check()
-        self._ending = Outcome(hold.run_id, status, result)
+        held_run.raise_if_stopped()
+        self._ending = Outcome(held_run.run_id, status, result)
         await self._writer.end(*records, event)
         return self._ending
 
     async def _fail(self, failure: Exception) -> None:
+        """Stores RUN_ERROR, after a record with the details of the failure if the log accepts that."""
         if self._execution:
             self._execution.provisional.withdraw()
-        if self._journal:  # then all nodes hide step records from readers
+        if self._journal:  # the journal was read, so all nodes hide step records from readers
             try:
-                record = step_record(failure_of(failure, self._hold.run_id))
+                record = step_record(failure_of(failure, self._held_run.run_id))
                 return await self._writer.end(record, error_event(failure) | self._usage())
             except RunlogError as error:
                 if error.code not in REJECTIONS:
                     raise
         await self._writer.end(error_event(failure))
 
-    def _usage(self) -> Json:
+    def _usage(self) -> JsonObject:
         assert self._journal is not None
         return usage_member(self._journal.usage, self._execution.notes if self._execution else [])
 
     async def _leave(self, work: asyncio.Task[Outcome]) -> Outcome:
-        """Cancels the agent, and tells the cluster what it needs to know after the hold has stopped."""
-        self._hold.release()
-        run_id, reason = self._hold.run_id, self._hold.stopped.result()
+        """Cancels the agent, and tells the cluster what it needs to know after the run has stopped."""
+        self._held_run.release()
+        run_id, reason = self._held_run.run_id, self._held_run.stopped.result()
         if reason.code == "cancelled" and self._execution:  # the cluster may not wait for the agent's cleanup
             self._execution.provisional.withdraw()
         tasks = {work, *(self._execution.progress.tasks if self._execution else ())}
         for task in tasks:
             task.cancel()
         began = time.monotonic()
-        while tasks and (left := began + self._hold.cleanup_time - time.monotonic()) > 0:
-            _, tasks = await asyncio.wait(tasks, timeout=min(left, _LOOK_TIME))  # the end of a drain shortens the time
+        while tasks and (left := began + self._held_run.cleanup_time - time.monotonic()) > 0:
+            _, tasks = await asyncio.wait(
+                tasks, timeout=min(left, _POLL_INTERVAL)
+            )  # the end of a drain shortens the time
 
         if reason.code in ("fenced", "producer_fenced"):
             return Outcome(run_id, "fenced", error=reason)
@@ -282,10 +305,10 @@ class Hosting:
             return Outcome(run_id, "failed", error=reason)
         if reason.code == "cancelled" and self._execution:
             self._execution.provisional.withdraw()
-            self._answer_calls(self._execution)
+            self._cancel_open_calls(self._execution)
             await self._await_functions(self._execution, work)
         ended = reason.code in ("run_ended", "run_deleted")
-        run: Json = {}
+        run: JsonObject = {}
         with contextlib.suppress(RunlogError, asyncio.TimeoutError):
             run = await self._leases.last_requests.send(self._ended_run() if ended else self._give_up(reason))
         if (run.get("error") or {}).get("code") == RUN_TIMEOUT:  # it reaches a host as a cancel does
@@ -294,8 +317,11 @@ class Hosting:
             return Outcome(run_id, "cancelled")
         return Outcome(run_id, "ended" if ended else "released", error=None if reason.code == "released" else reason)
 
-    def _answer_calls(self, execution: Execution) -> None:
-        """After a cancel, the cluster closes only the calls of this run. An approved call belongs to an earlier one."""
+    def _cancel_open_calls(self, execution: Execution) -> None:
+        """Gives the begun tool calls of a cancelled run their results.
+
+        After a cancel, the cluster closes only the calls of this run. An approved call belongs to an earlier one.
+        """
         calls, retried = execution.calls, execution.journal.retried_calls
         closed = {call_id for call_id, has_result in calls.items() if has_result or call_id not in retried}
         for call_id in sorted(execution.begun_calls - closed):
@@ -304,7 +330,7 @@ class Hosting:
     async def _await_functions(self, execution: Execution, work: asyncio.Task[Outcome]) -> None:
         """Keeps a cancelled run while its functions run, if its end would let other work begin."""
         if not execution.journal.begun and not work.done():  # an agent without steps is its only function
-            end = self._hold.functions.begin()
+            end = self._held_run.functions.begin()
             work.add_done_callback(lambda _: end())
         await self._await_functions_while(lambda run: run.get("cancelWaits"))  # the cluster limits this time
 
@@ -312,69 +338,76 @@ class Hosting:
         """Delays an end that starts a deferred child. The function of a step that has timed out can still run."""
         await self._await_functions_while(lambda run: status in run.get("endWaits", ()), _END_TIME)
 
-    async def _await_functions_while(self, waits: Callable[[Json], object], within: float | None = None) -> None:
-        async def look() -> None:
-            with contextlib.suppress(RunlogError):
-                while waits(await self._nodes.read(run_path(self._hold.run_id), patience=math.inf, urgent=True)):
-                    await asyncio.sleep(_LOOK_TIME)
+    async def _await_functions_while(self, waits: Callable[[JsonObject], object], within: float | None = None) -> None:
+        """Waits until the user's functions have returned, but only while `waits` is true for the run in the cluster."""
 
-        if not (returned := self._hold.functions.returned()).done():
-            looking = asyncio.create_task(look())
+        async def poll() -> None:
+            with contextlib.suppress(RunlogError):
+                while waits(
+                    await self._nodes.read(run_path(self._held_run.run_id), retry_timeout=math.inf, urgent=True)
+                ):
+                    await asyncio.sleep(_POLL_INTERVAL)
+
+        if not (returned := self._held_run.functions.returned()).done():
+            polling = asyncio.create_task(poll())
             try:
-                await asyncio.wait([returned, looking], timeout=within, return_when=asyncio.FIRST_COMPLETED)
+                await asyncio.wait([returned, polling], timeout=within, return_when=asyncio.FIRST_COMPLETED)
             finally:
-                looking.cancel()
+                polling.cancel()
 
     async def _give_back(self, reason: RunlogError) -> bool:
         """Leaves a run whose records this code cannot follow to other hosts. It returns False if the run must fail."""
-        if reason.code != "steps_diverged" or not self._hold.claim or self._hold.probe.is_test:
+        if reason.code != "steps_diverged" or not self._held_run.claim or self._held_run.probe.is_test:
             return False
-        if not await self._host.levels.has(JOBS):
+        if not await self._host.levels.has(LEVEL_11_JOBS):
             return False
         self._writer.add_after_stop(step_record({"released": True}))
         await self._writer.drain()
-        return await self._leases.give_back(self._hold, reason.detail)
+        return await self._leases.give_back(self._held_run, reason.detail)
 
-    async def _give_up(self, reason: RunlogError) -> Json:
-        """Returns the run if this ends it."""
-        if self._hold.waits_for and self._execution:
+    async def _give_up(self, reason: RunlogError) -> JsonObject:
+        """Releases the lease of a stopped run. Returns the run if this ends it, or else an empty object."""
+        if self._held_run.waits_for and self._execution:
             await self._writer.drain()
-            await self._execution.requests.release(self._hold.waits_for)
+            await self._execution.requests.release(self._held_run.waits_for)
             return {}
         if reason.code == "released" and self._execution:
-            record = {"released": True} | ({"cutOff": True} if self._hold.is_cut_off else {})
+            record = {"released": True} | ({"cutOff": True} if self._held_run.is_cut_off else {})
             self._writer.add_after_stop(step_record(record))  # the next host does not count this one as a death
         await self._writer.drain()
-        if self._hold.claim and reason.code not in ("released", "cancelled"):
+        if self._held_run.claim and reason.code not in ("released", "cancelled"):
             return {}  # the lease expires. After a release, a claim would get the run and the error again at once
         try:
-            await self._leases.release(self._hold, end=reason.code == "cancelled")  # the cluster closes what is open
+            await self._leases.release(
+                self._held_run, end=reason.code == "cancelled"
+            )  # the cluster closes what is open
         except RunlogError as error:
             if error.code != "run_ended":
                 raise
         return await self._ended_run() if reason.code == "cancelled" else {}
 
-    async def _ended_run(self) -> Json:
-        while not (run := await self._nodes.read(run_path(self._hold.run_id), urgent=True))["ended"]:
+    async def _ended_run(self) -> JsonObject:
+        """Polls until the run has ended, and returns it."""
+        while not (run := await self._nodes.read(run_path(self._held_run.run_id), urgent=True))["ended"]:
             await asyncio.sleep(0.02)
         return run
 
 
 class _WorkOrStop(asyncio.Future[None]):
-    """Is done when the work is done or the hold has stopped. A cancel of the task that awaits it stops the hold.
+    """Is done when the work is done or the run has stopped. A cancel of the task that awaits it stops the run.
 
-    asyncio.run cancels all tasks at its end. The hold must stop before the first of them continues. Otherwise a step
+    asyncio.run cancels all tasks at its end. The run must stop before the first of them continues. Otherwise a step
     would record that the agent has cancelled it.
     """
 
-    def __init__(self, work: asyncio.Task[Outcome], hold: Hold) -> None:
+    def __init__(self, work: asyncio.Task[Outcome], held_run: HeldRun) -> None:
         super().__init__()
-        self._hold = hold
+        self._held_run = held_run
         work.add_done_callback(self._end)
-        hold.stopped.add_done_callback(self._end)
+        held_run.stopped.add_done_callback(self._end)
 
     def cancel(self, msg: Any | None = None) -> bool:
-        self._hold.release()
+        self._held_run.release()
         return super().cancel(msg)
 
     def _end(self, _: object) -> None:

@@ -1,4 +1,4 @@
-"""Names the attachment that makes the input of a run too large."""
+"""Makes the error for an input that is too large name the largest attachment."""
 
 import json
 import math
@@ -16,17 +16,17 @@ _DATA_URL = re.compile(r"data:[^,]*;base64,")
 
 @contextmanager
 def naming_attachments(input: Any) -> Iterator[None]:
-    """Refuses files that no node accepts, and names the largest one if a proxy or a node refuses the request."""
+    """Rejects files that no node accepts, and names the largest one if a proxy or a node rejects the request."""
     files = list(_files(input))
     if sum(length for length, _ in files) > _LIMIT:
-        detail = f"{_described(files)}, but the attachments of one request can have 12 MB together"
+        detail = f"{_describe_files(files)}, but the attachments of one request can have 12 MB together"
         detail += ". Store larger files elsewhere, and send their URLs"
         raise RunlogError("too_large", detail, {"status": 413, "code": "too_large", "detail": detail, "limit": _LIMIT})
     try:
         yield
     except RunlogError as error:
         if error.code == "too_large" and files and "the attachment " not in error.detail:  # newer nodes name it
-            raise RunlogError(error.code, f"{error.detail} ({_described(files)})", error.problem) from error
+            raise RunlogError(error.code, f"{error.detail} ({_describe_files(files)})", error.problem) from error
         raise
 
 
@@ -45,12 +45,15 @@ def _files(input: Any) -> Iterator[tuple[int, str]]:
                 yield len(value) - (prefix.end() if prefix else 0), str(name or kind)
 
 
-def _described(files: list[tuple[int, str]]) -> str:
+def _describe_files(files: list[tuple[int, str]]) -> str:
     length, name = max(files)
-    together = f", and all {len(files)} have {_size(sum(length for length, _ in files))}" if len(files) > 1 else ""
-    return f"the attachment {json.dumps(name, ensure_ascii=False)} has {_size(length)}{together}"
+    together = (
+        f", and all {len(files)} have {_format_size(sum(length for length, _ in files))}" if len(files) > 1 else ""
+    )
+    return f"the attachment {json.dumps(name, ensure_ascii=False)} has {_format_size(length)}{together}"
 
 
-def _size(length: int) -> str:
+def _format_size(length: int) -> str:
+    # Base64 has four characters for three bytes.
     size = length * 3 / 4
     return f"{math.ceil(size / 1e3)} kB" if size < 1e6 else f"{size / 1e6:.1f} MB"

@@ -1,4 +1,4 @@
-"""Refuses the options that a function does not have, and names the one that was meant."""
+"""Rejects the options that a function does not have, and suggests the one that was probably meant."""
 
 import asyncio
 import difflib
@@ -92,7 +92,7 @@ def with_checked_options(fn: F) -> F:
                     warn_once(f"the option {name} of {what} must be True or False, not a str")
         return fn(*arguments, **options)
 
-    if inspect.iscoroutinefunction(fn):  # mocks ask for this
+    if inspect.iscoroutinefunction(fn):  # mocks check this to decide whether a method is async
         if sys.version_info >= (3, 12):
             inspect.markcoroutinefunction(checking)
         else:
@@ -102,12 +102,13 @@ def with_checked_options(fn: F) -> F:
 
 def with_checked_methods(cls: C) -> C:
     """Applies `with_checked_options` to the constructor and the public methods of a class."""
-    for name, member in [*vars(cls).items()]:
-        if inspect.isfunction(member) and (name == "__init__" or not name.startswith("_")):
-            setattr(cls, name, with_checked_options(member))
+    for name, attribute in [*vars(cls).items()]:
+        if inspect.isfunction(attribute) and (name == "__init__" or not name.startswith("_")):
+            setattr(cls, name, with_checked_options(attribute))
     return cls
 
 
 def _stem(name: str) -> str:
+    """Returns a name without case, separators and unit, so that `timeoutMs` matches `timeout`."""
     plain = re.sub(r"[_-]", "", name.lower())
     return _UNIT.sub("", plain) or plain

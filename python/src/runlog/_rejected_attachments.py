@@ -1,4 +1,8 @@
-"""A provider can reject an attachment. The conversation keeps it, and the runs after it must not fail, too."""
+"""Finds the attachments that a model provider has rejected in earlier runs, and replaces them in prompts.
+
+The conversation keeps such an attachment, and the runs after it must not fail, too. So the record of each model call
+names the attachments of its prompt, by digests. This module reads these records, and `_attachment_verdicts` decides.
+"""
 
 import base64
 import hashlib
@@ -6,18 +10,18 @@ import re
 from collections.abc import Collection, Sequence
 from typing import Any
 
-from ._attachment_verdicts import MAX_NAMES, REFUSALS, Call, File, Verdicts, call_of
+from ._attachment_verdicts import MAX_NAMES, REJECTION_STATUSES, Attachment, ModelCall, Verdicts, model_call_of
 from ._cluster._nodes import logger
-from ._conversation import LEFT_OUT
-from ._earlier_records import EarlierRecords, writer_of
-from ._events import Json, has_summary
+from ._conversation import ATTACHMENT_PLACEHOLDER
+from ._earlier_records import EarlierRecords, run_of_message
+from ._events import JsonObject, has_summary
 from ._steps._execution import Execution
 
 _MODEL_STEP = re.compile("(^|/)model[#:][^/]*$")
-# The export has a text file as this line and its text.
+# A node's export of a prompt turns a text file into this line, followed by its text.
 _TEXT_FILE_HEAD = re.compile(r"^\[\w+ (?:text/|application/json).{0,999}\]\n(?!\[left out)", re.MULTILINE)
-# The members that lead to the data, the URL or the id of an attachment, in the forms of all libraries.
-_HOLDERS = (
+# The fields that lead to the data, the URL or the id of an attachment, in the forms of all libraries.
+_CONTENT_FIELDS = (
     *("source", "image_url", "image", "file", "input_audio", "inlineData", "inline_data", "fileData", "file_data"),
     *("value", "data", "base64", "url", "file_url", "fileUri", "file_uri", "file_id", "reference"),
 )
@@ -26,54 +30,59 @@ _HOLDERS = (
 class RejectedMessages(set[str]):
     """The ids of the messages with attachments that a provider has rejected."""
 
-    def __init__(self, conversation: Sequence[Json] = (), files: Collection[File] = ()) -> None:
-        super().__init__(conversation[file.at]["id"] for file in files if file.rejection)
+    def __init__(self, conversation: Sequence[JsonObject] = (), files: Collection[Attachment] = ()) -> None:
+        super().__init__(conversation[file.index]["id"] for file in files if file.rejection)
         self.conversation, self.files = conversation, files
 
-    def with_notes(self, prompt: list[Any], note: Json = LEFT_OUT) -> list[Any]:
-        """Returns a prompt with notes in their place."""
+    def with_placeholders(self, prompt: list[Any], placeholder: JsonObject = ATTACHMENT_PLACEHOLDER) -> list[Any]:
+        """Returns a prompt with a placeholder instead of each rejected attachment."""
         if not self:
             return prompt
         unwanted = self._find(prompt)
 
-        def noted(part: Any) -> Any:
+        def replaced(part: Any) -> Any:
             if isinstance(part, list):
-                return [*map(noted, part)]
-            return {**note} if id(part) in unwanted else part
+                return [*map(replaced, part)]
+            return {**placeholder} if id(part) in unwanted else part
 
-        return [one | {"content": noted(one["content"])} if _parts_of(one) else one for one in prompt]
+        return [one | {"content": replaced(one["content"])} if _parts_of(one) else one for one in prompt]
 
     def _find(self, prompt: list[Any]) -> set[int]:
         """Returns the `id` of each rejected part. It finds them by their content, and equal ones by their order.
 
         A host can have resized or uploaded a file. Then it is among the unknown parts of the same message.
         """
-        missing, originals = [*self.files], dict[int, File]()
+        unmatched, originals = [*self.files], dict[int, Attachment]()
         for part in reversed([part for one in prompt for part in attachments_of(one)]):
-            name = name_of(part)
-            if file := next((one for one in reversed(missing) if one.name == name), None):
+            name = attachment_name(part)
+            if file := next((one for one in reversed(unmatched) if one.name == name), None):
                 originals[id(part)] = file
-                missing.remove(file)
-        for bad in (file for file in missing if file.rejection):
-            copy = _copy_of(self.conversation[bad.at], self.conversation, prompt)
+                unmatched.remove(file)
+        for rejected in (file for file in unmatched if file.rejection):
+            copy = _copy_of(self.conversation[rejected.index], self.conversation, prompt)
             converted = [id(part) for part in attachments_of(copy) if id(part) not in originals]
-            files = [file for file in missing if file.at == bad.at]
-            originals |= {part: files[at] if len(files) == len(converted) else bad for at, part in enumerate(converted)}
+            files = [file for file in unmatched if file.index == rejected.index]
+            originals |= {
+                part: files[index] if len(files) == len(converted) else rejected for index, part in enumerate(converted)
+            }
         return {part for part, file in originals.items() if file.rejection}
 
 
-def _copy_of(message: Json, conversation: Sequence[Json], prompt: list[Any]) -> object:
-    """Finds an earlier message in a host's prompt by its text, or else by its place."""
-    known, asked = ([*filter(_parts_of, messages)] for messages in (conversation, prompt))
+def _copy_of(message: JsonObject, conversation: Sequence[JsonObject], prompt: list[Any]) -> object:
+    """Finds the copy of an earlier message in a host's prompt by its text, or else by its position."""
+    logged, prompted = ([*filter(_parts_of, messages)] for messages in (conversation, prompt))
     text = "".join(map(_text_of, _parts_of(message)))
-    alike, copies = ([one for one in some if "".join(map(_text_of, _parts_of(one))) == text] for some in (known, asked))
+    alike, copies = (
+        [one for one in some if "".join(map(_text_of, _parts_of(one))) == text] for some in (logged, prompted)
+    )
     pairs = [*zip(reversed(alike), reversed(copies), strict=False)]
-    if len(known) == len(asked):
-        pairs += zip(known, asked, strict=True)
-    return next((copy for one, copy in pairs if one is message and copy is not asked[-1]), None)
+    if len(logged) == len(prompted):
+        pairs += zip(logged, prompted, strict=True)
+    return next((copy for one, copy in pairs if one is message and copy is not prompted[-1]), None)
 
 
 def _parts_of(message: object) -> list[Any]:
+    """Returns the content parts of a user message, in the form of any library. Other messages have none."""
     if not isinstance(message, dict) or message.get("role", "user") != "user" or message.get("type") == "reasoning":
         return []
     content = message.get("content", message.get("parts"))
@@ -85,19 +94,19 @@ def _text_of(part: object) -> str:
     return text if isinstance(text, str) else ""
 
 
-def attachments_of(message: object) -> list[Json]:
-    """Returns those of a user's message."""
+def attachments_of(message: object) -> list[JsonObject]:
+    """Returns the attachments of a user message."""
     return [*filter(is_attachment, _parts_of(message))]
 
 
 def is_attachment(part: object) -> bool:
-    """Reports whether a part of a message is one. The parts of Gemini have no type."""
+    """Reports whether a part of a message is an attachment. The parts of Gemini have no type."""
     if not isinstance(part, dict):
         return False
     return not re.search("text$|^tool_", str(part["type"])) if part.get("type") else bool(_content_of(part))
 
 
-def name_of(part: Json) -> str:
+def attachment_name(part: JsonObject) -> str:
     """Returns a digest that is the same for all spellings of base64. Of a large file it takes only samples."""
     text = _content_of(part) or str(part.get("id", ""))
     if "\n" in text or " " in text:
@@ -116,93 +125,105 @@ def name_of(part: Json) -> str:
 
 def _content_of(part: object) -> str | None:
     if isinstance(part, dict):
-        return next((_content_of(part[name]) for name in _HOLDERS if part.get(name)), None)
+        return next((_content_of(part[name]) for name in _CONTENT_FIELDS if part.get(name)), None)
     if isinstance(part, bytes):
         return base64.b64encode(part).decode()
     return part if isinstance(part, str) else None
 
 
-def files_in(prompt: object) -> list[Json]:
+def files_in(prompt: object) -> list[JsonObject]:
     """Returns the attachments of a prompt, with the text files of an export."""
-    parts: list[Json] = []
+    parts: list[JsonObject] = []
     for part in (part for one in (prompt if isinstance(prompt, list) else [prompt]) for part in _parts_of(one)):
         parts += [part] if is_attachment(part) else [{"data": head} for head in _TEXT_FILE_HEAD.findall(_text_of(part))]
     return parts
 
 
-def mark_of(execution: Execution, prompt: object, model: str | None) -> Json:
-    """Names the attachments of a prompt for its record. An unexpected model gets the notes of the expected ones."""
+def prompt_mark_of(execution: Execution, prompt: object, model: str | None) -> JsonObject:
+    """Returns the fields that name the attachments of a prompt in its record.
+
+    A model that the run has not expected gets the placeholders of the expected ones. So its call also counts for these.
+    """
     if parts := files_in(prompt):
         others = () if model in execution.expected_models else sorted(execution.expected_models)
-        return {"attachments": [*map(name_of, parts[-MAX_NAMES:])], "promptFor": [model, *others] if model else []}
+        return {
+            "attachments": [*map(attachment_name, parts[-MAX_NAMES:])],
+            "promptFor": [model, *others] if model else [],
+        }
     return {"textOnly": True} if any(map(attachments_of, execution.branch["messages"])) else {}
 
 
-async def read_rejected(execution: Execution, messages: list[Json], model: str | None) -> RejectedMessages:
+async def read_rejected(execution: Execution, messages: list[JsonObject], model: str | None) -> RejectedMessages:
     """Returns the earlier messages with attachments that a model has rejected. Without a name, all models count."""
     if model:
         execution.expected_models.add(model)
-    newest = max((at for at, one in enumerate(messages) if one["role"] == "user"), default=0)
-    files = [File(at, part, name_of(part)) for at, one in enumerate(messages) for part in attachments_of(one)]
-    if files and files[0].at < newest:
-        await _follow(execution.shared(EarlierRecords), messages, newest, Verdicts(messages, files), model)
-    if any(file.rejection and file.rejection.answers == 0 for file in files):
-        run_id = execution.hold.run_id
+    newest = max((index for index, one in enumerate(messages) if one["role"] == "user"), default=0)
+    files = [
+        Attachment(index, part, attachment_name(part))
+        for index, one in enumerate(messages)
+        for part in attachments_of(one)
+    ]
+    if files and files[0].index < newest:
+        await _judge_earlier_runs(execution.shared(EarlierRecords), messages, newest, Verdicts(messages, files), model)
+    if any(file.rejection and file.rejection.successes == 0 for file in files):
+        run_id = execution.held_run.run_id
         logger.warning("run %s leaves out attachments, because a provider has rejected a prompt with them", run_id)
     return RejectedMessages(messages, files)
 
 
-async def read_ahead(execution: Execution, messages: list[Json]) -> None:
+async def read_ahead(execution: Execution, messages: list[JsonObject]) -> None:
     """Reads the last run before this one. Usually `read_rejected` then needs no request."""
     earlier = execution.shared(EarlierRecords)
     if any(map(attachments_of, messages[:-1])) and (run_ids := await earlier.run_ids()):
-        await earlier.once(_calls_of, run_ids[-1])
+        await earlier.cached(_calls_of, run_ids[-1])
 
 
-async def _follow(
-    earlier: EarlierRecords, messages: list[Json], newest: int, verdicts: Verdicts, model: str | None
+async def _judge_earlier_runs(
+    earlier: EarlierRecords, messages: list[JsonObject], newest: int, verdicts: Verdicts, model: str | None
 ) -> None:
-    """Reads the earlier runs, back to one that got answers with all attachments.
+    """Reads the earlier runs, back to one whose calls succeeded with all attachments, and applies the rules to them.
 
     The status of a run does not tell how its model calls have ended, because an agent can catch the error.
     """
     run_ids = await earlier.run_ids()
-    known, places, runs = {*run_ids}, {one["id"]: at for at, one in enumerate(messages)}, []
-    spoken = {writer_of(one["id"], known): at for at, one in enumerate(messages) if one["role"] == "assistant"}
+    known, index_by_id, runs = {*run_ids}, {one["id"]: index for index, one in enumerate(messages)}, []
+    last_reply_index = {
+        run_of_message(one["id"], known): index for index, one in enumerate(messages) if one["role"] == "assistant"
+    }
     for run_id in reversed(run_ids):
-        made = [Call(*call) for call in await earlier.once(_calls_of, run_id)]
-        calls = [call for call in made if not model or not call.models or model in call.models]
-        end, works = spoken.get(run_id, -1), all(call.is_answered for call in calls)
-        if end < 0 or not works:  # an attachment can have come by steering, after the last reply
-            end = max(end, places.get(await earlier.once(_last_id_of, run_id), -1))
+        all_calls = [ModelCall(*call) for call in await earlier.cached(_calls_of, run_id)]
+        calls = [call for call in all_calls if not model or not call.models or model in call.models]
+        end, has_succeeded = last_reply_index.get(run_id, -1), all(call.has_succeeded for call in calls)
+        if end < 0 or not has_succeeded:  # an attachment can have come by steering, after the last reply
+            end = max(end, index_by_id.get(await earlier.cached(_last_id_of, run_id), -1))
         if end < 0 and has_summary(messages):
-            break  # it covers this run and the older ones
+            break  # the summary covers this run and the older ones
         if not 0 <= end < newest:
             continue  # a retry gets the prompt of the run that has failed
-        runs.append((made, calls, end))
-        names = [file.name for file in verdicts.files if file.at <= end]
-        if not names or (works and any(call.names == names for call in calls)):
+        runs.append((all_calls, calls, end))
+        names = [file.name for file in verdicts.attachments if file.index <= end]
+        if not names or (has_succeeded and any(call.names == names for call in calls)):
             break
     for run in reversed(runs):
         verdicts.judge(*run)
 
 
-async def _calls_of(earlier: EarlierRecords, run_id: str) -> list[Call]:
-    """Returns the model calls of a run that were answered or refused."""
-    calls, others, has_failed = list[Call](), list[Call](), False
-    async for record in earlier.of(run_id):
+async def _calls_of(earlier: EarlierRecords, run_id: str) -> list[ModelCall]:
+    """Returns the model calls of a run that have succeeded or were rejected."""
+    calls, others, has_failed = list[ModelCall](), list[ModelCall](), False
+    async for record in earlier.records_of(run_id):
         has_failed |= "failure" in record
         if _MODEL_STEP.search(str(record.get("step"))):
-            calls.append(call_of(record))
+            calls.append(model_call_of(record))
         elif cause := record.get("failure") or record.get("cause"):
-            others.append(call_of({"error": "", "cause": cause})._replace(is_other=True))
-    # A model that has answered keeps its attachments, unless another one has failed the run with them.
-    served = {call.models[0] for call in calls if call.models and call.is_answered and not has_failed}
+            others.append(model_call_of({"error": "", "cause": cause})._replace(is_other=True))
+    # A model that has replied keeps its attachments, unless another one has failed the run with them.
+    served = {call.models[0] for call in calls if call.models and call.has_succeeded and not has_failed}
     for call in calls:
         call.models[1:] = [model for model in call.models[1:] if model not in served]
-    if all(call.is_answered for call in calls):
-        calls += [call for call in others if call.status in REFUSALS and call.blames == "attachment"]
-    return [call for call in calls if call.is_answered or call.blames]
+    if all(call.has_succeeded for call in calls):
+        calls += [call for call in others if call.status in REJECTION_STATUSES and call.blamed == "attachment"]
+    return [call for call in calls if call.has_succeeded or call.blamed]
 
 
 async def _last_id_of(earlier: EarlierRecords, run_id: str) -> str:

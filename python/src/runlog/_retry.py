@@ -1,4 +1,4 @@
-"""When a step that has raised an exception runs again."""
+"""The option `retry` of a step: whether a failed attempt is followed by another one, and after which pause."""
 
 import inspect
 import math
@@ -71,8 +71,8 @@ class Backoff:
 
     def pause(self, failures: int, error: Exception) -> float:
         """Returns the seconds between a failed attempt and the next one."""
-        for asked in (getattr(one, "retry_after_ms", None) for one in (error, error.__cause__)):
-            if isinstance(asked, int | float) and 0 <= asked < math.inf:
-                return asked / 1000
+        for retry_after_ms in (getattr(one, "retry_after_ms", None) for one in (error, error.__cause__)):
+            if isinstance(retry_after_ms, int | float) and 0 <= retry_after_ms < math.inf:
+                return retry_after_ms / 1000
         doubled = self.delay * 2.0 ** min(failures - 1, 64) * random.uniform(1, 1.25)
         return min(doubled, max(self.delay, _MAX_DELAY))

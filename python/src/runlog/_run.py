@@ -1,4 +1,4 @@
-"""A run, as its agent sees it."""
+"""`Run`, the argument of an agent. Its methods check their arguments, and leave the work to the package `_steps`."""
 
 import asyncio
 import copy
@@ -17,7 +17,7 @@ from ._cluster._tenant import Tenant
 from ._decisions import read_interrupts
 from ._durations import end_of, iso_text, seconds_left, timeout_ms, timeout_of
 from ._errors import RunlogError
-from ._events import UNSET, Json, expects_metadata, needs_metadata, with_metadata, without_none
+from ._events import UNSET, JsonObject, expects_metadata, needs_metadata, with_metadata, without_none
 from ._option_names import with_checked_methods
 from ._retry import Backoff, Retry
 from ._runtime._threads import context_of_caller
@@ -35,7 +35,7 @@ from ._typed import (
     Input,
     Result,
     TypedAgent,
-    input_members,
+    input_fields,
     read_input,
     read_returned,
     restore_input,
@@ -52,7 +52,7 @@ if TYPE_CHECKING:  # the TypeVar of Python 3.10 has no default
     RunInput = typing_extensions.TypeVar("RunInput", default=dict[str, Any])
 
     class _Messages:
-        """Gives `Run.messages` its type. An agent with a plain name can pass them as dicts, and read any member."""
+        """Gives `Run.messages` its type. An agent with a plain name can pass them as dicts, and read any field."""
 
         @overload
         def __get__(self, run: "Run[dict[str, Any]]", owner: object) -> list[dict[str, Any]]: ...
@@ -64,7 +64,7 @@ if TYPE_CHECKING:  # the TypeVar of Python 3.10 has no default
 else:
     RunInput, _Messages = TypeVar("RunInput"), list[Message]
 
-_REFUSAL_TIME = 0.02  # a thread that catches all exceptions in a loop must not spin
+_REJECTION_PAUSE = 0.02  # a thread that catches all exceptions in a loop must not spin
 _WHY_UNKNOWN = "the run that began this work is deleted, this credential may not read it, or the node is too old"
 _USUAL_OPTIONS = {is_exact: Options(keeps_types=True, is_exact=is_exact) for is_exact in (False, True)}
 
@@ -115,44 +115,51 @@ class Run(Generic[RunInput]):
 
     def __init__(self, execution: Execution, tenant: Tenant | None = None) -> None:
         self._execution, self._tenant = execution, tenant or Tenant()
-        hold, in_program = execution.hold, self._tenant.in_program
-        self.run_id, self.thread_id, self.epoch = in_program(hold.run_id), in_program(hold.thread_id), hold.epoch
-        self.agent, self.metadata = hold.run.get("agent") or None, without_unset(hold.metadata or {})
-        self.taken_over = hold.lease_number > 1 + execution.journal.releases_to_wait
-        self._input: Json = (execution.journal.started or {}).get("input") or {}
+        held_run, in_program = execution.held_run, self._tenant.in_program
+        self.run_id, self.thread_id, self.epoch = (
+            in_program(held_run.run_id),
+            in_program(held_run.thread_id),
+            held_run.epoch,
+        )
+        self.agent, self.metadata = held_run.run.get("agent") or None, without_unset(held_run.metadata or {})
+        self.taken_over = held_run.lease_number > 1 + execution.journal.releases_to_wait
+        self._input: JsonObject = (execution.journal.started or {}).get("input") or {}
         self.messages = [*execution.branch["messages"]]  # the agent can trim its list
-        self.created_by, self.retry_of = hold.created_by, in_program(hold.run.get("retryOf"))
-        self.caller_run_id, self.caller_status = in_program(hold.run.get("callerRunId")), hold.run.get("callerStatus")
-        ms = hold.run.get("scheduledAt")
+        self.created_by, self.retry_of = held_run.created_by, in_program(held_run.run.get("retryOf"))
+        self.caller_run_id, self.caller_status = (
+            in_program(held_run.run.get("callerRunId")),
+            held_run.run.get("callerStatus"),
+        )
+        ms = held_run.run.get("scheduledAt")
         self.scheduled_at = None if ms is None else datetime.fromtimestamp(ms / 1000, timezone.utc)
 
     @functools.cached_property
     def input(self) -> RunInput:
         """What the run was created with. For a TypedAgent, this raises TypeError if the input does not fit.
 
-        For a TypedAgent, an answer to a question also has the members of `first_input` that it lacks, except
-        `messages`. Whoever answers can replace them.
+        For a TypedAgent, the input of a run that resumes an interrupt also has the fields of `first_input` that it
+        lacks, except `messages`. The sender of the decision can replace them.
         """
-        declared, journal = self._execution.declared, self._execution.journal
-        if not declared or not journal.has_answers:
-            return self._with_own_unset(read_input(self._input, declared))
+        with_typed_input, journal = self._execution.declared, self._execution.journal
+        if not with_typed_input or not journal.has_answers:
+            return self._with_own_unset(read_input(self._input, with_typed_input))
         if journal.first_input is None:
             logger.warning("the input of run %s has only the fields of the decision: %s", self.run_id, _WHY_UNKNOWN)
             try:
-                return self._with_own_unset(read_input(self._input, declared))
+                return self._with_own_unset(read_input(self._input, with_typed_input))
             except TypeError as error:
                 raise TypeError(f"the input has only the fields of the decision: {_WHY_UNKNOWN}. So {error}") from error
         inherited = {name: part for name, part in journal.first_input.items() if name != "messages"}
-        value = read_input(copy.deepcopy(inherited) | self._input, declared)
+        value = read_input(copy.deepcopy(inherited) | self._input, with_typed_input)
         restore_input(value, journal.first_input, journal.first_unset, without={*self._input, "messages"})
         return self._with_own_unset(value)
 
     @functools.cached_property
     def first_input(self) -> RunInput:
-        """The input of the run that began the work, through any chain of questions and retries.
+        """The input of the run that began the work, through any chain of interrupts and retries.
 
-        Whoever answers cannot change it, so take amounts and recipients from here. If somebody has deleted that run,
-        this raises RunlogError with the code `no_first_input`.
+        The sender of a decision cannot change it, so take amounts and recipients from here. If somebody has deleted
+        that run, this raises RunlogError with the code `no_first_input`.
         """
         journal = self._execution.journal
         if (first := journal.first_input if journal.has_answers else self._input) is None:
@@ -163,13 +170,16 @@ class Run(Generic[RunInput]):
         return cast(RunInput, restore_input(value, first, journal.first_unset))
 
     async def history(self) -> History:
-        """Returns `messages`, and the questions of the earlier runs of this branch with their answers.
+        """Returns `messages`, and the interrupts of the earlier runs of this branch with their decisions.
 
-        Take the arguments of an approved call from the `toolCall` of its question, because `messages` can change. If
+        Take the arguments of an approved call from the `toolCall` of its interrupt, because `messages` can change. If
         this run approves a call of a replaced branch, this raises RunlogError with the code `interrupt_outdated`.
         """
-        asked = await self._on_host(read_interrupts(self._execution))
-        return {"messages": cast(list[Message], [*self.messages]), "interrupts": [*map(self._tenant.received, asked)]}
+        interrupts = await self._on_host(read_interrupts(self._execution))
+        return {
+            "messages": cast(list[Message], [*self.messages]),
+            "interrupts": [*map(self._tenant.received, interrupts)],
+        }
 
     @overload
     async def step(
@@ -252,7 +262,7 @@ class Run(Generic[RunInput]):
         This is a step, so a new host waits only for the rest. If a run of `serve` only waits, and for more than 5
         seconds, the host releases it and cancels the agent. Any host calls the agent again when the wait is over.
         """
-        until = end_of(time, self._execution.hold.clock)
+        until = end_of(time, self._execution.held_run.clock)
         await self._on_host(self._wait(SleepTask, name, until))
 
     async def inbox(
@@ -260,7 +270,7 @@ class Run(Generic[RunInput]):
     ) -> list[dict[str, Any]]:
         """Takes the runs that are queued behind this one, and returns their inputs, oldest first.
 
-        Their messages become part of this run's transcript, and they get no answer of their own. If there is none,
+        Their messages become part of this run's transcript, and they get no reply of their own. If there is none,
         this step waits for up to `wait` seconds, as `sleep` does, and then returns an empty list.
 
         With `keep_listening`, it listens until it is cancelled. Without it, an inbox that seems to have lost a race of
@@ -305,8 +315,8 @@ class Run(Generic[RunInput]):
         StepFailed with the child's `run_id` and `cause`. After `timeout`, the child is stopped, and that error has the
         code `step_timeout`.
         """
-        members = _child(input, agent, metadata, limit=checked_limit(limit), timeoutMs=timeout_ms(timeout))
-        returned, unset = await self._on_host(self._wait(CallTask, name, members))
+        fields = _child_fields(input, agent, metadata, limit=checked_limit(limit), timeoutMs=timeout_ms(timeout))
+        returned, unset = await self._on_host(self._wait(CallTask, name, fields))
         restore_unset(result := read_returned(returned, agent), unset)
         return result
 
@@ -347,13 +357,13 @@ class Run(Generic[RunInput]):
         if on is not None and (isinstance(on, str) or not on or any(one not in get_args(EndStatus) for one in on)):
             raise ValueError(f"on must be a list with some of the statuses {get_args(EndStatus)}, not {on!r}")
         ends = {} if on is None else {"on": sorted({*on})}
-        members = _child(input, agent, None, limit=checked_limit(limit), defer=ends)
-        await self._on_host(self._wait(CallTask, name, members))
+        fields = _child_fields(input, agent, None, limit=checked_limit(limit), defer=ends)
+        await self._on_host(self._wait(CallTask, name, fields))
 
     async def changed(self, name: str) -> bool:
-        """Returns whether this run takes the new path at a place where the agent's steps have changed.
+        """Returns whether this run takes the new path at a point where the agent's steps have changed.
 
-        It is False if a host with the old code has passed this place. All later hosts get the same answer.
+        It is False if a host with the old code has passed this point. All later hosts get the same result.
         """
         return await self._on_host(changed(self._execution, escape(name)))
 
@@ -389,27 +399,28 @@ class Run(Generic[RunInput]):
         expires_at: datetime | None = None,
         expects: Literal["approval"] | None = None,
     ) -> None:
-        """Asks a person. When the agent returns, the run ends as `waiting`. The next run's `input` has the answer.
+        """Raises an interrupt. When the agent returns, the run ends as `waiting`. The next `input` has the decision.
 
         `tool_call_id` names the call that the person is asked to approve. With `needs`, only a credential that may
-        write to the thread can answer. After `expires_at`, the question can only be cancelled.
+        write to the thread can decide. After `expires_at`, the interrupt can only be cancelled.
 
-        With `expects`, the cluster rejects a resolved answer unless `approved` in its payload is a boolean. Below
+        With `expects`, the cluster rejects a resolved decision unless `approved` in its payload is a boolean. Below
         level 13, the run then fails with `upgrade_pending`.
         """
         if not isinstance(expires_at, datetime | None):
             raise TypeError(f"expires_at must be a datetime with a time zone, not {expires_at!r}")
-        expiry = expires_at and iso_text(self._execution.hold.clock.for_cluster(expires_at))
+        expiry = expires_at and iso_text(self._execution.held_run.clock.for_cluster(expires_at))
         given = {"message": message, "toolCallId": tool_call_id, "expiresAt": expiry}
         details = {name: value for name, value in given.items() if value}
-        terms = needs_metadata(needs) | expects_metadata(expects)
-        question = with_metadata({"id": id, "reason": reason, **details}, terms)
-        context_of_caller().run(self._execution.note, {"interrupt": question})
+        requirements = needs_metadata(needs) | expects_metadata(expects)
+        interrupt = with_metadata({"id": id, "reason": reason, **details}, requirements)
+        context_of_caller().run(self._execution.note, {"interrupt": interrupt})
 
     def _with_own_unset(self, value: Any) -> RunInput:
+        """Restores which fields of this run's own input were not set."""
         journal = self._execution.journal
         of_deferred_child = None if journal.has_answers else journal.first_unset
-        unset = (self._execution.hold.metadata or {}).get(UNSET, of_deferred_child)
+        unset = (self._execution.held_run.metadata or {}).get(UNSET, of_deferred_child)
         return cast(RunInput, restore_input(value, self._input, unset))
 
     def _options(
@@ -424,17 +435,20 @@ class Run(Generic[RunInput]):
         return Options(repeat, call_id, backoff, timeout_of(timeout), keeps_types=True, is_exact=is_exact)
 
     async def _on_host(self, work: Coroutine[Any, Any, T]) -> T:
-        loop = self._execution.hold.loop
-        if self._execution.hold.pid != os.getpid():
+        """Awaits work in the host's event loop, unless the caller may not use the run."""
+        loop = self._execution.held_run.loop
+        if self._execution.held_run.pid != os.getpid():
             work.close()
             raise RuntimeError("a run cannot be used after a fork. Call its steps in the process that has the run")
-        if not self._execution.hold.has_global_hooks and current_run() is None:  # a replay would give it another name
+        if (
+            not self._execution.held_run.has_global_hooks and current_run() is None
+        ):  # a replay would give it another name
             work.close()
             advice = "Start its thread with asyncio.to_thread or contextvars.copy_context().run"
             raise RuntimeError(f"with global_hooks=False, the caller of a step needs the agent's context. {advice}")
         if asyncio.get_running_loop() is not loop and (refusal := self._execution.progress.refusal(None)):
             work.close()  # the host's event loop can end at any moment
-            await asyncio.sleep(_REFUSAL_TIME)
+            await asyncio.sleep(_REJECTION_PAUSE)
             raise refusal
         return await in_loop(loop, work)
 
@@ -443,7 +457,7 @@ class Run(Generic[RunInput]):
         return await task(self._execution, escape(name), what).run()
 
 
-def declared(fn: "Agent", agent: AnyAgent | None) -> "Agent":
+def with_typed_input(fn: "Agent", agent: AnyAgent | None) -> "Agent":
     """Returns an agent that gets the input of a TypedAgent. A wrong input fails the run before its first step."""
     if not isinstance(agent, TypedAgent):
         return fn
@@ -457,12 +471,12 @@ def declared(fn: "Agent", agent: AnyAgent | None) -> "Agent":
     return with_input
 
 
-def _child(input: Any, agent: AnyAgent | None, metadata: Json | None, **more: object) -> Json:
-    """Returns the members that create a child."""
-    members = input_members(input, agent, metadata)
-    if not isinstance(members["input"], dict):
+def _child_fields(input: Any, agent: AnyAgent | None, metadata: JsonObject | None, **more: object) -> JsonObject:
+    """Returns the fields that create a child."""
+    fields = input_fields(input, agent, metadata)
+    if not isinstance(fields["input"], dict):
         raise TypeError(f"the input of a child must be a dict, not {type(input).__name__}")
-    return without_none(members | more)
+    return without_none(fields | more)
 
 
 Agent = Callable[[Run[Any]], Awaitable[Any]]

@@ -1,4 +1,4 @@
-"""Claims runs and answers them. The cluster decides which host gets which run."""
+"""The loop of `Client.serve`, which claims runs and executes them. The cluster decides which host gets which run."""
 
 import asyncio
 import contextlib
@@ -11,12 +11,12 @@ from ._cluster._nodes import POLL_TIME, logger
 from ._errors import RunlogError
 from ._hosting import Outcome
 from ._lease._claims import Claims
-from ._lease._concurrency_slots import Slots
-from ._lease._leases import Hold, Leases
+from ._lease._concurrency_slots import ConcurrencySlots
+from ._lease._leases import HeldRun, Leases
 from ._runtime._user_functions import uninterrupted
 
 _SHORTEST_WAIT = 0.25  # of a claim beside running runs
-_SILENCE = 10.0  # for so long after its time, an idle host still waits for the answer to its last claim
+_LAST_CLAIM_GRACE_TIME = 10.0  # for so long after its idle time, a host still waits for the response to its last claim
 _LEAVE_TIME = 1.0  # for so long, a host tries to say that it leaves
 
 
@@ -24,11 +24,16 @@ class Serving:
     """One call of `serve`."""
 
     def __init__(
-        self, claims: Claims, leases: Leases, host: Callable[[Hold], Awaitable[Outcome]], concurrency: int, idle: float
+        self,
+        claims: Claims,
+        leases: Leases,
+        execute_run: Callable[[HeldRun], Awaitable[Outcome]],
+        concurrency: int,
+        idle: float,
     ) -> None:
-        self._claims, self._leases, self._host = claims, leases, host
-        self._slots, self._idle = Slots(concurrency), idle
-        self._tasks: dict[asyncio.Task[None], Hold] = {}
+        self._claims, self._leases, self._execute_run = claims, leases, execute_run
+        self._slots, self._idle = ConcurrencySlots(concurrency), idle
+        self._tasks: dict[asyncio.Task[None], HeldRun] = {}
         self._last_end = time.monotonic()
         self._count = 0
 
@@ -54,7 +59,7 @@ class Serving:
         claiming = asyncio.create_task(self._claim_until_idle())
         ends: list[asyncio.Future[Any]] = [claiming, self._leases.stopping]
         try:
-            while not any(end.done() for end in ends) and (left := self._idle_time_left() + _SILENCE) > 0:
+            while not any(end.done() for end in ends) and (left := self._idle_time_left() + _LAST_CLAIM_GRACE_TIME) > 0:
                 await asyncio.wait(ends, timeout=min(left, 3600), return_when=asyncio.FIRST_COMPLETED)
             if claiming.done():
                 claiming.result()
@@ -67,90 +72,91 @@ class Serving:
 
     async def _claim_until_idle(self) -> None:
         while not self._leases.stopping.done():
-            await self._free_slot()
+            await self._wait_for_free_slot()
             began, was_idle = time.monotonic(), not self._tasks
             wait = min(POLL_TIME, max(self._idle_time_left(), 0.0 if was_idle else _SHORTEST_WAIT))
             runs = await self._claims.claim(self._slots, wait)
             self._count += len(runs)
             for run in runs:
-                self._start(self._leases.keep(run, began + run["waitedMs"] / 1000, claimed=True))
+                self._start(self._leases.adopt(run, began + run["waitedMs"] / 1000, claimed=True))
             if runs:  # the first lines of the agents run before the next claim is made
                 await asyncio.sleep(0)
                 await asyncio.sleep(0)
             else:
                 if was_idle and self._idle_time_left() <= 0:
                     return
-                await asyncio.sleep(began + min(wait, 0.05) - time.monotonic())  # a node that shuts down answers early
+                await asyncio.sleep(began + min(wait, 0.05) - time.monotonic())  # a node that shuts down responds early
 
-    async def _free_slot(self) -> None:
+    async def _wait_for_free_slot(self) -> None:
         if self._slots.free:
             return
-        presence = asyncio.create_task(self._show_presence())
+        heartbeats = asyncio.create_task(self._send_heartbeats())
         try:
             await self._slots.until(lambda free: free > 0)
         finally:
-            presence.cancel()
+            heartbeats.cancel()
 
-    async def _show_presence(self) -> None:
+    async def _send_heartbeats(self) -> None:
         while not self._slots.free:
             await asyncio.sleep(self._leases.lease / 4)  # a claim counts for one lease after its end
-            await self._claims.show_presence()
+            await self._claims.send_heartbeat()
 
     def _idle_time_left(self) -> float:
         return self._idle if self._tasks else self._last_end + self._idle - time.monotonic()
 
-    def _start(self, hold: Hold) -> None:
-        hold.slots = self._slots
-        hold.has_lasting_host = self._idle == math.inf and not self._leases.is_invocation
-        if hold.claim and self._idle == math.inf:  # a run that stays would keep this host from ending
-            hold.stay = (hold.claim.get("stayMs") or 0) / 1000
-        self._slots.request(hold)
-        task = asyncio.create_task(self._answer(hold))
-        self._tasks[task] = hold
+    def _start(self, held_run: HeldRun) -> None:
+        held_run.slots = self._slots
+        held_run.has_lasting_host = self._idle == math.inf and not self._leases.is_invocation
+        if held_run.claim and self._idle == math.inf:  # a run that stays would keep this host from ending
+            held_run.stay_time = (held_run.claim.get("stayMs") or 0) / 1000
+        self._slots.request(held_run)
+        task = asyncio.create_task(self._execute(held_run))
+        self._tasks[task] = held_run
         task.add_done_callback(self._forget)
 
-    def _give_back(self, hold: Hold) -> None:
+    def _give_back(self, held_run: HeldRun) -> None:
         """Releases a run whose agent has not begun. It must not wait until its lease expires."""
-        hold.release("the host stops")
-        self._start(hold)
+        held_run.release("the host stops")
+        self._start(held_run)
 
     def _forget(self, task: asyncio.Task[None]) -> None:
-        hold = self._tasks.pop(task)
-        self._slots.give_up(hold)
-        if task.cancelled() and not hold.dropped.is_set():  # asyncio.run has cancelled the task before it began
-            self._give_back(hold)
+        held_run = self._tasks.pop(task)
+        self._slots.give_up(held_run)
+        if task.cancelled() and not held_run.dropped.is_set():  # asyncio.run has cancelled the task before it began
+            self._give_back(held_run)
         self._last_end = time.monotonic()
 
-    async def _answer(self, hold: Hold) -> None:
+    async def _execute(self, held_run: HeldRun) -> None:
         try:
-            outcome = await self._host(hold)
+            outcome = await self._execute_run(held_run)
         except RunlogError as error:
-            logger.error("cannot serve run %s: %s", hold.run_id, error)
+            logger.error("cannot serve run %s: %s", held_run.run_id, error)
             return
-        if hold.probe.is_test:
-            hold.probe.ended(outcome.error)
+        if held_run.probe.is_test:
+            held_run.probe.ended(outcome.error)
         elif outcome.status == "failed":
-            logger.error("the agent of run %s failed", hold.run_id, exc_info=outcome.error)
+            logger.error("the agent of run %s failed", held_run.run_id, exc_info=outcome.error)
         elif outcome.status == "released" and outcome.error:
-            logger.error("cannot continue run %s: %s", hold.run_id, outcome.error)
-        elif outcome.status == "released" and hold.waits_for:
-            logger.info("run %s waits without a host", hold.run_id)
+            logger.error("cannot continue run %s: %s", held_run.run_id, outcome.error)
+        elif outcome.status == "released" and held_run.waits_for:
+            logger.info("run %s waits without a host", held_run.run_id)
         else:
-            logger.info("run %s: %s", hold.run_id, outcome.status)
+            logger.info("run %s: %s", held_run.run_id, outcome.status)
 
     async def _end_claim(self, claiming: asyncio.Task[None]) -> None:
+        """Waits for the end of the cancelled claim, and releases the runs that it has got nevertheless."""
         while not claiming.done():
             await asyncio.wait([claiming], timeout=0.5)
             claiming.cancel()  # the HTTP client can miss a cancel while it connects
         with contextlib.suppress(asyncio.TimeoutError):
-            asked = time.monotonic()
-            for run in await self._leases.last_requests.send(self._claims.abandoned()):
-                self._give_back(self._leases.keep(run, asked, claimed=True))
+            requested_at = time.monotonic()
+            for run in await self._leases.last_requests.send(self._claims.end_pending()):
+                self._give_back(self._leases.adopt(run, requested_at, claimed=True))
 
     def _release_runs(self) -> None:
-        for hold in self._tasks.values():
-            hold.release()
-            hold.functions.abandon()
+        for held_run in self._tasks.values():
+            held_run.release()
+            held_run.functions.abandon()
 
     async def _leave(self, has_claims: bool) -> None:
         while self._tasks:

@@ -1,4 +1,7 @@
-"""The connections, names and runs of a client. No other process may share them."""
+"""The state of a client that belongs to one process: its connections, its names and its runs.
+
+No other process may share them. So a client gets a new session after a fork or a pickle.
+"""
 
 import asyncio
 import functools
@@ -10,17 +13,17 @@ from collections.abc import AsyncIterator, Callable, Coroutine, Mapping
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, replace
 
-from ._ask import Asking
+from ._ask import RunCreator
 from ._cluster._access import Access
-from ._cluster._append_batching import Appends
-from ._cluster._keyed_lock import Turns
+from ._cluster._append_batching import AppendBatcher
+from ._cluster._keyed_lock import KeyedLock
 from ._cluster._levels import Levels
 from ._cluster._nodes import Nodes
 from ._errors import RunlogError
 from ._lease._leases import Leases
 from ._runtime._user_functions import in_loop
 from ._steps._test_clock import Skips
-from ._wakes import Wakes
+from ._wakes import WakeVerifier
 
 
 @dataclass(frozen=True)
@@ -46,12 +49,12 @@ class Session:
         self.settings = settings
         self.nodes = Nodes(settings.urls, settings.access, settings.headers)
         self.levels = Levels(self.nodes)
-        self.asking = Asking(self.nodes, self.levels)
+        self.asking = RunCreator(self.nodes, self.levels)
         self.leases = Leases(self.nodes, settings.lease, settings.takeover, settings.holder)
         self.skips = Skips(self.nodes)
-        self.wakes = Wakes()
+        self.wakes = WakeVerifier()
         self.producer_epochs = itertools.count(1)
-        self.appending = Turns()
+        self.appending = KeyedLock()
         self._of_thread = threading.local()
         self._pid = os.getpid()
         self._in_forks: dict[int, Session] = {}
@@ -63,18 +66,21 @@ class Session:
         return Session, (self.settings.for_copy(),)
 
     @property
-    def appends(self) -> Appends:
-        """Those of the caller's thread, because only the tasks of one event loop can share a request."""
-        own: dict[str, Appends] = vars(self._of_thread)
-        return own.get("appends") or own.setdefault("appends", Appends(self.nodes))
+    def appends(self) -> AppendBatcher:
+        """The batcher of the caller's thread, because only the tasks of one event loop can share a request."""
+        of_thread: dict[str, AppendBatcher] = vars(self._of_thread)
+        return of_thread.get("appends") or of_thread.setdefault("appends", AppendBatcher(self.nodes))
 
     @functools.cached_property
     def producer(self) -> str:
-        """The name in `append`. It is made at its first use, so that the copies of a snapshot get different ones."""
+        """The producer id of `Client.append`.
+
+        It is made at its first use, so that the copies of a VM snapshot get different ones.
+        """
         return f"python-{uuid.uuid4()}"
 
     def in_this_process(self) -> "Session":
-        """Returns another session after a fork. Servers that fork in C call no hook of Python, so this asks the pid.
+        """Returns another session after a fork. Servers that fork in C call no hook of Python, so this checks the pid.
 
         A forked process keeps the sessions of its parents. It must not end their tasks or close their connections.
         """
@@ -83,12 +89,15 @@ class Session:
         return self._in_forks.get(pid) or self._in_forks.setdefault(pid, Session(self.settings.for_copy()))
 
     def reopened(self) -> "Session":
-        """Returns the session to keep in place of this one. If that of this process is closed, a new one follows it."""
-        if not (own := self.in_this_process())._is_closed:
+        """Returns the session that the client keeps from now on.
+
+        If that of this process is closed, a new one follows it.
+        """
+        if not (current := self.in_this_process())._is_closed:
             return self
-        if own is self:
+        if current is self:
             return Session(self.settings)
-        self._in_forks[os.getpid()] = Session(own.settings)
+        self._in_forks[os.getpid()] = Session(current.settings)
         return self
 
     @asynccontextmanager
@@ -98,17 +107,17 @@ class Session:
             raise RunlogError("closed", "the client was drained or closed")
         invocation = Session(self.settings)
         invocation.leases.is_invocation = True
-        invocation.nodes.follow(self.nodes)  # so each invocation need not find out which nodes are silent
+        invocation.nodes.use_node_of(self.nodes)  # so each invocation need not find out which nodes are silent
         self._invocations[invocation] = asyncio.get_running_loop()
         try:
             yield invocation
         finally:
             del self._invocations[invocation]
-            self.nodes.follow(invocation.nodes)
+            self.nodes.use_node_of(invocation.nodes)
             await invocation.close()
 
     def works_on(self, run_id: str, epoch: int) -> bool:
-        """Includes the invocations, because an expired lease makes the cluster wake this process again."""
+        """Like `Leases.works_on`, with all invocations. An expired lease makes the cluster wake this process again."""
         return any(session.leases.works_on(run_id, epoch) for session in [self, *self._invocations])
 
     async def close(self) -> None:

@@ -1,4 +1,4 @@
-"""One attempt at a step, as its function sees it."""
+"""One attempt at a step. `Step` is what its function gets, and `Attempt` has everything that it has produced."""
 
 import hashlib
 import json
@@ -9,14 +9,14 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext
 from contextvars import Context, ContextVar, copy_context
 from typing import Any
 
-from ._events import BY_ALIAS, WITHDRAWN, Json, call_events, step_record, to_text, without_none
+from ._events import BY_ALIAS, WITHDRAWN, JsonObject, call_events, step_record, to_text, without_none
 from ._lease._live_message import LiveMessage
-from ._lease._run_writer import Writer
+from ._lease._run_writer import RunWriter
 from ._option_names import check_names, meant_by, with_checked_methods
 from ._records._replay_order import ByName
 from ._warnings import warn_once
 
-_USAGE = (
+_USAGE_FIELDS = (
     "provider",
     "model",
     "inputTokens",
@@ -33,35 +33,35 @@ SUMMARY_STEP = "%summary"
 class Attempt:
     """What a step has produced so far. The integrations use more of it than `Step` offers."""
 
-    def __init__(self, writer: Writer, name: str, origin: tuple[str, str], number: int, message_id: str) -> None:
+    def __init__(self, writer: RunWriter, name: str, origin: tuple[str, str], number: int, message_id: str) -> None:
         """`origin` is the run and the name with which the step first began."""
         self.writer, self.name = writer, name
         self.outer: Attempt | None = None
         """The step inside which this one runs."""
-        self.place = ""
+        self.framework_scope = ""
         """The part of a framework's agent in which the step runs."""
-        self.notes: list[Json] = []
+        self.notes: list[JsonObject] = []
         """What was added to RUN_FINISHED during the step."""
         self.text = LiveMessage(writer, message_id, "assistant", name)
-        self.end_metadata: dict[str, Json] = {}
+        self.end_metadata: dict[str, JsonObject] = {}
         """The metadata of END events, by the id of their message."""
-        self.events: list[Json] = []
+        self.events: list[JsonObject] = []
         """The events that are stored with the record."""
-        self.result_metadata: Json | None = None
+        self.result_metadata: JsonObject | None = None
         """The metadata of a tool's result."""
-        self.holds_result = False
+        self.withholds_result = False
         """Whether a tool's value stays in its record. The integration then gives the call a result later."""
-        self.mark: Json = {}
-        """What the record of a failure says about the prompt of a model call."""
+        self.prompt_mark: JsonObject = {}
+        """What the record of a failed model call says about its prompt."""
         self.is_model_call = False
-        """Whether the step stores the answer of a model, and shows it. Then its requests need no steps of their own."""
+        """Whether the step stores the reply of a model, and shows it. Then its requests need no steps of their own."""
         self.uses: Counter[str] = Counter()
         """How often each name was used for a step inside this one."""
         self.order: ByName | None = None
         """The order of the steps inside this one."""
-        self.spoiled = False
+        self.fails_run = False
         """Whether a step inside this one has raised the error with which the run must fail."""
-        self.members: Json = {}
+        self.record_fields: JsonObject = {}
         """What an integration adds to the record with which the step ends."""
         self.repeat = True
         """Whether a new host runs the step again if it is cut off."""
@@ -79,14 +79,14 @@ class Attempt:
         """Whether the caller of a detached attempt was cancelled."""
         self.timeout: TimeoutError | None = None
         """The error of an attempt that has timed out."""
-        self.retired = False
+        self.is_superseded = False
         """Whether another attempt follows. Then no step begins inside this one."""
-        self.run_usage: list[Json] = []
+        self.run_usage: list[JsonObject] = []
         """The tokens of the whole run."""
         self.span: AbstractContextManager[None] = nullcontext()
         """Makes the attempt the parent of the program's own spans."""
         self.context = Context()
-        """That in which the function was called."""
+        """The context in which the function was called."""
         self._began = time.monotonic()
         self._is_cut_off = False
         self._reasoning: dict[int, LiveMessage] = {}
@@ -95,7 +95,7 @@ class Attempt:
 
     @property
     def is_of_summary(self) -> bool:
-        """Whether the step writes a summary, or is inside such a step. Its answers stay out of the conversation."""
+        """Whether the step writes a summary, or is inside such a step. Its replies stay out of the conversation."""
         return self.name.startswith(SUMMARY_STEP)
 
     @property
@@ -109,7 +109,7 @@ class Attempt:
         return self.is_cancelled or self.is_cut_off
 
     def cut_off(self) -> None:
-        """Notes that the attempt ends although its function has not."""
+        """Records that the attempt ends although its function has not."""
         self._is_cut_off = self.returned = True
 
     def is_inside(self, other: "Attempt") -> bool:
@@ -130,31 +130,31 @@ class Attempt:
             id = f"{self._earlier_texts[0].id}-{len(self._earlier_texts) + 1}"
             self.text = LiveMessage(self.writer, id, "assistant", self.name)
 
-    def call(self, id: str, name: str, arguments: Json | str, metadata: Json | None = None) -> None:
+    def call(self, id: str, name: str, arguments: JsonObject | str, metadata: JsonObject | None = None) -> None:
         """Adds a tool call to the step's message."""
         self.events += call_events(self.text.id, id, name, arguments, metadata)
 
-    def count(self, tokens: Json) -> None:
+    def count(self, tokens: JsonObject) -> None:
         """Adds the tokens of a model call to the record with which the attempt ends, and to the end of the run."""
-        self.members.setdefault("usage", []).append(tokens)
+        self.record_fields.setdefault("usage", []).append(tokens)
         self.run_usage.append(tokens)
 
-    def record(self, **members: Any) -> Json:
+    def record(self, **fields: Any) -> JsonObject:
         """Returns the content of the step's record."""
-        record = {"step": self.name, **members, **self.members, **self.measures()}
+        record = {"step": self.name, **fields, **self.record_fields, **self.measures()}
         return record | ({"notes": self.notes} if self.notes else {})
 
-    def measures(self) -> Json:
+    def measures(self) -> JsonObject:
         """Returns the time and the tokens that the attempt has used."""
         took = {"tookMs": round((time.monotonic() - self._began) * 1000)}
-        return took | ({"usage": self.members["usage"]} if "usage" in self.members else {})
+        return took | ({"usage": self.record_fields["usage"]} if "usage" in self.record_fields else {})
 
-    def success_events(self) -> list[Json]:
+    def success_events(self) -> list[JsonObject]:
         """Ends the step's messages. It returns the events that stand before the record of a success."""
         ends = [end for message in self._messages() for end in message.end(self.end_metadata.get(message.id))]
         return ends + self.events
 
-    def failure_events(self) -> list[Json]:
+    def failure_events(self) -> list[JsonObject]:
         """Ends the step's messages. It returns the events that withdraw them."""
         return [end for message in self._messages() for end in message.end(WITHDRAWN)]
 
@@ -162,7 +162,7 @@ class Attempt:
         """Withdraws the messages of an attempt that gets no outcome. Its tokens count, also if the host has stopped."""
         for message in self._messages():
             message.withdraw()
-        if self.writer.hold.has_stopped and (usage := self.members.pop("usage", None)):
+        if self.writer.held_run.has_stopped and (usage := self.record_fields.pop("usage", None)):
             self.writer.add_after_stop(step_record({"usage": usage}))
 
     @contextmanager
@@ -224,7 +224,7 @@ class Step:
     def usage(self, tokens: dict[str, str | int | None]) -> None:
         """Counts the tokens of a model call, however the step and the run end.
 
-        The members are those of AG-UI: `provider`, `model`, `inputTokens`, `outputTokens`, `cachedInputTokens` and so
+        The fields are those of AG-UI: `provider`, `model`, `inputTokens`, `outputTokens`, `cachedInputTokens` and so
         on. `inputTokens` includes the cached ones.
         """
         given = without_none(tokens)
@@ -232,9 +232,9 @@ class Step:
             is_count = type(value) is int and value >= 0
             if not (isinstance(value, str) if name in ("provider", "model") else is_count):
                 raise ValueError(f"usage takes `provider`, `model` and whole numbers from 0, not {name!r}: {value!r}")
-            if name not in _USAGE:
-                if (meant := meant_by(name, _USAGE, closeness=0.9)) and meant not in given:
-                    check_names("usage", [name], _USAGE)
+            if name not in _USAGE_FIELDS:
+                if (meant := meant_by(name, _USAGE_FIELDS, closeness=0.9)) and meant not in given:
+                    check_names("usage", [name], _USAGE_FIELDS)
                 warn_once("usage has no field %r, so statistics do not count it", name)
         self._work.count(given)
 
@@ -248,7 +248,7 @@ class Step:
 
 
 def key_of(origin: tuple[str, str]) -> str:
-    """Returns the key of the step that first began in a run with a name."""
+    """Returns the idempotency key of a step, from the run and the name with which the step first began."""
     return hashlib.sha256("\0".join(origin).encode(errors="surrogatepass")).hexdigest()[:32]
 
 

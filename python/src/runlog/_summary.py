@@ -7,8 +7,8 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from typing import Any
 
-from ._cluster._conversation_cache import Copies
-from ._events import SUMMARY, Json
+from ._cluster._conversation_cache import ConversationCache
+from ._events import SUMMARY, JsonObject
 from ._run import Agent, Run
 from ._runtime._user_functions import call
 from ._step import SUMMARY_STEP, Step
@@ -38,17 +38,20 @@ class Summarize:
 
 
 def summarizing(agent: Agent, options: Summarize | None, *, trusts_claims: bool = False) -> Agent:
-    """Returns an agent that gets the short conversation. `trusts_claims` says that the claims have asked for it."""
+    """Returns an agent that first writes the summaries that are due, and then gets the short conversation.
+
+    `trusts_claims` says that the claims ask for summaries, so that a conversation in a claim is short already.
+    """
     if options is None:
         return agent
     if not isinstance(options, Summarize):
         raise TypeError(f"summarize must be a runlog.Summarize, not {type(options).__name__}")
-    copies = Copies()
+    conversations = ConversationCache()
 
     async def after_summaries(run: Run[Any]) -> Any:
         execution = run._execution
-        is_short = trusts_claims and "messages" in (execution.hold.claim or ())
-        await _Summaries(execution, options, copies).shorten(is_short)
+        is_summarized = trusts_claims and "messages" in (execution.held_run.claim or ())
+        await _Summaries(execution, options, conversations).shorten(is_summarized)
         run.messages = [*execution.branch["messages"]]
         return await agent(run)
 
@@ -56,30 +59,31 @@ def summarizing(agent: Agent, options: Summarize | None, *, trusts_claims: bool 
 
 
 class _Summaries:
-    """Those of one run."""
+    """Writes the summaries of one run."""
 
-    def __init__(self, execution: Execution, options: Summarize, copies: Copies) -> None:
-        self._execution, self._write, self._copies = execution, options.write, copies
+    def __init__(self, execution: Execution, options: Summarize, conversations: ConversationCache) -> None:
+        self._execution, self._write, self._conversations = execution, options.write, conversations
         self._limits = {"aboveChars": options.above_chars, "keepChars": options.keep_chars}
-        self._newest: Json | None = None  # the result of its step
+        self._newest: JsonObject | None = None  # the result of the newest summary's step
 
-    async def shorten(self, is_short: bool) -> None:
+    async def shorten(self, is_summarized: bool) -> None:
         """Repeats the summaries of earlier hosts, and writes those that are due."""
         execution, journal = self._execution, self._execution.journal
         begun = {*journal.begun, *journal.finished}
+        # A new summary may only come before the agent's first step, and not in a run that resumes an interrupt.
         may_begin = not journal.has_answers and all(name.startswith(SUMMARY_STEP) for name in begun)
         execution.view["summarized"] = True
-        for n in itertools.count(1):
+        for number in itertools.count(1):
             due = None
-            if f"{SUMMARY_STEP}#{n}" not in begun:
-                if is_short and not self._newest:
+            if f"{SUMMARY_STEP}#{number}" not in begun:
+                if is_summarized and not self._newest:
                     return
                 branch = await self._read(self._limits if may_begin else {})
                 if not (due := branch.get("nextSummary")):
-                    return self._show(branch)
+                    return self._use_branch(branch)
             self._newest = await perform(execution, SUMMARY_STEP, functools.partial(self._store, due)) or self._newest
 
-    async def _store(self, due: Json | None, step: Step) -> Json | None:
+    async def _store(self, due: JsonObject | None, step: Step) -> JsonObject | None:
         if not (due := due or (await self._read(self._limits)).get("nextSummary")):
             return None  # a host with a lower limit has begun this step
         text = await call(functools.partial(self._write, due["messages"]), step)
@@ -87,17 +91,19 @@ class _Summaries:
             raise TypeError("the function `write` of Summarize must return a text that is not empty")
         id, content = str(uuid.uuid4()), {"text": text, "before": due["before"]}
         step.emit({"type": "ACTIVITY_SNAPSHOT", "messageId": id, "activityType": SUMMARY, "content": content})
-        return {"runId": self._execution.hold.run_id, "messageId": id}
+        return {"runId": self._execution.held_run.run_id, "messageId": id}
 
-    async def _read(self, limits: Json) -> Json:
-        nodes, hold = self._execution.nodes, self._execution.hold
-        run_id, query = hold.first_run_id, limits | {"summarized": True}
+    async def _read(self, limits: JsonObject) -> JsonObject:
+        nodes, held_run = self._execution.nodes, self._execution.held_run
+        run_id, query = held_run.first_run_id, limits | {"summarized": True}
         if self._newest:
             run_id, query = self._newest["runId"], query | {"at": None, "atSummary": self._newest["messageId"]}
-        return await self._copies.read_branch(nodes, hold.thread_id, run_id, patience=hold.patience, **query)
+        return await self._conversations.read_branch(
+            nodes, held_run.thread_id, run_id, retry_timeout=held_run.retry_timeout, **query
+        )
 
-    def _show(self, branch: Json) -> None:
+    def _use_branch(self, branch: JsonObject) -> None:
         execution = self._execution
         execution.view |= {"head": branch["runId"], "at": branch["offset"]}
-        execution.branch = {"messages": branch["messages"]} if execution.hold.is_retry else branch
+        execution.branch = {"messages": branch["messages"]} if execution.held_run.is_retry else branch
         execution.journal.earlier.add_results(branch["messages"])

@@ -7,9 +7,10 @@ from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from typing import Any
 
-from ._events import Json
+from ._events import JsonObject
 
-_FORM = re.compile(r"00-(?!0{32})([0-9a-f]{32})-(?!0{16})[0-9a-f]{16}-([0-9a-f]{2})")
+# A W3C `traceparent` header. The groups are the trace id and the flags.
+_TRACEPARENT = re.compile(r"00-(?!0{32})([0-9a-f]{32})-(?!0{16})[0-9a-f]{16}-([0-9a-f]{2})")
 
 
 def traceparent_for(method: str, path: str) -> bytes | None:
@@ -17,7 +18,7 @@ def traceparent_for(method: str, path: str) -> bytes | None:
 
     Claims and renewals serve many runs. Below the span of a step, each append would get a span.
     """
-    if not (trace := _api()) or not path.startswith(("/v1/runs", "/v1/threads", "/v1/schedules")):
+    if not (trace := _trace_module()) or not path.startswith(("/v1/runs", "/v1/threads", "/v1/schedules")):
         return None
     span = trace.get_current_span().get_span_context()
     if not span.is_valid or (span.is_remote and (method, path) != ("POST", "/v1/runs")):
@@ -28,17 +29,17 @@ def traceparent_for(method: str, path: str) -> bytes | None:
 class Spans:
     """Names the spans that the cluster will export for a run, so that the program's own spans get them as parents."""
 
-    def __init__(self, run_id: str, epoch: int, metadata: Json | None) -> None:
+    def __init__(self, run_id: str, epoch: int, metadata: JsonObject | None) -> None:
         self._run_id, self._epoch = run_id, epoch
-        self._parent = _FORM.fullmatch(str((metadata or {}).get("runlog.traceparent")))
+        self._parent = _TRACEPARENT.fullmatch(str((metadata or {}).get("runlog.traceparent")))
         self._begun: Counter[str] = Counter()
 
     def of_run(self) -> AbstractContextManager[None]:
-        """Returns what makes the span of the run the current one."""
+        """Returns a context manager that makes the span of the run the current one."""
         return self._inside(self._run_id)
 
     def of_attempt(self, step: str) -> AbstractContextManager[None]:
-        """Does the same for the next attempt of a step."""
+        """Returns a context manager that makes the span of a step's next attempt the current one."""
         if not self._parent:
             return nullcontext()
         self._begun[step] += 1
@@ -46,7 +47,7 @@ class Spans:
 
     @contextmanager
     def _inside(self, name: str) -> Iterator[None]:
-        if not (trace := _api()) or not self._parent:
+        if not (trace := _trace_module()) or not self._parent:
             yield
             return
         flags = trace.TraceFlags(int(self._parent[2], 16) & 1)
@@ -56,13 +57,13 @@ class Spans:
 
 
 def span_id(name: str) -> int:
-    """Is FNV-1a, as in the Go package internal/traceparent."""
+    """Returns the id of the span with a name. It is the FNV-1a hash, as in the Go package internal/traceparent."""
     value = 0xCBF29CE484222325
     for byte in name.encode(errors="replace"):
         value = (value ^ byte) * 0x100000001B3 % 2**64
     return value
 
 
-def _api() -> Any:
+def _trace_module() -> Any:
     module = sys.modules.get("opentelemetry.trace")
     return module if hasattr(module, "use_span") else None  # another thread can be importing it

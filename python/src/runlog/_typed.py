@@ -1,4 +1,8 @@
-"""Agents whose input and result have types."""
+"""`TypedAgent`, and the conversion of its input and its result to JSON and back.
+
+The JSON of a pydantic model has all its fields. So a run also stores which of them were not set, and the receiver
+restores that.
+"""
 
 import hashlib
 import json
@@ -6,7 +10,7 @@ import sys
 from collections.abc import Collection
 from typing import Any, Generic, TypeVar, overload
 
-from ._events import UNSET, Json, to_bytes
+from ._events import UNSET, JsonObject, to_bytes
 from ._values._annotations import Mismatch, from_json
 from ._values._paths import with_place
 from ._values._round_trip_check import check_arrival
@@ -18,11 +22,11 @@ Input = TypeVar("Input")
 Result = TypeVar("Result")
 
 _MAX_METADATA_BYTES = 64 << 10
-ALL_SET = "all fields of the input of %s arrive as set, because %s"
+ALL_SET_WARNING = "all fields of the input of %s arrive as set, because %s"
 
 
 class TypedAgent(Generic[Input, Result]):
-    """The name of an agent with the types of its input and its result. Pass it as `agent`, in place of the name.
+    """The name of an agent with the types of its input and its result. Pass it as `agent`, instead of the name.
 
     The input is a dataclass, a pydantic model, a TypedDict or a dict. Both travel as plain JSON, so the other side can
     use another language. JSON that does not fit raises TypeError. A host stores the result without `result=True`.
@@ -89,21 +93,21 @@ def agent_of_id(run_id: str) -> TypedAgent[Any, Any] | None:
     return getattr(run_id, "agent", None) if isinstance(run_id, RunId) else None
 
 
-def written_input(input: Any, agent: AnyAgent | None) -> Any:
-    """Returns the JSON of an input. It refuses one that would not arrive, or would arrive as another value."""
+def input_to_json(input: Any, agent: AnyAgent | None) -> Any:
+    """Returns the JSON of an input. It rejects one that would not arrive, or would arrive as another value."""
     if not isinstance(agent, TypedAgent):
         return input
-    place = f"the input of {agent.name}"
-    if not isinstance(data := _written(input, place), dict):
-        raise TypeError(f"{place} must have fields, but its class is {type(input).__name__}")
-    is_answer = bool(data.get("resume"))  # it need not be complete
-    check_arrival(input, data, agent._input, place, must_fit=not is_answer)
+    location = f"the input of {agent.name}"
+    if not isinstance(data := _to_json_at(input, location), dict):
+        raise TypeError(f"{location} must have fields, but its class is {type(input).__name__}")
+    is_resume = bool(data.get("resume"))  # a decision need not have all fields of the input
+    check_arrival(input, data, agent._input, location, must_fit=not is_resume)
     return data
 
 
-def input_members(input: Any, agent: AnyAgent | None, metadata: Json | None) -> Json:
+def input_fields(input: Any, agent: AnyAgent | None, metadata: JsonObject | None) -> JsonObject:
     """Returns the `input`, `agent` and `metadata` of a new run. The metadata also says which fields were not set."""
-    data = written_input(input, agent)
+    data = input_to_json(input, agent)
     if isinstance(agent, TypedAgent) and isinstance(metadata, dict | None):
         metadata = metadata and without_unset(metadata)
         if fields := describe_unset(input):
@@ -111,17 +115,17 @@ def input_members(input: Any, agent: AnyAgent | None, metadata: Json | None) -> 
             if len(to_bytes(with_unset)) <= _MAX_METADATA_BYTES:
                 metadata = with_unset
             else:
-                warn_once(ALL_SET, agent.name, "the run's metadata has no room for the others")
+                warn_once(ALL_SET_WARNING, agent.name, "the run's metadata has no room for the others")
     return {"input": data, "agent": name_of_agent(agent), "metadata": metadata}
 
 
-def without_unset(metadata: Json) -> Json:
+def without_unset(metadata: JsonObject) -> JsonObject:
     """Returns the metadata that the program has given to a run."""
     return {name: value for name, value in metadata.items() if name != UNSET}
 
 
-def restore_input(value: Any, data: Json, unset: Any, *, without: Collection[str] = ()) -> Any:
-    """Applies what `input_members` has stored for `data`, and returns the value.
+def restore_input(value: Any, data: JsonObject, unset: Any, *, without: Collection[str] = ()) -> Any:
+    """Applies what `input_fields` has stored for `data`, and returns the value.
 
     A host can pass its metadata on to a run with another input. There it does not count.
     """
@@ -130,31 +134,31 @@ def restore_input(value: Any, data: Json, unset: Any, *, without: Collection[str
     return value
 
 
-def unset_of_result(result: Any, agent: AnyAgent | None) -> list[Json]:
+def unset_of_result(result: Any, agent: AnyAgent | None) -> list[JsonObject]:
     """Returns the description of the fields that were not set."""
     return describe_unset(result) if isinstance(agent, TypedAgent) else []
 
 
-def written_result(result: Any, agent: AnyAgent | None) -> Any:
-    """Returns the JSON of a result. It refuses one that would arrive as another value."""
-    place = f"the result of {agent.name}" if isinstance(agent, TypedAgent) else "the result"
-    data = _written(result, place)
+def result_to_json(result: Any, agent: AnyAgent | None) -> Any:
+    """Returns the JSON of a result. It rejects one that would arrive as another value."""
+    location = f"the result of {agent.name}" if isinstance(agent, TypedAgent) else "the result"
+    data = _to_json_at(result, location)
     if isinstance(agent, TypedAgent):  # if it does not fit, whoever reads it with this type gets the error
-        check_arrival(result, data, agent._result, place, must_fit=False)
+        check_arrival(result, data, agent._result, location, must_fit=False)
     return data
 
 
-def read_input(data: Json, agent: AnyAgent | None) -> Any:
-    """Returns an input with its declared type. A model that forbids `resume` gets an answer without it."""
+def read_input(data: JsonObject, agent: AnyAgent | None) -> Any:
+    """Returns an input with its declared type. A model that forbids the field `resume` gets the input without it."""
     if not isinstance(agent, TypedAgent):
         return data
-    place = f"the input of {agent.name}"
+    location = f"the input of {agent.name}"
     try:
-        return from_json(data, agent._input, place)
+        return from_json(data, agent._input, location)
     except Mismatch as error:
         if not _forbids_resume(error):
             raise
-    return from_json({name: part for name, part in data.items() if name != "resume"}, agent._input, place)
+    return from_json({name: part for name, part in data.items() if name != "resume"}, agent._input, location)
 
 
 def read_returned(data: Any, agent: AnyAgent | None) -> Any:
@@ -162,9 +166,11 @@ def read_returned(data: Any, agent: AnyAgent | None) -> Any:
     return from_json(data, agent._result, f"the result of {agent.name}") if isinstance(agent, TypedAgent) else data
 
 
-def _digest_of(data: Json) -> str:
-    own = {name: part for name, part in data.items() if name not in ("messages", "resume")}  # the cluster adapts these
-    return hashlib.sha256(json.dumps(_without_nulls(own), sort_keys=True).encode()).hexdigest()[:16]
+def _digest_of(data: JsonObject) -> str:
+    stable_fields = {
+        name: part for name, part in data.items() if name not in ("messages", "resume")
+    }  # the cluster adapts these
+    return hashlib.sha256(json.dumps(_without_nulls(stable_fields), sort_keys=True).encode()).hexdigest()[:16]
 
 
 def _without_nulls(value: Any) -> Any:
@@ -174,15 +180,15 @@ def _without_nulls(value: Any) -> Any:
     return [*map(_without_nulls, value)] if isinstance(value, list) else value
 
 
-def _written(value: Any, place: str) -> Any:
+def _to_json_at(value: Any, location: str) -> Any:
     try:
         return to_json(value)
     except (TypeError, ValueError) as error:
-        raise with_place(error, value, place, to_json) from None
+        raise with_place(error, value, location, to_json) from None
 
 
 def _forbids_resume(error: Mismatch) -> bool:
-    """Asks pydantic's error, because an alias or a validator can take a member that no field names."""
+    """Checks pydantic's error, and not the model's fields, because an alias or a validator can take `resume`."""
     pydantic, cause = sys.modules.get("pydantic_core"), error.__cause__
     problems = cause.errors() if pydantic and isinstance(cause, pydantic.ValidationError) else []
     return any((problem["type"], problem["loc"]) == ("extra_forbidden", ("resume",)) for problem in problems)

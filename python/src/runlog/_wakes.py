@@ -1,4 +1,4 @@
-"""Checks the webhooks with which the cluster starts a host."""
+"""Verifies wakes, the signed webhooks with which the cluster starts a serverless host."""
 
 import base64
 import importlib
@@ -26,7 +26,7 @@ def require_cryptography() -> None:
 
 
 class Refusal(Exception):
-    """The answer to a request that starts no work. The cluster logs its status, and sends the wake again."""
+    """The response to a request that starts no work. The cluster logs its status, and sends the wake again."""
 
     def __init__(self, status: int, why: str) -> None:
         super().__init__(why)
@@ -73,39 +73,41 @@ class Wake:
         return True
 
     def check_runs(self, agent: str | None, prefix: str) -> None:
-        """Refuses the wake of a subscription whose runs the handler would never get."""
+        """Rejects the wake of a subscription whose runs the handler would never get."""
         if (ready := json.loads(self.body).get("ready")) is None:
             raise Refusal(400, "the subscription watches streams. Give it the field `ready`")
-        wanted = ready.get("prefix", "")
-        if ready.get("agent") != agent or not (wanted.startswith(prefix) or prefix.startswith(wanted)):
+        subscribed_prefix = ready.get("prefix", "")
+        if ready.get("agent") != agent or not (
+            subscribed_prefix.startswith(prefix) or prefix.startswith(subscribed_prefix)
+        ):
             served = {"agent": agent, "prefix": prefix}
             raise Refusal(400, f"the subscription is for {ready}, but the handler serves {served}")
 
 
-class Wakes:
-    """The keys of the cluster, and the wakes that this process has taken. Several threads can use it."""
+class WakeVerifier:
+    """The keys of the cluster, and the wakes that this process has accepted. Several threads can use it."""
 
     def __init__(self) -> None:
         self._keys: dict[str, bytes] = {}
         self._read_at = -math.inf
-        self._taken: dict[bytes, Wake] = {}
+        self._accepted: dict[bytes, Wake] = {}
 
     async def check(self, wake: Wake, nodes: Nodes) -> None:
         """Raises a Refusal unless the cluster has signed the wake."""
         if wake.key_id not in self._keys and time.monotonic() > self._read_at + _REREAD_TIME:
-            published = await nodes.send("GET", "/v1/stream/__ds/jwks.json", patience=10.0)
+            published = await nodes.send("GET", "/v1/stream/__ds/jwks.json", retry_timeout=10.0)
             self._keys, self._read_at = {key["kid"]: _decoded(key["x"]) for key in published["keys"]}, time.monotonic()
         if (key := self._keys.get(wake.key_id)) is None:
             raise Refusal(401, "the signature is not from the cluster of this client")
         if not wake.is_signed_by(key):
             raise Refusal(401, "the signature does not fit the body. Give the handler the body as it has arrived")
 
-    def take(self, wake: Wake) -> None:
-        """Raises a Refusal if this process has taken the same request before."""
-        for other in [*self._taken.values()]:
+    def accept(self, wake: Wake) -> None:
+        """Raises a Refusal if this process has accepted the same request before."""
+        for other in [*self._accepted.values()]:
             if other.sent_at + _TOLERANCE < time.time():
-                self._taken.pop(other.signed, None)
-        if self._taken.setdefault(wake.signed, wake) is not wake:
+                self._accepted.pop(other.signed, None)
+        if self._accepted.setdefault(wake.signed, wake) is not wake:
             raise Refusal(409, "this process has taken the same request before")
 
 

@@ -1,4 +1,4 @@
-"""Warns of mistakes that a working program can have, and that the package therefore does not refuse."""
+"""Warns of mistakes that a working program can have, and that the package therefore does not reject."""
 
 from ._cluster._nodes import logger
 

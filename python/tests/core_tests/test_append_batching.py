@@ -262,8 +262,8 @@ async def test_the_end_of_a_step_does_not_wait_for_resting_text(
     async with behind_proxy(cluster) as (log, proxy):
         async with speaking(log, 1) as steps:
             [(id, step)] = steps.items()
-            monkeypatch.setattr("runlog._cluster._append_batching._REST_PER_TEXT", 600)
-            monkeypatch.setattr("runlog._cluster._append_batching._MAX_REST", 600)
+            monkeypatch.setattr("runlog._cluster._append_batching._PAUSE_PER_TEXT", 600)
+            monkeypatch.setattr("runlog._cluster._append_batching._MAX_TEXT_PAUSE", 600)
             async with busy(log, proxy, monkeypatch):
                 step.text("b")
             for letter in "cd":

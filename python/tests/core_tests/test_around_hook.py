@@ -15,7 +15,7 @@ import pytest
 import ledger
 import runlog
 from cluster import REPOSITORY
-from runlog._lease._leases import Hold
+from runlog._lease._leases import HeldRun
 from runlog._records._replay_order import let_code_run
 from stage import DAY, Stage
 
@@ -168,9 +168,9 @@ async def test_an_async_hook_lets_asyncio_resolve_names(stage: Stage) -> None:
 async def test_a_step_that_has_returned_does_not_time_out_in_the_exit(
     stage: Stage, monkeypatch: pytest.MonkeyPatch, fn: Any
 ) -> None:
-    loop, timers, later = asyncio.get_running_loop(), [], Hold.later
+    loop, timers, later = asyncio.get_running_loop(), [], HeldRun.call_later
 
-    def noting_later(hold: Hold, seconds: float, callback: Any) -> Any:
+    def noting_later(hold: HeldRun, seconds: float, callback: Any) -> Any:
         if seconds == DAY:
             timers.append(callback)
         return later(hold, seconds, callback)
@@ -192,7 +192,7 @@ async def test_a_step_that_has_returned_does_not_time_out_in_the_exit(
     def around(scope: runlog.Scope) -> Any:
         return nullcontext() if not scope.step else in_thread() if scope.in_thread else in_task()
 
-    monkeypatch.setattr(Hold, "later", noting_later)
+    monkeypatch.setattr(HeldRun, "call_later", noting_later)
     outcome = await record(stage, around, lambda run: run.step("pay", fn, timeout=DAY))
     assert (outcome.result, ledger.entries(), timers) == ("paid", ["pay"], [])
 

@@ -65,7 +65,7 @@ async def test_a_cancel_waits_while_the_run_cannot_be_read(stage: Stage, monkeyp
         await asyncio.to_thread(begun.wait)
         with monkeypatch.context() as patch:
             patch.setattr(Nodes, "_fetch", with_faults)
-            patch.setitem(Nodes.read.__kwdefaults__, "patience", 0)
+            patch.setitem(Nodes.read.__kwdefaults__, "retry_timeout", 0)
             await log.cancel(run_id, within=1)
             await recording
         assert (await log.run(run_id))["lease"]["state"] == "lapsed"

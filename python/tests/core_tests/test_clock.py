@@ -21,12 +21,12 @@ def host(monkeypatch: pytest.MonkeyPatch) -> SimpleNamespace:
 def test_setting_the_clock_of_the_host_ends_no_wait(host: SimpleNamespace) -> None:
     clock = Clock({}, 0)
     host.wall += HOUR
-    assert (clock.now(), clock.of_wall_time(host.wall + 5), clock.members(7)) == (NOW, NOW + 5, {"until": 7})
+    assert (clock.now(), clock.of_wall_time(host.wall + 5), clock.wait_fields(7)) == (NOW, NOW + 5, {"until": 7})
 
 
 @pytest.mark.parametrize("wrong", [HOUR, -HOUR])
 def test_a_wait_keeps_its_length_on_a_host_with_another_clock(host: SimpleNamespace, wrong: int) -> None:
-    record = Clock({"now": NOW, "leaps": 0}, 0).members(NOW + 60_000)
+    record = Clock({"now": NOW, "leaps": 0}, 0).wait_fields(NOW + 60_000)
     host.wall += wrong
     (clock := Clock({"now": NOW, "leaps": 0}, 0)).convert(record)
     assert record["until"] - clock.now() == 60_000
@@ -34,7 +34,7 @@ def test_a_wait_keeps_its_length_on_a_host_with_another_clock(host: SimpleNamesp
 
 @pytest.mark.usefixtures("host")
 def test_a_leap_of_the_log_does_not_shorten_a_wait() -> None:
-    record = Clock({"now": NOW, "leaps": 0}, 0).members(NOW + 60_000)
+    record = Clock({"now": NOW, "leaps": 0}, 0).wait_fields(NOW + 60_000)
     Clock({"now": NOW + HOUR, "leaps": HOUR}, 0).convert(record)
     assert record["until"] == NOW + 60_000
 

@@ -14,7 +14,7 @@ import travel
 import runlog
 from cluster import Cluster
 from runlog._cluster._connections import Connections
-from runlog._cluster._http import InvalidRequest, NoAnswer, Request, ThroughProxy, Transport, needs_proxy
+from runlog._cluster._http import InvalidRequest, NoAnswer, ProxyTransport, Request, Transport, needs_proxy
 
 Handler = Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None]]
 OK = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
@@ -27,7 +27,7 @@ def _no_proxy(monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.delenv(name.upper(), raising=False)
 
 
-@pytest.fixture(params=[Connections, ThroughProxy])
+@pytest.fixture(params=[Connections, ProxyTransport])
 async def transport(request: pytest.FixtureRequest, _no_proxy: None) -> AsyncIterator[Transport]:
     yield (opened := request.param(ssl.create_default_context()))
     await opened.close()

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 import runlog
-from runlog._cluster._append_batching import Appends
+from runlog._cluster._append_batching import AppendBatcher
 from stage import Stage
 
 
@@ -19,13 +19,13 @@ async def deltas_of(stage: Stage, agent: Any) -> list[str]:
 
 
 def before_each_append(monkeypatch: pytest.MonkeyPatch, look: Callable[[bytes], object]) -> None:
-    send = Appends.send
+    send = AppendBatcher.send
 
-    async def observed(appends: Appends, run_id: str, head: Any, events: bytes, **options: Any) -> Any:
+    async def observed(appends: AppendBatcher, run_id: str, head: Any, events: bytes, **options: Any) -> Any:
         look(events)
         return await send(appends, run_id, head, events, **options)
 
-    monkeypatch.setattr(Appends, "send", observed)
+    monkeypatch.setattr(AppendBatcher, "send", observed)
 
 
 async def test_text_during_an_append_joins_the_next_one(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pytest
 
 import runlog
-from runlog._cluster._http import Answer, NoAnswer, Request
+from runlog._cluster._http import NoAnswer, Request, Response
 from runlog.models import history_for
 from stage import Stage, until
 
@@ -26,7 +26,7 @@ class Outage:
     def begin(self, log: runlog.Client) -> None:
         pass_on = log._nodes._transport.send
 
-        async def send(request: Request) -> Answer:
+        async def send(request: Request) -> Response:
             if not self.lasts:
                 return await pass_on(request)
             self.days += request.path.startswith(("/v1/runs", "/v1/threads"))

@@ -14,7 +14,7 @@ import runlog
 from runlog._cluster import _nodes
 from runlog._cluster._access import Access
 from runlog._cluster._connections import Connections
-from runlog._cluster._http import Answer, Request, Silence, ThroughProxy
+from runlog._cluster._http import ProxyTransport, Request, Response, Silence
 from runlog._cluster._nodes import Nodes
 from runlog._cluster._thread_tail import follow_thread
 from stage import until
@@ -75,11 +75,11 @@ async def nodes_at(*urls: str) -> AsyncIterator[Nodes]:
 
 
 def append(nodes: Nodes, events: bytes = b"[]") -> Awaitable[Any]:
-    return nodes.send("POST", "/v1/runs/r/events", events, patience=math.inf)
+    return nodes.send("POST", "/v1/runs/r/events", events, retry_timeout=math.inf)
 
 
 def claim(nodes: Nodes) -> Awaitable[Any]:
-    return nodes.send("POST", "/v1/claims", {}, patience=math.inf, wait=0.01)
+    return nodes.send("POST", "/v1/claims", {}, retry_timeout=math.inf, wait=0.01)
 
 
 async def follow(nodes: Nodes) -> Any:
@@ -111,7 +111,7 @@ async def test_other_json_is_neither_a_conversation_nor_the_keys_of_the_cluster(
     async with mock(lambda _: PAGES["other JSON"]) as url, nodes_at(url) as nodes:
         for path in ("runs/r/transcript", "threads/t/envelope", "search?q=a", "stats", "stream/__ds/jwks.json"):
             with pytest.raises(runlog.RunlogError, match="not from a runlog node"):
-                await nodes.send("GET", f"/v1/{path}", patience=0)
+                await nodes.send("GET", f"/v1/{path}", retry_timeout=0)
 
 
 async def test_a_large_request_fails_if_each_address_has_a_lower_limit() -> None:
@@ -151,8 +151,8 @@ async def test_an_id_with_a_slash_is_also_in_a_header() -> None:
 
 
 async def test_requests_leave_a_silent_node(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(_nodes, "_ANSWER_TIME", 3600.0)
-    monkeypatch.setattr(_nodes, "_LATE_TIME", 0.05)
+    monkeypatch.setattr(_nodes, "_RESPONSE_TIME", 3600.0)
+    monkeypatch.setattr(_nodes, "_POLL_GRACE_TIME", 0.05)
     heads: list[str] = []
     async with mock(lambda head: heads.append(head) or "") as silent, mock(node) as other:
         async with nodes_at(silent, other) as nodes:
@@ -164,9 +164,9 @@ async def test_requests_leave_a_silent_node(monkeypatch: pytest.MonkeyPatch) -> 
             assert (await claim(nodes))["runs"] == []
 
 
-@pytest.mark.parametrize("transport", [Connections, ThroughProxy])
+@pytest.mark.parametrize("transport", [Connections, ProxyTransport])
 async def test_a_poll_moves_if_a_proxy_reports_a_silent_node(transport: Any, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(_nodes, "_LATE_TIME", 3600.0)
+    monkeypatch.setattr(_nodes, "_POLL_GRACE_TIME", 3600.0)
     monkeypatch.setattr(_nodes, "Connections", transport)
     answers = [page(504), ""]
     async with mock(lambda head: answers.pop() if answers else node(head)) as url, nodes_at(url) as nodes:
@@ -178,28 +178,28 @@ async def test_a_poll_moves_if_a_proxy_reports_a_silent_node(transport: Any, mon
 async def test_requests_soon_leave_a_silent_node_behind_one_address(monkeypatch: pytest.MonkeyPatch) -> None:
     waits: list[int] = []
 
-    async def send(request: Request) -> Answer:
+    async def send(request: Request) -> Response:
         if len(waits) == 3:
             return await pass_on(request)
-        waits.append(round(request.silence))
+        waits.append(round(request.read_timeout))
         raise Silence("nothing has arrived")
 
     async with mock(node) as url, nodes_at(url) as nodes:
         pass_on = nodes._transport.send
         monkeypatch.setattr(nodes._transport, "send", send)
         with pytest.raises(runlog.RunlogError):
-            async with nodes.attempt("POST", "/v1/append", b""):
+            async with nodes.send_once("POST", "/v1/append", b""):
                 pass
         await nodes.read("/v1/runs/r")
         assert waits == [4, 4, 4]
         waits.clear()
         with pytest.raises(runlog.RunlogError):
-            await nodes.read("/v1/runs/r", patience=0)
+            await nodes.read("/v1/runs/r", retry_timeout=0)
         assert waits == [4, 4, 15]  # a slow node still gets its time
 
 
 async def test_a_probe_finds_a_silent_node_behind_one_address(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(_nodes, "_ANSWER_TIME", 3600.0)
+    monkeypatch.setattr(_nodes, "_RESPONSE_TIME", 3600.0)
     monkeypatch.setattr(_nodes, "_SHORT_TIME", 3600.0)
     heads: list[str] = []
 

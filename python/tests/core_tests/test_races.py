@@ -125,7 +125,7 @@ async def test_a_child_that_has_ended_wins_although_its_request_gets_no_answer(
             await with_wait([child, asyncio.create_task(run.sleep("deadline", DAY))])
             return child.done()
 
-        clocks.append(run._execution.hold.clock)
+        clocks.append(run._execution.held_run.clock)
         return await run.step("tool", tool)
 
     clocks: list[Any] = []
@@ -192,7 +192,7 @@ async def test_an_inbox_that_has_begun_to_take_a_message_wins_on_each_host(stage
 
     async def agent(run: runlog.Run) -> Any:
         writer = run._execution.writer
-        writer.take = lambda events, take=writer.take: takes.set() or take(events)
+        writer.commit_inbox = lambda events, take=writer.commit_inbox: takes.set() or take(events)
         await run.step("say", lambda _: stage.ask("No, stop", on_busy="enqueue"))
         return await run.race(takes.wait(), wrapped(run, way, run.inbox("more", wait=DAY)))
 
@@ -274,7 +274,7 @@ async def test_a_loser_goes_on_with_the_messages_that_it_was_taking(stage: Stage
 
     async def agent(run: runlog.Run) -> Any:
         writer, handled = run._execution.writer, asyncio.Queue[int]()
-        writer.take = lambda events, take=writer.take: takes.set() or take(events)
+        writer.commit_inbox = lambda events, take=writer.commit_inbox: takes.set() or take(events)
 
         async def handles() -> None:
             inputs = await run.inbox("more", wait=DAY)
@@ -293,12 +293,12 @@ async def test_a_losing_inbox_ends_if_the_log_rejects_its_messages(stage: Stage)
     async def agent(run: runlog.Run) -> Any:
         queued = await run.step("say", lambda _: stage.ask("No, stop", on_busy="enqueue"))
 
-        async def too_late(events: Any, take: Any = run._execution.writer.take) -> Any:
+        async def too_late(events: Any, take: Any = run._execution.writer.commit_inbox) -> Any:
             takes.set()
             await stage.log.cancel(queued)
             return await take(events)
 
-        run._execution.writer.take = too_late
+        run._execution.writer.commit_inbox = too_late
         return await run.race(takes.wait(), run.inbox("more", wait=DAY))
 
     assert (await stage.twice(agent)).result == (0, True)

@@ -91,7 +91,7 @@ async def test_the_tokens_of_earlier_versions_count_once(stage: Stage) -> None:
 
     async def old(run: runlog.Run) -> None:
         await run._execution.commit([{"type": "RAW", "source": "runlog.record", "event": one} for one in records])
-        run._execution.hold.release("a deploy")
+        run._execution.held_run.release("a deploy")
 
     run_id = await stage.ask()
     await stage.take(old, run_id, "released")

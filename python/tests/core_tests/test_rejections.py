@@ -13,7 +13,7 @@ import pytest
 
 import runlog
 from runlog._cluster import _nodes
-from runlog._cluster._http import Answer, NoAnswer, Request
+from runlog._cluster._http import NoAnswer, Request, Response
 from runlog._lease import _leases, _run_writer
 from stage import Stage
 
@@ -43,7 +43,7 @@ async def proxied(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> AsyncIterato
         await answer.read()
         await answer.close()
 
-    async def send(request: Request) -> Answer:
+    async def send(request: Request) -> Response:
         nonlocal rejects
         if not (marks := re.findall(rb"<\d+ \w+ .{36}>", request.body)):
             answer = await pass_on(request)
@@ -52,7 +52,7 @@ async def proxied(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> AsyncIterato
             return answer
         if status := next((int(mark[1:4]) for mark in marks if b"stops" in mark or mark in seen), None):
             rejects |= status != 413
-            return Answer(request.node, status, [], nothing, nothing)
+            return Response(request.node, status, [], nothing, nothing)
         seen.update(marks)
         if b"late" in marks[0]:
             late[request.path] = request

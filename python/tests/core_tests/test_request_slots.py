@@ -12,7 +12,7 @@ import pytest
 import runlog
 from runlog._cluster._http import Request
 from runlog._cluster._nodes import Nodes
-from runlog._cluster._request_slots import Slots
+from runlog._cluster._request_slots import RequestSlots
 from stage import Stage, until
 
 
@@ -51,8 +51,8 @@ async def test_a_host_works_while_all_slots_are_taken(stage: Stage, monkeypatch:
     await asyncio.gather(calls, return_exceptions=True)
 
 
-async def queue_of(count: int, deadline: float) -> tuple[Slots, list[asyncio.Task[float]]]:
-    slots = Slots()
+async def queue_of(count: int, deadline: float) -> tuple[RequestSlots, list[asyncio.Task[float]]]:
+    slots = RequestSlots()
     for _ in range(64):
         await slots.take(math.inf)
     waiting = [asyncio.create_task(slots.take(deadline)) for _ in range(count)]
@@ -64,7 +64,7 @@ async def test_a_slot_passes_cancelled_calls_and_the_wait_uses_no_patience() -> 
     slots, (early, late, last) = await queue_of(3, deadline := time.monotonic())
     early.cancel()
     with slots.attempt():
-        slots.note_answer(201)
+        slots.record_status(201)
     late.cancel()
     assert await last > deadline
 
@@ -72,7 +72,7 @@ async def test_a_slot_passes_cancelled_calls_and_the_wait_uses_no_patience() -> 
 async def test_an_outage_also_fails_the_calls_that_wait() -> None:
     slots, waiting = await queue_of(3, time.monotonic())
     with slots.attempt():
-        slots.note_answer(503)
+        slots.record_status(503)
     for call in waiting:
         with pytest.raises(runlog.RunlogError, match="status 503"):
             await call

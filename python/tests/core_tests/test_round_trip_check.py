@@ -13,7 +13,7 @@ import pydantic
 import pytest
 
 import runlog
-from runlog._typed import read_input, read_returned, written_input, written_result
+from runlog._typed import input_to_json, read_input, read_returned, result_to_json
 from runlog._values._step_results import Results
 from runlog._warnings import _warned
 from stage import Stage
@@ -131,10 +131,10 @@ def agent_for(annotation: Any) -> Any:
 def test_a_value_that_would_change_is_refused(value: Any, annotation: Any) -> None:
     agent = agent_for(annotation)
     with pytest.raises(TypeError, match=r"the field value.* of the input of it cannot travel") as refused:
-        written_input(agent._input(value), agent)
+        input_to_json(agent._input(value), agent)
     assert "made-up" not in str(refused.value)
     with pytest.raises(TypeError, match=r"the result of it.* cannot travel"):
-        written_result(value, agent)
+        result_to_json(value, agent)
 
 
 @pytest.mark.parametrize(
@@ -151,8 +151,8 @@ def test_a_value_that_would_change_is_refused(value: Any, annotation: Any) -> No
 )
 def test_a_value_gets_its_annotated_class(value: Any, annotation: Any, arrived: Any) -> None:
     agent = agent_for(annotation)
-    as_input = read_input(written_input(agent._input(value), agent), agent).value
-    for got in (as_input, read_returned(written_result(value, agent), agent)):
+    as_input = read_input(input_to_json(agent._input(value), agent), agent).value
+    for got in (as_input, read_returned(result_to_json(value, agent), agent)):
         assert (type(got), repr(got)) == (type(arrived), repr(arrived))
 
 
@@ -212,7 +212,7 @@ def test_a_step_ignores_an_alias_that_cannot_be_read() -> None:
 
 def test_an_answer_need_not_pass_the_validators() -> None:
     answer = {"resume": [{"interruptId": "ok", "status": "resolved"}]}
-    assert written_input(answer, runlog.TypedAgent("it", Order, dict)) == answer
+    assert input_to_json(answer, runlog.TypedAgent("it", Order, dict)) == answer
 
 
 async def test_a_result_that_would_change_fails_its_run(stage: Stage) -> None:
@@ -228,14 +228,14 @@ async def test_a_result_that_would_change_fails_its_run(stage: Stage) -> None:
 def test_a_typed_agent_warns_of_a_lost_factory(factory: Any, caplog: pytest.LogCaptureFixture) -> None:
     _warned.clear()
     agent = agent_for(defaultdict[str, int])
-    written_input(agent._input(defaultdict(factory)), agent)
+    input_to_json(agent._input(defaultdict(factory)), agent)
     assert ("a defaultdict in the field value" in caplog.text) == (factory is not int)
 
 
 @pytest.mark.parametrize("part", [pydantic.SecretStr("a"), pydantic.HttpUrl("http://a.test"), deque(), float("inf")])
 def test_an_error_names_the_field_of_a_dataclass(part: Any) -> None:
     agent = agent_for(list[type(part)])
-    for write in (written_input, written_result, lambda value, _: Results(print).write(value)):
+    for write in (input_to_json, result_to_json, lambda value, _: Results(print).write(value)):
         with pytest.raises((TypeError, ValueError), match=r"the field value\[0\] of the"):
             write(agent._input([part]), agent)
 
@@ -243,7 +243,7 @@ def test_an_error_names_the_field_of_a_dataclass(part: Any) -> None:
 @pytest.mark.parametrize("part", [b"\xff", float("inf")])
 def test_an_error_names_the_field_of_a_model(part: Any) -> None:
     model = pydantic.create_model("File", url=(pydantic.HttpUrl, ...), body=(type(part), ...))
-    for write in (written_input, written_result):
+    for write in (input_to_json, result_to_json):
         with pytest.raises(ValueError, match="the field body of the"):
             write(model(url="http://a.test", body=part), runlog.TypedAgent("it", model, model))
 
@@ -257,8 +257,8 @@ def test_an_incomplete_answer_must_arrive(token: type) -> None:
     agent = runlog.TypedAgent("it", whole)
     for answer in (Answer(token="made-up"), {"resume": RESUME, "userLogin": Login(token="made-up")}):
         with pytest.raises(TypeError, match="token of the input of it cannot travel"):
-            written_input(answer, agent)
-    assert written_input({"resume": RESUME, "token": "made-up"}, agent)["token"] == "made-up"
+            input_to_json(answer, agent)
+    assert input_to_json({"resume": RESUME, "token": "made-up"}, agent)["token"] == "made-up"
 
 
 def test_a_model_that_forbids_extras_takes_an_answer() -> None:

@@ -13,7 +13,7 @@ import runlog
 from cluster import Cluster
 from runlog._cluster._connections import Connections
 from runlog._cluster._http import Request
-from runlog._cluster._keyed_lock import Turns
+from runlog._cluster._keyed_lock import KeyedLock
 from stage import Stage
 
 
@@ -55,13 +55,13 @@ async def test_two_threads_want_the_last_idle_connection(stage: Stage) -> None:
 
 
 async def test_a_cancelled_caller_passes_its_turn_on() -> None:
-    turns, order = Turns(), list[int]()
+    turns, order = KeyedLock(), list[int]()
 
     async def take(number: int) -> None:
-        async with turns.take("run"):
+        async with turns.locked("run"):
             order.append(number)
 
-    async with turns.take("run"):
+    async with turns.locked("run"):
         tasks = [asyncio.create_task(take(number)) for number in range(4)]
         await asyncio.sleep(0)
         tasks[2].cancel()

@@ -18,7 +18,7 @@ import pytest
 
 import ledger
 import runlog
-from runlog._run import declared
+from runlog._run import with_typed_input
 from runlog._values._step_results import Results
 from stage import Stage
 
@@ -133,7 +133,9 @@ async def test_a_typed_agent_keeps_tuples_and_keys(stage: Stage) -> None:
     async def agent(run: runlog.Run) -> str:
         return repr(await run.step("s", lambda step: annotated(0, step)))
 
-    assert (await stage.twice(declared(agent, runlog.TypedAgent("a", dict, str)))).result == repr(annotated(0, None))
+    assert (await stage.twice(with_typed_input(agent, runlog.TypedAgent("a", dict, str)))).result == repr(
+        annotated(0, None)
+    )
 
 
 def test_the_annotation_replaces_a_class_that_has_moved() -> None:

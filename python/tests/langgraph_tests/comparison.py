@@ -20,7 +20,7 @@ from langgraph.types import Command
 
 import ledger
 import runlog
-from runlog._lease._run_writer import Writer
+from runlog._lease._run_writer import RunWriter
 from runlog.langgraph import invoke
 from runlog.langgraph._state_store import Store, _Commit
 from stage import Stage
@@ -242,9 +242,9 @@ class Deaths:
         self.run: runlog.Run | None = None
         self.points: set[Any] = set()
         steps: set[Any] = set()
-        send = Writer._send
+        send = RunWriter._send
 
-        async def send_or_die(writer: Writer, events: list[bytes], *, was_shared: bool) -> None:
+        async def send_or_die(writer: RunWriter, events: list[bytes], *, was_batched: bool) -> None:
             last, append = json.loads(events[-1]), writer._queue[0]
             is_point = last["type"] in ("RAW", "RUN_FINISHED") and (append.stored or append.joins_next)
             if is_point and self.run and writer is self.run._execution.writer:
@@ -256,9 +256,9 @@ class Deaths:
                 record = last.get("event", {})
                 names = [(edge, record.get(edge, "%graph")) for edge in ("begin", "step")]
                 steps.update((self.run.run_id, *name) for name in names if not name[1].startswith("%graph"))
-            await send(writer, events, was_shared=was_shared)
+            await send(writer, events, was_batched=was_batched)
 
-        monkeypatch.setattr(Writer, "_send", send_or_die)
+        monkeypatch.setattr(RunWriter, "_send", send_or_die)
         monkeypatch.setattr(_Commit, "join", lambda *_: False)  # there is a point between each two commits
 
 

@@ -12,7 +12,7 @@ from langgraph.graph import START, MessagesState, StateGraph
 from langgraph.types import interrupt
 
 import runlog
-from runlog._lease._run_writer import Writer
+from runlog._lease._run_writer import RunWriter
 from runlog.langgraph import invoke
 from runlog.langgraph._handler_group import HandlerGroup
 from runlog.langgraph._state_store import Store
@@ -30,13 +30,13 @@ def _channel() -> None:
 @pytest.fixture
 def appends(monkeypatch: pytest.MonkeyPatch) -> list[list[bytes]]:
     """The appends of this process. Deferred events wait for the next one, however slow the machine is."""
-    sent, send = list[list[bytes]](), Writer._send
+    sent, send = list[list[bytes]](), RunWriter._send
 
-    async def noting(writer: Writer, events: list[bytes], *, was_shared: bool) -> None:
+    async def noting(writer: RunWriter, events: list[bytes], *, was_batched: bool) -> None:
         sent.append(events)
-        await send(writer, events, was_shared=was_shared)
+        await send(writer, events, was_batched=was_batched)
 
-    monkeypatch.setattr(Writer, "_send", noting)
+    monkeypatch.setattr(RunWriter, "_send", noting)
     monkeypatch.setattr("runlog._lease._run_writer._DEFER_TIME", 300)
     return sent
 

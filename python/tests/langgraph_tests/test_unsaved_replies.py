@@ -81,7 +81,7 @@ async def test_a_stop_before_the_record_of_its_node(stage: Stage, monkeypatch: p
     async def stop_first(store: Store, commit: Any, operations: str) -> None:
         if commit.events:
             await stage.log.cancel(run_id)
-            await asyncio.wait([store.execution.hold.stopped])
+            await asyncio.wait([store.execution.held_run.stopped])
         await append(store, commit, operations)
 
     monkeypatch.setattr(Store, "_append", stop_first)

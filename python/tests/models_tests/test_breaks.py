@@ -12,7 +12,7 @@ import openai
 import pytest
 from google import genai
 
-from runlog._breaks import is_break
+from runlog._breaks import is_broken_stream
 
 HI: Any = [{"role": "user", "content": "Hi"}]
 MESSAGE = {"id": "m", "model": "m", "role": "assistant", "content": [], "usage": {"input_tokens": 1}}
@@ -101,7 +101,7 @@ async def breaks(client: str, fault: str, **options: Any) -> bool:
             async for _ in await stream_of(client, url, **options):
                 has_begun = True
         except Exception as error:
-            return is_break(error, has_begun=has_begun)
+            return is_broken_stream(error, has_begun=has_begun)
     pytest.fail("the stream has not failed")
 
 

@@ -94,7 +94,7 @@ async def test_a_host_holds_no_run_that_has_ended(
     alive, statuses = weakref.WeakKeyDictionary[object, int](), Counter[str]()
 
     async def agent(run: runlog.Run) -> None:
-        alive[run] = alive[run._execution.hold] = run.input["kind"]
+        alive[run] = alive[run._execution.held_run] = run.input["kind"]
         await kinds[run.input["kind"]][1](run)
 
     def holds_none() -> bool:

@@ -28,7 +28,7 @@ def test_the_release_of_a_waiting_run_warns(cluster: Cluster, warned: pytest.Log
     slots = []
 
     async def agent(run: runlog.Run) -> None:
-        slots.append(run._execution.hold.slots)
+        slots.append(run._execution.held_run.slots)
         await (run.inbox("message", wait=DAY) if len(slots) == 1 else asyncio.Event().wait())
 
     async def scene(stage: Stage) -> None:

@@ -1,4 +1,4 @@
-"""How a client reaches a secure cluster: a key, a ticket, or an access file."""
+"""Reads the credential with which a client reaches a secure cluster: a key, a ticket, or an access file."""
 
 import json
 import os
@@ -12,7 +12,7 @@ import httpx
 
 @dataclass(frozen=True)
 class Access:
-    """A credential, and what an access file says about its cluster."""
+    """A credential. An access file can also name the cluster's nodes (`servers`) and its CA certificate (`ca`)."""
 
     credential: str | None = field(default=None, repr=False)
     servers: tuple[str, ...] = ()
@@ -31,30 +31,30 @@ def read_access(access: str | os.PathLike[str] | None) -> Access:
     """Reads the `access` argument of a client. Errors never contain the credential."""
     if not access:
         return Access()
-    if isinstance(access, str) and not _names_file(access):
-        return Access(_checked(access, "access"))
+    if isinstance(access, str) and not _is_file_path(access):
+        return Access(_checked_credential(access, "access"))
     path = Path(access)
     data = path.read_bytes()
     text = data.decode(json.detect_encoding(data)).strip()  # some editors and shells write UTF-16
     if not text.startswith("{"):
-        return Access(_checked(text, str(path)))
+        return Access(_checked_credential(text, str(path)))
     try:
-        members = json.loads(text)
+        fields = json.loads(text)
     except ValueError as error:
         raise ValueError(f"{path} is not an access file: {error}") from None
-    if members.get("key") and members.get("ticket"):
+    if fields.get("key") and fields.get("ticket"):
         raise ValueError(f"{path} has both a key and a ticket")
-    credential = _checked(members.get("key") or members.get("ticket") or "", str(path))
-    return Access(credential, tuple(members.get("servers") or ()), members.get("ca"))
+    credential = _checked_credential(fields.get("key") or fields.get("ticket") or "", str(path))
+    return Access(credential, tuple(fields.get("servers") or ()), fields.get("ca"))
 
 
-def _names_file(access: str) -> bool:
+def _is_file_path(access: str) -> bool:
     if access.lstrip().startswith(("rlk_", "eyJ", "{")):  # a key, a ticket, or the content of a file
         return False
     return os.path.isfile(access) or access.endswith(".json") or os.sep in access
 
 
-def _checked(credential: str, source: str) -> str:
+def _checked_credential(credential: str, source: str) -> str:
     credential = credential.strip()
     if not re.fullmatch(r"[\w.+/=~-]+", credential, re.ASCII):
         raise ValueError(f"{source} does not contain a key or a ticket")

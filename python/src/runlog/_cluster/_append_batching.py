@@ -1,4 +1,8 @@
-"""The appends of many runs, sent together (POST /v1/append)."""
+"""Sends the appends of many runs in one batch request (POST /v1/append).
+
+The body of a batch has one line for each append, and the response has one line for each result. A client with few
+requests in progress needs no batches, and sends each append at once.
+"""
 
 import asyncio
 import json
@@ -11,19 +15,19 @@ from http import HTTPStatus
 from typing import Protocol
 
 from .._errors import RunlogError
-from .._events import BY_ALIAS, Json, dicts_in, to_bytes
-from ._nodes import TRANSIENT, Nodes, run_path
+from .._events import BY_ALIAS, JsonObject, dicts_in, to_bytes
+from ._nodes import TRANSIENT_STATUSES, Nodes, run_path
 from ._rejections import look_up_append
 
-_MAX_REQUESTS = 2  # while so many requests are in progress, further appends wait for a shared request
+_MAX_REQUESTS = 2  # while so many requests are in progress, further appends wait for a batch
 _SLOW_TIME = 0.025  # an older request no longer counts, so that it does not delay other runs
 LARGE_BYTES = 16_000
-"""A larger append is always a request of its own."""
-_MAX_LINES, _MAX_BYTES = 500, 240_000  # of a shared request. A node reads 256 KiB at once
-_AFTER_FAILURE, _AFTER_REJECTION = 1.0, 60.0  # for so long there are no shared requests
-# After a request, further text rests for each text in it. This matters only above 6,000 texts a second. Smaller
-# events would then fill the event loop, and reach the readers later.
-_REST_PER_TEXT, _MAX_REST = 0.00016, 0.1
+"""A larger append is never part of a batch."""
+_MAX_LINES, _MAX_BYTES = 500, 240_000  # of a batch. A node reads 256 KiB at once
+_PAUSE_AFTER_FAILURE, _PAUSE_AFTER_REJECTION = 1.0, 60.0  # for so many seconds, there are no batches
+# After a batch, further live text pauses for this time per text in the batch, so that its deltas join. This matters
+# only above 6,000 texts a second. Smaller events would then fill the event loop, and reach the readers later.
+_PAUSE_PER_TEXT, _MAX_TEXT_PAUSE = 0.00016, 0.1
 
 _HEADERS = {
     "runEpoch": "Run-Epoch",
@@ -33,79 +37,87 @@ _HEADERS = {
 }
 
 
-class Passenger(Protocol):
-    """An append that waits for a shared request."""
+class BatchedAppend(Protocol):
+    """An append that waits for a batch."""
 
-    def board(self) -> bytes | None:
-        """Returns its `line_members` when the request leaves, or None if it no longer needs that request."""
+    def on_batch_send(self) -> bytes | None:
+        """Is called when the batch is sent.
 
-    def settle(self, answer: Json | None) -> None:
-        """Is called once after it has boarded. None means that it must be repeated."""
+        Returns the append's `batch_line`, or None if it no longer needs the batch.
+        """
+
+    def on_batch_result(self, result: JsonObject | None) -> None:
+        """Is called once if the append was in the batch. None means that the append must be sent again on its own."""
 
 
 @dataclass
-class _Waiting:
-    members: bytes
-    answer: asyncio.Future[Json | None]
+class _WaitingAppend:
+    """The append of a caller that waits in `AppendBatcher.send`."""
 
-    def board(self) -> bytes | None:
-        return None if self.answer.done() else self.members  # its caller can be cancelled
+    line: bytes
+    result: asyncio.Future[JsonObject | None]
 
-    def settle(self, answer: Json | None) -> None:
-        if not self.answer.done():
-            self.answer.set_result(answer)
+    def on_batch_send(self) -> bytes | None:
+        return None if self.result.done() else self.line  # its caller can be cancelled
+
+    def on_batch_result(self, result: JsonObject | None) -> None:
+        if not self.result.done():
+            self.result.set_result(result)
 
 
-class Appends:
-    """Sends an append at once if few requests are in progress. Otherwise it shares the next request with others.
+class AppendBatcher:
+    """Sends an append at once if few requests are in progress. Otherwise the append joins the next batch.
 
-    A shared request is only a first attempt. An append that it does not confirm is repeated as a request of its own,
-    with the usual retries and errors. This is safe because each append has a producer number.
+    A batch is only a first attempt. An append that it does not confirm is repeated as a request of its own, with the
+    usual retries and errors. This is safe because each append has a producer number.
     """
 
     def __init__(self, nodes: Nodes) -> None:
         self._nodes = nodes
+        # One for each request that counts as in progress.
         self._requests: set[asyncio.Future[None]] = set()
-        self._waiting: list[Passenger] = []
-        self._texts: list[Passenger] = []
-        self._rest_until = -math.inf
+        self._waiting: list[BatchedAppend] = []
+        self._waiting_texts: list[BatchedAppend] = []
+        self._text_paused_until = -math.inf
         self._senders: set[asyncio.Task[None]] = set()
-        self._alone_until = -math.inf
+        self._no_batches_until = -math.inf
 
     async def send(
         self,
         run_id: str,
-        head: Json,
+        numbers: JsonObject,
         events: bytes,
         *,
-        patience: float = 30.0,
-        extra: Callable[[], float] = lambda: 0,
+        retry_timeout: float = 30.0,
+        extra_time: Callable[[], float] = lambda: 0,
         on_fence: Callable[[], None] | None = None,
-        was_shared: bool = False,
-    ) -> Json:
-        """Returns the answer when the events are in the log. The next append to the same run must wait for this.
+        was_batched: bool = False,
+    ) -> JsonObject:
+        """Returns the result when the events are in the log. The next append to the same run must wait for this.
 
-        `head` has the producer and the run's epoch, as in a line. `events` is JSON. The times are as in `Nodes.send`.
-        `on_fence` is called if the append fails, but its producer number is used up. `was_shared` says that a shared
-        request has not confirmed it.
+        - `numbers` has the producer and the run's epoch.
+        - `events` is JSON.
+        - `retry_timeout` and `extra_time` are as in `Nodes.send`.
+        - `on_fence` is called if the append fails, but its producer number is used up.
+        - `was_batched` says that the append was in a batch already, which has not confirmed it.
         """
-        path, headers = run_path(run_id, "/events"), {_HEADERS[name]: value for name, value in head.items()}
+        path, headers = run_path(run_id, "/events"), {_HEADERS[name]: value for name, value in numbers.items()}
         counted, fits = None, len(events) <= LARGE_BYTES and b"\n" not in events
-        if fits and not was_shared and time.monotonic() >= self._alone_until:
+        if fits and not was_batched and time.monotonic() >= self._no_batches_until:
             if len(self._requests) < _MAX_REQUESTS:
-                counted = self._count()
+                counted = self._count_request()
             else:
-                self._waiting.append(waiting := _Waiting(line_members(run_id, head, events), asyncio.Future()))
-                if answer := await waiting.answer:
-                    return answer
-                was_shared = True
-        send = partial(self._nodes.send, "POST", path, patience=patience, extra=extra)
+                self._waiting.append(waiting := _WaitingAppend(batch_line(run_id, numbers, events), asyncio.Future()))
+                if result := await waiting.result:
+                    return result
+                was_batched = True
+        send = partial(self._nodes.send, "POST", path, retry_timeout=retry_timeout, extra_time=extra_time)
 
         try:
             look_up = partial(look_up_append, send, headers, on_fence)
-            return await send(events, headers=headers, look_up=look_up, is_unknown=was_shared)
+            return await send(events, headers=headers, look_up=look_up, is_outcome_unknown=was_batched)
         except RunlogError as error:
-            if error.code == "invalid_event" and (name := _python_name_in(events)):
+            if error.code == "invalid_event" and (name := _snake_case_field_in(events)):
                 detail = f"{error.detail}. An event has the field {name}. {BY_ALIAS}"
                 raise RunlogError(error.code, detail, error.problem) from None
             raise
@@ -113,35 +125,35 @@ class Appends:
             if counted:
                 counted.cancel()
 
-    def offer(self, text: Passenger) -> bool:
-        """Lets live text wait for a shared request. It returns False if the caller should `send` it at once."""
+    def offer(self, text: BatchedAppend) -> bool:
+        """Lets live text wait for a batch. Returns False if the caller should `send` it at once."""
         now = time.monotonic()
-        if now < self._alone_until or (len(self._requests) < _MAX_REQUESTS and now >= self._rest_until):
+        if now < self._no_batches_until or (len(self._requests) < _MAX_REQUESTS and now >= self._text_paused_until):
             return False
-        self._texts.append(text)
+        self._waiting_texts.append(text)
         return True
 
     async def close(self) -> None:
-        """Ends the shared requests, and starts no more."""
-        self._alone_until = math.inf
-        self._send_all([*self._waiting, *self._texts])  # the cancel settles them
-        self._waiting, self._texts = [], []
+        """Cancels the batches in progress, and starts no more."""
+        self._no_batches_until = math.inf
+        self._send_all([*self._waiting, *self._waiting_texts])  # the cancel below gives each of them its result
+        self._waiting, self._waiting_texts = [], []
         for sender in self._senders:
             sender.cancel()
         await asyncio.gather(*self._senders, return_exceptions=True)
 
-    def _count(self) -> asyncio.Future[None]:
-        """Counts a request until the result is cancelled, or the request is slow."""
+    def _count_request(self) -> asyncio.Future[None]:
+        """Counts a request as in progress until the caller cancels the returned future, or the request is slow."""
         loop = asyncio.get_running_loop()
         counted = loop.create_future()
         timer = loop.call_later(_SLOW_TIME, counted.cancel)
 
-        def over(_: object) -> None:
+        def on_done(_: object) -> None:
             timer.cancel()
             self._requests.remove(counted)
             self._send_waiting()
 
-        counted.add_done_callback(over)
+        counted.add_done_callback(on_done)
         self._requests.add(counted)
         return counted
 
@@ -149,74 +161,78 @@ class Appends:
         if len(self._requests) >= _MAX_REQUESTS:
             return
         waiting, self._waiting = self._waiting, []
-        if self._texts and time.monotonic() >= self._rest_until:
-            rest = min(len(self._texts) * _REST_PER_TEXT, _MAX_REST)
-            self._rest_until = time.monotonic() + rest
-            asyncio.get_running_loop().call_later(rest, self._end_rest, self._rest_until)
-            waiting, self._texts = waiting + self._texts, []
+        if self._waiting_texts and time.monotonic() >= self._text_paused_until:
+            pause = min(len(self._waiting_texts) * _PAUSE_PER_TEXT, _MAX_TEXT_PAUSE)
+            self._text_paused_until = time.monotonic() + pause
+            asyncio.get_running_loop().call_later(pause, self._end_text_pause, self._text_paused_until)
+            waiting, self._waiting_texts = waiting + self._waiting_texts, []
         self._send_all(waiting)
 
-    def _end_rest(self, until: float) -> None:
-        if until == self._rest_until:
-            self._rest_until = -math.inf  # a timer can fire early
+    def _end_text_pause(self, until: float) -> None:
+        if until == self._text_paused_until:
+            self._text_paused_until = -math.inf  # a timer can fire early
             self._send_waiting()
 
-    def _send_all(self, waiting: list[Passenger]) -> None:
-        group: dict[int, Passenger] = {}
+    def _send_all(self, waiting: list[BatchedAppend]) -> None:
+        # By the id of their line.
+        """Divides appends into batches, and starts their requests."""
+        batch: dict[int, BatchedAppend] = {}
         body = bytearray()
         for append in waiting:
-            if (members := append.board()) is None:
+            if (line := append.on_batch_send()) is None:
                 continue
-            if group and (len(group) == _MAX_LINES or len(body) + len(members) > _MAX_BYTES):
-                self._start(group, bytes(body))
-                group, body = {}, bytearray()
-            body += b'{"id":%d,%b}\n' % (len(group), members)
-            group[len(group)] = append
-        if group:
-            self._start(group, bytes(body))
+            if batch and (len(batch) == _MAX_LINES or len(body) + len(line) > _MAX_BYTES):
+                self._start_batch(batch, bytes(body))
+                batch, body = {}, bytearray()
+            body += b'{"id":%d,%b}\n' % (len(batch), line)
+            batch[len(batch)] = append
+        if batch:
+            self._start_batch(batch, bytes(body))
 
-    def _start(self, unsettled: dict[int, Passenger], body: bytes) -> None:
-        counted = self._count()
+    def _start_batch(self, pending: dict[int, BatchedAppend], body: bytes) -> None:
+        counted = self._count_request()
 
-        def over(sender: asyncio.Task[None]) -> None:  # also if the task is cancelled before it begins
+        def on_done(sender: asyncio.Task[None]) -> None:  # also if the task is cancelled before it begins
             self._senders.remove(sender)
             counted.cancel()
-            for append in unsettled.values():
-                append.settle(None)
+            for append in pending.values():
+                append.on_batch_result(None)
 
-        sender = asyncio.create_task(self._send_together(unsettled, body))
-        sender.add_done_callback(over)
+        sender = asyncio.create_task(self._send_batch(pending, body))
+        sender.add_done_callback(on_done)
         self._senders.add(sender)
 
-    async def _send_together(self, unsettled: dict[int, Passenger], body: bytes) -> None:
-        """Settles and removes each append as soon as its answer arrives."""
+    async def _send_batch(self, pending: dict[int, BatchedAppend], body: bytes) -> None:
+        """Gives each append its result as soon as that arrives, and removes it from `pending`."""
         try:
-            async with self._nodes.attempt("POST", "/v1/append", body) as response:
+            async with self._nodes.send_once("POST", "/v1/append", body) as response:
                 if not response.is_success:  # for example from an old node
-                    passes = response.status in TRANSIENT or response.status >= HTTPStatus.INTERNAL_SERVER_ERROR
-                    self._stop_sharing(_AFTER_FAILURE if passes else _AFTER_REJECTION)
+                    is_transient = (
+                        response.status in TRANSIENT_STATUSES or response.status >= HTTPStatus.INTERNAL_SERVER_ERROR
+                    )
+                    self._pause_batching(_PAUSE_AFTER_FAILURE if is_transient else _PAUSE_AFTER_REJECTION)
                     return
                 async for line in response.lines():
-                    answer = json.loads(line.decode())
-                    append = unsettled.pop(answer.pop("id"))
-                    answer.pop("token", None)  # a single append has it in a header
-                    append.settle(answer if "tail" in answer else None)
-            if unsettled:  # such as the page of a proxy
-                self._stop_sharing(_AFTER_FAILURE)
+                    result = json.loads(line.decode())
+                    append = pending.pop(result.pop("id"))
+                    result.pop("token", None)  # a single append has it in a header
+                    append.on_batch_result(result if "tail" in result else None)
+            if pending:  # some results are missing, for example in a proxy response
+                self._pause_batching(_PAUSE_AFTER_FAILURE)
         except (RunlogError, ValueError, LookupError, TypeError, AttributeError):
-            # A line that is no answer also ends the wait: a heartbeat after 15 s, a shutdown, or the page of a proxy.
-            self._stop_sharing(_AFTER_FAILURE)
+            # A line that is no result also ends the wait: a heartbeat after 15 s, a shutdown, or a proxy response.
+            self._pause_batching(_PAUSE_AFTER_FAILURE)
 
-    def _stop_sharing(self, seconds: float) -> None:
-        self._alone_until = max(self._alone_until, time.monotonic() + seconds)
-
-
-def line_members(run_id: str, head: Json, events: bytes) -> bytes:
-    """Returns the line of an append in a shared request, without its braces and its id."""
-    return to_bytes({"runId": run_id, **head})[1:-1] + b',"events":' + events
+    def _pause_batching(self, seconds: float) -> None:
+        self._no_batches_until = max(self._no_batches_until, time.monotonic() + seconds)
 
 
-def _python_name_in(events: bytes) -> str | None:
+def batch_line(run_id: str, numbers: JsonObject, events: bytes) -> bytes:
+    """Returns the line of an append in a batch, without its braces and its id."""
+    return to_bytes({"runId": run_id, **numbers})[1:-1] + b',"events":' + events
+
+
+def _snake_case_field_in(events: bytes) -> str | None:
     """Returns a field of an event, or of one of its messages, whose name is in snake case. AG-UI has none."""
     found = [*dicts_in([parsed] if isinstance(parsed := json.loads(events), dict) else parsed)]
     found += [message for event in found for message in dicts_in(event.get("messages"))]

@@ -1,4 +1,7 @@
-"""Direct connections to nodes. h11, which is also the protocol of httpx, needs a fraction of the CPU without httpx."""
+"""A pool of direct HTTP/1.1 connections to the nodes.
+
+It uses h11, the protocol library inside httpx. Without httpx around it, h11 needs a fraction of the CPU.
+"""
 
 import asyncio
 import contextvars
@@ -12,7 +15,7 @@ from typing import Any
 import h11
 import httpx
 
-from ._http import CONNECT_TIME, MAX_IDLE_CONNECTIONS, Answer, InvalidRequest, NoAnswer, Request, Silence
+from ._http import CONNECT_TIME, MAX_IDLE_CONNECTIONS, InvalidRequest, NoAnswer, Request, Response, Silence
 
 _IDLE_TIME = 5.0  # proxies and firewalls forget idle connections
 _MAX_UNREAD_BYTES = 1 << 18
@@ -20,27 +23,27 @@ _NEXT_ADDRESS_TIME = 0.25  # if a name has several addresses, the first one can 
 
 
 class Connections:
-    """A transport that uses its connections again."""
+    """A `Transport` that reuses its connections."""
 
-    def __init__(self, trust: ssl.SSLContext) -> None:
-        self._trust = trust
+    def __init__(self, tls_context: ssl.SSLContext) -> None:
+        self._tls_context = tls_context
         self._addresses: dict[str, httpx.URL] = {}
         self._open: set[_Connection] = set()
         self._idle: defaultdict[str, list[_Connection]] = defaultdict(list)  # by node, the newest last
         self._idle_lock = threading.Lock()  # threads with their own event loops can share a client
         self._closed = False
 
-    async def send(self, request: Request) -> Answer:
+    async def send(self, request: Request) -> Response:
         """See `Transport`."""
         if (address := self._addresses.get(request.node)) is None:
             address = self._addresses[request.node] = httpx.URL(request.node)
         head = _head_of(request, address)
         with self._idle_lock:
-            reused = self._reused(request.node)
+            reused = self._take_idle(request.node)
         connection = reused or await self._connect(address)
-        connection.node, connection.moves = request.node, request.moves
+        connection.node, connection.is_movable = request.node, request.is_movable
         try:
-            response = await connection.send(head, request.body, request.silence)
+            response_head = await connection.send(head, request.body, request.read_timeout)
         except BaseException:
             connection.abort()
             raise
@@ -48,17 +51,17 @@ class Connections:
         async def close() -> None:
             with self._idle_lock:
                 idle = self._idle[request.node]
-                if len(idle) < MAX_IDLE_CONNECTIONS and connection.rest():
+                if len(idle) < MAX_IDLE_CONNECTIONS and connection.prepare_reuse():
                     idle.append(connection)
                 else:
                     connection.abort()
 
-        return Answer(request.node, response.status_code, response.headers, connection.next_chunk, close)
+        return Response(request.node, response_head.status_code, response_head.headers, connection.next_chunk, close)
 
-    async def abandon(self, node: str, *, only_moving: bool = False) -> None:
+    async def abandon(self, node: str, *, only_movable: bool = False) -> None:
         """See `Transport`."""
         for connection in [*self._open]:
-            if connection.node == node and (connection.moves or not only_moving):
+            if connection.node == node and (connection.is_movable or not only_movable):
                 connection.abort()
 
     async def close(self) -> None:
@@ -68,7 +71,7 @@ class Connections:
             connection.abort()
         await asyncio.sleep(0)  # the event loop closes the sockets
 
-    def _reused(self, node: str) -> "_Connection | None":
+    def _take_idle(self, node: str) -> "_Connection | None":
         idle, oldest = self._idle[node], time.monotonic() - _IDLE_TIME
         while idle and idle[0].idle_since < oldest:
             idle.pop(0).abort()
@@ -80,10 +83,10 @@ class Connections:
         return None
 
     async def _connect(self, address: httpx.URL) -> "_Connection":
-        trust = self._trust if address.scheme == "https" else None
-        host, port = address.raw_host.decode(), address.port or (443 if trust else 80)
+        tls_context = self._tls_context if address.scheme == "https" else None
+        host, port = address.raw_host.decode(), address.port or (443 if tls_context else 80)
         loop, connection = asyncio.get_running_loop(), _Connection(self._open)
-        options: dict[str, Any] = {"ssl": trust}
+        options: dict[str, Any] = {"ssl": tls_context}
         is_name = ":" not in host and not host.replace(".", "").isdigit()
         if is_name and isinstance(loop, asyncio.BaseEventLoop):  # uvloop does not have this option
             options["happy_eyeballs_delay"] = _NEXT_ADDRESS_TIME
@@ -124,19 +127,20 @@ def _head_of(request: Request, address: httpx.URL) -> h11.Request:
 
 
 class _Connection(asyncio.Protocol):
-    """Has one request at a time."""
+    """One connection, which carries one request at a time."""
 
     def __init__(self, open: set["_Connection"]) -> None:
-        """The connection is in `open` for as long as it can get a request."""
-        self.node, self.moves = "", False
+        """The connection is in the set `open` for as long as it can get a request."""
+        self.node, self.is_movable = "", False
         self.idle_since = 0.0
         self.loop = asyncio.get_running_loop()
         self._open = open
         self._http = h11.Connection(h11.CLIENT, max_incomplete_event_size=100_000)
         self._socket: asyncio.Transport | None = None
-        self._arrival: asyncio.Future[bool] | None = None  # gets False after a silence
-        self._silence = 0.0
-        self._unread = 0
+        # Gets True when data arrives, and False after the read timeout.
+        self._arrival: asyncio.Future[bool] | None = None
+        self._read_timeout = 0.0
+        self._unread_bytes = 0
         self._failure: Exception | None = None
 
     def connection_made(self, transport: asyncio.Transport) -> None:  # type: ignore[override]
@@ -145,11 +149,12 @@ class _Connection(asyncio.Protocol):
 
     def data_received(self, data: bytes) -> None:
         assert self._socket is not None
-        if self._http.our_state is h11.IDLE:  # such as the 408 of a proxy. It is not the answer to the next request
+        # Data without a request, such as the 408 of a proxy, is not the response to the next request.
+        if self._http.our_state is h11.IDLE:
             return self.abort()
         self._http.receive_data(data)
-        self._unread += len(data)
-        if self._unread > _MAX_UNREAD_BYTES:
+        self._unread_bytes += len(data)
+        if self._unread_bytes > _MAX_UNREAD_BYTES:
             self._socket.pause_reading()
         self._wake(True)
 
@@ -162,29 +167,29 @@ class _Connection(asyncio.Protocol):
         self._http.receive_data(b"")
         self._wake(True)
 
-    async def send(self, head: h11.Request, body: bytes, silence: float) -> h11.Response:
-        """Sends a request, and returns the beginning of its answer."""
+    async def send(self, head: h11.Request, body: bytes, read_timeout: float) -> h11.Response:
+        """Sends a request, and returns the status and the headers of its response."""
         assert self._socket is not None
-        self._silence = silence
+        self._read_timeout = read_timeout
         parts = (head, h11.Data(body), h11.EndOfMessage()) if body else (head, h11.EndOfMessage())
         self._socket.write(b"".join([self._http.send(part) for part in parts]))
         while not isinstance(event := await self._next_event(), h11.Response):
-            pass  # an informational answer
+            pass  # an informational response (1xx)
         return event
 
     async def next_chunk(self) -> bytes:
-        """See `Answer`."""
+        """See `Response`."""
         event = await self._next_event() if self._http.their_state is h11.SEND_BODY else None
         return bytes(event.data) if isinstance(event, h11.Data) else b""
 
-    def rest(self) -> bool:
-        """Prepares the next request. It returns False if the connection cannot have one."""
+    def prepare_reuse(self) -> bool:
+        """Prepares the connection for the next request. Returns False if it cannot be reused."""
         assert self._socket is not None
         is_done = self._http.our_state is h11.DONE and self._http.their_state is h11.DONE
         if not is_done or self not in self._open or self._socket.get_write_buffer_size() or self._http.trailing_data[0]:
             return False
         self._http.start_next_cycle()
-        self._read_on()
+        self._resume_reading()
         self.idle_since = time.monotonic()
         return True
 
@@ -210,19 +215,19 @@ class _Connection(asyncio.Protocol):
                 raise NoAnswer("the connection was closed")
             if event is not h11.NEED_DATA:
                 return event
-            self._read_on()
+            self._resume_reading()
             self._arrival = self.loop.create_future()
-            timer = self.loop.call_later(self._silence, self._wake, False, context=contextvars.Context())
+            timer = self.loop.call_later(self._read_timeout, self._wake, False, context=contextvars.Context())
             try:
                 if not await self._arrival:
-                    raise Silence(f"nothing has arrived for {self._silence:.0f} seconds")
+                    raise Silence(f"nothing has arrived for {self._read_timeout:.0f} seconds")
             finally:
                 timer.cancel()
 
-    def _read_on(self) -> None:
-        if self._socket and self._unread > _MAX_UNREAD_BYTES:
+    def _resume_reading(self) -> None:
+        if self._socket and self._unread_bytes > _MAX_UNREAD_BYTES:
             self._socket.resume_reading()
-        self._unread = 0
+        self._unread_bytes = 0
 
     def _wake(self, arrived: bool) -> None:
         if self._arrival and not self._arrival.done():

@@ -1,53 +1,58 @@
-"""The long conversations that a host has read last. With a copy, a node sends only the messages that are new."""
+"""Caches the long conversations that a host has read last, so that a node need only send the new messages.
+
+A transcript has the field `known`, which identifies its content. A request that passes this value back gets only the
+messages that differ, and the number of those at the start that are unchanged.
+"""
 
 import marshal
 
-from .._events import Json
+from .._events import JsonObject
 from ._history import read_branch
 from ._nodes import Nodes
 
-MIN_BYTES = 128 << 10
+MIN_CONVERSATION_BYTES = 128 << 10
 """A shorter conversation comes with its claim, because that is cheaper than a request."""
 
-_MAX_BYTES = 32 << 20  # of all copies
+_MAX_BYTES = 32 << 20  # of all values of a cache
+# The overhead of one entry.
 _ENTRY_BYTES = 200
 
 
-class Recent:
-    """Forgets the oldest values when all together are too large."""
+class BoundedCache:
+    """A cache of byte strings. It evicts the oldest values when all together are too large."""
 
     def __init__(self) -> None:
         self._values: dict[object, bytes] = {}
         self._bytes = 0
 
     def get(self, key: object) -> bytes:
-        """Returns a value, or an empty one."""
+        """Returns the value of a key, or empty bytes."""
         return self._values.get(key, b"")
 
-    def keep(self, key: object, value: bytes) -> None:
-        """Replaces a value, which becomes the newest. An empty one is not kept."""
-        self._forget(key)
+    def put(self, key: object, value: bytes) -> None:
+        """Replaces a value, which becomes the newest. An empty value only removes the key."""
+        self._remove(key)
         if 0 < len(value) <= _MAX_BYTES:
             self._values[key] = value
             self._bytes += len(value)
         while self._bytes + len(self._values) * _ENTRY_BYTES > _MAX_BYTES:
-            self._forget(next(iter(self._values)))
+            self._remove(next(iter(self._values)))
 
-    def _forget(self, key: object) -> None:
+    def _remove(self, key: object) -> None:
         self._bytes -= len(self._values.pop(key, b""))
 
 
-class Copies(Recent):
-    """The last answer about each thread. It is kept as bytes, because an agent may change its messages."""
+class ConversationCache(BoundedCache):
+    """The last transcript of each thread. It is stored as bytes, because an agent may change its messages."""
 
-    async def read_branch(self, nodes: Nodes, thread_id: str, run_id: str, **query: object) -> Json:
-        """Returns the transcript of a run's branch, up to the run's question. The caller owns it."""
-        had: Json = marshal.loads(copy) if (copy := self.get(thread_id)) else {}
-        branch = await read_branch(nodes, run_id, known=had.get("known", ""), **query)
+    async def read_branch(self, nodes: Nodes, thread_id: str, run_id: str, **query: object) -> JsonObject:
+        """Returns the transcript of a run's branch, up to the run's user message. The caller may change it."""
+        cached: JsonObject = marshal.loads(copy) if (copy := self.get(thread_id)) else {}
+        branch = await read_branch(nodes, run_id, known=cached.get("known", ""), **query)
         for name in ("messages", "runIds"):
-            if kept := branch.pop(f"{name}Kept", 0):
-                branch[name][:0] = had[name][:kept]
+            if unchanged := branch.pop(f"{name}Kept", 0):
+                branch[name][:0] = cached[name][:unchanged]
         if "known" in branch:  # an older node always sends everything
-            copy = marshal.dumps(branch)  # it is smaller than its JSON
-            self.keep(thread_id, copy if len(copy) >= MIN_BYTES // 4 else b"")
+            copy = marshal.dumps(branch)  # this is smaller than its JSON, so the limit below is lower
+            self.put(thread_id, copy if len(copy) >= MIN_CONVERSATION_BYTES // 4 else b"")
         return branch

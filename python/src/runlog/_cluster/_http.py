@@ -1,4 +1,7 @@
-"""One HTTP request and its answer. httpx sends the requests that go through a proxy, and `Connections` all others."""
+"""The interface `Transport` for single HTTP requests, and its implementation for proxies.
+
+httpx sends the requests that go through a proxy, and `Connections` sends all others.
+"""
 
 import asyncio
 import functools
@@ -19,11 +22,11 @@ Headers = Sequence[tuple[bytes, bytes]]
 
 
 class NoAnswer(Exception):
-    """The connection could not be made, was silent for too long, or broke."""
+    """A request got no response: the connection could not be made, was silent for too long, or broke."""
 
 
 class Silence(NoAnswer):
-    """Nothing has arrived in time."""
+    """Nothing has arrived within the read timeout."""
 
 
 class InvalidRequest(Exception):
@@ -38,15 +41,18 @@ class Request(NamedTuple):
     path: str
     headers: Headers
     body: bytes
-    silence: float
-    """The longest wait for the next part of the answer."""
-    moves: bool = False
-    """Whether it would wait long at a silent node. It then ends as soon as another request finds the node silent."""
+    read_timeout: float
+    """The longest wait for the next part of the response."""
+    is_movable: bool = False
+    """Whether the request would wait long at a silent node, as a long poll does.
+
+    It is aborted as soon as another request finds the node silent, so that it can move to another one.
+    """
 
 
 @dataclass
-class Answer:
-    """An answer whose body is still arriving. Its receiver must close it."""
+class Response:
+    """A response whose body is still arriving. Its receiver must close it."""
 
     node: str
     status: int
@@ -66,7 +72,7 @@ class Answer:
         return self.is_success and self.header(b"content-type").startswith("text/event-stream")
 
     def header(self, name: bytes) -> str:
-        """Returns the header with a name in lower case, or an empty string."""
+        """Returns the value of a header, or an empty string. `name` must be in lower case."""
         return next((value.decode("latin-1") for key, value in self.headers if key.lower() == name), "")
 
     async def read(self) -> bytes:
@@ -78,81 +84,84 @@ class Answer:
 
     async def lines(self) -> AsyncIterator[bytes]:
         """Yields each whole line of the body, without its end."""
-        begun = bytearray()
+        partial_line = bytearray()
         while chunk := await self.next_chunk():
             *ends, rest = chunk.split(b"\n")
             for end in ends:
-                yield bytes(begun + end).removesuffix(b"\r")
-                begun.clear()
-            begun += rest
+                yield bytes(partial_line + end).removesuffix(b"\r")
+                partial_line.clear()
+            partial_line += rest
 
 
 class Transport(Protocol):
-    """Has no limit on connections. Tails wait for a long time, and they would hold up appends."""
+    """Sends single requests. It must not limit its connections, because tails wait long and would delay appends."""
 
-    async def send(self, request: Request) -> Answer:
-        """Returns as soon as the headers of the answer are there. It raises NoAnswer or InvalidRequest."""
+    async def send(self, request: Request) -> Response:
+        """Returns as soon as the headers of the response have arrived. It raises NoAnswer or InvalidRequest."""
 
-    async def abandon(self, node: str, *, only_moving: bool = False) -> None:
-        """Breaks the connections to a node, and maybe others. Their requests get NoAnswer."""
+    async def abandon(self, node: str, *, only_movable: bool = False) -> None:
+        """Aborts the connections to a node, and maybe others. Their requests raise NoAnswer."""
 
     async def close(self) -> None:
         """Closes all connections."""
 
 
-class ThroughProxy:
+class ProxyTransport:
     """A transport that follows the proxy settings of the environment."""
 
-    def __init__(self, trust: ssl.SSLContext) -> None:
+    def __init__(self, tls_context: ssl.SSLContext) -> None:
         limits = httpx.Limits(max_keepalive_connections=MAX_IDLE_CONNECTIONS)
-        self._new_client = functools.partial(httpx.AsyncClient, verify=trust, limits=limits)
+        self._new_client = functools.partial(httpx.AsyncClient, verify=tls_context, limits=limits)
         self._by_loop: dict[asyncio.AbstractEventLoop, dict[bool, httpx.AsyncClient]] = {}
 
     @property
     def _clients(self) -> dict[bool, httpx.AsyncClient]:
-        """Those of the caller's event loop, because a connection works only in its own."""
+        """The clients of the caller's event loop, because a connection works only in its own loop.
+
+        The key is `Request.is_movable`, so that `abandon` can close the client of the movable requests alone.
+        """
         if (loop := asyncio.get_running_loop()) not in self._by_loop:
             for other in self._by_loop.copy():
                 if other.is_closed():  # the garbage collector closes its sockets
                     self._by_loop.pop(other, None)
-            self._by_loop[loop] = {moves: self._new_client() for moves in (False, True)}
+            self._by_loop[loop] = {is_movable: self._new_client() for is_movable in (False, True)}
         return self._by_loop[loop]
 
-    async def send(self, request: Request) -> Answer:
+    async def send(self, request: Request) -> Response:
         """See `Transport`."""
-        method, node, path, headers, body, silence, moves = request
-        http, timeout = self._clients[moves], httpx.Timeout(silence, connect=CONNECT_TIME)
+        method, node, path, headers, body, read_timeout, is_movable = request
+        http, timeout = self._clients[is_movable], httpx.Timeout(read_timeout, connect=CONNECT_TIME)
         try:
             built = http.build_request(method, node + path, content=body, headers=headers, timeout=timeout)
             response = await http.send(built, stream=True)
         except httpx.LocalProtocolError:
             raise InvalidRequest from None
         except httpx.RequestError as error:
-            raise _no_answer(error) from error
+            raise _transport_error(error) from error
         chunks = response.aiter_bytes()
 
         async def next_chunk() -> bytes:
             try:
                 return await anext(chunks, b"")
             except httpx.RequestError as error:
-                raise _no_answer(error) from error
+                raise _transport_error(error) from error
 
-        return Answer(node, response.status_code, response.headers.raw, next_chunk, response.aclose)
+        return Response(node, response.status_code, response.headers.raw, next_chunk, response.aclose)
 
-    async def abandon(self, node: str, *, only_moving: bool = False) -> None:
+    async def abandon(self, node: str, *, only_movable: bool = False) -> None:
         """See `Transport`."""
-        for moves in (True,) if only_moving else (True, False):
-            if not (old := self._clients[moves]).is_closed:
-                self._clients[moves] = self._new_client()
+        for is_movable in (True,) if only_movable else (True, False):
+            if not (old := self._clients[is_movable]).is_closed:
+                self._clients[is_movable] = self._new_client()
                 await old.aclose()
 
     async def close(self) -> None:
         """See `Transport`."""
-        for moves in (True, False):
-            await self._clients[moves].aclose()
+        for is_movable in (True, False):
+            await self._clients[is_movable].aclose()
 
 
-def _no_answer(error: httpx.RequestError) -> NoAnswer:
+def _transport_error(error: httpx.RequestError) -> NoAnswer:
     return (Silence if isinstance(error, httpx.ReadTimeout) else NoAnswer)(str(error) or type(error).__name__)
 
 

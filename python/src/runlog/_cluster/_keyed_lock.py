@@ -1,4 +1,4 @@
-"""Locks by name, for tasks in any event loop. An asyncio.Lock works in only one."""
+"""One lock for each name, which tasks of different event loops can share. An asyncio.Lock works in only one loop."""
 
 import asyncio
 import threading
@@ -8,29 +8,29 @@ from concurrent.futures import Future
 from contextlib import asynccontextmanager
 
 
-class Turns:
+class KeyedLock:
     """Lets the callers with the same name go one after the other, in the order of their calls."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
-        self._queues: dict[str, deque[Future[None]]] = {}  # the first of each has the turn
+        self._queues: dict[str, deque[Future[None]]] = {}  # the first of each queue has the lock
 
     @asynccontextmanager
-    async def take(self, name: str) -> AsyncIterator[None]:
-        """Waits until all earlier callers have left their blocks, or were cancelled."""
-        own: Future[None] = Future()
+    async def locked(self, name: str) -> AsyncIterator[None]:
+        """Holds the lock of a name. It waits until all earlier callers have left their blocks, or were cancelled."""
+        turn: Future[None] = Future()
         with self._lock:
             queue = self._queues.setdefault(name, deque())
             must_wait = bool(queue)
-            queue.append(own)
+            queue.append(turn)
         try:
             if must_wait:
-                await asyncio.wrap_future(own)
+                await asyncio.wrap_future(turn)
             yield
         finally:
             with self._lock:
-                had_turn = queue[0] is own
-                queue.remove(own)
+                had_turn = queue[0] is turn
+                queue.remove(turn)
                 if not queue:
                     del self._queues[name]
                 elif had_turn and queue[0].set_running_or_notify_cancel():  # a cancelled one passes the turn on

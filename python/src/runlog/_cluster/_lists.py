@@ -1,16 +1,16 @@
-"""The lists of runs, threads and questions, and their filters."""
+"""Reads the lists of runs, threads and interrupts page by page, and turns filters into query parameters."""
 
 from collections.abc import AsyncIterator, Mapping
 from datetime import datetime
 from typing import NamedTuple
 
-from .._events import Json, as_text
-from ._levels import CHANGES, DAILY_WORK, IDLE_RUNS, LIFETIMES, Levels
+from .._events import JsonObject, as_text
+from ._levels import LEVEL_9_RETRIES, LEVEL_12_CHANGES, LEVEL_13_LIFETIMES, LEVEL_15_IDLE_RUNS, Levels
 from ._nodes import Nodes
 
 Metadata = Mapping[str, str | int | float | bool]
 
-_LONG_AGO = 1985
+_LAST_YEAR_AS_ZERO = 1985
 
 
 class Filter(NamedTuple):
@@ -25,7 +25,7 @@ class Filter(NamedTuple):
     children: bool = True
 
 
-async def query_of(filter: Filter, levels: Levels) -> Json:
+async def query_of(filter: Filter, levels: Levels) -> JsonObject:
     """Returns the parameters for a filter. It raises RunlogError if a node would ignore one of them."""
     query = period_of(filter.since, filter.until) | ({} if filter.agent is None else {"agent": filter.agent})
     for name, value in (filter.metadata or {}).items():
@@ -33,19 +33,19 @@ async def query_of(filter: Filter, levels: Levels) -> Json:
             raise TypeError(f"the filter for {name!r} must be a str, a number or a bool, not {type(value).__name__}")
         query[f"metadata.{name}"] = as_text(value)
     if query:
-        await levels.require(DAILY_WORK, f"the filter {', '.join(query)}")
+        await levels.require(LEVEL_9_RETRIES, f"the filter {', '.join(query)}")
     if filter.thread_prefix:
-        await levels.require(CHANGES, "the filter thread_prefix")
+        await levels.require(LEVEL_12_CHANGES, "the filter thread_prefix")
     if filter.min_duration_ms is not None:
-        await levels.require(LIFETIMES, "the filter min_duration")
+        await levels.require(LEVEL_13_LIFETIMES, "the filter min_duration")
         query["minDurationMs"] = filter.min_duration_ms
     if not filter.children:
-        await levels.require(IDLE_RUNS, "children=False")
+        await levels.require(LEVEL_15_IDLE_RUNS, "children=False")
         query["children"] = "none"
     return query
 
 
-def period_of(since: datetime | None, until: datetime | None) -> Json:
+def period_of(since: datetime | None, until: datetime | None) -> JsonObject:
     """Returns the parameters for the times that are given."""
     times = {"since": since, "until": until}
     return {name: time_of_date(time) for name, time in times.items() if time is not None}
@@ -55,14 +55,16 @@ def time_of_date(time: datetime) -> int:
     """Returns milliseconds since 1970. A time from long ago becomes 0, or a node would take it for a duration."""
     if not isinstance(time, datetime):
         raise TypeError(f"a time must be a datetime, not {type(time).__name__}")
-    return round(time.timestamp() * 1000) if time.year > _LONG_AGO else 0
+    return round(time.timestamp() * 1000) if time.year > _LAST_YEAR_AS_ZERO else 0
 
 
-async def read_rows(nodes: Nodes, name: str, query: Json, patience: float = 30.0) -> AsyncIterator[Json]:
+async def read_rows(
+    nodes: Nodes, name: str, query: JsonObject, retry_timeout: float = 30.0
+) -> AsyncIterator[JsonObject]:
     """Yields the rows of all pages of /v1/`name`."""
     cursor = None
     while True:
-        page = await nodes.read(f"/v1/{name}", query, cursor=cursor, patience=patience)
+        page = await nodes.read(f"/v1/{name}", query, cursor=cursor, retry_timeout=retry_timeout)
         for row in page[name]:
             yield row
         if not (cursor := page.get("nextCursor")):

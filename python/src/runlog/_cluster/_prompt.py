@@ -1,4 +1,8 @@
-"""The conversation up to the question of a run, which a node converts for the API of a provider."""
+"""Reads the prompt of a run: its conversation, which a node converts for the API of a model provider.
+
+Two things keep the response small. The node leaves out the messages that the last prompt had, too. And it replaces each
+attachment with a mark and a digest, because the host has the attachments already in its conversation.
+"""
 
 import hashlib
 import marshal
@@ -10,9 +14,9 @@ from contextlib import suppress
 from typing import Any
 
 from .._errors import RunlogError
-from .._events import Json
+from .._events import JsonObject
 from .._warnings import warn_once
-from ._conversation_cache import Recent
+from ._conversation_cache import BoundedCache
 from ._nodes import Nodes, thread_path
 
 MAY_NOT_READ_STEPS = (
@@ -20,61 +24,72 @@ MAY_NOT_READ_STEPS = (
     "rejected attachments. Give it write for the whole thread"
 )
 
-_MAX_OLD_NODES = 8  # so many answers of nodes without the route end the search for a newer node
-_ATTACHMENT_CHARS = 4096  # nodes leave shorter texts in their place
+_MAX_OLD_NODES = 8  # after so many responses of nodes without the route, the search for a newer node ends
+_ATTACHMENT_CHARS = 4096  # nodes replace no shorter text with a mark
 _BASE64 = re.compile("[A-Za-z0-9+/=]+")
 _DIGEST_CHARS = 32
 
-_last_prompts = weakref.WeakKeyDictionary[Nodes, Recent]()  # of each thread, with their marks
+# For each client and thread: mark, `known` and messages of the last prompt.
+_last_prompts = weakref.WeakKeyDictionary[Nodes, BoundedCache]()
 
 
-async def read_prompt(nodes: Nodes, thread_id: str, query: Json, conversation: list[Json], patience: float) -> Json:
-    """Returns the node's answer. It downloads neither the last prompt again, nor the conversation's attachments."""
-    path, recent = thread_path(thread_id, "/prompt"), _last_prompts.setdefault(nodes, Recent())
-    mark, known, had = marshal.loads(last) if (last := recent.get(thread_id)) else (secrets.token_hex(10), None, [])
-    prompt = await _read(nodes, path, query | {"attachmentMark": mark, "known": known, "allFiles": "true"}, patience)
-    messages = had[: prompt["messagesKept"]] + prompt["messages"]
-    recent.keep(thread_id, marshal.dumps((mark, prompt["known"], messages)))
-    with suppress(KeyError):  # a result has come later, or the agent has changed its messages
-        return prompt | {"messages": _Marks(mark, conversation).filled(messages)}
-    return await _read(nodes, path, query, patience)
+async def read_prompt(
+    nodes: Nodes, thread_id: str, query: JsonObject, conversation: list[JsonObject], retry_timeout: float
+) -> JsonObject:
+    """Returns the node's response. It downloads neither the last prompt again, nor the conversation's attachments."""
+    path, cache = thread_path(thread_id, "/prompt"), _last_prompts.setdefault(nodes, BoundedCache())
+    mark, known, cached_messages = (
+        marshal.loads(last) if (last := cache.get(thread_id)) else (secrets.token_hex(10), None, [])
+    )
+    prompt = await _read_from_new_node(
+        nodes, path, query | {"attachmentMark": mark, "known": known, "allFiles": "true"}, retry_timeout
+    )
+    messages = cached_messages[: prompt["messagesKept"]] + prompt["messages"]
+    cache.put(thread_id, marshal.dumps((mark, prompt["known"], messages)))
+    # The conversation can lack an attachment, if a result has come later or the agent has changed its messages. The
+    # prompt is then read again, with all attachments.
+    with suppress(KeyError):
+        return prompt | {"messages": _AttachmentFiller(mark, conversation).fill(messages)}
+    return await _read_from_new_node(nodes, path, query, retry_timeout)
 
 
-async def _read(nodes: Nodes, path: str, query: Json, patience: float) -> Json:
+async def _read_from_new_node(nodes: Nodes, path: str, query: JsonObject, retry_timeout: float) -> JsonObject:
+    """Tries further nodes while they are too old for the route."""
     for _ in range(_MAX_OLD_NODES):
         url = nodes.current
         try:
-            return await nodes.read(path, query, patience=patience)
+            return await nodes.read(path, query, retry_timeout=retry_timeout)
         except RunlogError as error:
             if error.code == "forbidden" and query.get("model"):
                 warn_once(MAY_NOT_READ_STEPS)
-                return await _read(nodes, path, query | {"model": None}, patience)
+                return await _read_from_new_node(nodes, path, query | {"model": None}, retry_timeout)
             if error.code != "not_found":
                 raise
-            nodes.leave(url)
+            nodes.switch_from(url)
     raise RunlogError("upgrade_pending", "history_for needs a newer version of runlog on the nodes")
 
 
-class _Marks:
-    """A node sends a mark and a digest in the place of each attachment."""
+class _AttachmentFiller:
+    """Replaces each mark and digest in a prompt with the attachment that has this digest."""
 
-    def __init__(self, mark: str, conversation: list[Json]) -> None:
+    def __init__(self, mark: str, conversation: list[JsonObject]) -> None:
         self._mark = mark
         self._unread = _attachments_in(conversation[::-1])
         self._by_digest: dict[str, str] = {}
 
-    def filled(self, value: Any) -> Any:
+    def fill(self, value: Any) -> Any:
         """Returns a value with its attachments. It raises KeyError if the conversation lacks one."""
         if isinstance(value, dict):
-            return {name: self.filled(member) for name, member in value.items()}
+            return {name: self.fill(inner) for name, inner in value.items()}
         if isinstance(value, list):
-            return [*map(self.filled, value)]
+            return [*map(self.fill, value)]
         if not isinstance(value, str) or self._mark not in value:
             return value
         start, *marked = value.split(self._mark)
         return start + "".join(self._find(one[:_DIGEST_CHARS]) + one[_DIGEST_CHARS:] for one in marked)
 
     def _find(self, digest: str) -> str:
+        """Hashes attachments, the newest first, until one has the digest."""
         while digest not in self._by_digest and (text := next(self._unread, None)):
             self._by_digest[hashlib.sha256(text.encode()).hexdigest()[:_DIGEST_CHARS]] = text
         return self._by_digest[digest]

@@ -1,13 +1,16 @@
-"""Tells the answers of runlog from those of a proxy or a login page, which never say what has happened to a request."""
+"""Tells the responses of runlog from those of a proxy or a login page.
+
+A proxy response can have any status, also 200. It never says what has happened to the request.
+"""
 
 import re
 from http import HTTPStatus
 
 from .._errors import RunlogError
-from .._events import Json, parse_object
-from ._http import Answer
+from .._events import JsonObject, parse_object
+from ._http import Response
 
-_MEMBERS = {
+_EXPECTED_FIELDS = {
     "access": ["open"],
     "agents": ["paused"],
     "agents/*": ["agent"],
@@ -39,29 +42,32 @@ _MEMBERS = {
     "threads/*/prompt": ["threadId"],
     "tickets": ["ticket"],
 }
-"""The JSON of a success has one of these members, in every version of runlog. Other routes may have any object."""
-_WITHOUT_CONTENT = ("runs/*/give-back", "runs/*/place", "runs/*/wait")  # they can answer a POST with 204
-_ID = re.compile("/[^/]*")
+"""By route: the JSON of a success has one of these fields, in every version of runlog.
+
+Other routes may return any object.
+"""
+_WITHOUT_CONTENT = ("runs/*/give-back", "runs/*/place", "runs/*/wait")  # they can respond to a POST with 204
+_ID_SEGMENT = re.compile("/[^/]*")
 
 
-def json_of(method: str, path: str, answer: Answer, body: bytes) -> Json | None:
-    """Returns the JSON of a successful answer of runlog, or None for any other answer."""
-    if not answer.is_success:
+def json_of(method: str, path: str, response: Response, body: bytes) -> JsonObject | None:
+    """Returns the JSON of a successful response of runlog, or None for any other response."""
+    if not response.is_success:
         return None
-    route = _ID.sub("/*", path.partition("?")[0].removeprefix("/v1/"), 1)
-    wanted = _MEMBERS.get(route)
-    if answer.status == HTTPStatus.NO_CONTENT:
-        return {} if wanted is None or method == "DELETE" or route in _WITHOUT_CONTENT else None
+    route = _ID_SEGMENT.sub("/*", path.partition("?")[0].removeprefix("/v1/"), 1)
+    expected = _EXPECTED_FIELDS.get(route)
+    if response.status == HTTPStatus.NO_CONTENT:
+        return {} if expected is None or method == "DELETE" or route in _WITHOUT_CONTENT else None
     value = parse_object(body)
-    return value if value is None or wanted is None or any(name in value for name in wanted) else None
+    return value if value is None or expected is None or any(name in value for name in expected) else None
 
 
-def problem_of(answer: Answer, body: bytes) -> RunlogError:
-    """Returns the error for an answer that is not the expected one. A foreign answer has the code `unreachable`."""
+def problem_of(response: Response, body: bytes) -> RunlogError:
+    """Returns the error for a response that is not the expected one. A proxy response gets the code `unreachable`."""
     problem = parse_object(body) or {}
     if str(problem.get("type")).startswith("urn:runlog:problem:") and isinstance(problem.get("code"), str):
         return RunlogError(problem["code"], problem.get("detail") or problem.get("title", ""), problem)
-    location = answer.header(b"location").partition("?")[0]
+    location = response.header(b"location").partition("?")[0]
     text = f"redirect to {location}" if location else " ".join(body[:2000].decode(errors="replace").split())[:200]
-    detail = f"the response of {answer.node} is not from a runlog node: {answer.status} {text}"
+    detail = f"the response of {response.node} is not from a runlog node: {response.status} {text}"
     return RunlogError("unreachable", detail.strip())

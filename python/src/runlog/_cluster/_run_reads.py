@@ -1,4 +1,4 @@
-"""Reads of runs, their events and their step records."""
+"""Reads a run, its events and its step records, page by page. It also handles the responses of older nodes."""
 
 import asyncio
 import math
@@ -8,17 +8,17 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from .._errors import RunlogError
-from .._events import UNSET, Json, object_in
+from .._events import UNSET, JsonObject, object_in
 from ._nodes import POLL_TIME, Nodes, run_path, thread_path
 
-_AFTER_NOTHING = 0.2  # an old node does not wait for the end of a run
+_MIN_POLL_TIME = 0.2  # an old node does not wait for the end of a run
 _LARGEST_PAGE = 10_000
 
 
-async def find_run(nodes: Nodes, run_id: str, *, patience: float = 30.0) -> Json | None:
+async def find_run(nodes: Nodes, run_id: str, *, retry_timeout: float = 30.0) -> JsonObject | None:
     """Returns a run, or None if it never existed."""
     try:
-        return await nodes.read(run_path(run_id), patience=patience)
+        return await nodes.read(run_path(run_id), retry_timeout=retry_timeout)
     except RunlogError as error:
         if error.code == "run_not_found":
             return None
@@ -26,12 +26,12 @@ async def find_run(nodes: Nodes, run_id: str, *, patience: float = 30.0) -> Json
 
 
 async def read_events(
-    nodes: Nodes, run_id: str, offset: int, *, live: bool, patience: float = 30.0
-) -> AsyncIterator[tuple[int, Json]]:
+    nodes: Nodes, run_id: str, offset: int, *, live: bool, retry_timeout: float = 30.0
+) -> AsyncIterator[tuple[int, JsonObject]]:
     """Yields the events from an offset on: until the run ends, or if not live, until its tail."""
-    patience, wait = (math.inf, POLL_TIME) if live else (patience, 0.0)
+    retry_timeout, wait = (math.inf, POLL_TIME) if live else (retry_timeout, 0.0)
     while True:
-        page = await nodes.read(run_path(run_id, "/events"), from_=offset, patience=patience, wait=wait)
+        page = await nodes.read(run_path(run_id, "/events"), from_=offset, retry_timeout=retry_timeout, wait=wait)
         for stored in page["events"]:
             offset = stored["offset"] + 1
             yield stored["offset"], stored["event"]
@@ -39,9 +39,9 @@ async def read_events(
             return
 
 
-async def read_other_events(nodes: Nodes, run_id: str) -> tuple[list[Json], int]:
-    """Returns the envelopes of a run's events, and its tail. Only an older node includes those of step records."""
-    found: list[Json] = []
+async def read_other_events(nodes: Nodes, run_id: str) -> tuple[list[JsonObject], int]:
+    """Returns a run's events without its step records, and its tail. Only an older node includes the step records."""
+    found: list[JsonObject] = []
     offset = 0
     while True:
         page = await nodes.read(run_path(run_id, "/events"), from_=offset, limit=_LARGEST_PAGE, records="false")
@@ -51,22 +51,22 @@ async def read_other_events(nodes: Nodes, run_id: str) -> tuple[list[Json], int]
             return found, offset
 
 
-async def read_completed(nodes: Nodes, run_id: str, agent: str | None) -> Json:
+async def read_completed(nodes: Nodes, run_id: str, agent: str | None) -> JsonObject:
     """Waits for the end of a run, and returns the run if it has completed."""
     while True:
         began = time.monotonic()
-        run = await nodes.read(run_path(run_id), patience=math.inf, wait=POLL_TIME)
+        run = await nodes.read(run_path(run_id), retry_timeout=math.inf, wait=POLL_TIME)
         if agent not in (None, run.get("agent")):
             raise ValueError(f"run {run_id} belongs to the agent {run.get('agent')!r}, not to {agent!r}")
         if run["ended"]:
             break
-        await asyncio.sleep(began + _AFTER_NOTHING - time.monotonic())
+        await asyncio.sleep(began + _MIN_POLL_TIME - time.monotonic())
     if run["status"] != "completed":
         raise RunlogError("not_completed", f"run {run_id} has ended with the status {run['status']}", run)
     return run
 
 
-async def read_unset_of_result(nodes: Nodes, run: Json) -> Any:
+async def read_unset_of_result(nodes: Nodes, run: JsonObject) -> Any:
     """Returns what the RUN_FINISHED of a run says about the fields of its result that were not set."""
     page = await nodes.read(run_path(run["runId"], "/events"), from_=run["terminalOffset"], limit=1)
     return object_in(page["events"][0]["event"], "metadata").get(UNSET)
@@ -78,8 +78,11 @@ async def read_input(nodes: Nodes, run_id: str) -> Any:
     return page["events"][0]["event"].get("input")
 
 
-async def read_first_input(nodes: Nodes, run_id: str) -> tuple[Json | None, Any]:
-    """Returns the input of the run that began the work of a run and its unset fields, if the cluster gives them."""
+async def read_first_input(nodes: Nodes, run_id: str) -> tuple[JsonObject | None, Any]:
+    """Returns the input with which the work of a run began, and its unset fields.
+
+    Both are None if they cannot be read.
+    """
     try:
         first = await nodes.send("GET", run_path(run_id, "/first-input"))
     except RunlogError as error:
@@ -91,42 +94,51 @@ async def read_first_input(nodes: Nodes, run_id: str) -> tuple[Json | None, Any]
 
 @dataclass
 class StepRecords:
-    """The step records of a run, and what it continues of other runs."""
+    """The step records of a run, and those of other runs whose work it continues."""
 
-    own: list[list[Any]] = field(default_factory=list)
+    rows: list[list[Any]] = field(default_factory=list)
     """Each has its offset, its epoch, its time and its content."""
-    earlier: list[Json] = field(default_factory=list)
-    """The steps of runs that have answered the same questions."""
-    retried: list[Json] = field(default_factory=list)
+    earlier: list[JsonObject] = field(default_factory=list)
+    """The steps of earlier runs that have resumed the same interrupts."""
+    retried: list[JsonObject] = field(default_factory=list)
     """The records of the failed runs before a retry."""
     retried_calls: list[str] = field(default_factory=list)
+    """The tool calls that those failed runs have begun."""
     retried_results: set[str] = field(default_factory=set)
-    answered: float = math.inf
+    """The tool calls that have got their results in those runs."""
+    first_read_at: float = math.inf
     """The monotonic time at which the first records came. The time before says nothing about the size of the run."""
 
 
 async def read_step_records(
-    nodes: Nodes, run_id: str, thread_id: str, *, answers: bool, patience: float = 30.0
+    nodes: Nodes, run_id: str, thread_id: str, *, resumes: bool, retry_timeout: float = 30.0
 ) -> StepRecords:
     """Returns the step records of a run.
 
     It waits until all nodes have a version with step records. An older node would show their content to readers. If
-    the run `answers` questions that an earlier run may have answered, it also waits for a node that reports its steps.
+    the run `resumes` interrupts, an earlier run may have resumed them, too. Then it also waits for a node that reports
+    the steps of that run.
     """
     found, offset, path = StepRecords(), 0, run_path(run_id, "/records")
 
-    async def read_page() -> Json:
-        url, others = nodes.current, None if offset else "true"
-        query = {"from": offset, "limit": _LARGEST_PAGE, "rows": "true", "earlier": others, "retried": others}
-        page = await nodes.read(path, query, patience=patience)
-        if answers and not offset and "earlier" not in page and not await _is_first_answer(nodes, run_id, thread_id):
+    async def read_page() -> JsonObject:
+        url, wants_other_runs = nodes.current, None if offset else "true"
+        query = {
+            "from": offset,
+            "limit": _LARGEST_PAGE,
+            "rows": "true",
+            "earlier": wants_other_runs,
+            "retried": wants_other_runs,
+        }
+        page = await nodes.read(path, query, retry_timeout=retry_timeout)
+        if resumes and not offset and "earlier" not in page and not await _is_first_resume(nodes, run_id, thread_id):
             raise RunlogError("upgrade_pending", f"{url} does not report the steps of earlier runs")
         return page
 
     while True:
         page = await nodes.when_upgraded(read_page, f"run {run_id} waits until the nodes have a newer version")
-        found.answered = min(found.answered, time.monotonic())
-        found.own += [row if type(row) is list and type(row[3]) is dict else _row_of(row) for row in page["records"]]
+        found.first_read_at = min(found.first_read_at, time.monotonic())
+        found.rows += [row if type(row) is list and type(row[3]) is dict else _row_of(row) for row in page["records"]]
         found.earlier += page.get("earlier") or ()
         found.retried += page.get("retried") or ()
         found.retried_calls += page.get("retriedCalls") or ()
@@ -136,15 +148,15 @@ async def read_step_records(
             return found
 
 
-def _row_of(stored: Json | list[Any]) -> list[Any]:
+def _row_of(stored: JsonObject | list[Any]) -> list[Any]:
     """Converts a record from an older node, or one with a content that this package does not know."""
     if isinstance(stored, list):
         return [*stored[:3], {}]
-    return [stored["offset"], stored["epoch"], stored["time"], members_of(stored)]
+    return [stored["offset"], stored["epoch"], stored["time"], record_content(stored)]
 
 
-async def _is_first_answer(nodes: Nodes, run_id: str, thread_id: str) -> bool:
-    """Returns whether a run directly follows the run that has asked its questions."""
+async def _is_first_resume(nodes: Nodes, run_id: str, thread_id: str) -> bool:
+    """Returns whether a run directly follows the run whose interrupts it resumes."""
     thread = await nodes.read(thread_path(thread_id), messages="false", limit=2)
     newest, *before = [run["runId"] for run in thread["runs"]]
     return newest == run_id and all(
@@ -152,29 +164,31 @@ async def _is_first_answer(nodes: Nodes, run_id: str, thread_id: str) -> bool:
     )
 
 
-async def read_thread_step_records(nodes: Nodes, thread_id: str, patience: float) -> list[Json]:
+async def read_thread_step_records(nodes: Nodes, thread_id: str, retry_timeout: float) -> list[JsonObject]:
     """Returns the step records of all runs of a thread, each with its `runId`. A run has all its records, or none."""
     while True:
         try:
-            return await _read_thread_pages(nodes, thread_id, patience)
+            return await _read_thread_pages(nodes, thread_id, retry_timeout)
         except RunlogError as error:
-            if error.code != "run_deleted":  # the next read passes over that run
+            if error.code != "run_deleted":  # the next read skips that run
                 raise
 
 
-async def _read_thread_pages(nodes: Nodes, thread_id: str, patience: float) -> list[Json]:
+async def _read_thread_pages(nodes: Nodes, thread_id: str, retry_timeout: float) -> list[JsonObject]:
     """Raises `run_deleted` if a run is deleted between two pages with its records."""
-    path, cursor, found = thread_path(thread_id, "/records"), None, list[Json]()
+    path, cursor, found = thread_path(thread_id, "/records"), None, list[JsonObject]()
     while True:
-        page = await nodes.read(path, cursor=cursor, limit=_LARGEST_PAGE, patience=patience)
-        if found:  # an older node passes over the rest of a deleted run without an error
+        page = await nodes.read(path, cursor=cursor, limit=_LARGEST_PAGE, retry_timeout=retry_timeout)
+        if found:  # an older node skips the rest of a deleted run without an error, so this read checks the run
             last = found[-1]
-            await nodes.read(run_path(last["runId"], "/records"), from_=last["offset"] + 1, limit=1, patience=patience)
+            await nodes.read(
+                run_path(last["runId"], "/records"), from_=last["offset"] + 1, limit=1, retry_timeout=retry_timeout
+            )
         found += page["records"]
         if not (cursor := page.get("cursor")):
             return found
 
 
-def members_of(stored: Json) -> Json:
+def record_content(stored: JsonObject) -> JsonObject:
     """Returns the content of a step record. It is empty if the record has a form that this package does not know."""
     return object_in(stored["event"], "event")

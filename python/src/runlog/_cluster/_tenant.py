@@ -1,16 +1,16 @@
-"""Translates between the ids of a program and those of the cluster."""
+"""Adds the tenant's prefix to the ids that a program sends, and removes it from those that the program receives."""
 
 from collections.abc import Callable, Collection
 from typing import Any, TypeVar, cast
 
-from .._events import Json
+from .._events import JsonObject
 
 T = TypeVar("T")
 
-_RUN_IDS = ("runId", "parentRunId", "byRunId", "callerRunId", "takenBy", "retryOf", "firstRunId", "lastRunId")
-_IDS = (*_RUN_IDS, "threadId", "scheduleId", "runIds", "activeRuns")
-_NESTED = ("activeRun", "runs", "queued", "interrupts", "hits")
-_GRANTED = ("prefix", "thread", "run", "stream")
+_RUN_ID_FIELDS = ("runId", "parentRunId", "byRunId", "callerRunId", "takenBy", "retryOf", "firstRunId", "lastRunId")
+_ID_FIELDS = (*_RUN_ID_FIELDS, "threadId", "scheduleId", "runIds", "activeRuns")
+_NESTED_FIELDS = ("activeRun", "runs", "queued", "interrupts", "hits")
+_GRANT_TARGETS = ("prefix", "thread", "run", "stream")
 
 
 class Tenant:
@@ -26,52 +26,58 @@ class Tenant:
         return cast(T, self.prefix + id) if isinstance(id, str) and not id.startswith(self.prefix) else id
 
     def in_program(self, id: T) -> T:
-        """Is the reverse of `in_cluster`."""
+        """Returns the id that the program sees. This is the reverse of `in_cluster`."""
         if not self.prefix or not isinstance(id, str):
             return id
         plain = id.removeprefix(self.prefix)
         return cast(T, plain if plain and not plain.startswith(self.prefix) else id)
 
-    def selection(self, prefix: str | None, thread_id: str | None = None, thread_prefix: str | None = None) -> Json:
-        """Returns the parameters of a list. It has only this tenant, also on a node that serves everybody."""
+    def selection(
+        self, prefix: str | None, thread_id: str | None = None, thread_prefix: str | None = None
+    ) -> JsonObject:
+        """Returns the parameters of a list.
+
+        The list has only this tenant, also if the credential may read all tenants.
+        """
         return {
             "prefix": self.in_cluster(prefix if thread_prefix else prefix or "") or None,
             "threadId": self.in_cluster(thread_id),
             "threadPrefix": self.in_cluster(thread_prefix or None),
         }
 
-    def sent(self, members: Json) -> Json:
-        """Returns the members of a request with the ids of the cluster."""
-        return self._translated(members, _IDS, self.in_cluster)
+    def sent(self, fields: JsonObject) -> JsonObject:
+        """Returns the fields of a request with the ids of the cluster."""
+        return self._translated(fields, _ID_FIELDS, self.in_cluster)
 
-    def received(self, answer: Any) -> Any:
-        """Returns a run, a thread, a question or another answer with the ids of the program."""
-        if not self.prefix or not isinstance(answer, dict):
-            return answer
-        return self._translated(self._translated(answer, _IDS, self.in_program), _NESTED, self.received)
+    def received(self, response: Any) -> Any:
+        """Returns a run, a thread, an interrupt or another response with the ids of the program."""
+        if not self.prefix or not isinstance(response, dict):
+            return response
+        return self._translated(self._translated(response, _ID_FIELDS, self.in_program), _NESTED_FIELDS, self.received)
 
-    def grant(self, grant: Json) -> Json:
+    def grant(self, grant: JsonObject) -> JsonObject:
         """Returns a grant that applies to ids of the cluster."""
-        return self._translated(grant, _GRANTED, self.in_cluster)
+        return self._translated(grant, _GRANT_TARGETS, self.in_cluster)
 
-    def sent_event(self, event: Json) -> Json:
-        """Is `sent` for an event. Only events about runs name runs."""
+    def sent_event(self, event: JsonObject) -> JsonObject:
+        """Like `sent`, for an event. Only the events of the types RUN_* have ids of runs."""
         return self.sent(event) if self.prefix and _is_about_run(event) else event
 
-    def received_event(self, event: Json) -> Json:
-        """Is `received` for an event."""
+    def received_event(self, event: JsonObject) -> JsonObject:
+        """Like `received`, for an event."""
         if not self.prefix:
             return event
         if event.get("type") == "CUSTOM" and event.get("name") in ("runlog.queued", "runlog.taken"):
             return event | {"value": self.received(event.get("value"))}
-        return self._translated(event, _IDS, self.in_program) if _is_about_run(event) else event
+        return self._translated(event, _ID_FIELDS, self.in_program) if _is_about_run(event) else event
 
-    def _translated(self, members: Json, names: Collection[str], change: Callable[[Any], Any]) -> Json:
+    def _translated(self, fields: JsonObject, names: Collection[str], change: Callable[[Any], Any]) -> JsonObject:
+        """Returns a copy in which `change` is applied to the fields with these names, or to their items."""
         if not self.prefix:
-            return members
-        return members | {
+            return fields
+        return fields | {
             name: [*map(change, value)] if isinstance(value, list) else change(value)
-            for name, value in members.items()
+            for name, value in fields.items()
             if name in names
         }
 

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 from .._cluster._nodes import logger
 from .._cluster._run_reads import read_step_records
 from .._errors import RunlogError
-from .._events import Json, object_in
+from .._events import JsonObject, object_in
 from .._records._scope_history import name_of
 from .._step import Step
 from .._steps._execution import Execution
@@ -29,7 +29,7 @@ class _Change(NamedTuple):
     """What one step has stored about the context."""
 
     run_id: str
-    stored: Json
+    stored: JsonObject
     is_required: bool = True
     """False in a run without a lasting context. Its records do not say which object its tools have changed."""
 
@@ -64,12 +64,12 @@ class LastingContexts:
         return not scopes.is_next(_STEP) and any(name.startswith(_STEPS_OF_INVOKE) for name in names)
 
     async def _perform(self, context: object) -> None:
-        async def merge(_: Step) -> Json:
+        async def merge(_: Step) -> JsonObject:
             return {"changes": self._merge(context, await self._read())}
 
-        def restore(record: Json) -> None:
+        def restore(record: JsonObject) -> None:
             if "value" in record:
-                self._apply(context, _Change(self._execution.hold.run_id, record["value"]))
+                self._apply(context, _Change(self._execution.held_run.run_id, record["value"]))
 
         await perform(self._execution, _STEP, merge, Options(recall=restore))
 
@@ -85,7 +85,7 @@ class LastingContexts:
             raise self._execution.fail(context_lost("chat", error)) from error
 
     def _apply(self, context: object, change: _Change) -> bool:
-        run_id = self._execution.hold.run_id
+        run_id = self._execution.held_run.run_id
         try:
             if "changes" not in change.stored:
                 raise Unstorable(change.stored.get("lost", "it has an unknown form"))
@@ -112,28 +112,30 @@ class LastingContexts:
 
     async def _run_ids(self) -> list[str]:
         """Returns the earlier runs, and this one if it has had another object. A retry stands for its failed runs."""
-        execution, hold = self._execution, self._execution.hold
+        execution, held_run = self._execution, self._execution.held_run
         await execution.read_branch_runs()
         run_ids: list[str] = execution.branch["runIds"]
-        earlier = run_ids[: run_ids.index(hold.first_run_id)] if hold.first_run_id in run_ids else run_ids
-        return [*earlier, hold.run_id] if sum(map(_is_step, execution.journal.begun)) > 1 else earlier
+        earlier = run_ids[: run_ids.index(held_run.first_run_id)] if held_run.first_run_id in run_ids else run_ids
+        return [*earlier, held_run.run_id] if sum(map(_is_step, execution.journal.begun)) > 1 else earlier
 
-    async def _records_of(self, run_id: str) -> list[Json]:
-        nodes, hold = self._execution.nodes, self._execution.hold
+    async def _records_of(self, run_id: str) -> list[JsonObject]:
+        nodes, held_run = self._execution.nodes, self._execution.held_run
         try:
-            read = await read_step_records(nodes, run_id, hold.thread_id, answers=False, patience=hold.patience)
+            read = await read_step_records(
+                nodes, run_id, held_run.thread_id, resumes=False, retry_timeout=held_run.retry_timeout
+            )
         except RunlogError as error:
             if error.code in ("run_not_found", "run_deleted"):
                 return []
             raise
-        return [*(stored["event"] for stored in read.retried), *(row[3] for row in read.own)]
+        return [*(stored["event"] for stored in read.retried), *(row[3] for row in read.rows)]
 
 
 def _is_step(name: str) -> bool:
     return name.rpartition("/")[2].startswith(f"{_STEP}#")
 
 
-def _changes_in(run_id: str, records: list[Json], *, has_step: bool) -> Iterator[_Change]:
+def _changes_in(run_id: str, records: list[JsonObject], *, has_step: bool) -> Iterator[_Change]:
     """An inner agent can have a context of its own. So its tools count only if their records say that they last."""
     for record in records:
         stored = object_in(record, "context")

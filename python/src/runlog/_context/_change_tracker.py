@@ -5,7 +5,7 @@ from contextlib import contextmanager
 from typing import Any
 
 from .._errors import RunlogError
-from .._events import Json, to_bytes
+from .._events import JsonObject, to_bytes
 from .._step import Attempt
 from .._steps._execution import Execution
 from ._snapshot import Node, snapshot
@@ -26,26 +26,26 @@ class Keeper:
     def __init__(self, execution: Execution, context: object) -> None:
         self._execution, self._context = execution, context
         self._running: dict[Attempt, list[Node]] = {}  # the states from which a host may apply the tool's changes
-        self._restored: dict[str, Json] = {}
+        self._restored: dict[str, JsonObject] = {}
         self.lasts = False
         """Whether later runs of the branch begin with the changes."""
         self.has_changed = False
 
     @contextmanager
     def watching(self, attempt: Attempt, tool: str) -> Iterator[None]:
-        """Adds what changes meanwhile to `attempt.members`, also after an exception. Store that record next."""
+        """Adds what changes meanwhile to `attempt.record_fields`, also after an exception. Store that record next."""
         self._running[attempt] = [snapshot(self._context)]
         try:
             yield
         finally:
             olds, now = self._running.pop(attempt), snapshot(self._context)
             if stored := self._describe(attempt, olds, now):
-                attempt.members["context"] = {"tool": tool, **stored} | ({"lasts": True} if self.lasts else {})
+                attempt.record_fields["context"] = {"tool": tool, **stored} | ({"lasts": True} if self.lasts else {})
                 self.has_changed = True
                 for states in self._running.values():
                     states.append(now)
 
-    def restore(self, record: Json) -> None:
+    def restore(self, record: JsonObject) -> None:
         """Applies the changes in the record of a skipped tool. If that is impossible, the run fails."""
         if not (stored := record.get("context")):
             return
@@ -57,7 +57,7 @@ class Keeper:
         for states in self._running.values() if self.lasts else ():  # a later run applies this record, too
             states.append(snapshot(self._context))
 
-    def _describe(self, attempt: Attempt, olds: list[Node], now: Node) -> Json:
+    def _describe(self, attempt: Attempt, olds: list[Node], now: Node) -> JsonObject:
         others = {other: states for other, states in self._running.items() if not attempt.is_inside(other)}
         try:
             if not (changes := changes_between(olds, now, whole_lists=self.lasts)):
@@ -73,7 +73,7 @@ class Keeper:
         beside = {other.name: other.step.attempt for other in others}
         return {"changes": changes} | ({"beside": beside} if beside else {})
 
-    def _apply(self, stored: Json) -> None:
+    def _apply(self, stored: JsonObject) -> None:
         if "changes" not in stored:
             raise Unstorable(stored.get("lost", "it has an unknown form"))
         beside: dict[str, int] = stored.get("beside", {})

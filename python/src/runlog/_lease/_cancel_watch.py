@@ -1,4 +1,7 @@
-"""Learns of cancels at once, also while no run appends (POST /v1/cancels)."""
+"""Tells a host at once when one of its runs is cancelled, with a long poll (POST /v1/cancels).
+
+Otherwise the host would learn of a cancel only from its next append or renewal.
+"""
 
 import asyncio
 import math
@@ -9,29 +12,31 @@ from typing import Protocol
 from .._cluster._nodes import POLL_TIME, Nodes, milliseconds
 from .._errors import RunlogError
 
-_SHORT_RUN = 0.05  # a run that ends within this time causes no request
-_AFTER_NOTHING = 0.1  # a node that shuts down answers early
-_AFTER_REJECTION = 60.0
+_SHORT_RUN_TIME = 0.05  # a run that ends within this time causes no request
+_MIN_POLL_TIME = 0.1  # a node that shuts down responds early
+_PAUSE_AFTER_REJECTION = 60.0
 
 
-class _Hold(Protocol):
+class _Cancellable(Protocol):
+    """The part of `HeldRun` that this module needs."""
+
     run_id: str
 
     def cancel(self) -> None: ...
 
 
-class Cancels:
+class CancelWatch:
     """Keeps one request open while the client has runs. On an old cluster, only appends and renewals report cancels."""
 
-    def __init__(self, nodes: Nodes, holder: str, holds: Mapping[str, _Hold]) -> None:
-        self._nodes, self._holder, self._holds = nodes, holder, holds
-        self._known: dict[str, float] = {}  # when the cluster has named each cancelled run
+    def __init__(self, nodes: Nodes, holder: str, held_runs: Mapping[str, _Cancellable]) -> None:
+        self._nodes, self._holder, self._held_runs = nodes, holder, held_runs
+        self._reported_at: dict[str, float] = {}  # when the cluster has reported each cancelled run
         self._task: asyncio.Task[None] | None = None
 
-    def watch(self, hold: _Hold) -> None:
-        """Begins to watch a new hold."""
-        if hold.run_id in self._known:  # the cancel has overtaken the answer with the lease
-            hold.cancel()
+    def watch(self, held_run: _Cancellable) -> None:
+        """Begins to watch a run that the client has acquired."""
+        if held_run.run_id in self._reported_at:  # the cancel has overtaken the response with the lease
+            held_run.cancel()
         if self._task is None or self._task.done():
             self._task = asyncio.create_task(self._watch_all())
 
@@ -42,26 +47,29 @@ class Cancels:
             await asyncio.wait([self._task])
 
     async def _watch_all(self) -> None:
-        await asyncio.sleep(_SHORT_RUN)
-        while self._holds:
+        await asyncio.sleep(_SHORT_RUN_TIME)
+        while self._held_runs:
             try:
-                if not await self._ask():
-                    await asyncio.sleep(_AFTER_NOTHING)
+                if not await self._poll():
+                    await asyncio.sleep(_MIN_POLL_TIME)
             except RunlogError:
-                await asyncio.sleep(_AFTER_REJECTION)
+                await asyncio.sleep(_PAUSE_AFTER_REJECTION)
 
-    async def _ask(self) -> bool:
-        """Returns whether the answer had a new cancel, or has taken its time."""
+    async def _poll(self) -> bool:
+        """Sends one poll. Returns whether the next may follow at once: after a new cancel, or after a real wait."""
         began = time.monotonic()
-        # The cluster also names a run that this client has dropped, until its lease expires.
-        self._known = {id: at for id, at in self._known.items() if id in self._holds or began - at < POLL_TIME}
-        body = {"holder": self._holder, "known": [*self._known], "waitMs": milliseconds(POLL_TIME)}
-        answer = await self._nodes.send(
-            "POST", "/v1/cancels", body, patience=math.inf, wait=POLL_TIME, final=["upgrade_pending"]
+        # The cluster also reports a run that this client has dropped, until its lease expires. So such a run stays in
+        # `known` for a while.
+        self._reported_at = {
+            id: at for id, at in self._reported_at.items() if id in self._held_runs or began - at < POLL_TIME
+        }
+        body = {"holder": self._holder, "known": [*self._reported_at], "waitMs": milliseconds(POLL_TIME)}
+        response = await self._nodes.send(
+            "POST", "/v1/cancels", body, retry_timeout=math.inf, wait=POLL_TIME, final_codes=["upgrade_pending"]
         )
-        new = {run["runId"] for run in answer["runs"]} - self._known.keys()
+        new = {run["runId"] for run in response["runs"]} - self._reported_at.keys()
         for run_id in new:
-            self._known[run_id] = time.monotonic()
-            if hold := self._holds.get(run_id):
-                hold.cancel()
-        return bool(new) or time.monotonic() - began >= _AFTER_NOTHING
+            self._reported_at[run_id] = time.monotonic()
+            if held_run := self._held_runs.get(run_id):
+                held_run.cancel()
+        return bool(new) or time.monotonic() - began >= _MIN_POLL_TIME

@@ -1,15 +1,15 @@
-"""The `concurrency` of one call of `serve`."""
+"""Limits how many agents one call of `serve` executes at once, which is its option `concurrency`."""
 
 import asyncio
 from collections import OrderedDict
 from collections.abc import Callable
 
 
-class Slots:
+class ConcurrencySlots:
     """A run needs a slot to run its agent. It gives the slot up while it only waits for its children.
 
-    Such a run can come back while a claim for its slot is open. `serve` then ends that claim. If the claim has got a
-    run by then, that run waits here.
+    Such a run can need its slot again while a claim for that slot is open. `serve` then ends the claim. If the claim
+    has got another run by then, that run waits in the queue.
     """
 
     def __init__(self, count: int) -> None:
@@ -17,7 +17,7 @@ class Slots:
         """Each is set when the last slot is taken."""
         self._count = count
         self._holders: set[object] = set()
-        self._line: OrderedDict[object, asyncio.Event] = OrderedDict()
+        self._queue: OrderedDict[object, asyncio.Event] = OrderedDict()
         self._changed = asyncio.Event()
 
     @property
@@ -26,29 +26,29 @@ class Slots:
         return self._count - len(self._holders)
 
     def request(self, run: object, *, first: bool = False) -> None:
-        """Gives a run a slot, now or when it is its turn."""
+        """Gives a run a slot, or queues it for one. With `first`, it goes to the front of the queue."""
         if self.free:
             self._holders.add(run)
             self._changed.set()
         else:
-            self._line[run] = asyncio.Event()
-            self._line.move_to_end(run, last=not first)
+            self._queue[run] = asyncio.Event()
+            self._queue.move_to_end(run, last=not first)
         if not self.free:
             for watcher in self.watchers:
                 watcher.set()
 
     async def granted(self, run: object) -> None:
         """Returns when a run has the slot that it has requested."""
-        if run in self._line:
-            await self._line[run].wait()
+        if run in self._queue:
+            await self._queue[run].wait()
 
     def give_up(self, run: object) -> None:
         """Frees the slot of a run, or ends its request."""
-        self._line.pop(run, None)
+        self._queue.pop(run, None)
         self._holders.discard(run)
-        if self.free and self._line:
-            successor, turn = self._line.popitem(last=False)
-            self._holders.add(successor)
+        if self.free and self._queue:
+            next_run, turn = self._queue.popitem(last=False)
+            self._holders.add(next_run)
             turn.set()
         self._changed.set()
 

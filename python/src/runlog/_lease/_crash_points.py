@@ -1,4 +1,4 @@
-"""How a crash test follows the work on a run."""
+"""The points in the work on a run at which a crash test can observe the host, and kill it."""
 
 from contextlib import AbstractContextManager, nullcontext
 from typing import Literal
@@ -9,11 +9,14 @@ Moment = Literal["before", "text", "after", "stored", "waits", "end"]
 _NOTHING = nullcontext()
 
 
-class Probe:
-    """Does nothing. A crash test gives the run a subclass, whose methods can stop the hold."""
+class CrashProbe:
+    """The hooks of a crash test, which do nothing here.
+
+    A test gives the run a subclass, whose methods can stop the run.
+    """
 
     is_test = False
-    """Whether the host must keep the run: during long waits, and if it cannot follow the records."""
+    """Whether this is a crash test. The host then keeps the run during long waits, and if the agent diverges."""
 
     def step(self, name: str, *, repeat: bool, ordered: bool) -> AbstractContextManager[None]:
         """Encloses a step from its call to its outcome. `ordered` says whether a new host must repeat its order."""
@@ -24,13 +27,13 @@ class Probe:
         return _NOTHING
 
     def node(self, moment: Moment, namespace: str) -> None:
-        """Notes the progress of a graph's node."""
+        """Reports the progress of a node of a LangGraph graph."""
 
     def wrote(self, message_id: str) -> None:
-        """Notes a part of a text. Any thread may call this."""
+        """Reports a part of a text. Any thread may call this."""
 
     def reach(self, moment: Moment, name: str = "") -> None:
-        """Notes that a step waits, or that the run is about to end."""
+        """Reports that a step waits, or that the run is about to end."""
 
     def ended(self, error: BaseException | None) -> None:
-        """Notes that the host is done with the run."""
+        """Reports that the host is done with the run."""

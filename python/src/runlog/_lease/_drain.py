@@ -1,4 +1,4 @@
-"""What lets a drain end on time, although nodes are silent."""
+"""Lets a drain end on time, even if nodes do not respond. A drain is the graceful stop of a host."""
 
 import asyncio
 import time
@@ -16,25 +16,32 @@ _FIRST_PROBE_TIME = 0.5  # it grows with each failure, so that a slow cluster st
 
 
 async def avoid_silent_nodes(nodes: Nodes) -> None:
-    """Moves all requests away from a node that does not answer, until it is cancelled."""
-    patience = _FIRST_PROBE_TIME
+    """Probes the current node until the task is cancelled. All requests move away from a node that does not respond."""
+    probe_timeout = _FIRST_PROBE_TIME
     while True:
         await asyncio.sleep(_BETWEEN_PROBES)
         began = time.monotonic()
-        is_all_silent = await nodes.probe(patience)
-        if time.monotonic() - began > 0.9 * patience:
-            patience *= 2 if is_all_silent else 1.25
+        is_all_silent = await nodes.probe(probe_timeout)
+        # The probe has timed out, or nearly.
+        if time.monotonic() - began > 0.9 * probe_timeout:
+            probe_timeout *= 2 if is_all_silent else 1.25
 
 
 class LastRequests:
-    """The requests that follow the end of the work. If they fail, the leases expire."""
+    """Limits the time of the requests that follow the work on a run, such as its release.
+
+    If they fail, the leases expire.
+    """
 
     def __init__(self) -> None:
         self._tasks: set[asyncio.Task[Any]] = set()
         self._is_overdue = False
 
     async def send(self, requests: Coroutine[Any, Any, T], within: float = _LAST_REQUEST_TIME) -> T:
-        """Raises asyncio.TimeoutError after `within`, or when a drain is overdue."""
+        """Returns the result of the requests.
+
+        It raises asyncio.TimeoutError after `within`, or when a drain is overdue.
+        """
         self._tasks.add(task := asyncio.create_task(requests))
         task.add_done_callback(lambda _: task.cancelled() or task.exception())  # nobody may ask for it
         try:
@@ -46,10 +53,10 @@ class LastRequests:
             raise asyncio.TimeoutError
         return task.result()
 
-    def limit(self, unreleased: Callable[[], int], before: int | None = None) -> None:
-        """Ends all requests as soon as the number of runs has stopped going down."""
-        if before is None or unreleased() < before:
-            asyncio.get_running_loop().call_later(_OVERDUE_TIME, self.limit, unreleased, unreleased())
+    def abort_when_stalled(self, unreleased: Callable[[], int], earlier_count: int | None = None) -> None:
+        """Cancels all requests as soon as the number of unreleased runs has stopped going down."""
+        if earlier_count is None or unreleased() < earlier_count:
+            asyncio.get_running_loop().call_later(_OVERDUE_TIME, self.abort_when_stalled, unreleased, unreleased())
             return
         self._is_overdue = True
         for task in self._tasks:

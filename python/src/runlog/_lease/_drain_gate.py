@@ -1,18 +1,21 @@
-"""How a drain ends the work on one run."""
+"""Stops one run between its steps when its host drains.
+
+Running steps may finish, and new steps are held back for the next host.
+"""
 
 import asyncio
 import contextlib
 from collections.abc import Callable, Iterator
 from typing import NoReturn
 
-from ._leases import Hold
+from ._leases import HeldRun
 
 
-class Gate:
-    """Knows the running steps of a run. It releases the run when a step is held back and no step runs any more."""
+class DrainGate:
+    """Tracks the running steps of a run. It releases the run when a step is held back and no step runs any more."""
 
-    def __init__(self, hold: Hold) -> None:
-        self._hold = hold
+    def __init__(self, held_run: HeldRun) -> None:
+        self._held_run = held_run
         self.steps: set[object] = set()
         self.holds_back = False
         """Whether a step waits for the next host."""
@@ -25,12 +28,12 @@ class Gate:
         self.on_change(step)
 
     def end(self, step: object) -> None:
-        """Notes that the outcome of a step is stored, or that it gets none."""
+        """Records that the outcome of a step is stored, or that it gets none."""
         if step in self.steps:
             self.steps.remove(step)
             self.on_change(step)
         if self.holds_back:
-            self._hold.loop.call_soon(self._release_if_quiet)  # a cancelled step still adds its record
+            self._held_run.loop.call_soon(self._release_if_idle)  # a cancelled step still adds its record
 
     @contextlib.contextmanager
     def running(self, step: object) -> Iterator[None]:
@@ -47,15 +50,17 @@ class Gate:
         The agent cannot cancel this wait. Otherwise the drain could cause a timeout, and the timeout a failure.
         """
         self.holds_back = True
-        self._release_if_quiet()
-        while not self._hold.has_stopped:
+        self._release_if_idle()
+        while not self._held_run.has_stopped:
             with contextlib.suppress(asyncio.CancelledError):
-                await asyncio.wait([self._hold.stopped])
+                await asyncio.wait([self._held_run.stopped])
+        # asyncio.timeout raises TimeoutError if the task has had no cancel but its own. So the task gets another
+        # cancel.
         if task := asyncio.current_task():
-            task.cancel()  # asyncio.timeout raises TimeoutError if the task has had no cancel but its own
+            task.cancel()
             await asyncio.sleep(0)
         raise asyncio.CancelledError
 
-    def _release_if_quiet(self) -> None:
+    def _release_if_idle(self) -> None:
         if not self.steps:
-            self._hold.release("the client drains")
+            self._held_run.release("the client drains")

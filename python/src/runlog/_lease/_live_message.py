@@ -1,11 +1,11 @@
-"""A message that readers see while it is written."""
+"""Streams a message to the log in deltas, so that readers see it while the model writes it."""
 
 import threading
 from collections.abc import Callable
 from typing import Literal
 
-from .._events import WITHDRAWN, Json, of_subagent, with_metadata
-from ._run_writer import Writer, delta_head
+from .._events import WITHDRAWN, JsonObject, of_subagent, with_metadata
+from ._run_writer import RunWriter, delta_head
 
 _MAX_DELTA_CHARACTERS = 100_000  # with JSON escapes, this is still far below the size of an append
 
@@ -19,32 +19,35 @@ class LiveMessage:
 
     def __init__(
         self,
-        writer: Writer,
+        writer: RunWriter,
         id: str,
         role: Literal["assistant", "reasoning"],
-        speaker: str = "",
+        source: str = "",
         *,
         subagent: str | None = None,
     ) -> None:
-        """The deltas of all messages with the same `speaker` keep their order. `subagent` is a `subagentRunId`."""
+        """The deltas of all messages with the same `source`, such as a step, keep their order.
+
+        `subagent` is a `subagentRunId`.
+        """
         self.id = id
         self.subagent = subagent
         self.started = False
-        self._writer, self._role, self._speaker = writer, role, speaker or id
+        self._writer, self._role, self._source = writer, role, source or id
         self._type = "TEXT_MESSAGE" if role == "assistant" else "REASONING_MESSAGE"
-        self._head = b""  # of its CONTENT events. Most steps say nothing
+        self._delta_head = b""  # of its CONTENT events. It is made at the start, because most steps have no text
         self._lock = threading.Lock()
-        self._over = False
+        self._has_ended = False
 
     def write(self, delta: str) -> None:
         """Streams more text. Text that comes after the end is dropped."""
         if not isinstance(delta, str):
             raise TypeError(f"text must be a str, not {type(delta).__name__}")
         with self._lock:
-            for first in range(0, 0 if self._over else len(delta), _MAX_DELTA_CHARACTERS):
+            for first in range(0, 0 if self._has_ended else len(delta), _MAX_DELTA_CHARACTERS):
                 self._start(self._writer.stream)
-                self._writer.say(self._speaker, self._head, delta[first : first + _MAX_DELTA_CHARACTERS])
-                self._writer.hold.probe.wrote(self.id)
+                self._writer.stream_delta(self._source, self._delta_head, delta[first : first + _MAX_DELTA_CHARACTERS])
+                self._writer.held_run.probe.wrote(self.id)
 
     def write_whole(self, text: str) -> None:
         """Writes a text that is complete. Its events wait for the append with its END, so they cost no request."""
@@ -53,18 +56,18 @@ class LiveMessage:
                 self._start(self._writer.defer)
                 delta = text[first : first + _MAX_DELTA_CHARACTERS]
                 self._writer.defer({"type": f"{self._type}_CONTENT", "messageId": self.id, "delta": delta})
-                self._writer.hold.probe.wrote(self.id)
+                self._writer.held_run.probe.wrote(self.id)
 
     def start(self) -> None:
-        """Gives the message its place in the transcript, also if no text follows."""
+        """Gives the message its position in the transcript, also if no text follows."""
         with self._lock:
-            if not self._over:
+            if not self._has_ended:
                 self._start(self._writer.stream)
 
-    def end(self, metadata: Json | None = None) -> list[Json]:
+    def end(self, metadata: JsonObject | None = None) -> list[JsonObject]:
         """Returns the END event for the caller to store, if the message has started."""
         with self._lock:
-            self._over = True
+            self._has_ended = True
         return [with_metadata({"type": f"{self._type}_END", "messageId": self.id}, metadata)] if self.started else []
 
     def withdraw(self) -> None:
@@ -72,9 +75,9 @@ class LiveMessage:
         for event in self.end(WITHDRAWN):
             self._writer.stream(event)
 
-    def _start(self, append: Callable[[Json], None]) -> None:
+    def _start(self, append: Callable[[JsonObject], None]) -> None:
         if not self.started:
             self.started = True
-            self._head = delta_head(f"{self._type}_CONTENT", self.id)
+            self._delta_head = delta_head(f"{self._type}_CONTENT", self.id)
             start = {"type": f"{self._type}_START", "messageId": self.id, "role": self._role}
             append(of_subagent(start, self.subagent))

@@ -1,4 +1,8 @@
-"""The appends of one host to one run."""
+"""Queues the events that one host writes to one run, and sends them as appends.
+
+Callers wait for a commit, such as a step record. Nobody waits for live events, such as the deltas of a text, so these
+share appends with their neighbours.
+"""
 
 import asyncio
 import threading
@@ -9,11 +13,12 @@ from contextvars import copy_context
 from dataclasses import dataclass, field
 from functools import partial
 
-from .._cluster._append_batching import LARGE_BYTES, Appends, line_members
+from .._cluster._append_batching import LARGE_BYTES, AppendBatcher, batch_line
 from .._errors import RunlogError
-from .._events import Json, to_bytes
-from ._leases import Hold
+from .._events import JsonObject, to_bytes
+from ._leases import HeldRun
 
+# The node's limits for one append: its events, their nesting, its largest event, and all others together.
 _MAX_EVENTS = 1000
 _MAX_DEPTH = 256
 _MAX_LARGEST_BYTES = (16 << 20) + (3 << 10)
@@ -28,54 +33,60 @@ REJECTIONS = ("invalid_event", "too_large")
 """The codes with which the log rejects events because of their content. The run can continue."""
 
 
-FirstEvents = Callable[[], Awaitable[Sequence[Json]]]
+FirstEvents = Callable[[], Awaitable[Sequence[JsonObject]]]
 """Returns the first events of an append. It can read the run: all earlier events are stored, and no later ones."""
 
 
 @dataclass
 class _Append:
+    """An append in the writer's queue."""
+
     events: list[bytes]
     size: int
     sealed: bool  # whether no more events may be added
     may_be_rejected: bool = False  # whether the run can continue without the events
-    stored: list[asyncio.Future[None]] = field(default_factory=list)  # nobody waits for live events
+    # One for each caller that waits. Nobody waits for live events.
+    stored: list[asyncio.Future[None]] = field(default_factory=list)
     first: FirstEvents | None = None
-    joins_next: bool = False  # whether its request also has the next append
-    boarded: float = 0.0  # when it left as a passenger, if it did
-    last_said: dict[str, int] = field(default_factory=dict)  # by speaker: its last delta, if only deltas follow it
+    includes_next: bool = False  # whether its request also has the next append
+    batched_at: float = 0.0  # when it was sent in a batch, if it was
+    # For each source: the index of its last delta in `events`, if only deltas follow it.
+    last_delta_index: dict[str, int] = field(default_factory=dict)
 
     def has_room(self, size: int) -> bool:
         return not self.sealed and len(self.events) < _MAX_EVENTS and self.size + size < _MAX_LIVE_BYTES
 
-    def join(self, speaker: str, head: bytes, text: bytes) -> bool:
-        """Adds text to the speaker's last delta, if that has the same head. It returns whether it did."""
-        at = self.last_said.get(speaker)
-        if at is None or not self.has_room(len(text)):
+    def join_delta(self, source: str, head: bytes, text: bytes) -> bool:
+        """Adds text to the source's last delta, if that has the same head. Returns whether it did."""
+        index = self.last_delta_index.get(source)
+        if index is None or not self.has_room(len(text)):
             return False
-        event = self.events[at]
+        event = self.events[index]
         if not event.startswith(head) or len(event) + len(text) > _MAX_JOINED_BYTES:
             return False
-        self.events[at] = event.removesuffix(_DELTA_END) + text + _DELTA_END
+        self.events[index] = event.removesuffix(_DELTA_END) + text + _DELTA_END
         self.size += len(text)
         return True
 
 
-class Writer:
-    """Appends events in order and each of them once, also if answers get lost.
+class RunWriter:
+    """Appends events in order and each of them once, also if responses get lost.
 
-    After the hold has stopped, it sends what it has already accepted and accepts nothing new.
+    After the run has stopped, it sends what it has already accepted and accepts nothing new.
 
-    In a busy client, text needs no task: the writer waits as a `Passenger`, and deltas join until the request leaves.
+    In a busy client, text needs no task: the writer waits as a `BatchedAppend`, and deltas join until the batch is
+    sent.
     """
 
-    def __init__(self, appends: Appends, hold: Hold, patience: float) -> None:
-        self._appends, self.hold, self._patience = appends, hold, patience
+    def __init__(self, appends: AppendBatcher, held_run: HeldRun, retry_timeout: float) -> None:
+        self._appends, self.held_run, self._retry_timeout = appends, held_run, retry_timeout
         self._lock = threading.Lock()  # steps stream from threads
         self._queue: deque[_Append] = deque()
         self.commits = 0
         """How often somebody has begun to wait for an append."""
         self._sequence = 0
-        self._sender: asyncio.Future[None] | None = None  # a task, or the wait for `settle`
+        self._sender: asyncio.Future[None] | None = None  # a task, or the wait for `on_batch_result`
+        # Whether the writer waits for a batch.
         self._is_offered = False
         self._timer: asyncio.TimerHandle | None = None  # for deferred events
         self._loop_thread = threading.get_ident()
@@ -87,77 +98,78 @@ class Writer:
         """Whether all accepted events are stored."""
         return not self._queue
 
-    def stream(self, event: Json) -> None:
+    def stream(self, event: JsonObject) -> None:
         """Appends a small, valid event soon. Any thread may call this."""
-        if self._share(to_bytes(event)):
-            self._in_loop(self._wake)
+        if self._add_shared(to_bytes(event)):
+            self._in_loop(self._start_sender)
 
-    def stream_or_drop(self, event: Json) -> None:
+    def stream_or_drop(self, event: JsonObject) -> None:
         """Like `stream`, for an event that may be too large or too deep. A rejection concerns no other event."""
         data = to_bytes(event)
         if len(data) <= _MAX_SHARED_BYTES and data.count(b"[") + data.count(b"{") <= _MAX_DEPTH:
-            self._share(data)
+            self._add_shared(data)
         elif len(data) <= _MAX_LARGEST_BYTES:
             with self._lock:
-                if not self.hold.has_stopped:
+                if not self.held_run.has_stopped:
                     self._queue.append(_Append([data], len(data), sealed=True, may_be_rejected=True))
-        if not self.hold.has_stopped:
-            self._in_loop(self._wake)
+        if not self.held_run.has_stopped:
+            self._in_loop(self._start_sender)
 
-    def say(self, speaker: str, head: bytes, delta: str) -> None:
-        """Like `stream`, for a part of a message. `head` is the result of `delta_head`.
+    def stream_delta(self, source: str, head: bytes, delta: str) -> None:
+        """Like `stream`, for a delta of a message. `head` is the result of `delta_head`.
 
-        It joins the speaker's last part, if that belongs to the same message and still waits. So it can pass the text
-        of parallel steps, but no other event.
+        The delta joins the source's last one, if that belongs to the same message and is not sent yet. So it can
+        overtake the text of parallel steps, but no other event.
         """
+        # Without the quotes.
         text = to_bytes(delta)[1:-1]
         with self._lock:
-            if self.hold.has_stopped or (self._queue and self._queue[-1].join(speaker, head, text)):
+            if self.held_run.has_stopped or (self._queue and self._queue[-1].join_delta(source, head, text)):
                 return
             append = self._add(head + text + _DELTA_END)
-            append.last_said[speaker] = len(append.events) - 1
-        self._in_loop(self._offer)
+            append.last_delta_index[source] = len(append.events) - 1
+        self._in_loop(self._batch_or_send)
 
-    def defer(self, event: Json) -> None:
-        """Like `stream`, but the event waits a moment for the next append. It keeps its place in the order."""
-        if self._share(to_bytes(event)):
-            self._in_loop(self._wake_later)
+    def defer(self, event: JsonObject) -> None:
+        """Like `stream`, but the event waits a moment for the next append. It keeps its position in the order."""
+        if self._add_shared(to_bytes(event)):
+            self._in_loop(self._start_sender_later)
 
-    async def commit_shared(self, event: Json) -> None:
+    async def commit_shared(self, event: JsonObject) -> None:
         """Like `commit`, for a valid event. If it is small, it shares an append with its neighbours."""
         data = to_bytes(event)
         if len(data) > _MAX_SHARED_BYTES or self._broken:
             return await self.commit([data])
-        if append := self._share(data):
+        if append := self._add_shared(data):
             self.commits += 1
-            append.stored.append(stored := self.hold.loop.create_future())
-            self._wake()
+            append.stored.append(stored := self.held_run.loop.create_future())
+            self._start_sender()
             await stored
-        self.hold.check()
+        self.held_run.raise_if_stopped()
 
-    async def commit(self, events: Sequence[Json | bytes], first: FirstEvents | None = None) -> None:
+    async def commit(self, events: Sequence[JsonObject | bytes], first: FirstEvents | None = None) -> None:
         """Stores events in one append, after all earlier ones. An event in bytes stays as it is.
 
-        If the log rejects them, it raises a RunlogError with one of the REJECTIONS. If the hold has stopped, it raises
+        If the log rejects them, it raises a RunlogError with one of the REJECTIONS. If the run has stopped, it raises
         CancelledError, so that no handler of the agent carries on.
         """
-        self.hold.check()
+        self.held_run.raise_if_stopped()
         await self._enqueue(events, first)
-        self.hold.check()
+        self.held_run.raise_if_stopped()
 
-    async def take(self, events: Sequence[Json | bytes]) -> asyncio.CancelledError | None:
-        """Like `commit`, for an append that takes queued runs. It can have several large events.
+    async def commit_inbox(self, events: Sequence[JsonObject | bytes]) -> asyncio.CancelledError | None:
+        """Like `commit`, for an append that takes the queued runs of the inbox. It can have several large events.
 
         If the caller is cancelled meanwhile, this returns that cancel when the events are stored.
         """
-        self.hold.check()
-        stored, cancel = self._enqueue(events, takes=True), None
-        while not stored.done() and not self.hold.has_stopped:
+        self.held_run.raise_if_stopped()
+        stored, cancel = self._enqueue(events, is_inbox=True), None
+        while not stored.done() and not self.held_run.has_stopped:
             try:
                 await asyncio.wait([stored])
             except asyncio.CancelledError as error:
                 cancel = error
-        if self.hold.has_stopped:
+        if self.held_run.has_stopped:
             stored.cancel()
             raise asyncio.CancelledError
         if rejection := stored.exception():
@@ -165,27 +177,27 @@ class Writer:
         return cancel
 
     async def commits_stored(self) -> None:
-        """Returns when the appends for which somebody waits now have their answers."""
+        """Returns when the appends for which somebody waits now have their results."""
         with self._lock:
             commits = [stored for append in self._queue for stored in append.stored]
         if commits:
             await asyncio.wait(commits)
 
-    async def end(self, *events: Json) -> None:
+    async def end(self, *events: JsonObject) -> None:
         """Stores the last events of the run. Unlike `commit`, it succeeds if a cancel arrives too late."""
         await self._enqueue(events)
 
-    def add_after_stop(self, event: Json) -> None:
-        """Adds an event although the hold has stopped. `drain` waits for it, and a rejection is ignored."""
+    def add_after_stop(self, event: JsonObject) -> None:
+        """Adds an event although the run has stopped. `drain` waits for it, and a rejection is ignored."""
         self._enqueue([event]).add_done_callback(lambda stored: stored.cancelled() or stored.exception())
 
     async def drain(self) -> None:
         """Returns when all accepted events are stored, or cannot be stored."""
-        self._wake()
+        self._start_sender()
         while self._sender and not self._sender.done():
             await asyncio.wait([self._sender])
             if self._is_offered:
-                self._wake()
+                self._start_sender()
 
     async def close(self) -> None:
         """Drops the events that are not stored yet."""
@@ -195,40 +207,41 @@ class Writer:
             self._sender.cancel()
             await asyncio.wait([self._sender])
 
-    def board(self) -> bytes | None:
+    def on_batch_send(self) -> bytes | None:
         """See `Passenger`."""
         self._is_offered = False
         with self._lock:
-            if boards := self._can_send() and self._has_only_text():
+            if is_batchable := self._can_send() and self._has_only_text():
                 self._queue[0].sealed = True
-        if not boards:
-            self._wake()
+        if not is_batchable:
+            self._start_sender()
             return None
-        self._sender, self._queue[0].boarded = self.hold.loop.create_future(), time.monotonic()
-        return line_members(self.hold.run_id, self._head(), _array_of(self._queue[0].events))
+        self._sender, self._queue[0].batched_at = self.held_run.loop.create_future(), time.monotonic()
+        return batch_line(self.held_run.run_id, self._numbers(), _array_of(self._queue[0].events))
 
-    def settle(self, answer: Json | None) -> None:
-        """See `Passenger`. Without an answer, the append stays sealed, and a task repeats it."""
+    def on_batch_result(self, response: JsonObject | None) -> None:
+        """See `BatchedAppend`. Without a result, the append stays sealed, and a task sends it again."""
         assert self._sender is not None
         if self._sender.cancelled():  # by `close`
             return
         self._sender.set_result(None)
-        if answer is not None:
+        if response is not None:
             with self._lock:
                 append = self._queue.popleft()
-            self._confirm(answer, append.boarded)
-        self._offer()
+            self._confirm(response, append.batched_at)
+        self._batch_or_send()
 
-    def _share(self, data: bytes) -> _Append | None:
+    def _add_shared(self, data: bytes) -> _Append | None:
+        """Adds an event that may share its append. Returns that append, or None after a stop."""
         with self._lock:
-            if self.hold.has_stopped:
+            if self.held_run.has_stopped:
                 return None
             append = self._add(data)
-            append.last_said.clear()
+            append.last_delta_index.clear()
             return append
 
     def _add(self, data: bytes) -> _Append:
-        """The caller holds the lock."""
+        """Adds an event to the last append, or to a new one. The caller holds the lock."""
         if not self._queue or not self._queue[-1].has_room(len(data)):
             self._queue.append(_Append([], 0, sealed=False))
         append = self._queue[-1]
@@ -237,43 +250,44 @@ class Writer:
         return append
 
     def _enqueue(
-        self, events: Sequence[Json | bytes], first: FirstEvents | None = None, *, takes: bool = False
+        self, events: Sequence[JsonObject | bytes], first: FirstEvents | None = None, *, is_inbox: bool = False
     ) -> asyncio.Future[None]:
         encoded = [event if isinstance(event, bytes) else to_bytes(event) for event in events]
-        if not takes:  # otherwise the node has chosen the events
+        if not is_inbox:  # otherwise the node has chosen the events
             _check_size(encoded)
         self.commits += 1
-        size, stored = sum(map(len, encoded)), self.hold.loop.create_future()
+        size, stored = sum(map(len, encoded)), self.held_run.loop.create_future()
         if self._broken:
             stored.cancel()
             return stored
         with self._lock:
             self._queue.append(_Append(encoded, size, sealed=True, may_be_rejected=True, stored=[stored], first=first))
-        self._wake()
+        self._start_sender()
         return stored
 
-    def _in_loop(self, wake: Callable[[], None]) -> None:
+    def _in_loop(self, callback: Callable[[], None]) -> None:
         if threading.get_ident() == self._loop_thread:
-            wake()
+            callback()
         else:
-            self.hold.loop.call_soon_threadsafe(wake)
+            self.held_run.loop.call_soon_threadsafe(callback)
 
-    def _wake_later(self) -> None:
-        self._timer = self._timer or self.hold.later(_DEFER_TIME, self._wake)
+    def _start_sender_later(self) -> None:
+        self._timer = self._timer or self.held_run.call_later(_DEFER_TIME, self._start_sender)
 
-    def _wake(self) -> None:
+    def _start_sender(self) -> None:
         if self._timer:
             self._timer.cancel()
             self._timer = None
         if self._can_send():
-            self._sender = self._context.copy().run(self.hold.loop.create_task, self._send_all())
+            self._sender = self._context.copy().run(self.held_run.loop.create_task, self._send_all())
 
-    def _offer(self) -> None:
-        if self._can_send() and not self._waits_as_passenger():
-            self._wake()
+    def _batch_or_send(self) -> None:
+        if self._can_send() and not self._waits_for_batch():
+            self._start_sender()
 
-    def _waits_as_passenger(self) -> bool:
-        if not self._has_only_text() or self.hold.has_stopped:
+    def _waits_for_batch(self) -> bool:
+        """Offers queued text for the next batch. Returns whether it waits for that batch."""
+        if not self._has_only_text() or self.held_run.has_stopped:
             return False
         self._is_offered = self._is_offered or self._appends.offer(self)
         return self._is_offered
@@ -286,38 +300,38 @@ class Writer:
         if len(self._queue) != 1:
             return False
         append = self._queue[0]
-        return bool(append.last_said) and not append.sealed and not append.stored and append.size <= LARGE_BYTES
+        return bool(append.last_delta_index) and not append.sealed and not append.stored and append.size <= LARGE_BYTES
 
     async def _send_all(self) -> None:
-        # An append leaves the queue only after its answer. asyncio.run cancels all tasks at its end, also this one.
+        # An append leaves the queue only after its result. asyncio.run cancels all tasks at its end, also this one.
         # The next sender then repeats the same request.
         while self._queue:
             with self._lock:
                 append = self._queue[0]
                 if not append.sealed:
                     append.sealed = True
-                    append.joins_next = len(self._queue) > 1 and _can_join(append, self._queue[1])
-            sent = [append, self._queue[1]] if append.joins_next else [append]
+                    append.includes_next = len(self._queue) > 1 and _can_join(append, self._queue[1])
+            sent = [append, self._queue[1]] if append.includes_next else [append]
             try:
                 if append.first:
                     append.events[:0], append.first = map(to_bytes, await append.first()), None
                     _check_size(append.events)
-                await self._send([event for one in sent for event in one.events], was_shared=bool(append.boarded))
+                await self._send([event for one in sent for event in one.events], was_batched=bool(append.batched_at))
             except RunlogError as error:
                 if not sent[-1].may_be_rejected or error.code not in REJECTIONS:
-                    self.hold.stop(error)
-                    self._broken |= error.code != "too_large"  # then the host can still end the run
+                    self.held_run.stop(error)
+                    self._broken |= error.code != "too_large"  # after too_large, the host can still end the run
                     self._drop_queue()
                     return
-                if append.joins_next:  # the rejection must concern only the append that has caused it
-                    append.joins_next = False
+                if append.includes_next:  # the rejection must concern only the append that has caused it
+                    append.includes_next = False
                     continue
                 if append.stored and not append.stored[0].done():
                     append.stored[0].set_exception(error)
             except Exception as defect:  # otherwise the steps would wait for ever, while the lease is renewed
                 failure = RunlogError("internal", f"an append has raised {type(defect).__name__}")
                 failure.__cause__, self._broken = defect, True
-                self.hold.stop(failure)
+                self.held_run.stop(failure)
                 self._drop_queue()
                 return
             for one in sent:
@@ -325,26 +339,28 @@ class Writer:
                     if not stored.done():
                         stored.set_result(None)
                 self._queue.popleft()
-            if self._waits_as_passenger():
+            if self._waits_for_batch():
                 return
 
-    def _head(self) -> Json:
-        epoch = self.hold.epoch  # each epoch has one writer, so all hosts can use the same producer
+    def _numbers(self) -> JsonObject:
+        epoch = self.held_run.epoch  # each epoch has one writer, so all hosts can use the same producer
         return {"runEpoch": epoch, "producerId": "runlog-python", "producerEpoch": epoch, "producerSeq": self._sequence}
 
-    async def _send(self, events: list[bytes], *, was_shared: bool) -> None:
-        head, body, sent = self._head(), _array_of(events), time.monotonic()
-        extra = partial(self.hold.extra_time, sent)
-        send = partial(self._appends.send, patience=self._patience, extra=extra, on_fence=self._advance)
-        self._confirm(await send(self.hold.run_id, head, body, was_shared=was_shared), sent)
+    async def _send(self, events: list[bytes], *, was_batched: bool) -> None:
+        numbers, body, sent_at = self._numbers(), _array_of(events), time.monotonic()
+        extra_time = partial(self.held_run.extra_retry_time, sent_at)
+        send = partial(
+            self._appends.send, retry_timeout=self._retry_timeout, extra_time=extra_time, on_fence=self._next_sequence
+        )
+        self._confirm(await send(self.held_run.run_id, numbers, body, was_batched=was_batched), sent_at)
 
-    def _advance(self) -> None:
+    def _next_sequence(self) -> None:
         self._sequence += 1
 
-    def _confirm(self, answer: Json, sent: float) -> None:
-        self._advance()
-        self.hold.confirm(sent)
-        self.hold.stop_if_cancelled(answer)
+    def _confirm(self, response: JsonObject, sent_at: float) -> None:
+        self._next_sequence()
+        self.held_run.confirm_lease(sent_at)
+        self.held_run.stop_if_cancelled(response)
 
     def _drop_queue(self) -> None:
         with self._lock:
@@ -369,7 +385,10 @@ def _can_join(shared: _Append, commit: _Append) -> bool:
 
 
 def _check_size(events: list[bytes]) -> None:
-    """A node closes the connection during a request that is far too large. That would look like a failed node."""
+    """Rejects events that no node accepts.
+
+    A node closes the connection during a request that is far too large. That would look like a failed node.
+    """
     sizes = [len(event) for event in events]
     if len(sizes) > _MAX_EVENTS:
         raise RunlogError("too_large", f"one append takes {_MAX_EVENTS} events, not {len(sizes)}")

@@ -1,4 +1,4 @@
-"""The calls of user code that can still have an effect, also after a timeout or a cancel."""
+"""Tracks the calls of user code that are still running. They can have effects even after a timeout or a cancel."""
 
 import asyncio
 import contextlib
@@ -6,7 +6,7 @@ import functools
 from collections.abc import Callable, Iterator
 
 
-class Functions:
+class RunningFunctions:
     """Counts the calls of one run. Any thread may begin and end one."""
 
     def __init__(self) -> None:
@@ -31,20 +31,20 @@ class Functions:
     def returned(self) -> asyncio.Future[None]:
         """Returns a future that is done when no call is left."""
         self._waiter = asyncio.get_running_loop().create_future()
-        self._review()
+        self._wake_waiter()
         return self._waiter
 
     def abandon(self) -> None:
-        """Lets nobody wait for the calls, because the host must stop."""
+        """Ends the wait for the calls, because the host must stop."""
         self._is_abandoned = True
-        self._review()
+        self._wake_waiter()
 
     def _end(self, call: object) -> None:
         self._running.discard(call)
         if self._waiter:
             with contextlib.suppress(RuntimeError):  # the event loop is closed
-                self._waiter.get_loop().call_soon_threadsafe(self._review)
+                self._waiter.get_loop().call_soon_threadsafe(self._wake_waiter)
 
-    def _review(self) -> None:
+    def _wake_waiter(self) -> None:
         if self._waiter and not self._waiter.done() and (self._is_abandoned or not self._running):
             self._waiter.set_result(None)

@@ -12,8 +12,8 @@ import enum
 import json
 from typing import Any
 
-from .._errors import RunlogError, members_of, message_of, original_of
-from .._events import Json, as_text, to_bytes, without_none
+from .._errors import RunlogError, exceptions_in, message_of, original_of
+from .._events import JsonObject, as_text, to_bytes, without_none
 from ._class_names import class_name, loaded_class
 
 MAX_TEXT_BYTES = 32 << 10
@@ -24,10 +24,10 @@ _MAX_EXCEPTIONS = 10  # in a group and the groups inside it
 _GROUP_MODULES = ("builtins", "exceptiongroup")
 
 
-def cause_of(error: BaseException, room: int = _MAX_EXCEPTIONS) -> Json:
+def cause_of(error: BaseException, room: int = _MAX_EXCEPTIONS) -> JsonObject:
     """Returns what a record keeps of an exception. A group of one has the `code` and `status` of its member."""
     error = original_of(error)
-    cls, inside = type(error), members_of(error)[: room - 1]
+    cls, inside = type(error), exceptions_in(error)[: room - 1]
     members = [cause_of(one, (room - 1) // len(inside)) for one in inside]
     only = members[0] if len(members) == 1 else {}
     bases = [base for base in cls.__mro__[1:] if issubclass(base, BaseException)]
@@ -46,7 +46,7 @@ def cause_of(error: BaseException, room: int = _MAX_EXCEPTIONS) -> Json:
     return without_none(cause)
 
 
-def exception_of(cause: Json) -> BaseException:
+def exception_of(cause: JsonObject) -> BaseException:
     """Makes an exception again. For a class that this process lacks, it makes a subclass of the nearest base."""
     names = [cause.get("class") or f"builtins:{cause['name']}", *(cause.get("bases") or ()), "builtins:Exception"]
     for name in names:
@@ -61,7 +61,7 @@ def cut(text: str) -> str:
     return text.encode(errors="backslashreplace")[:MAX_TEXT_BYTES].decode(errors="ignore")
 
 
-def _made(cls: Any, cause: Json, *, is_base: bool) -> BaseException:
+def _made(cls: Any, cause: JsonObject, *, is_base: bool) -> BaseException:
     message = cause["message"]
     if cause.get("exceptions") and cls.__module__ in _GROUP_MODULES and cls.__name__.endswith("ExceptionGroup"):
         group: BaseException = cls(cause.get("args", [message])[0], [exception_of(one) for one in cause["exceptions"]])
@@ -71,7 +71,7 @@ def _made(cls: Any, cause: Json, *, is_base: bool) -> BaseException:
     return _instance(type(cause["name"], (cls,), {"__str__": lambda _: message, "__module__": __name__}), cause)
 
 
-def _instance(cls: Any, cause: Json) -> BaseException:
+def _instance(cls: Any, cause: JsonObject) -> BaseException:
     base: Any = next(one for one in cls.__mro__ if one.__module__ == "builtins" and issubclass(one, BaseException))
     args = cause.get("args", [cause["message"]])
     error: BaseException = base.__new__(cls, *args)
@@ -85,11 +85,11 @@ def _instance(cls: Any, cause: Json) -> BaseException:
 def _args_of(error: BaseException) -> list[Any] | None:
     """The `args` of an OSError lack the name of its file."""
     args = [*(OSError.__reduce__(error)[1] if isinstance(error, OSError) else error.args)]
-    args = args[:1] if members_of(error) else args
+    args = args[:1] if exceptions_in(error) else args
     return args if _is_small_json(args) else None
 
 
-def _attributes_of(error: BaseException) -> Json:
+def _attributes_of(error: BaseException) -> JsonObject:
     public = [item for item in vars(error).items() if not item[0].startswith("_") and _is_small_json(item[1])]
     return dict(public[:_MAX_ATTRIBUTES])
 

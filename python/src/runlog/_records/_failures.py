@@ -11,10 +11,10 @@ from .._errors import (
     StepFailed,
     StepInterrupted,
     describe,
-    members_of,
+    exceptions_in,
     original_of,
 )
-from .._events import INTERRUPTED, TIMED_OUT, Json
+from .._events import INTERRUPTED, TIMED_OUT, JsonObject
 from ._exception_codec import MAX_TEXT_BYTES, cause_of, cut, exception_of
 
 _MAX_BY = 100
@@ -23,23 +23,23 @@ _STORED = "_runlog_stored"  # an attribute of a StepFailed: the `cause`, `code` 
 _PUBLIC = "_runlog_public"  # an attribute of a StepFailed and of its `__cause__`: the `public` of the stored cause
 
 
-def attempt_members(error: BaseException) -> Json:
+def attempt_members(error: BaseException) -> JsonObject:
     """Returns what the record of any failed attempt says about its exception."""
     return {"error": describe(error), "stack": _stack_of(original_of(error))}
 
 
-def error_members(error: BaseException, run_id: str) -> Json:
+def error_members(error: BaseException, run_id: str) -> JsonObject:
     """Returns what the record of a failed step says about its exception."""
-    stored: Json = vars(error).get(_STORED) or {"cause": cause_of(error)}
+    stored: JsonObject = vars(error).get(_STORED) or {"cause": cause_of(error)}
     return attempt_members(error) | stored | {"cause": _with_public(stored["cause"], error)} | _by(error, run_id)
 
 
-def unstored_members(error: BaseException) -> Json:
+def unstored_members(error: BaseException) -> JsonObject:
     """Returns what the record of a step says whose function has returned a value that cannot be stored."""
     return attempt_members(error) | {"cause": cause_of(error), "code": RESULT_NOT_STORED}
 
 
-def is_unstored(record: Json) -> bool:
+def is_unstored(record: JsonObject) -> bool:
     """Returns whether the step's own function has returned. A step around it, or a call, only inherits the code."""
     return record.get("code") == RESULT_NOT_STORED and "by" not in record and "runId" not in record
 
@@ -51,13 +51,13 @@ def timeout_error(name: str, seconds: float) -> TimeoutError:
     return error
 
 
-def timeout_members(error: TimeoutError, *, repeat: bool) -> Json:
+def timeout_members(error: TimeoutError, *, repeat: bool) -> JsonObject:
     """Returns what the record of a step says that has timed out. Its function may still have its effect."""
-    outcome: Json = {"error": str(error), "cause": cause_of(error)} if repeat else {"interrupted": True}
+    outcome: JsonObject = {"error": str(error), "cause": cause_of(error)} if repeat else {"interrupted": True}
     return outcome | {"code": STEP_TIMEOUT}
 
 
-def failure_of(error: BaseException, run_id: str) -> Json:
+def failure_of(error: BaseException, run_id: str) -> JsonObject:
     """Returns the step record about the exception with which a run has failed."""
     error = original_of(error)
     failure = cause_of(error) | {"stack": _stack_of(error)}
@@ -67,7 +67,7 @@ def failure_of(error: BaseException, run_id: str) -> Json:
     return {"failure": _with_public(failure, error)} | _by(error, run_id)
 
 
-def public_in(error: BaseException) -> Json | None:
+def public_in(error: BaseException) -> JsonObject | None:
     """Returns the `code` and `message` of the outermost PublicError in an exception, also in a step or in a child.
 
     A `__context__` does not count, because the program has handled that error.
@@ -85,12 +85,12 @@ def refusal_in(error: BaseException) -> str | None:
     return (_cause_of_step_in(error) or cause_of(error)).get("refusal")
 
 
-def failed_result(record: Json) -> str:
+def failed_result(record: JsonObject) -> str:
     """Returns the result that a tool call gets with the record of a failed or interrupted step."""
     return str(record.get("error", TIMED_OUT if record.get("code") == STEP_TIMEOUT else INTERRUPTED))
 
 
-def error_of(record: Json, run_id: str, raised: BaseException | None = None) -> StepFailed:
+def error_of(record: JsonObject, run_id: str, raised: BaseException | None = None) -> StepFailed:
     """Returns the error of a failed or interrupted step. `raised` is the exception, if the function has run here."""
     name, stored = record["step"], {member: record[member] for member in ("code", "runId") if record.get(member)}
     if record.get("interrupted"):
@@ -122,16 +122,16 @@ def has_failed_a_step(error: BaseException) -> bool:
     return _STEP in vars(error)
 
 
-def _with_public(cause: Json, error: BaseException) -> Json:
+def _with_public(cause: JsonObject, error: BaseException) -> JsonObject:
     private = {name: value for name, value in cause.items() if name != "public"}
     return private | {"public": public} if (public := public_in(error)) else private
 
 
-def _cause_of_step_in(error: BaseException) -> Json | None:
+def _cause_of_step_in(error: BaseException) -> JsonObject | None:
     return next((vars(one)[_STORED]["cause"] for one in _tree_of(error) if _STORED in vars(one)), None)
 
 
-def _stored_cause(record: Json) -> Json:
+def _stored_cause(record: JsonObject) -> JsonObject:
     """Earlier versions have stored only the text."""
     cause = record.get("cause")
     if isinstance(cause, dict) and isinstance(cause.get("name"), str) and isinstance(cause.get("message"), str):
@@ -141,7 +141,7 @@ def _stored_cause(record: Json) -> Json:
     return {"name": name, "message": cut(message)} if is_named else {"name": "Error", "message": cut(record["error"])}
 
 
-def _by(error: BaseException, run_id: str) -> Json:
+def _by(error: BaseException, run_id: str) -> JsonObject:
     steps = (vars(one)[_STEP] for one in _tree_of(error) if _STEP in vars(one))
     names = [*dict.fromkeys(name for run, name in steps if run == run_id)][:_MAX_BY]
     return {"by": names} if names else {}
@@ -153,7 +153,7 @@ def _tree_of(error: BaseException, *, with_contexts: bool = True) -> Iterator[Ba
     for one in found:
         yield one
         context = one.__context__ if with_contexts else None
-        for other in () if _STEP in vars(one) else (*members_of(one), one.__cause__, context):
+        for other in () if _STEP in vars(one) else (*exceptions_in(one), one.__cause__, context):
             if other is not None and id(other) not in seen:
                 seen.add(id(other))
                 found.append(other)

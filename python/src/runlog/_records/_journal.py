@@ -7,8 +7,8 @@ from dataclasses import dataclass, field
 
 from .._cluster._nodes import Nodes
 from .._cluster._run_reads import StepRecords, read_input, read_other_events, read_step_records
-from .._events import WITHDRAWN, Json
-from .._lease._leases import Hold
+from .._events import WITHDRAWN, JsonObject
+from .._lease._leases import HeldRun
 from ._failures import is_unstored
 from ._scope_history import Timed, name_of, scope_of
 from ._shared_texts import with_texts
@@ -21,30 +21,30 @@ _STREAMS = {"TEXT_MESSAGE": "messageId", "REASONING_MESSAGE": "messageId", "TOOL
 class Journal:
     """The state of a run at the moment when this host got it."""
 
-    first_input: Json | None = None
+    first_input: JsonObject | None = None
     """Of a run that answers a question, or of a deferred child: the input with which its work began, if known."""
     first_unset: object = None
     """The fields of `first_input` that were not set."""
-    started: Json | None = None
+    started: JsonObject | None = None
     """The RUN_STARTED event."""
     scopes: defaultdict[str, list[Timed]] = field(default_factory=lambda: defaultdict(list))
     """The records of the steps in each scope, by the prefix of their names."""
     begun: Counter[str] = field(default_factory=Counter)
     """The number of attempts of each step."""
-    begins: dict[str, Json] = field(default_factory=dict)
+    begins: dict[str, JsonObject] = field(default_factory=dict)
     """The newest `begin` of each step."""
     failures: Counter[str] = field(default_factory=Counter)
     """The number of attempts of each step that have ended with a `retry` record."""
     retry_times: dict[str, int] = field(default_factory=dict)
     """When the next attempt is due, for each step that is between two attempts."""
-    finished: dict[str, Json] = field(default_factory=dict)
+    finished: dict[str, JsonObject] = field(default_factory=dict)
     """The record of each finished step. That of a tool also has the `content` of its result."""
-    cancelled: dict[str, Json] = field(default_factory=dict)
+    cancelled: dict[str, JsonObject] = field(default_factory=dict)
     """The record of each step that the agent has cancelled."""
     has_graph: bool = False
     """Whether the run has records of LangGraph."""
     earlier: Earlier = field(default_factory=Earlier)
-    withdrawals: dict[tuple[str, str], Json] = field(default_factory=dict)
+    withdrawals: dict[tuple[str, str], JsonObject] = field(default_factory=dict)
     """For each message and call that is still open, the event that withdraws it."""
     calls: dict[str, bool] = field(default_factory=dict)
     """For each tool call, whether it has a result."""
@@ -52,7 +52,7 @@ class Journal:
     """The calls among them that belong to the failed runs before a retry."""
     has_turns: bool = False
     """Whether those runs have optional records, and the node has given them an order."""
-    usage: list[Json] = field(default_factory=list)
+    usage: list[JsonObject] = field(default_factory=list)
     """The tokens of each model call of this run, on all hosts."""
     told: set[str] = field(default_factory=set)
     """The digests of the instructions that this run has stored."""
@@ -96,7 +96,7 @@ class Journal:
         for call_id in (*read.retried_calls, *read.retried_results):
             self.calls.setdefault(call_id, call_id in read.retried_results)
 
-    def note_events(self, events: Iterable[Json], offset: float = math.inf) -> None:
+    def note_events(self, events: Iterable[JsonObject], offset: float = math.inf) -> None:
         """Notes the tool calls that have started or have got their results."""
         for event in events:
             kind, call_id = event.get("type"), str(event.get("toolCallId"))
@@ -105,7 +105,7 @@ class Journal:
             if kind == "TOOL_CALL_START":
                 self._first_starts.setdefault(call_id, offset)
 
-    def note_record(self, record: Json, offset: int | None = None) -> str:
+    def note_record(self, record: JsonObject, offset: int | None = None) -> str:
         """Notes the begin, outcome, cancel or retry of a step, and returns the step's name.
 
         A record that was read in this run has an offset.
@@ -127,7 +127,7 @@ class Journal:
             self.finished[name] = record
         return name
 
-    def note_inner_outcome(self, record: Json) -> None:
+    def note_inner_outcome(self, record: JsonObject) -> None:
         """Notes what this host has stored for a step that it may call again."""
         if _is_repeated_by_retry(record):
             self._failed_here.add(record["step"])
@@ -192,15 +192,20 @@ class Journal:
                 known.pop(name, None)
 
 
-async def read_journal(nodes: Nodes, hold: Hold) -> Journal:
+async def read_journal(nodes: Nodes, held_run: HeldRun) -> Journal:
     """Reads a run that this host has acquired, unless the answer to its claim says everything."""
-    run_id, claim = hold.run_id, hold.claim or {}
-    journal = Journal(takeovers=hold.lease_number - 1)
-    events: dict[int, Json] = {}  # those to which a record can refer, by offset
+    run_id, claim = held_run.run_id, held_run.claim or {}
+    journal = Journal(takeovers=held_run.lease_number - 1)
+    events: dict[int, JsonObject] = {}  # those to which a record can refer, by offset
     waits: list[int] = []  # the offsets at which hosts have released the run to wait
     tail: float = math.inf
     if claim.get("tail") == 1 and claim.get("input") is not None:
-        journal.started = {"type": "RUN_STARTED", "threadId": hold.thread_id, "runId": run_id, "input": claim["input"]}
+        journal.started = {
+            "type": "RUN_STARTED",
+            "threadId": held_run.thread_id,
+            "runId": run_id,
+            "input": claim["input"],
+        }
     else:
         envelopes, tail = await read_other_events(nodes, run_id)
         for stored in envelopes:
@@ -213,23 +218,23 @@ async def read_journal(nodes: Nodes, hold: Hold) -> Journal:
                 events[offset] = event
             journal.note_events([event], offset)
             _note_open(journal.withdrawals, event)
-        if hold.is_retry and journal.started:
-            journal.started["input"] = claim.get("input") or await read_input(nodes, hold.first_run_id)
+        if held_run.is_retry and journal.started:
+            journal.started["input"] = claim.get("input") or await read_input(nodes, held_run.first_run_id)
 
-    if claim.get("records") == [] and claim.get("earlier") == [] and not hold.is_retry:
+    if claim.get("records") == [] and claim.get("earlier") == [] and not held_run.is_retry:
         read = StepRecords()
     else:
-        read = await read_step_records(nodes, run_id, hold.thread_id, answers=journal.has_answers)
+        read = await read_step_records(nodes, run_id, held_run.thread_id, resumes=journal.has_answers)
     for stored in (*read.retried, *(one for step in read.earlier for one in step.get("records") or ())):
-        hold.clock.convert(stored["event"])
-    journal.earlier, journal.answered = Earlier(read.earlier), read.answered
+        held_run.clock.convert(stored["event"])
+    journal.earlier, journal.answered = Earlier(read.earlier), read.first_read_at
     journal.note_retried(read)
     last_result = -1
-    for offset, its_epoch, time, record in read.own:
-        if hold.only_reads and offset >= tail:  # the run's host has gone on meanwhile
+    for offset, its_epoch, time, record in read.rows:
+        if held_run.is_read_only and offset >= tail:  # the run's host has gone on meanwhile
             break
         if "clock" in record:
-            hold.clock.convert(record)
+            held_run.clock.convert(record)
         if "usage" in record:
             journal.usage += _tokens_in(record)
         if "told" in record and "instructions" in record:
@@ -239,7 +244,7 @@ async def read_journal(nodes: Nodes, hold: Hold) -> Journal:
         if name := journal.note_record(record, offset):
             journal.scopes[scope_of(name)].append((record, its_epoch, time))
         if "step" in record and not record.get("interrupted"):  # a host that dies in each step gets nowhere
-            journal.takeovers, last_result = hold.lease_number - its_epoch % 1_000_000_000, offset
+            journal.takeovers, last_result = held_run.lease_number - its_epoch % 1_000_000_000, offset
             journal.cut_offs = 0
             if "emitted" in record or "result" in record:
                 _complete(record, offset, events)
@@ -254,7 +259,7 @@ async def read_journal(nodes: Nodes, hold: Hold) -> Journal:
     return journal
 
 
-def _complete(record: Json, offset: int, events: dict[int, Json]) -> None:
+def _complete(record: JsonObject, offset: int, events: dict[int, JsonObject]) -> None:
     """Adds to a record what the events before it have."""
     before = [events.get(offset - back, {}) for back in range(record.get("emitted", 1), 0, -1)]
     if "emitted" in record:
@@ -263,7 +268,7 @@ def _complete(record: Json, offset: int, events: dict[int, Json]) -> None:
         record["content"] = before[0]["content"]
 
 
-def _tokens_in(record: Json) -> list[Json]:
+def _tokens_in(record: JsonObject) -> list[JsonObject]:
     """Earlier versions used `usage` for pairs of an invocation and tokens, and for the tokens of a tool's agents."""
     usage = record.get("usage")
     is_old_tool = name_of(record).rpartition("/")[2].startswith("tool:") and "step" in record and "tookMs" not in record
@@ -272,13 +277,13 @@ def _tokens_in(record: Json) -> list[Json]:
     return [tokens for one in usage if isinstance(tokens := one[-1] if isinstance(one, list) else one, dict)]
 
 
-def _is_repeated_by_retry(outcome: Json) -> bool:
+def _is_repeated_by_retry(outcome: JsonObject) -> bool:
     """The error of a tool is the only result of its call. A function that has returned has had its effect."""
     is_tool = outcome.get("step", "").rpartition("/")[2].startswith("tool:")
     return "error" in outcome and not is_tool and not is_unstored(outcome)
 
 
-def _is_of_graph(record: Json) -> bool:
+def _is_of_graph(record: JsonObject) -> bool:
     return "graph" in record or name_of(record).startswith("%graph")
 
 
@@ -290,7 +295,7 @@ def _without_graphs(records: list[Timed]) -> list[Timed]:
     return [timed for timed in records if not name_of(timed[0]).startswith(("%graph", "tool:"))]
 
 
-def _note_open(withdrawals: dict[tuple[str, str], Json], event: Json) -> None:
+def _note_open(withdrawals: dict[tuple[str, str], JsonObject], event: JsonObject) -> None:
     stream, _, edge = event["type"].rpartition("_")
     if stream not in _STREAMS or not isinstance(id := event.get(_STREAMS[stream]), str):
         return

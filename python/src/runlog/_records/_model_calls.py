@@ -4,7 +4,7 @@ import itertools
 import re
 from collections.abc import Sequence
 
-from .._events import Json
+from .._events import JsonObject
 from ._scope_history import Timed, name_of
 
 _MODEL_CALL = re.compile(r"model(:[0-9a-f]{8}){3,4}#\d+")
@@ -48,7 +48,7 @@ class Replies:
         self.dropped |= dropped
         return dropped
 
-    def take_members(self) -> Json:
+    def take_members(self) -> JsonObject:
         """Returns what the next first `begin` must tell later hosts."""
         if self.dropped == self._stored:
             return {}

@@ -5,7 +5,7 @@ import json
 import re
 from typing import Any
 
-from .._events import Json, dicts_in, step_record
+from .._events import JsonObject, dicts_in, step_record
 
 # With these limits, a record fits into one append.
 _INSTRUCTION_CHARS = 100_000
@@ -22,7 +22,7 @@ _SETTING = re.compile(
 _SECRET_NAME = re.compile("auth|secret|password|credential|header|cookie|mcp|(?:key|token)$", re.IGNORECASE)
 
 
-def told_record(step: str, request: Json, stored: set[str]) -> Json:
+def told_record(step: str, request: JsonObject, stored: set[str]) -> JsonObject:
     """Returns the step record for a request. It has only the digest if that is among the `stored` ones of the run."""
     told = _told_in(request)
     digest = hashlib.sha256(json.dumps(told).encode()).hexdigest()[:32]
@@ -31,7 +31,7 @@ def told_record(step: str, request: Json, stored: set[str]) -> Json:
     return step_record({"told": step, "digest": digest, **(told if is_new else {})})
 
 
-def _told_in(request: Json) -> Json:
+def _told_in(request: JsonObject) -> JsonObject:
     conversation = dicts_in(request.get("messages"), request.get("input"))
     given = [request.get(name) for name in ("instructions", "system", "systemInstruction", "system_instruction")]
     texts = _texts_in([*given, *(one for one in conversation if one.get("role") in ("system", "developer"))])
@@ -52,7 +52,7 @@ def _texts_in(value: object) -> list[str]:
     return [value] if value and isinstance(value, str) else []
 
 
-def _names_of(tool: Json) -> list[object]:
+def _names_of(tool: JsonObject) -> list[object]:
     """A tool of the provider has only a type, or one member."""
     if inner := dicts_in(tool.get("functionDeclarations"), tool.get("function_declarations")):
         return [one.get("name") for one in inner]
@@ -77,7 +77,7 @@ def _plain(value: Any) -> object:
     return value.model_dump(exclude_none=True) if hasattr(value, "model_dump") else type(value).__name__
 
 
-def _redacted(members: Json) -> Json:
+def _redacted(members: JsonObject) -> JsonObject:
     return {name: "[redacted]" if _SECRET_NAME.search(name) else value for name, value in members.items()}
 
 

@@ -6,7 +6,7 @@ from collections import deque
 from collections.abc import Callable, Sequence
 
 from .._errors import RunlogError
-from .._events import Json
+from .._events import JsonObject
 from ._model_calls import Replies, is_model_call
 from ._optional_results import OptionalResults
 from ._same_name_order import EarlyCalls
@@ -80,12 +80,12 @@ class ByName:
         """Whether such a call or cancel comes before the next stored result."""
         return self.owes_calls
 
-    def call(self, name: str) -> Json:
+    def call(self, name: str) -> JsonObject:
         """Notes a call, which `stored_result` must follow at once. It returns what a first `begin` says about it."""
         self._unused["call"].discard(name)
         return {}
 
-    def cancel(self, name: str) -> Json | None:
+    def cancel(self, name: str) -> JsonObject | None:
         """Notes that the code has cancelled a step. It returns the record for that, if one is needed."""
         return None
 
@@ -150,7 +150,7 @@ class Order(ByName):
     def is_call_due(self) -> bool:
         return next((one.kind != "result" for one in self._entries if self._is_unused(one)), False)
 
-    def call(self, name: str) -> Json:
+    def call(self, name: str) -> JsonObject:
         self._unused["call"].discard(name)
         self.early_calls.call(name, is_early=self._result_before.get(name) in self._unused["result"])
         if is_model_call(name):
@@ -163,7 +163,7 @@ class Order(ByName):
             return {}
         return ({} if alone else {"seen": self._seen}) | self._time() | self.replies.take_members()
 
-    def cancel(self, name: str) -> Json | None:
+    def cancel(self, name: str) -> JsonObject | None:
         self._open.pop(name, None)
         self._unused["cancel"].discard(name)
         self._advance()
@@ -206,7 +206,7 @@ class Order(ByName):
         self._unused["call"] -= names
         self._unused["cancel"] -= names
 
-    def _time(self) -> Json:
+    def _time(self) -> JsonObject:
         """A later host needs time for the earlier records before it writes its first. No time in the log shows that."""
         milliseconds = round((time.monotonic() - self._entered) * 1000)
         return {"ms": milliseconds} if self.recorded and milliseconds >= 1000 else {}

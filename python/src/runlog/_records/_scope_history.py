@@ -6,9 +6,9 @@ A scope is the agent, or the function of one step.
 from collections.abc import Sequence
 from typing import Literal, NamedTuple
 
-from .._events import Json
+from .._events import JsonObject
 
-Timed = tuple[Json, int, int]
+Timed = tuple[JsonObject, int, int]
 """The content of a step record, and the epoch and the millisecond in which it was stored."""
 
 
@@ -21,7 +21,7 @@ class Entry(NamedTuple):
     """How long the host had been in the scope."""
 
 
-def name_of(record: Json) -> str:
+def name_of(record: JsonObject) -> str:
     """Returns the name of the step to which a record belongs, or an empty string."""
     name = record.get("step") or record.get("begin") or record.get("cancelled") or record.get("retry")
     return name if isinstance(name, str) else ""
@@ -59,9 +59,9 @@ def entries_of(records: Sequence[Timed]) -> list[Entry]:
     return [entries[index] for index in sorted(range(len(entries)), key=places.__getitem__)]
 
 
-def _endings_of(records: Sequence[Timed], names: Sequence[str]) -> dict[str, Json]:
+def _endings_of(records: Sequence[Timed], names: Sequence[str]) -> dict[str, JsonObject]:
     """Returns the result or the cancel of each step. A step that is cancelled during its last append has both."""
-    endings: dict[str, Json] = {}
+    endings: dict[str, JsonObject] = {}
     for (record, _, _), name in zip(records, names, strict=True):
         cancelled = name in endings and "cancelled" in endings[name]
         if "begin" in record:

@@ -8,7 +8,7 @@ import operator
 from collections.abc import Iterator
 from typing import Any
 
-from .._events import Json, step_record, to_bytes
+from .._events import JsonObject, step_record, to_bytes
 
 _REFERENCE = "runlog.textAt"  # the only member of a reference. It has the path of the text in the list of events
 _WRAPPER = "runlog.shared"  # around such a value. Earlier versions fail on it. They would take a reference for the text
@@ -16,7 +16,7 @@ _LONG_TEXT = 16_000
 _ROOM = 1 << 20  # for all events of an append except the largest
 
 
-def shared(record: Json, events: list[Json]) -> Json:
+def shared(record: JsonObject, events: list[JsonObject]) -> JsonObject:
     """Returns the members of a record that let its value fit into one append with some events.
 
     There are none if it fits as it is, because earlier versions of this package cannot read references.

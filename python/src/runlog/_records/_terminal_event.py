@@ -1,7 +1,7 @@
 """The last event of a run."""
 
 from .._errors import RunlogError
-from .._events import Json, with_metadata
+from .._events import JsonObject, with_metadata
 from ._failures import public_in, refusal_in
 
 _SHOWN_CODES = (
@@ -15,22 +15,22 @@ _SHOWN_CODES = (
 )
 
 
-def finished_event(run_id: str, thread_id: str, notes: list[Json]) -> Json:
+def finished_event(run_id: str, thread_id: str, notes: list[JsonObject]) -> JsonObject:
     """Returns RUN_FINISHED. Each note adds an `interrupt` or `metadata`."""
-    event: Json = {"type": "RUN_FINISHED", "threadId": thread_id, "runId": run_id}
+    event: JsonObject = {"type": "RUN_FINISHED", "threadId": thread_id, "runId": run_id}
     if interrupts := {note["interrupt"]["id"]: note["interrupt"] for note in notes if "interrupt" in note}:
         event["outcome"] = {"type": "interrupt", "interrupts": list(interrupts.values())}
     return with_metadata(event, {name: value for note in notes for name, value in note.get("metadata", {}).items()})
 
 
-def usage_member(calls: list[Json], notes: list[Json]) -> Json:
+def usage_member(calls: list[JsonObject], notes: list[JsonObject]) -> JsonObject:
     """Returns the tokens of model calls for the last event. Earlier versions have stored them as notes."""
     sums = _sum_by_model([*calls, *(note["usage"] for note in notes if "usage" in note)])
     usage = [total for total in sums if total.keys() - {"provider", "model"}]
     return {"usage": usage} if usage else {}
 
 
-def error_event(error: Exception) -> Json:
+def error_event(error: Exception) -> JsonObject:
     """Returns RUN_ERROR. Readers see it, so of the agent's exceptions it contains only a PublicError."""
     if isinstance(error, RunlogError) and error.code == "too_many_takeovers":
         message = error.detail if "cutOffs" in error.problem else "Too many hosts of this run were lost."
@@ -42,8 +42,8 @@ def error_event(error: Exception) -> Json:
     return {"type": "RUN_ERROR", "message": refusal_in(error) or "The agent failed.", "code": "agent_failed"}
 
 
-def _sum_by_model(calls: list[Json]) -> list[Json]:
-    sums: dict[tuple[object, object], Json] = {}
+def _sum_by_model(calls: list[JsonObject]) -> list[JsonObject]:
+    sums: dict[tuple[object, object], JsonObject] = {}
     for call in calls:
         total = sums.setdefault((call.get("provider"), call.get("model")), {})
         for name, value in call.items():

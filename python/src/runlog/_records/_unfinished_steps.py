@@ -6,7 +6,7 @@ An answer and its effect belong to the call, not to the run. The node selects an
 import json
 from collections.abc import Sequence
 
-from .._events import Json
+from .._events import JsonObject
 from ._scope_history import name_of, scope_of
 from ._shared_texts import with_texts
 
@@ -16,7 +16,7 @@ _OUTCOME = ("value", "error", "interrupted", "notes", "context", "shape", "code"
 class EarlierStep:
     """One item of the member `earlier` in a page of step records."""
 
-    def __init__(self, item: Json) -> None:
+    def __init__(self, item: JsonObject) -> None:
         self.run_id: str = item["runId"]
         self.name: str = item["name"]
         """The step's name in the run in which it first began. Its key comes from these two."""
@@ -25,13 +25,13 @@ class EarlierStep:
         self.original_id: str | None = item.get("originalId")
         self.answered = bool(item.get("answered"))
         """Whether the branch before this run has a result for the call."""
-        self.result: Json | None = item.get("result")
+        self.result: JsonObject | None = item.get("result")
         """The TOOL_CALL_RESULT that the branch lacks."""
         self.records = _without_last_cancels([with_content(stored) for stored in item.get("records") or ()])
         """Its records, and for a tool those of the steps inside it. One with `result` also has the `content`."""
 
     @property
-    def outcome(self) -> Json | None:
+    def outcome(self) -> JsonObject | None:
         """The record with which the step has ended, or None if it was cut off."""
         return next((record for record in reversed(self.records) if record.get("step") == self.name), None)
 
@@ -40,7 +40,7 @@ class EarlierStep:
         """Whether the integration with LangGraph has stored the step."""
         return any("call" in record or "graph" in record for record in self.records)
 
-    def copy_of_outcome(self, name: str) -> Json | None:
+    def copy_of_outcome(self, name: str) -> JsonObject | None:
         """Returns a record with the step's outcome that refers to no other event."""
         if (outcome := self.outcome) is None:
             return None
@@ -49,7 +49,7 @@ class EarlierStep:
             copied["value"] = value_of(outcome)
         return copied
 
-    def records_under(self, name: str) -> list[Json]:
+    def records_under(self, name: str) -> list[JsonObject]:
         """Returns the records as if the step had another name."""
         names = ("begin", "step", "cancelled", "retry")
         return [
@@ -61,7 +61,7 @@ class EarlierStep:
 class Earlier:
     """The earlier steps of one run."""
 
-    def __init__(self, items: Sequence[Json] = ()) -> None:
+    def __init__(self, items: Sequence[JsonObject] = ()) -> None:
         steps = [EarlierStep(item) for item in items]
         self.tools = [step for step in steps if step.call_id is not None]
         self.others = {step.name: step for step in steps if step.call_id is None}
@@ -82,7 +82,7 @@ class Earlier:
                 return self.taken[taken].run_id, self.taken[taken].name + name[len(taken) :]
         return (self.others[name].run_id, name) if name in self.others else None
 
-    def add_results(self, messages: list[Json]) -> None:
+    def add_results(self, messages: list[JsonObject]) -> None:
         """Inserts the results that a conversation lacks, each behind its call."""
         for step in self.tools:
             if not step.result:
@@ -98,20 +98,20 @@ class Earlier:
             )
 
 
-def value_of(record: Json) -> object:
+def value_of(record: JsonObject) -> object:
     """Returns what a tool has returned. Its record has the `content` of the result."""
     return json.loads(record["content"]) if record["result"] == "json" else record["content"]
 
 
-def with_content(stored: Json) -> Json:
+def with_content(stored: JsonObject) -> JsonObject:
     """Returns a record that a node has brought from another run. It gets what it has left to its events."""
-    record: Json = stored["event"]
+    record: JsonObject = stored["event"]
     if "emitted" in record:
         return record | {"value": with_texts(record["value"], stored["events"])}
     return record | {"content": stored["events"][-1]["content"]} if "result" in record else record
 
 
-def _without_last_cancels(records: list[Json]) -> list[Json]:
+def _without_last_cancels(records: list[JsonObject]) -> list[JsonObject]:
     """The cancel of a tool also cancels the steps inside it. They count as cut off, unless their scope went on."""
     last_begins = {scope_of(record["begin"]): n for n, record in enumerate(records) if "begin" in record}
     return [

@@ -9,16 +9,16 @@ from contextvars import ContextVar, copy_context
 from typing import Any, NoReturn
 
 from .._errors import Exited
-from .._lease._leases import Hold
+from .._lease._leases import HeldRun
 from .._step import Attempt, current_attempt
 from ._determinism_warnings import noting_branch
 from ._process_exit import disown, is_accident, keep
 from ._race_detection import watch_races
 
-current_run: ContextVar[Hold | None] = ContextVar("runlog_run", default=None)
+current_run: ContextVar[HeldRun | None] = ContextVar("runlog_run", default=None)
 """The run to whose agent the caller belongs."""
 
-working_runs: set[Hold] = set()
+working_runs: set[HeldRun] = set()
 """The runs whose agents work in this process."""
 
 
@@ -82,24 +82,24 @@ class _Factory:
 
     def __call__(self, loop: asyncio.AbstractEventLoop, work: Any, **options: Any) -> Any:
         context = copy_context() if options.get("context") is None else options["context"]
-        hold = context.get(current_run)
-        if hold and asyncio.iscoroutine(work):
+        held_run = context.get(current_run)
+        if held_run and asyncio.iscoroutine(work):
             work = _Guarded(work)
-        with noting_branch() if hold else contextlib.nullcontext():
+        with noting_branch() if held_run else contextlib.nullcontext():
             task: Any = self._given(loop, work, **options) if self._given else asyncio.Task(work, loop=loop, **options)
-        if hold:
+        if held_run:
             watch_races(task)
-            task.cancel = TaskCancel(task, hold, context.get(current_attempt))
+            task.cancel = TaskCancel(task, held_run, context.get(current_attempt))
         return task
 
 
 class TaskCancel:
     """Takes the place of a task's method `cancel`. A task whose work is given up must not hold up the exit."""
 
-    def __init__(self, task: asyncio.Task[Any], hold: Hold, attempt: Attempt | None) -> None:
+    def __init__(self, task: asyncio.Task[Any], held_run: HeldRun, attempt: Attempt | None) -> None:
         self.count = 0
         """Python 3.10 does not count cancels."""
-        self._task, self._hold, self._attempt = weakref.ref(task), hold, attempt
+        self._task, self._held_run, self._attempt = weakref.ref(task), held_run, attempt
 
     def __call__(self, msg: Any = None) -> bool:
         if not (task := self._task()) or task.done():
@@ -111,9 +111,9 @@ class TaskCancel:
 
     def _is_given_up(self) -> bool:
         """A task can serve others for much longer than its run lasts, and its own timeouts cancel it, too."""
-        if self._hold.dropped.is_set():
+        if self._held_run.dropped.is_set():
             return False
-        return self._hold.has_stopped or (self._attempt is not None and self._attempt.is_given_up)
+        return self._held_run.has_stopped or (self._attempt is not None and self._attempt.is_given_up)
 
 
 class _Guarded(Coroutine[Any, Any, Any]):

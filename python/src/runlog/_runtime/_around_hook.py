@@ -6,7 +6,7 @@ from contextlib import AbstractAsyncContextManager, AbstractContextManager, Asyn
 from typing import Any, TypeVar
 
 from .._cluster._nodes import logger
-from .._lease._leases import Hold
+from .._lease._leases import HeldRun
 from .._step import Attempt
 from ._agent_tasks import cancels
 from ._process_exit import is_accident
@@ -14,14 +14,16 @@ from ._process_exit import is_accident
 T = TypeVar("T")
 
 
-def hooked_in_thread(hold: Hold | None, attempt: Attempt | None, work: Callable[[], T], *, is_job: bool = False) -> T:
+def hooked_in_thread(
+    held_run: HeldRun | None, attempt: Attempt | None, work: Callable[[], T], *, is_job: bool = False
+) -> T:
     """Calls a function inside the hook of a run.
 
     A job of the loop's executor runs without a hook that is only async, because asyncio resolves host names there.
     """
-    if not hold or not hold.hook:
+    if not held_run or not held_run.around_hook:
         return work()
-    manager = hold.hook(attempt, True)
+    manager = held_run.around_hook(attempt, True)
     if not isinstance(manager, AbstractContextManager):
         if is_job and isinstance(manager, AbstractAsyncContextManager):
             return work()
@@ -38,14 +40,14 @@ def hooked_in_thread(hold: Hold | None, attempt: Attempt | None, work: Callable[
         try:
             manager.__exit__(*_details_of(raised))
         except BaseException as error:  # signals reach only the main thread
-            _report(hold, error, raised)
+            _report(held_run, error, raised)
 
 
-async def hooked_in_task(hold: Hold, attempt: Attempt | None, work: Callable[[], Awaitable[T]]) -> T:
+async def hooked_in_task(held_run: HeldRun, attempt: Attempt | None, work: Callable[[], Awaitable[T]]) -> T:
     """Awaits some work inside the hook of a run."""
-    if not hold.hook:
+    if not held_run.around_hook:
         return await work()
-    manager, stack = hold.hook(attempt, False), AsyncExitStack()
+    manager, stack = held_run.around_hook(attempt, False), AsyncExitStack()
     if isinstance(manager, AbstractAsyncContextManager):
         await stack.enter_async_context(manager)
     elif isinstance(manager, AbstractContextManager):
@@ -70,13 +72,13 @@ async def hooked_in_task(hold: Hold, attempt: Attempt | None, work: Callable[[],
             is_own_cancel = isinstance(error, asyncio.CancelledError) and before is not None and before == cancels()
             if not (is_accident(error) or is_own_cancel):
                 raise
-            _report(hold, error, raised)
+            _report(held_run, error, raised)
 
 
 def _details_of(error: BaseException | None) -> tuple[Any, Any, Any]:
     return (None, None, None) if error is None else (type(error), error, error.__traceback__)
 
 
-def _report(hold: Hold, error: BaseException, raised: BaseException | None) -> None:
+def _report(held_run: HeldRun, error: BaseException, raised: BaseException | None) -> None:
     if error is not raised:
-        logger.error("the exit of the hook `around` has raised in run %s", hold.run_id, exc_info=error)
+        logger.error("the exit of the hook `around` has raised in run %s", held_run.run_id, exc_info=error)

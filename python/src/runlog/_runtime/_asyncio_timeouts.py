@@ -5,23 +5,23 @@ asyncio has no public list of its timers. In another event loop, such as uvloop,
 
 from typing import Any
 
-from .._lease._leases import Hold
+from .._lease._leases import HeldRun
 from ._agent_tasks import TaskCancel, current_run
 
 # Those of timeout and async_timeout; of wait_for and wait; of as_completed; of the cancel scopes of anyio.
 _CALLBACKS = ("_on_timeout", "_release_waiter", "_handle_timeout", "_timeout")
 
 
-def hides_timers(hold: Hold) -> bool:
+def hides_timers(held_run: HeldRun) -> bool:
     """Returns whether the agent can have a timeout that `has_timeout` does not find."""
-    return not hasattr(hold.loop, "_scheduled")
+    return not hasattr(held_run.loop, "_scheduled")
 
 
-def has_timeout(hold: Hold) -> bool:
+def has_timeout(held_run: HeldRun) -> bool:
     """Returns whether a timeout is pending in the agent of a run. A timer keeps the context of the code that set it."""
     return any(
-        timer._context.get(current_run) is hold and _ends_a_wait(timer._callback)
-        for timer in getattr(hold.loop, "_scheduled", ())
+        timer._context.get(current_run) is held_run and _ends_a_wait(timer._callback)
+        for timer in getattr(held_run.loop, "_scheduled", ())
         if not timer.cancelled()
     )
 

@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 
 from .._cluster._nodes import logger
-from .._events import Json
+from .._events import JsonObject
 from .._warnings import warn_once
 
 _MAX_FRAMES = 10  # from here to `as_completed`
@@ -74,7 +74,7 @@ def check_pause(scope: str, begun: Collection[str]) -> None:
         )
 
 
-def check_questions(notes: list[Json], calls: Collection[str], messages: list[Json]) -> None:
+def check_questions(notes: list[JsonObject], calls: Collection[str], messages: list[JsonObject]) -> None:
     """Warns if a question names a call that neither the run nor the conversation before it has."""
     for question in (note["interrupt"] for note in notes if "interrupt" in note):
         call_id = question.get("toolCallId")

@@ -10,7 +10,7 @@ from typing import Any, NoReturn
 
 from .._cluster._nodes import logger
 from .._errors import RunlogError
-from .._lease._leases import Hold
+from .._lease._leases import HeldRun
 from .._step import Attempt
 from ._agent_tasks import freeze, this_task
 from ._process_exit import disown
@@ -30,8 +30,8 @@ bound_to: ContextVar[object] = ContextVar("runlog_bound_to", default=None)
 class Progress:
     """The end of a run waits for these tasks, and the stop of a run cancels them."""
 
-    def __init__(self, hold: Hold) -> None:
-        self._hold = hold
+    def __init__(self, held_run: HeldRun) -> None:
+        self._held_run = held_run
         self._tasks: dict[object, tuple[asyncio.Task[Any], Attempt | None, str]] = {}
         self._step_ended = asyncio.Event()
         self._is_over = False
@@ -45,11 +45,13 @@ class Progress:
 
     def refusal(self, outer: Attempt | None) -> BaseException | None:
         """Returns what a call raises if no step may begin any more. `outer` is the step around the caller."""
-        if outer and (outer.retired or outer.is_cut_off):
+        if outer and (outer.is_superseded or outer.is_cut_off):
             return asyncio.CancelledError()
         if self._is_over:
-            return RunlogError("run_ended", f"the agent of run {self._hold.run_id} has returned, so no step can begin")
-        return asyncio.CancelledError() if self._hold.has_stopped else None
+            return RunlogError(
+                "run_ended", f"the agent of run {self._held_run.run_id} has returned, so no step can begin"
+            )
+        return asyncio.CancelledError() if self._held_run.has_stopped else None
 
     async def refuse(self, error: BaseException) -> NoReturn:
         """Raises a refusal, so that `finally` blocks run. But a loop that catches all exceptions cannot spin."""
@@ -66,7 +68,7 @@ class Progress:
         task = this_task()
         refusals = self._refusals[task] = self._refusals.get(task, 0) + 1
         if refusals > _MAX_REFUSALS:
-            logger.warning("a task of run %s keeps catching CancelledError. It stays in memory", self._hold.run_id)
+            logger.warning("a task of run %s keeps catching CancelledError. It stays in memory", self._held_run.run_id)
             await freeze()
         return refusals
 
@@ -106,7 +108,7 @@ class Progress:
         """Waits for all steps, and then allows no more."""
         await asyncio.sleep(0)  # tasks that the agent has just created begin their steps
         if self._tasks:
-            warning = self._hold.later(WARNING_TIME, self._warn)
+            warning = self._held_run.call_later(WARNING_TIME, self._warn)
             try:
                 while self._tasks:
                     await self.wait_until(lambda: not self._tasks)
@@ -118,4 +120,6 @@ class Progress:
     def _warn(self) -> None:
         names = ", ".join([*dict.fromkeys(name for _, _, name in self._tasks.values())][:10])
         advice = "To limit the time of a step, give it a `timeout`"
-        logger.warning("the agent of run %s has ended, and the run waits for %s. %s", self._hold.run_id, names, advice)
+        logger.warning(
+            "the agent of run %s has ended, and the run waits for %s. %s", self._held_run.run_id, names, advice
+        )

@@ -7,7 +7,7 @@ import traceback
 from collections.abc import Awaitable
 from typing import Any, TypeVar
 
-from .._errors import Exited, members_of
+from .._errors import Exited, exceptions_in
 
 T = TypeVar("T")
 
@@ -22,7 +22,7 @@ def is_accident(error: BaseException) -> bool:
         return bool(error.__traceback__ and error.__traceback__.tb_next)
     if isinstance(error, SystemExit):
         return not _is_from_signal_handler(error)
-    return all(isinstance(one, asyncio.CancelledError) or is_accident(one) for one in members_of(error))
+    return all(isinstance(one, asyncio.CancelledError) or is_accident(one) for one in exceptions_in(error))
 
 
 async def contained(work: Awaitable[T]) -> T:

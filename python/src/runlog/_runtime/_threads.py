@@ -22,7 +22,7 @@ from queue import Empty, SimpleQueue
 from typing import Any, TypeVar
 
 from .._errors import Exited
-from .._lease._leases import Hold
+from .._lease._leases import HeldRun
 from .._step import Attempt, current_attempt
 from .._warnings import warn_once
 from ._agent_tasks import current_run
@@ -37,7 +37,7 @@ _IDLE_TIME = 60.0  # then a thread ends
 
 _origin: ContextVar[Context | None] = ContextVar("runlog_origin", default=None)  # a job with its own context has none
 _idle: list[SimpleQueue[_Work]] = []  # one queue for each thread that waits for work
-_pools: "weakref.WeakKeyDictionary[Attempt | Hold, _Pool]" = weakref.WeakKeyDictionary()
+_pools: "weakref.WeakKeyDictionary[Attempt | HeldRun, _Pool]" = weakref.WeakKeyDictionary()
 _unfinished: "set[_Job]" = set()
 
 
@@ -52,13 +52,13 @@ async def in_thread(work: Callable[[], T]) -> T:
     values: list[T] = []
     error: BaseException | None = None
     attempt, thread = current_attempt.get(), _idle_thread()
-    hold = current_run.get() or (attempt.writer.hold if attempt else None)
-    end = hold.functions.begin() if hold else lambda: None
+    held_run = current_run.get() or (attempt.writer.held_run if attempt else None)
+    end = held_run.functions.begin() if held_run else lambda: None
 
     def call() -> Callable[[], None]:
         nonlocal error
         try:
-            values.append(context.run(hooked_in_thread, hold, attempt, work))
+            values.append(context.run(hooked_in_thread, held_run, attempt, work))
         except (Exception, asyncio.CancelledError) as raised:
             error = raised
         except BaseException as raised:  # signals reach only the main thread
@@ -120,25 +120,25 @@ def watch_threads() -> None:
     @functools.wraps(submit)
     def submit_with_origin(pool: ThreadPoolExecutor, fn: Any, /, *arguments: Any, **options: Any) -> Future[Any]:
         context = context_of_caller()
-        if not (hold := context.get(current_run)):
+        if not (held_run := context.get(current_run)):
             return submit(pool, fn, *arguments, **options)
         work = functools.partial(fn, *arguments, **options)
-        if pool._thread_name_prefix != "asyncio" or hold.dropped.is_set():
-            return _counted(hold, outside_runs().run(submit, pool, functools.partial(_with_origin, context, work)))
+        if pool._thread_name_prefix != "asyncio" or held_run.dropped.is_set():
+            return _counted(held_run, outside_runs().run(submit, pool, functools.partial(_with_origin, context, work)))
         if (attempt := context.get(current_attempt)) and attempt.returned:
             attempt = None
-        work = functools.partial(hooked_in_thread, hold, attempt, work, is_job=True)
+        work = functools.partial(hooked_in_thread, held_run, attempt, work, is_job=True)
         job = functools.partial(Context().run, _with_origin, context, work)  # no variable lasts until the next job
-        own_pool = _pools.setdefault(attempt or hold, _Pool(pool._max_workers))
-        return _counted(hold, own_pool.submit(_Job(hold, attempt), job))
+        own_pool = _pools.setdefault(attempt or held_run, _Pool(pool._max_workers))
+        return _counted(held_run, own_pool.submit(_Job(held_run, attempt), job))
 
     threading.Thread.start = start_with_origin  # type: ignore[method-assign, assignment]
     ThreadPoolExecutor.submit = submit_with_origin  # type: ignore[method-assign, assignment]
 
 
-def _counted(hold: Hold, job: Future[T]) -> Future[T]:
+def _counted(held_run: HeldRun, job: Future[T]) -> Future[T]:
     """A cancel ends the wait for a job, but not its thread."""
-    end = hold.functions.begin()
+    end = held_run.functions.begin()
     job.add_done_callback(lambda _: end())
     return job
 
@@ -174,12 +174,12 @@ def _with_origin(context: Context, job: Callable[[], T]) -> T:
 class _Job(Future[Any]):
     """The outcome of a function that an agent has given to the event loop's executor."""
 
-    def __init__(self, hold: Hold, attempt: Attempt | None) -> None:
+    def __init__(self, held_run: HeldRun, attempt: Attempt | None) -> None:
         super().__init__()
-        self._hold, self._attempt, self._is_stopped = hold, attempt, False
+        self._held_run, self._attempt, self._is_stopped = held_run, attempt, False
 
     def cancel(self) -> bool:
-        self._is_stopped = self._hold.has_stopped
+        self._is_stopped = self._held_run.has_stopped
         return super().cancel()
 
     @property

@@ -5,7 +5,7 @@ import inspect
 from collections.abc import Awaitable, Callable, Coroutine
 from typing import Any, TypeVar
 
-from .._lease._leases import Hold
+from .._lease._leases import HeldRun
 from .._records._failures import timeout_error
 from .._records._replay_order import let_code_run
 from .._step import Attempt, Step
@@ -25,18 +25,18 @@ async def call(fn: Callable[[Step], Any], step: Step) -> Any:
     """
     attempt = step._work
     if inspect.iscoroutinefunction(fn):
-        return await hooked_in_task(attempt.writer.hold, attempt, lambda: _value_of(fn(step)))
+        return await hooked_in_task(attempt.writer.held_run, attempt, lambda: _value_of(fn(step)))
 
     def call_in_thread() -> Any:
         value = fn(step)
-        attempt.is_in_hook_exit = attempt.writer.hold.hook is not None and not inspect.isawaitable(value)
+        attempt.is_in_hook_exit = attempt.writer.held_run.around_hook is not None and not inspect.isawaitable(value)
         return value
 
     value = await in_thread(call_in_thread)
     if not inspect.isawaitable(value):
         return value
     try:
-        return await hooked_in_task(attempt.writer.hold, attempt, lambda: _value_of(value))
+        return await hooked_in_task(attempt.writer.held_run, attempt, lambda: _value_of(value))
     finally:
         if inspect.iscoroutine(value) and inspect.getcoroutinestate(value) == inspect.CORO_CREATED:
             value.close()  # the hook has raised at its entry
@@ -44,20 +44,20 @@ async def call(fn: Callable[[Step], Any], step: Step) -> Any:
 
 async def attached(attempt: Attempt, work: Callable[[], Awaitable[T]]) -> T:
     """Does the work of an attempt in the caller's task. Each failure of the work is an Exception."""
-    hold = attempt.writer.hold
-    hold.check()
+    held_run = attempt.writer.held_run
+    held_run.raise_if_stopped()
     before = cancels()
     try:
-        with attempt.as_current(), hold.probe.attempt(attempt.name, attempt.step.key), hold.functions.running():
+        with attempt.as_current(), held_run.probe.attempt(attempt.name, attempt.step.key), held_run.functions.running():
             return await contained(work())
     except asyncio.CancelledError as error:
-        if before is None or before != cancels() or hold.has_stopped or attempt.is_cut_off:
+        if before is None or before != cancels() or held_run.has_stopped or attempt.is_cut_off:
             raise
         raise _nobody_has_cancelled() from error
 
 
 async def detached(
-    progress: Progress, hold: Hold, attempt: Attempt, work: Callable[[], Awaitable[T]], timeout: float | None
+    progress: Progress, held_run: HeldRun, attempt: Attempt, work: Callable[[], Awaitable[T]], timeout: float | None
 ) -> T:
     """Like `attached`, but in a task of its own. So the attempt can end although its work does not.
 
@@ -68,14 +68,14 @@ async def detached(
     task = asyncio.create_task(attached(attempt, work))
     task.add_done_callback(lambda _: task.cancelled() or task.exception())  # nobody may ask for it
     with progress.running(attempt.name, attempt, task):
-        cancel = await _wait(hold, attempt, task, timeout)
+        cancel = await _wait(held_run, attempt, task, timeout)
         if not task.done() and not attempt.is_cut_off:
             progress.cut_off(attempt)
             if not cancel and timeout is not None:
                 attempt.timeout = timeout_error(attempt.name, timeout)
                 await let_code_run()  # its `finally` blocks can count tokens
                 raise attempt.timeout
-    if cancel or attempt.is_cut_off or hold.has_stopped:
+    if cancel or attempt.is_cut_off or held_run.has_stopped:
         raise cancel or asyncio.CancelledError
     if task.cancelled():
         raise _nobody_has_cancelled()
@@ -121,23 +121,23 @@ async def _value_of(value: Any) -> Any:
 
 
 async def _wait(
-    hold: Hold, attempt: Attempt, task: asyncio.Task[Any], timeout: float | None
+    held_run: HeldRun, attempt: Attempt, task: asyncio.Task[Any], timeout: float | None
 ) -> asyncio.CancelledError | None:
     """Waits until the task is done or its time is over. It passes a cancel on, and returns it."""
-    time_is_over: asyncio.Future[None] = hold.loop.create_future()
+    time_is_over: asyncio.Future[None] = held_run.loop.create_future()
 
     def time_out() -> None:
         if not attempt.is_in_hook_exit:
             time_is_over.cancel()
 
-    timers = [] if timeout is None else [hold.later(timeout, time_out)]
+    timers = [] if timeout is None else [held_run.call_later(timeout, time_out)]
     cancel = None
     while not (task.done() or time_is_over.done() or attempt.is_cut_off):
         if error := await cancel_during(asyncio.wait([task, time_is_over], return_when=asyncio.FIRST_COMPLETED)):
             if not cancel:
                 attempt.is_cancelled = True
-                timers.append(hold.later(hold.cleanup_time, time_is_over.cancel))
-                if not hold.has_stopped and not attempt.is_cut_off:  # otherwise the task gets its own cancel
+                timers.append(held_run.call_later(held_run.cleanup_time, time_is_over.cancel))
+                if not held_run.has_stopped and not attempt.is_cut_off:  # otherwise the task gets its own cancel
                     task.cancel()
             cancel = error
     for timer in timers:

@@ -12,11 +12,11 @@ from .._cluster._history import read_branch
 from .._cluster._levels import Levels
 from .._cluster._nodes import Nodes
 from .._errors import RunlogError
-from .._events import Json, result_event, step_record
-from .._lease._drain_gate import Gate
-from .._lease._leases import Hold
+from .._events import JsonObject, result_event, step_record
+from .._lease._drain_gate import DrainGate
+from .._lease._leases import HeldRun
 from .._lease._provisional_texts import ProvisionalTexts
-from .._lease._run_writer import FirstEvents, Writer
+from .._lease._run_writer import FirstEvents, RunWriter
 from .._records._failures import failed_result, timeout_error, timeout_members
 from .._records._journal import Journal
 from .._records._model_instructions import told_record
@@ -39,13 +39,13 @@ class Execution:
     """Begins attempts and stores their records. `Task.finish` decides what a call of a step does."""
 
     def __init__(
-        self, nodes: Nodes, levels: Levels, hold: Hold, writer: Writer, journal: Journal, branch: Json
+        self, nodes: Nodes, levels: Levels, held_run: HeldRun, writer: RunWriter, journal: Journal, branch: JsonObject
     ) -> None:
-        self.nodes, self.hold, self.writer, self.journal, self.branch = nodes, hold, writer, journal, branch
+        self.nodes, self.held_run, self.writer, self.journal, self.branch = nodes, held_run, writer, journal, branch
         self.levels = levels
-        self.view: Json = {"head": hold.first_run_id}
+        self.view: JsonObject = {"head": held_run.first_run_id}
         """The parameters of a prompt that has the messages of `branch`."""
-        self.notes: list[Json] = []
+        self.notes: list[JsonObject] = []
         """What RUN_FINISHED will contain."""
         self.calls = journal.calls
         """For each tool call of the run, whether it has a result."""
@@ -57,7 +57,7 @@ class Execution:
         """What an integration keeps for the whole run."""
         self.last_checks: list[Callable[[], None]] = []
         """They run when the agent has returned and its steps have ended. Each can call `fail`."""
-        self.result_is_stored = bool(hold.run.get("callerRunId"))
+        self.result_is_stored = bool(held_run.run.get("callerRunId"))
         """Whether the log gets what the agent returns."""
         self.owes_graph = journal.has_graph
         """Whether the run has the records of a graph, and the agent has not come to their end yet."""
@@ -66,14 +66,14 @@ class Execution:
         self.declared: AnyAgent | None = None
         """The TypedAgent that the run is served for."""
         self.verdict = Verdict()
-        self.scopes = Scopes(hold, writer, journal, self.verdict)
+        self.scopes = Scopes(held_run, writer, journal, self.verdict)
         self.scopes.agent.on_replayed = self._check_replay
-        self.progress = Progress(hold)
+        self.progress = Progress(held_run)
         self.provisional = ProvisionalTexts(writer)
-        self.gate = Gate(hold)
-        self.requests = WaitRequests(nodes, levels, hold)
-        self.waits = Waits(self.requests, hold, self.gate, replayed_steps=len(journal.begun))
-        self.spans = Spans(hold.run_id, hold.epoch, hold.metadata)
+        self.gate = DrainGate(held_run)
+        self.requests = WaitRequests(nodes, levels, held_run)
+        self.waits = Waits(self.requests, held_run, self.gate, replayed_steps=len(journal.begun))
+        self.spans = Spans(held_run.run_id, held_run.epoch, held_run.metadata)
         self.inbox_lock = asyncio.Lock()
         self.racers: set[asyncio.Task[Any]] = set()
         """The tasks that races have started. They end with the run."""
@@ -90,7 +90,7 @@ class Execution:
 
     def next_message_id(self) -> str:
         """Returns an id that no other host uses."""
-        return f"{self.hold.run_id}-{self.hold.epoch}-{next(self._message_numbers)}"
+        return f"{self.held_run.run_id}-{self.held_run.epoch}-{next(self._message_numbers)}"
 
     def new_attempt(self, name: str) -> Attempt:
         """Returns the next attempt at a step. The caller stores its begin."""
@@ -98,19 +98,19 @@ class Execution:
         self.journal.begun[name] += 1
         attempt = Attempt(self.writer, name, self.origin_of(name), self.journal.begun[name], self.next_message_id())
         attempt.run_usage, attempt.span = self.journal.usage, self.spans.of_attempt(name)
-        attempt.outer, attempt.place = self.scopes.attempt(), current_framework.get().place()
+        attempt.outer, attempt.framework_scope = self.scopes.attempt(), current_framework.get().place()
         return attempt
 
     def origin_of(self, name: str) -> tuple[str, str]:
         """Returns the run and the name with which a step first began."""
-        return self.journal.earlier.origin_of(name) or (self.hold.first_run_id, name)
+        return self.journal.earlier.origin_of(name) or (self.held_run.first_run_id, name)
 
-    def with_host(self, begin: Json) -> Json:
+    def with_host(self, begin: JsonObject) -> JsonObject:
         """Returns a `begin` as it is stored. The first one of this host has its name."""
         is_first, self._has_named_host = not self._has_named_host, True
-        return begin | {"host": self.hold.holder} if is_first else begin
+        return begin | {"host": self.held_run.holder} if is_first else begin
 
-    async def begin(self, record: Json, call_id: str | None, *, may_defer: bool) -> None:
+    async def begin(self, record: JsonObject, call_id: str | None, *, may_defer: bool) -> None:
         """Stores the `begin` of an attempt. It waits for that only if a later host or run must know of the attempt.
 
         After an answer of a person, a begin gives the step its key for the next answer, and limits what that may do.
@@ -118,20 +118,20 @@ class Execution:
         if call_id:
             self.begun_calls.add(call_id)
         concerns_other_runs = self.journal.has_answers or (call_id is not None and call_id not in self.calls)
-        if may_defer and not concerns_other_runs and self.hold.is_certain and not self.hold.has_stopped:
+        if may_defer and not concerns_other_runs and self.held_run.is_lease_fresh and not self.held_run.has_stopped:
             self.writer.defer(step_record(self.with_host(record)))
         else:
             await self.commit([], self.with_host(record))
 
-    def store_instructions(self, step: str, request: Json) -> None:
+    def store_instructions(self, step: str, request: JsonObject) -> None:
         """Stores what a request tells the model, behind the `begin` of its step. Any thread may call this."""
         self.writer.defer(told_record(step, request, self.journal.told))
 
     async def retire(self, attempt: Attempt, time_left: float | None) -> None:
         """Ends a failed attempt. The next one uses the same names, so no step inside it may be in progress."""
-        attempt.retired = True
+        attempt.is_superseded = True
         self.waits.look_again()
-        limit = None if time_left is None else self.hold.later(time_left, self.progress.cut_off, attempt)
+        limit = None if time_left is None else self.held_run.call_later(time_left, self.progress.cut_off, attempt)
         try:
             await self.progress.wait_until(lambda: not self.waits.has_steps_inside(attempt.name))
         finally:
@@ -160,28 +160,30 @@ class Execution:
 
     async def admit(self, cut_off: Callable[[], bool] | None = None) -> None:
         """Returns if a step may begin. During a drain, only a step that a running step needs may do so."""
-        if self.hold.only_reads:
+        if self.held_run.is_read_only:
             self.skips_graph = True
-            await asyncio.wait([self.hold.stopped])
+            await asyncio.wait([self.held_run.stopped])
             raise asyncio.CancelledError
         await self.waits.counted.wait()
-        if not self.hold.draining or self.gate.steps.intersection(self.scopes.enclosing()):
+        if not self.held_run.draining or self.gate.steps.intersection(self.scopes.enclosing()):
             return
         if (cut_off or current_framework.get().cut_off)():
             await self.gate.hold_back()
 
     async def end_check(self) -> None:
         """Holds the agent of a check back before it continues a graph, unless the records of further steps follow."""
-        if self.hold.only_reads and not self.scopes.agent.behind:
+        if self.held_run.is_read_only and not self.scopes.agent.behind:
             await self.admit()
 
     async def read_branch_runs(self) -> None:
         """Adds the members about runs to `branch`. The answer to a claim can lack them."""
         if "runIds" not in self.branch:
-            runs = await read_branch(self.nodes, self.hold.run_id, messages=0, patience=self.hold.patience)
+            runs = await read_branch(
+                self.nodes, self.held_run.run_id, messages=0, retry_timeout=self.held_run.retry_timeout
+            )
             self.branch = runs | self.branch
 
-    def note(self, note: Json) -> None:
+    def note(self, note: JsonObject) -> None:
         """Adds to RUN_FINISHED. A new host skips finished steps, so the enclosing steps record the note."""
         if (outer := self.scopes.attempt()) and outer.is_cut_off:
             return
@@ -190,19 +192,19 @@ class Execution:
             attempt.notes.append(note)
 
     async def commit(
-        self, events: Sequence[Json], record: Json | None = None, first: FirstEvents | None = None
+        self, events: Sequence[JsonObject], record: JsonObject | None = None, first: FirstEvents | None = None
     ) -> None:
         """Stores events and a step record in one append."""
         try:
             await self.writer.commit([*events, step_record(record)] if record else events, first)
         except asyncio.CancelledError:
-            if not self.hold.has_stopped:  # the append goes on
+            if not self.held_run.has_stopped:  # the append goes on
                 self.journal.note_events(events)
             raise
         self.journal.note_events(events)
-        self.provisional.note_stored(events)
+        self.provisional.forget_withdrawn(events)
 
-    async def store_failure(self, events: list[Json], record: Json, call_id: str | None) -> None:
+    async def store_failure(self, events: list[JsonObject], record: JsonObject, call_id: str | None) -> None:
         """Stores the record of a failed or interrupted step. A tool call gets a result, unless it has one."""
         if call_id and not self.calls.get(call_id):
             mark = "failed" if "error" in record else "interrupted"
@@ -225,7 +227,7 @@ class Execution:
     def fail(self, error: RunlogError) -> RunlogError:
         """Makes the run fail, also if the agent catches the returned error. The enclosing steps get no result."""
         for attempt in self.scopes.enclosing():
-            attempt.spoiled = True
+            attempt.fails_run = True
         return self.verdict.fail(error)
 
     async def finish(self, *, returned: bool) -> None:
@@ -247,5 +249,5 @@ class Execution:
                 await self.commit([tool.result])
 
     def _check_replay(self) -> None:
-        if not self.hold.only_reads and not self.hold.probe.is_test:
-            check_replay(self.hold.run_id, len(self.journal.begun), time.monotonic() - self.journal.answered)
+        if not self.held_run.is_read_only and not self.held_run.probe.is_test:
+            check_replay(self.held_run.run_id, len(self.journal.begun), time.monotonic() - self.journal.answered)

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from .._errors import RunlogError
-from .._events import Json, result_event, to_text
+from .._events import JsonObject, result_event, to_text
 from .._records._failures import attempt_members, error_members, timeout_members, unstored_members
 from .._records._replay_order import Order, let_code_run
 from .._records._shared_texts import shared
@@ -33,7 +33,7 @@ class Options:
     timeout: float | None = None
     may_be_left: bool = False
     """Whether the step ends after a cancel even if its function does not. One with a timeout always does."""
-    recall: Callable[[Json], None] = lambda _: None
+    recall: Callable[[JsonObject], None] = lambda _: None
     """Gets the record with which the step has ended on another host, or in an earlier run."""
     keeps_types: bool = False
     """Whether the result can be more than JSON."""
@@ -74,7 +74,7 @@ class _FunctionTask(Task):
         """A replay rarely needs it."""
         return Results(self._fn, exact=self._options.is_exact)
 
-    async def _produce(self, begin: Json) -> Any:
+    async def _produce(self, begin: JsonObject) -> Any:
         execution = self.execution
         while True:
             if (until := execution.journal.retry_times.pop(self.name, None)) is not None:
@@ -88,13 +88,13 @@ class _FunctionTask(Task):
                 return await self._hand_over(record, raised)
             begin = {"begin": self.name}
 
-    async def _attempt(self, attempt: Attempt, begin: Json) -> tuple[Json, Exception | None]:
+    async def _attempt(self, attempt: Attempt, begin: JsonObject) -> tuple[JsonObject, Exception | None]:
         """Runs the function once. It returns the stored record, and the function's exception."""
-        self._members = attempt.members
+        self._members = attempt.record_fields
         if not self._repeat:
             begin = begin | {"once": True}
         # A place in a graph is part of the key. It comes from a checkpoint, which can still be on its way to the log.
-        may_defer = self._repeat and not attempt.place and not self.order.replies.acts_on_reply(self.name)
+        may_defer = self._repeat and not attempt.framework_scope and not self.order.replies.acts_on_reply(self.name)
         await self.execution.begin(begin, self._call_id, may_defer=may_defer)
         try:
             value = await self._call(attempt)
@@ -108,13 +108,13 @@ class _FunctionTask(Task):
                 return await self._store_retry(attempt, error), error
             if attempt.timeout:
                 return await self._store_failure(attempt, timeout_members(attempt.timeout, repeat=self._repeat)), error
-            return await self._store_failure(attempt, error_members(error, self.execution.hold.run_id)), error
+            return await self._store_failure(attempt, error_members(error, self.execution.held_run.run_id)), error
         try:
             return await self._store_value(attempt, value), None
         except Exception as error:  # another attempt would repeat the effect, and its value could not be stored either
             return await self._store_failure(attempt, unstored_members(error)), error
 
-    def _result_of(self, record: Json, raised: Exception | None = None) -> Any:
+    def _result_of(self, record: JsonObject, raised: Exception | None = None) -> Any:
         value = super()._result_of(record, raised)
         return self._results.read(self.name, value, record["shape"]) if "shape" in record else value
 
@@ -124,24 +124,24 @@ class _FunctionTask(Task):
         if call_id and execution.calls.get(call_id):  # the log would reject the result after the effect
             if f"result {call_id}" not in execution.journal.shown or not self.name.endswith("#1"):
                 raise RunlogError("invalid_event", f"call {call_id} has a result. To try again, use the option retry")
-            attempt.holds_result = True  # no tool has given that result, but a model request with a placeholder
+            attempt.withholds_result = True  # no tool has given that result, but a model request with a placeholder
         if isinstance(self.order, Order):
             attempt.order = execution.scopes.new_order(f"{self.name}/")
         work = functools.partial(call, self._fn, attempt.step)
         try:
             if options.timeout or options.may_be_left or (attempt.outer and attempt.outer.is_detached):
-                value = await detached(execution.progress, execution.hold, attempt, work, options.timeout)
+                value = await detached(execution.progress, execution.held_run, attempt, work, options.timeout)
             else:
                 value = await attached(attempt, work)
         except Exception:
-            if execution.hold.has_stopped:  # the function has made an error of its cancel
+            if execution.held_run.has_stopped:  # the function has made an error of its cancel
                 raise asyncio.CancelledError from None
-            if attempt.spoiled:
+            if attempt.fails_run:
                 execution.verdict.check()
             raise
         if attempt.order:
             await attempt.order.caught_up()
-        if attempt.spoiled:
+        if attempt.fails_run:
             execution.verdict.check()
         return value
 
@@ -155,15 +155,15 @@ class _FunctionTask(Task):
             return False
         return self._options.backoff.allows(self.execution.journal.failures[self.name] + 1, error)
 
-    async def _store_value(self, attempt: Attempt, value: Any) -> Json:
+    async def _store_value(self, attempt: Attempt, value: Any) -> JsonObject:
         call_id = self._call_id
         text, shape = self._results.write(value) if self._options.keeps_types else (to_text(value), {})
         if shape:
             self._results.warn_of_losses(self.name)
-        if call_id is not None and isinstance(value, str) and not attempt.holds_result:
+        if call_id is not None and isinstance(value, str) and not attempt.withholds_result:
             text = json.loads(text)
         events = attempt.success_events()
-        if call_id is None or attempt.holds_result:
+        if call_id is None or attempt.withholds_result:
             record = attempt.record(value=json.loads(text))
         else:
             record = attempt.record(result="text" if isinstance(value, str) else "json")
@@ -172,13 +172,13 @@ class _FunctionTask(Task):
         stored = record | shared(record, events) if attempt.is_model_call else record
         return await self._storing(attempt, record | {"content": text}, self.execution.commit(events, stored))
 
-    async def _store_failure(self, attempt: Attempt, members: Json) -> Json:
-        record = attempt.record(**members, **attempt.mark)
+    async def _store_failure(self, attempt: Attempt, members: JsonObject) -> JsonObject:
+        record = attempt.record(**members, **attempt.prompt_mark)
         storing = self.execution.store_failure(attempt.failure_events(), record, self._call_id)
         return await self._storing(attempt, record, storing)
 
-    async def _store_retry(self, attempt: Attempt, error: Exception) -> Json:
-        execution, clock, measures = self.execution, self.execution.hold.clock, attempt.measures()
+    async def _store_retry(self, attempt: Attempt, error: Exception) -> JsonObject:
+        execution, clock, measures = self.execution, self.execution.held_run.clock, attempt.measures()
         try:
             timeout = self._options.timeout
             await execution.retire(attempt, None if timeout is None else timeout - measures["tookMs"] / 1000)
@@ -186,14 +186,16 @@ class _FunctionTask(Task):
             attempt.abandon()
             raise
         until = clock.after(self._options.backoff.pause(execution.journal.failures[self.name] + 1, error))
-        record = {"retry": self.name, **clock.members(until), **attempt_members(error), **measures}
+        record = {"retry": self.name, **clock.wait_fields(until), **attempt_members(error), **measures}
         await self._storing(attempt, record, execution.commit(attempt.failure_events(), record))
         execution.journal.note_record(record)
         return record
 
-    async def _storing(self, attempt: Attempt, record: Json, append: Awaitable[None]) -> Json:
+    async def _storing(self, attempt: Attempt, record: JsonObject, append: Awaitable[None]) -> JsonObject:
         """Awaits the append with a record. It goes on if the step is cancelled or cut off meanwhile."""
-        self._members = {name: value for name, value in attempt.members.items() if name != "usage"}  # it counts once
+        self._members = {
+            name: value for name, value in attempt.record_fields.items() if name != "usage"
+        }  # it counts once
         try:
             await append
         except asyncio.CancelledError:

@@ -30,7 +30,7 @@ async def race(execution: Execution, branches: Sequence[Awaitable[Any]]) -> tupl
         inboxes.dismiss({*own, *(racers[at] for at in stored["dismissed"])} - {*candidates})
 
     cancel = await cancel_during(asyncio.wait(candidates, return_when=asyncio.FIRST_COMPLETED))
-    if execution.hold.has_stopped:  # the host cancels the branches
+    if execution.held_run.has_stopped:  # the host cancels the branches
         raise cancel or asyncio.CancelledError
     first, late = [one for one in candidates if one.done()], [one for one in candidates if not one.done()]
     listeners = inboxes.dismiss(late)

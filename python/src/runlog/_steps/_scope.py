@@ -9,8 +9,8 @@ from collections.abc import Callable, Iterator
 from contextvars import ContextVar
 from dataclasses import dataclass
 
-from .._lease._leases import Hold
-from .._lease._run_writer import Writer
+from .._lease._leases import HeldRun
+from .._lease._run_writer import RunWriter
 from .._records._journal import Journal
 from .._records._model_calls import Replies
 from .._records._replay_order import ByName, Order, Verdict
@@ -52,8 +52,8 @@ def escape(name: str) -> str:
 class Scopes:
     """The scopes of one run on one host."""
 
-    def __init__(self, hold: Hold, writer: Writer, journal: Journal, verdict: Verdict) -> None:
-        self._hold, self._writer, self._journal, self._verdict = hold, writer, journal, verdict
+    def __init__(self, held_run: HeldRun, writer: RunWriter, journal: Journal, verdict: Verdict) -> None:
+        self._held_run, self._writer, self._journal, self._verdict = held_run, writer, journal, verdict
         self.agent = self.new_order("")
         """The order of the steps outside other steps."""
         self.agent_has_raised = False
@@ -115,7 +115,7 @@ class Scopes:
 
     def is_replaying(self) -> bool:
         """Returns whether an earlier host has got further in the caller's scope. Any thread may call this."""
-        if self._hold.only_reads:
+        if self._held_run.is_read_only:
             return True
         outer = self.attempt()
         if current_framework.get() is _NO_FRAMEWORK and (order := outer.order if outer else self.agent):
@@ -140,11 +140,11 @@ class Scopes:
             self.agent.forget(name)
 
     def _warn_of_order(self, step: str) -> None:
-        if not self._hold.only_reads:
+        if not self._held_run.is_read_only:
             name = step.rpartition("/")[2].rpartition("#")[0]
-            warn_once(f"run %s: {REORDERED}", self._hold.run_id, step, about=name)
+            warn_once(f"run %s: {REORDERED}", self._held_run.run_id, step, about=name)
 
     def _prefix(self) -> str:
         outer, place = self.attempt(), current_framework.get().place()
         prefix = f"{outer.name}/" if outer else ""
-        return f"{prefix}{escape(place)}#1/" if place and not (outer and outer.place == place) else prefix
+        return f"{prefix}{escape(place)}#1/" if place and not (outer and outer.framework_scope == place) else prefix

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from typing import Any
 
 from .._errors import RunlogError
-from .._events import Json, step_record
+from .._events import JsonObject, step_record
 from .._records._failures import error_of, failed_result
 from .._records._replay_order import Order
 from .._records._unfinished_steps import EarlierStep, value_of
@@ -26,7 +26,7 @@ class Task(ABC):
         self,
         execution: Execution,
         escaped: str,
-        recall: Callable[[Json], None] = lambda _: None,
+        recall: Callable[[JsonObject], None] = lambda _: None,
         *,
         repeat: bool = True,
         call_id: str | None = None,
@@ -35,7 +35,7 @@ class Task(ABC):
         scopes = execution.scopes
         self.execution, self.name, self.order = execution, scopes.next_name(escaped), scopes.order()
         self._outer, self._recall, self._repeat, self._call_id = scopes.attempt(), recall, repeat, call_id
-        self._members: Json = {}  # what an integration adds to the record of a cancel
+        self._members: JsonObject = {}  # what an integration adds to the record of a cancel
 
     async def run(self) -> Any:
         """Returns the step's result when it is its turn."""
@@ -43,14 +43,14 @@ class Task(ABC):
         if verdict.error:
             verdict.late_calls += 1
             if verdict.late_calls > _MAX_LATE_CALLS:
-                execution.hold.stop(verdict.error)
+                execution.held_run.stop(verdict.error)
         if refusal := progress.refusal(self._outer):
             await progress.refuse(refusal)
         running = progress.begin_step(self.name, self._outer)
         execution.waits.begin_step(self.name, of_agent=not self._outer)
         execution.callers[self.name] = (*racers_around.get(), this_task())
         try:
-            with execution.hold.probe.step(self.name, repeat=self._repeat, ordered=isinstance(self.order, Order)):
+            with execution.held_run.probe.step(self.name, repeat=self._repeat, ordered=isinstance(self.order, Order)):
                 return await self._finish_or_note()
         except Abandoned:
             pass
@@ -84,7 +84,7 @@ class Task(ABC):
         return await self._produce(begin)
 
     @abstractmethod
-    async def _produce(self, begin: Json) -> Any:
+    async def _produce(self, begin: JsonObject) -> Any:
         """Stores the outcome of a step that has none, and returns its result when it is its turn."""
 
     async def _finish_or_note(self) -> Any:
@@ -97,7 +97,7 @@ class Task(ABC):
                 execution.fail(error)
             raise
         except asyncio.CancelledError as error:
-            if not (isinstance(error, Abandoned) or execution.hold.has_stopped or self._is_cut_off()):
+            if not (isinstance(error, Abandoned) or execution.held_run.has_stopped or self._is_cut_off()):
                 self._note_cancel()
             raise
 
@@ -119,25 +119,25 @@ class Task(ABC):
             return journal.take_earlier(self._call_id, self.name)
         return None if self._repeat else journal.earlier.others.get(self.name)
 
-    def _begin(self) -> Json:
+    def _begin(self) -> JsonObject:
         """Notes the call, and returns the record with which the step would begin."""
         begin = {"begin": self.name, **self.order.call(self.name)}
         return begin | {"late": True} if self.execution.scopes.has_raised() else begin
 
-    async def _adopt(self, begin: Json, outcome: Json) -> Any:
+    async def _adopt(self, begin: JsonObject, outcome: JsonObject) -> Any:
         """Stores the outcome that the step has had in an earlier run."""
         await self.execution.commit([step_record(self.execution.with_host(begin))], outcome)
         await self.order.new_result(self.name)
         return self._recalled(outcome)
 
-    async def _interrupt(self, begin: Json, earlier: EarlierStep | None) -> Any:
+    async def _interrupt(self, begin: JsonObject, earlier: EarlierStep | None) -> Any:
         """Stores that the step was cut off and must not run again."""
         record = {"step": self.name, "interrupted": True}
         begins = [step_record(self.execution.with_host(begin))] if earlier else []
         await self.execution.store_failure(begins, record, None if earlier and earlier.answered else self._call_id)
         return await self._hand_over(record)
 
-    async def _hand_over(self, record: Json, raised: Exception | None = None) -> Any:
+    async def _hand_over(self, record: JsonObject, raised: Exception | None = None) -> Any:
         """Returns the result of a record that this host has just stored."""
         if self._outer:  # a retry or a framework can run the outer step again on this host
             self.execution.journal.note_inner_outcome(record)
@@ -145,18 +145,18 @@ class Task(ABC):
         self.execution.verdict.check()
         return self._result_of(record, raised)
 
-    def _recalled(self, record: Json) -> Any:
+    def _recalled(self, record: JsonObject) -> Any:
         for note in record.get("notes") or ():
             self.execution.note(note)
         self._recall(record)
         return self._result_of(record)
 
-    def _result_of(self, record: Json, raised: Exception | None = None) -> Any:
+    def _result_of(self, record: JsonObject, raised: Exception | None = None) -> Any:
         self.order.last_outcome = self.name
         if record.get("interrupted") and self._call_id is not None:
             return failed_result(record)
         if record.get("interrupted") or "error" in record:
-            raise error_of(record, self.execution.hold.run_id, raised)
+            raise error_of(record, self.execution.held_run.run_id, raised)
         return value_of(record) if "result" in record else _copy_of(record.get("value"))
 
 

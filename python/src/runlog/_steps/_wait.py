@@ -6,7 +6,7 @@ import math
 from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass, field
 
-from .._events import Json
+from .._events import JsonObject
 from .._step import Attempt
 from .._warnings import warn_once
 
@@ -42,7 +42,7 @@ class Wait:
     until: int | None = None
     has_lost: Callable[[], bool] | None = None
     """Only an inbox has this. It returns whether the inbox has lost a race, and so must take nothing."""
-    call: Json | None = None
+    call: JsonObject | None = None
     """What creates the child."""
     is_retry: bool = False
     """Whether it is the pause between two attempts of a step."""
@@ -52,7 +52,7 @@ class Wait:
     """Whether a message has come while the inbox was deaf."""
     happened: float = math.inf
     """When the message was noticed, or the child has ended."""
-    ending: Json = field(default_factory=dict)
+    ending: JsonObject = field(default_factory=dict)
     """The state of a call that has ended."""
     over: asyncio.Future[bool] = field(default_factory=asyncio.Future)
     """Gets False if the wait is abandoned."""
@@ -129,7 +129,7 @@ def warn_of_held_message(inbox: str) -> None:
     warn_once("the inbox %s seems to have lost a race, and leaves a message. Use run.race or keep_listening", inbox)
 
 
-def conditions_of(keys: Iterable[str], *, message: bool) -> Json:
+def conditions_of(keys: Iterable[str], *, message: bool) -> JsonObject:
     """Returns what the cluster must watch for some calls and inboxes."""
     calls = [*itertools.islice(keys, _MAX_KEYS)]
     return ({"message": True} if message else {}) | ({"calls": calls} if calls else {})

@@ -7,7 +7,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 
 from .._clock import Clock
 from .._cluster._nodes import POLL_TIME
-from .._events import Json
+from .._events import JsonObject
 from ._wait import OpenWaits, Wait, conditions_of, warn_of_held_message
 from ._wait_requests import WaitRequests
 
@@ -93,7 +93,7 @@ class Watching:
         elif not answer.get("calls"):
             await asyncio.sleep(began + _AFTER_NOTHING - time.monotonic())
 
-    def _note_calls(self, states: Iterable[Json], calls: Mapping[str, Wait]) -> None:
+    def _note_calls(self, states: Iterable[JsonObject], calls: Mapping[str, Wait]) -> None:
         now = self._clock.now()
         for state in states:
             if state.get("ended") and (wait := calls.get(state["key"])):

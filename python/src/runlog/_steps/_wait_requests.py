@@ -9,8 +9,8 @@ from .._cluster._levels import Levels
 from .._cluster._nodes import Nodes, milliseconds, run_path
 from .._cluster._rejections import CallInDoubt, LookUp, look_up_calls
 from .._errors import RunlogError
-from .._events import Json, to_bytes
-from .._lease._leases import Hold
+from .._events import JsonObject, to_bytes
+from .._lease._leases import HeldRun
 from .._records._exception_codec import cause_of
 
 _MAX_CALLS, _MAX_BYTES = 1000, 500_000  # of one request
@@ -21,13 +21,13 @@ _WRONG_CALL = ("bad_request", "invalid_event", "too_large")
 class WaitRequests:
     """Repeats each request until it has an answer. If the cluster rejects the host, the work on the run stops."""
 
-    def __init__(self, nodes: Nodes, levels: Levels, hold: Hold) -> None:
-        self.nodes, self._levels, self._hold = nodes, levels, hold
-        self._headers = {"Run-Epoch": hold.epoch}
+    def __init__(self, nodes: Nodes, levels: Levels, held_run: HeldRun) -> None:
+        self.nodes, self._levels, self._held_run = nodes, levels, held_run
+        self._headers = {"Run-Epoch": held_run.epoch}
 
     async def require(self, level: int, what: str) -> None:
         """Raises RunlogError with the code `upgrade_pending` if a node would ignore a new member of a call."""
-        while not self._hold.has_stopped:
+        while not self._held_run.has_stopped:
             try:
                 return await self._levels.require(level, what)
             except RunlogError as error:
@@ -36,11 +36,11 @@ class WaitRequests:
             await asyncio.sleep(0.5)
         raise asyncio.CancelledError
 
-    async def create_children(self, calls: Sequence[Json]) -> list[Json]:
+    async def create_children(self, calls: Sequence[JsonObject]) -> list[JsonObject]:
         """Creates the child of each call, unless it exists. It returns the states of the calls."""
         return [state for group in _groups(calls) for state in await self._create(group)]
 
-    async def read_inbox(self) -> Json:
+    async def read_inbox(self) -> JsonObject:
         """Returns the `inputs` of the queued runs, and the `events` that take them."""
         return await self._send("POST", "/inbox", {}, raises=["forbidden"])
 
@@ -52,16 +52,16 @@ class WaitRequests:
             return True
         return bool(answer.get("message"))
 
-    async def watch(self, what: Json, wait: float) -> Json:
+    async def watch(self, what: JsonObject, wait: float) -> JsonObject:
         """Keeps the run, and returns as soon as a `message` is there or some of the `calls` have ended."""
         return await self._send("POST", "/wait", what | {"waitMs": milliseconds(wait)}, wait=wait)
 
-    async def release(self, what: Json) -> None:
+    async def release(self, what: JsonObject) -> None:
         """Gives the run up until the first of some things happens. It raises RunlogError if that fails."""
         if "until" in what:
-            clock = self._hold.clock
+            clock = self._held_run.clock
             what = what | {"until": round(min(what["until"], clock.now() + _MAX_AHEAD)) + clock.skew}
-        await self.nodes.send("POST", run_path(self._hold.run_id, "/wait"), what, headers=self._headers)
+        await self.nodes.send("POST", run_path(self._held_run.run_id, "/wait"), what, headers=self._headers)
 
     async def give_up_place(self) -> None:
         """Lets another run with the same limit begin."""
@@ -78,10 +78,12 @@ class WaitRequests:
                 await asyncio.sleep(pause)
                 pause = min(2 * pause, 1.0)
 
-    async def _create(self, calls: list[Json]) -> list[Json]:
+    async def _create(self, calls: list[JsonObject]) -> list[JsonObject]:
         post = partial(self._send, "POST", "/calls", raises=_WRONG_CALL)
         try:
-            states: list[Json] = (await post({"calls": calls}, look_up=partial(look_up_calls, post, calls)))["calls"]
+            states: list[JsonObject] = (await post({"calls": calls}, look_up=partial(look_up_calls, post, calls)))[
+                "calls"
+            ]
         except RunlogError as error:
             if len(calls) == 1:
                 return [{"key": calls[0]["key"], "ended": True, "error": str(error), "cause": cause_of(error)}]
@@ -93,30 +95,32 @@ class WaitRequests:
         self,
         method: str,
         rest: str,
-        body: Json | None,
+        body: JsonObject | None,
         *,
         wait: float = 0.0,
         raises: Sequence[str] = (),
         look_up: LookUp | None = None,
-    ) -> Json:
-        nodes, run_id = self.nodes, self._hold.run_id
+    ) -> JsonObject:
+        nodes, run_id = self.nodes, self._held_run.run_id
 
-        async def send() -> Json:
-            self._hold.check()
+        async def send() -> JsonObject:
+            self._held_run.raise_if_stopped()
             path, headers = run_path(run_id, rest), self._headers
-            return await nodes.send(method, path, body, headers=headers, patience=math.inf, wait=wait, look_up=look_up)
+            return await nodes.send(
+                method, path, body, headers=headers, retry_timeout=math.inf, wait=wait, look_up=look_up
+            )
 
         try:
             return await nodes.when_upgraded(send, f"run {run_id} waits until the nodes have a newer version")
         except RunlogError as error:
             if error.code in raises and not isinstance(error, CallInDoubt):
                 raise
-            self._hold.stop(error)
+            self._held_run.stop(error)
         raise asyncio.CancelledError
 
 
-def _groups(calls: Sequence[Json]) -> Iterator[list[Json]]:
-    group: list[Json] = []
+def _groups(calls: Sequence[JsonObject]) -> Iterator[list[JsonObject]]:
+    group: list[JsonObject] = []
     size = 0
     for call in calls:
         length = len(to_bytes(call))

@@ -7,14 +7,14 @@ from abc import abstractmethod
 from collections.abc import Callable
 from typing import Any
 
-from .._cluster._levels import ENDINGS, JOBS, UNSET_FIELDS
+from .._cluster._levels import LEVEL_10_ENDINGS, LEVEL_11_JOBS, LEVEL_16_UNSET_FIELDS
 from .._errors import RunlogError, describe
-from .._events import UNSET, Json, step_record, to_text, without_none
+from .._events import UNSET, JsonObject, step_record, to_text, without_none
 from .._records._exception_codec import cause_of
 from .._runtime._agent_tasks import cancel_again
 from .._runtime._race_detection import race_of_caller
 from .._step import key_of
-from .._typed import ALL_SET
+from .._typed import ALL_SET_WARNING
 from .._warnings import warn_once
 from ._execution import Execution
 from ._race_inboxes import Listener
@@ -24,10 +24,12 @@ from ._wait import Abandoned, Wait, warn_of_held_message
 _MAX_YIELDS = 10  # an inbox lets other results go first, but it must not starve
 
 
-async def take_inbox(execution: Execution, escaped: str, wait: float = 0.0, *, listens: bool = False) -> list[Json]:
+async def take_inbox(
+    execution: Execution, escaped: str, wait: float = 0.0, *, listens: bool = False
+) -> list[JsonObject]:
     """Returns the inputs that the next inbox step with an escaped name takes."""
-    until = execution.hold.clock.after(wait) if wait else None
-    inputs: list[Json] = await _InboxTask(execution, escaped, until, listens).run()
+    until = execution.held_run.clock.after(wait) if wait else None
+    inputs: list[JsonObject] = await _InboxTask(execution, escaped, until, listens).run()
     return inputs
 
 
@@ -39,17 +41,17 @@ class _WaitTask(Task):
         self._until, self._around = until, execution.surroundings()
 
     @abstractmethod
-    async def _wait(self) -> Json:
+    async def _wait(self) -> JsonObject:
         """Waits, and returns the step's record when it is stored."""
 
-    async def _produce(self, begin: Json) -> Any:
+    async def _produce(self, begin: JsonObject) -> Any:
         execution = self.execution
         await execution.admit()
         execution.scopes.leave_to_framework(self.name)
         if stored := execution.journal.begins.get(self.name):
             self._until = stored.get("until", self._until)
         else:
-            begin |= {} if self._until is None else execution.hold.clock.members(self._until)
+            begin |= {} if self._until is None else execution.held_run.clock.wait_fields(self._until)
             execution.journal.note_record(begin)
             await execution.writer.commit_shared(step_record(execution.with_host(begin)))
         try:
@@ -58,7 +60,7 @@ class _WaitTask(Task):
             record = await self._store(error=describe(error), cause=cause_of(error))
         return await self._hand_over(record)
 
-    async def _store(self, **outcome: Any) -> Json:
+    async def _store(self, **outcome: Any) -> JsonObject:
         record = {"step": self.name, **outcome}
         await self.execution.writer.commit_shared(step_record(record))
         return record
@@ -67,7 +69,7 @@ class _WaitTask(Task):
 class SleepTask(_WaitTask):
     """Ends at the time that the first host has stored."""
 
-    async def _wait(self) -> Json:
+    async def _wait(self) -> JsonObject:
         await self.execution.waits.wait(Wait(self.name, self._around, self._until))
         return await self._store(value=None)
 
@@ -75,35 +77,35 @@ class SleepTask(_WaitTask):
 class CallTask(_WaitTask):
     """Creates a child run. It ends with the result and its unset fields, or at once for a deferred child."""
 
-    def __init__(self, execution: Execution, escaped: str, members: Json) -> None:
+    def __init__(self, execution: Execution, escaped: str, members: JsonObject) -> None:
         self._call = json.loads(to_text(members))  # a copy, because the caller may change the input later
         super().__init__(execution, escaped)
 
-    async def _wait(self) -> Json:
+    async def _wait(self) -> JsonObject:
         execution = self.execution
         call = {"key": key_of(execution.origin_of(self.name)), **self._call}
-        needed = UNSET_FIELDS if "defer" in call else JOBS
+        needed = LEVEL_16_UNSET_FIELDS if "defer" in call else LEVEL_11_JOBS
         if [*call.get("metadata", ())] == [UNSET] and not await execution.levels.has(needed, math.inf):
-            warn_once(ALL_SET, call.get("agent"), f"the cluster is below level {needed}")
+            warn_once(ALL_SET_WARNING, call.get("agent"), f"the cluster is below level {needed}")
             del call["metadata"]
         if "defer" in call:
-            await execution.requests.require(ENDINGS, "a deferred child")
+            await execution.requests.require(LEVEL_10_ENDINGS, "a deferred child")
             [state] = await execution.requests.create_children([call])
             return await self._store_outcome(state | {"value": None})
         if "metadata" in call:
-            await execution.requests.require(JOBS, "the metadata of a call")
+            await execution.requests.require(LEVEL_11_JOBS, "the metadata of a call")
         if "timeoutMs" in call:
-            await execution.requests.require(ENDINGS, "the timeout of a call")
+            await execution.requests.require(LEVEL_10_ENDINGS, "the timeout of a call")
         await execution.waits.wait(wait := Wait(self.name, self._around, call=call))
         return await self._store_outcome(wait.ending)
 
-    async def _store_outcome(self, state: Json) -> Json:
+    async def _store_outcome(self, state: JsonObject) -> JsonObject:
         if state.get("error") is None:
             return await self._store(value=state.get("value"), **without_none({"unset": state.get("unset")}))
         details = {name: state[name] for name in ("cause", "code", "runId") if state.get(name)}
         return await self._store(error=state["error"], **details)
 
-    def _result_of(self, record: Json, raised: Exception | None = None) -> Any:
+    def _result_of(self, record: JsonObject, raised: Exception | None = None) -> Any:
         return super()._result_of(record, raised), record.get("unset")
 
 
@@ -130,17 +132,17 @@ class _InboxTask(_WaitTask):
             cancel_again(self._cancel)
         return inputs
 
-    async def _wait(self) -> Json:
+    async def _wait(self) -> JsonObject:
         execution = self.execution
         while True:
             if self._until is not None:
                 await execution.waits.wait(Wait(self.name, self._around, self._until, self._has_lost))
             async with execution.inbox_lock:
-                is_over = self._until is None or self._until <= execution.hold.clock.now()
+                is_over = self._until is None or self._until <= execution.held_run.clock.now()
                 if record := await self._take(may_be_empty=is_over):
                     return record
 
-    async def _take(self, *, may_be_empty: bool) -> Json | None:
+    async def _take(self, *, may_be_empty: bool) -> JsonObject | None:
         execution, rejected = self.execution, None
         while True:
             inbox = await execution.requests.read_inbox()
@@ -158,7 +160,7 @@ class _InboxTask(_WaitTask):
             try:
                 if inbox["events"]:
                     self._listener.is_taking = True
-                    self._cancel = await execution.writer.take(events)
+                    self._cancel = await execution.writer.commit_inbox(events)
                 else:
                     await execution.writer.commit(events)
             except RunlogError as error:

@@ -5,8 +5,8 @@ import math
 import time
 
 from .._errors import RunlogError, describe
-from .._lease._drain_gate import Gate
-from .._lease._leases import Hold
+from .._lease._drain_gate import DrainGate
+from .._lease._leases import HeldRun
 from .._records._replay_order import let_code_run
 from .._runtime._asyncio_timeouts import has_timeout, hides_timers
 from .._step import Attempt
@@ -30,12 +30,12 @@ _DEAF_PAUSE = 0.1  # nothing tells when the agent awaits an inbox again
 class Waits:
     """One task looks at all waits of the run whenever something has changed."""
 
-    def __init__(self, requests: WaitRequests, hold: Hold, gate: Gate, *, replayed_steps: int) -> None:
-        self._requests, self._hold, self._gate = requests, hold, gate
+    def __init__(self, requests: WaitRequests, held_run: HeldRun, gate: DrainGate, *, replayed_steps: int) -> None:
+        self._requests, self._held_run, self._gate = requests, held_run, gate
         self._changed = asyncio.Event()
         self._open = OpenWaits()
-        self._watching = Watching(requests, hold.clock, self._open, self._changed.set)
-        self._stay = hold.stay if replayed_steps > _FEW_STEPS else 0.0
+        self._watching = Watching(requests, held_run.clock, self._open, self._changed.set)
+        self._stay = held_run.stay_time if replayed_steps > _FEW_STEPS else 0.0
         self._steps: set[str] = set()  # all steps between their call and their result
         self._working: set[str] = set()  # those of them that do not wait
         self._inbox: str | None = None  # the step that was woken last, if it reads the inbox
@@ -46,7 +46,7 @@ class Waits:
         """Is set while the run counts against `concurrency` and `limit`, so that a step may begin."""
         self.counted.set()
         self._task: asyncio.Task[None] | None = None
-        gate.on_change, hold.clock.on_skip = self._note_part, self._changed.set
+        gate.on_change, held_run.clock.on_skip = self._note_part, self._changed.set
 
     @property
     def rests(self) -> bool:
@@ -54,16 +54,20 @@ class Waits:
         waits = self._waits()
         if self._changed.is_set() or time.monotonic() < self._last_result + _SETTLE_TIME:
             return False
-        return self._only_waits(waits) and all(wait.checked for wait in waits) and not self._due(self._hold.clock.now())
+        return (
+            self._only_waits(waits)
+            and all(wait.checked for wait in waits)
+            and not self._due(self._held_run.clock.now())
+        )
 
     @property
     def seconds_left(self) -> float:
         """The time until the first wait is over, as far as this host knows."""
-        return (min((wait.time for wait in self._waits()), default=math.inf) - self._hold.clock.now()) / 1000
+        return (min((wait.time for wait in self._waits()), default=math.inf) - self._held_run.clock.now()) / 1000
 
     async def refresh(self) -> None:
         """Asks the cluster for messages and ended children, without waiting for the open request."""
-        await self._watching.check_before(self._hold.clock.now())
+        await self._watching.check_before(self._held_run.clock.now())
 
     def begin_step(self, name: str, *, of_agent: bool) -> None:
         """Notes that a step is in progress. The host releases the run only if all such steps wait."""
@@ -88,13 +92,13 @@ class Waits:
 
     async def wait(self, wait: Wait) -> None:
         """Returns when a wait is over. If the host releases the run meanwhile, the caller is cancelled."""
-        self._hold.check()
+        self._held_run.raise_if_stopped()
         self._open.add(wait)
         self._working.discard(wait.name)
         self._changed.set()
         if self._task is None:
             self._task = asyncio.create_task(self._look_until_stop())
-            self._hold.drain_began.add_done_callback(lambda _: self._changed.set())
+            self._held_run.drain_began.add_done_callback(lambda _: self._changed.set())
         try:
             if not await wait.over:
                 raise Abandoned
@@ -117,8 +121,8 @@ class Waits:
     def close(self) -> None:
         """Ends the task and its requests."""
         self._watching.stop()
-        if self._hold.slots:
-            self._hold.slots.watchers.discard(self._changed)
+        if self._held_run.slots:
+            self._held_run.slots.watchers.discard(self._changed)
         if self._task:
             self._task.cancel()
 
@@ -130,29 +134,29 @@ class Waits:
 
     async def _look_until_stop(self) -> None:
         try:
-            while not self._hold.has_stopped:
+            while not self._held_run.has_stopped:
                 await let_code_run()
                 self._changed.clear()
-                timer = self._hold.later(await self._look(), self._changed.set)
+                timer = self._held_run.call_later(await self._look(), self._changed.set)
                 try:
                     await self._changed.wait()
                 finally:
                     timer.cancel()
         except Exception as error:  # the steps would wait for ever
-            self._hold.stop(RunlogError("unreachable", f"a node has given a wrong response: {describe(error)}"))
+            self._held_run.stop(RunlogError("unreachable", f"a node has given a wrong response: {describe(error)}"))
 
     async def _look(self) -> float:
         """Does what is due, and returns the seconds after which that is needed again."""
         if new := [wait for wait in self._waits() if not wait.checked]:
             await self._watching.check_new()
             for wait in new:
-                self._hold.probe.reach("waits", wait.name)
+                self._held_run.probe.reach("waits", wait.name)
         for wait in self._open.all() if self._agent_ended else self._waits():
             if wait.checked and self._is_abandoned(wait):
                 self._end(wait, over=False)
-        if self._due(self._hold.clock.now()):
+        if self._due(self._held_run.clock.now()):
             await self._count()
-            moment = self._hold.clock.now()
+            moment = self._held_run.clock.now()
             if times := [wait.time for wait in self._waits() if wait.time == wait.until and wait.time <= moment]:
                 await self._watching.check_before(max(times))
             self._wake(moment)
@@ -162,7 +166,7 @@ class Waits:
         waits = self._waits()
         pause = self.seconds_left
         has_children = any(wait.call for wait in waits)
-        stay = self._stay if has_children and not self._hold.draining else 0.0
+        stay = self._stay if has_children and not self._held_run.draining else 0.0
         reaction = max(self._last_result + REACTION_TIME, self._last_progress + stay) - time.monotonic()
         only_waits = self._only_waits(waits)
         if only_waits and await self._release(waits, is_long=pause > SHORT_WAIT, is_calm=reaction <= 0):
@@ -217,49 +221,49 @@ class Waits:
 
     async def _release(self, waits: list[Wait], *, is_long: bool, is_calm: bool) -> bool:
         """Releases a run that only waits, if that is right. It returns False if the host keeps the run."""
-        hold = self._hold
-        if (not is_long or hold.probe.is_test) and not hold.draining:
+        held_run = self._held_run
+        if (not is_long or held_run.probe.is_test) and not held_run.draining:
             return False
         is_inside = any(wait.around.attempts or not wait.around.can_release() for wait in waits)
         is_calm = is_calm and not all(wait.is_deaf for wait in waits)  # then the agent waits for something else
-        if hold.claim and is_calm and not is_inside and not self._gate.holds_back and not has_timeout(hold):
+        if held_run.claim and is_calm and not is_inside and not self._gate.holds_back and not has_timeout(held_run):
             await let_code_run()  # a timeout that has just expired is no longer pending, and has not cancelled yet
             if self._changed.is_set():
                 return True
-            if hides_timers(hold):
-                if hold.has_lasting_host and hold.slots and hold.slots.free and not hold.draining:
-                    hold.slots.watchers.add(self._changed)
+            if hides_timers(held_run):
+                if held_run.has_lasting_host and held_run.slots and held_run.slots.free and not held_run.draining:
+                    held_run.slots.watchers.add(self._changed)
                     return False
                 warn_once(
                     "run %s waits without a host. This event loop hides its timers, so a timeout of asyncio around "
                     "that wait does not expire. Use the options `wait` and `timeout`",
-                    hold.run_id,
+                    held_run.run_id,
                 )
             times = [wait.until for wait in waits if wait.until is not None]
             keys = (wait.call["key"] for wait in self._open.all() if wait.call)  # one may have ended just now
             conditions = conditions_of(keys, message=any(wait.message for wait in waits))
-            hold.release_until(conditions | ({"until": min(times)} if times else {}))
-        elif hold.draining:
+            held_run.release_until(conditions | ({"until": min(times)} if times else {}))
+        elif held_run.draining:
             can_repeat = all(attempt.repeat for wait in waits for attempt in wait.around.attempts)
             if not is_inside or (is_long and can_repeat):  # other steps get the time to finish
-                hold.release("the client drains")
-        return hold.has_stopped
+                held_run.release("the client drains")
+        return held_run.has_stopped
 
     async def _uncount(self) -> None:
         """Lets the children have the slot and the place of the run."""
         if self.counted.is_set():
             self.counted.clear()
-            if self._hold.slots:
-                self._hold.slots.give_up(self._hold)
-            if self._hold.has_limit:
+            if self._held_run.slots:
+                self._held_run.slots.give_up(self._held_run)
+            if self._held_run.has_limit:
                 await self._requests.give_up_place()
 
     async def _count(self) -> None:
         """Takes the place first. A run that has a place can wait for a slot, so the other order could block both."""
         if not self.counted.is_set():
-            if self._hold.has_limit:
+            if self._held_run.has_limit:
                 await self._requests.take_place()
-            if self._hold.slots:
-                self._hold.slots.request(self._hold, first=True)
-                await self._hold.slots.granted(self._hold)
+            if self._held_run.slots:
+                self._held_run.slots.request(self._held_run, first=True)
+                await self._held_run.slots.granted(self._held_run)
             self.counted.set()

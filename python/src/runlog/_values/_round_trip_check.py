@@ -10,7 +10,7 @@ from collections import defaultdict
 from collections.abc import Mapping
 from typing import Any
 
-from .._events import Json, to_text
+from .._events import JsonObject, to_text
 from .._warnings import warn_once
 from ._annotations import classes_in, field_annotations, from_json
 from ._paths import Part, Place, parts_of
@@ -38,7 +38,7 @@ def check_arrival(value: Any, data: Any, annotation: Any, place: Place, *, must_
         _warn_of_factories(value, got, place, set())
 
 
-def _check_members(sent: Any, data: Json, cls: type, place: Place) -> None:
+def _check_members(sent: Any, data: JsonObject, cls: type, place: Place) -> None:
     fields = field_annotations(cls)
     names = {field.alias: name for name, field in _model_fields(cls).items()}
     keys = {name: field.serialization_alias for name, field in _model_fields(type(sent)).items()}

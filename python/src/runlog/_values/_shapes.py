@@ -15,7 +15,7 @@ from contextlib import suppress
 from typing import Any
 from zoneinfo import ZoneInfo
 
-from .._events import Json, as_text, to_text
+from .._events import JsonObject, as_text, to_text
 from .._records._class_names import class_name, loaded_class
 from .._warnings import warn_once
 from ._scalars import SCALARS_BY_NAME, is_model, scalar_of
@@ -54,7 +54,7 @@ class Shapes:
         self._classes[name := class_name(cls)] = cls
         return name
 
-    def split(self, value: Any) -> tuple[Any, Json]:
+    def split(self, value: Any) -> tuple[Any, JsonObject]:
         """Returns JSON and a shape. It raises TypeError or ValueError for a part that is not data."""
         cls = type(value)
         if isinstance(value, enum.Enum):
@@ -75,7 +75,7 @@ class Shapes:
             return scalar.write(value), {"scalar": scalar.cls.__name__} | ({"zone": zone} if zone else {})
         raise TypeError(f"Object of type {cls.__name__} is not JSON serializable")
 
-    def join(self, data: Any, shape: Json | None) -> Any:
+    def join(self, data: Any, shape: JsonObject | None) -> Any:
         """Returns the value that `split` has got. It raises LookupError if this process lacks one of its classes."""
         if not shape:
             return data
@@ -99,7 +99,7 @@ class Shapes:
             return _BUILT_IN[shape["built_in"]](data)
         return _instance(self._class(shape["class"]), data, shape) if "class" in shape else data
 
-    def _subclass_of(self, value: Any) -> Json:
+    def _subclass_of(self, value: Any) -> JsonObject:
         cls = type(value)
         if cls not in _COMMON_SUBCLASSES and (cls in _BASES or not self._is_annotated(cls)):
             return {}
@@ -113,7 +113,7 @@ class Shapes:
             warn_once(LOST_FACTORY, "the result of a step")
         return {"subclass": self.prefer(cls)}
 
-    def _split_dict(self, value: dict[Any, Any]) -> tuple[Json, Json]:
+    def _split_dict(self, value: dict[Any, Any]) -> tuple[JsonObject, JsonObject]:
         data, parts, keys = {}, {}, {}
         for key, part in value.items():
             name = key if type(key) is str else _key_text(key)
@@ -128,12 +128,12 @@ class Shapes:
                 parts[name] = shape
         return data, {name: member for name, member in {"parts": parts, "keys": keys}.items() if member}
 
-    def _split_items(self, value: Any) -> tuple[list[Any], Json]:
+    def _split_items(self, value: Any) -> tuple[list[Any], JsonObject]:
         items = [self.split(item) for item in value]
         if isinstance(value, set | frozenset):
             items.sort(key=lambda item: to_text(item[0]))
         parts = {str(at): shape for at, (_, shape) in enumerate(items) if shape}
-        shape: Json = {}
+        shape: JsonObject = {}
         if parts:
             is_uniform = all(other == items[0][1] for _, other in items)
             shape = {"each": items[0][1]} if is_uniform else {"parts": parts}
@@ -143,7 +143,7 @@ class Shapes:
             shape["built_in"] = next(name for name, cls in _BUILT_IN.items() if isinstance(value, cls))
         return [data for data, _ in items], shape
 
-    def _split_dataclass(self, value: Any) -> tuple[Json, Json]:
+    def _split_dataclass(self, value: Any) -> tuple[JsonObject, JsonObject]:
         cls = type(value)
         fields = [field.name for field in dataclasses.fields(cls) if hasattr(value, field.name)]
         for name in getattr(value, "__dict__", {}).keys() - fields:
@@ -152,7 +152,7 @@ class Shapes:
         data, shape = self._split_dict({name: getattr(value, name) for name in fields})
         return data, shape | {"class": self.prefer(cls)}
 
-    def _split_model(self, model: Any) -> tuple[Any, Json]:
+    def _split_model(self, model: Any) -> tuple[Any, JsonObject]:
         cls = type(model)
         self.lost.update(f"{cls.__name__}.{name}" for name in _lost_private_attributes(model))
         for name, field in cls.model_fields.items():
@@ -170,7 +170,7 @@ class Shapes:
                 shape["unset"] = unset
         return data, shape | {"class": self.prefer(cls)}
 
-    def _key(self, name: str, shape: Json | None) -> Any:
+    def _key(self, name: str, shape: JsonObject | None) -> Any:
         return name if shape is None else self.join(name if shape["is_text"] else json.loads(name), shape)
 
     def _class(self, name: str) -> type:
@@ -183,10 +183,10 @@ class Shapes:
 class _Portable(Shapes):
     """Writes JSON that travels without its shape. So a model has the form that its own validation reads."""
 
-    def split(self, value: Any) -> tuple[Any, Json]:
+    def split(self, value: Any) -> tuple[Any, JsonObject]:
         return super().split(dict(value) if isinstance(value, Mapping) else value)
 
-    def _split_model(self, model: Any) -> tuple[Any, Json]:
+    def _split_model(self, model: Any) -> tuple[Any, JsonObject]:
         return model.model_dump(mode="json", by_alias=True, round_trip=True), {}
 
 
@@ -246,7 +246,7 @@ def _subclass_instance(cls: type, data: Any) -> Any:
     return value
 
 
-def _instance(cls: Any, data: Any, shape: Json) -> Any:
+def _instance(cls: Any, data: Any, shape: JsonObject) -> Any:
     if issubclass(cls, enum.Enum):
         return member_of(cls, data)
     if is_model(cls) and shape.get("validates"):

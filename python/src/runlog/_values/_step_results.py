@@ -13,7 +13,7 @@ from collections.abc import Awaitable, Callable, Coroutine
 from contextlib import suppress
 from typing import Any, get_args, get_origin
 
-from .._events import Json, as_text, to_text
+from .._events import JsonObject, as_text, to_text
 from .._warnings import warn_once
 from ._annotations import classes_in, field_annotations, from_json
 from ._paths import with_place
@@ -34,14 +34,14 @@ class Results:
         """Unless `exact` is set, a value that JSON takes has lists for its tuples, and texts for its keys."""
         self._fn, self._exact, self._shapes = fn, exact, Shapes(self._is_annotated)
 
-    def write(self, value: Any) -> tuple[str, Json]:
+    def write(self, value: Any) -> tuple[str, JsonObject]:
         """Returns the JSON text and the shape of a value. It raises an exception unless `read` can read them."""
         try:
             return self._write(value)
         except (TypeError, ValueError) as error:
             raise with_place(error, value, "the result", lambda part: self._shapes.split(part)[0]) from None
 
-    def _write(self, value: Any) -> tuple[str, Json]:
+    def _write(self, value: Any) -> tuple[str, JsonObject]:
         try:
             text = to_text(value)
         except TypeError:
@@ -60,7 +60,7 @@ class Results:
         if lost := ", ".join(sorted(self._shapes.lost)):
             warn_once(_LOST, step, lost, about=lost)
 
-    def read(self, step: str, data: Any, shape: Json) -> Any:
+    def read(self, step: str, data: Any, shape: JsonObject) -> Any:
         """Returns a stored value. If its class has moved or has another name now, the annotation takes its place."""
         for cls in classes_in(annotation := self._annotation):
             self._shapes.prefer(cls)
@@ -72,7 +72,7 @@ class Results:
                 raise TypeError(f"cannot read the result of the step {step}: {error}. {advice}") from None
         return from_json(data, annotation, f"the result of the step {step}")
 
-    def _shape_within_json(self, value: Any, text: str) -> Json:
+    def _shape_within_json(self, value: Any, text: str) -> JsonObject:
         """Programs rely on the forms that JSON gives. So an enum keeps its class only if the annotation names it.
 
         A Counter, another subclass or an annotated NamedTuple also keeps it if those forms change nothing else.

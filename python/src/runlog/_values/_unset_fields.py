@@ -14,22 +14,22 @@ from collections import deque
 from collections.abc import Collection, Mapping
 from typing import Any
 
-from .._events import Json, as_text, object_in, to_text
+from .._events import JsonObject, as_text, object_in, to_text
 from ._scalars import is_model
 from ._shapes import to_json
 
 _SEQUENCES = (list, tuple, deque)
 
 
-def describe_unset(value: Any) -> list[Json]:
+def describe_unset(value: Any) -> list[JsonObject]:
     """Returns the description of a value. It is empty if all fields were set."""
-    entries: list[Json] = []
+    entries: list[JsonObject] = []
     indexes: dict[str, int] = {}
 
     def add(part: Any) -> int | None:
         if part is None or isinstance(part, str | int | float):
             return None
-        entry: Json = {}
+        entry: JsonObject = {}
         if is_model(type(part)) and (unset := sorted(_optional_fields(part) - part.model_fields_set)):
             entry["unset"] = unset
         members = {name: add(one) for name, one in _members_of(part).items()}
@@ -93,7 +93,7 @@ def _optional_fields(model: Any) -> set[str]:
     return {name for name, field in type(model).model_fields.items() if not field.is_required() and not field.exclude}
 
 
-def _members_of(value: Any) -> Json:
+def _members_of(value: Any) -> JsonObject:
     cls = type(value)
     if is_model(cls):  # an excluded field can lead back to its owner
         fields = {name: vars(value).get(name) for name, field in cls.model_fields.items() if not field.exclude}

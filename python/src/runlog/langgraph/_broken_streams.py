@@ -12,7 +12,7 @@ from langchain_core.callbacks import BaseCallbackHandler
 from langchain_core.language_models import BaseChatModel
 from langchain_core.outputs import ChatGenerationChunk, ChatResult
 
-from .._breaks import StreamEndedEarly, is_break
+from .._breaks import StreamEndedEarly, is_broken_stream
 from ._handler_group import handlers_in
 from ._live_events import Display
 from ._private_api import extend_model_calls, without_stream
@@ -69,7 +69,7 @@ class _Repetition:
         streams = handlers_in(options.get("run_manager"), Streams)
         is_empty = isinstance(error, ValueError) and str(error).startswith("No generations found in stream")
         has_begun = any(options["run_manager"].run_id in one.begun for one in streams)
-        is_broken = is_empty or is_break(error, has_begun=has_begun)
+        is_broken = is_empty or is_broken_stream(error, has_begun=has_begun)
         plain = without_stream(model, options, is_async=is_async) if streams and is_broken else None
         if not plain:
             raise error

@@ -14,7 +14,7 @@ from langgraph.pregel import Pregel
 
 from .._cluster._history import has_deleted_runs, read_first_messages
 from .._errors import RunlogError
-from .._events import Json
+from .._events import JsonObject
 from ._checkpoint_import_messages import read_turns, said_in
 from ._checkpoint_import_overlap import overlap_of
 from ._checkpointer import Saver
@@ -44,19 +44,19 @@ class OldChat:
         subgraphs = graph.get_subgraphs(recurse=True)
         self._declared = {name for name, one in subgraphs if getattr(one, "checkpointer", None) is True}
 
-    async def copy_to(self, saver: Saver, conversation: list[Json]) -> None:
+    async def copy_to(self, saver: Saver, conversation: list[JsonObject]) -> None:
         """Gives a branch without a checkpoint the chat's state, unless that could bring deleted content back.
 
         The copy is one step record, so a new host has all of it or reads the chat again.
         """
-        store, hold = saver.store, saver.store.execution.hold
-        if store.state.newest_checkpoint(hold.thread_id) or hold.thread_id in store.state.deleted_threads:
+        store, held_run = saver.store, saver.store.execution.held_run
+        if store.state.newest_checkpoint(held_run.thread_id) or held_run.thread_id in store.state.deleted_threads:
             return
-        if await has_deleted_runs(store.execution.nodes, hold.thread_id, hold.patience):
+        if await has_deleted_runs(store.execution.nodes, held_run.thread_id, held_run.retry_timeout):
             return
         if not (newest := await self._newest("")):
             return
-        first_input = await read_first_messages(store.execution.nodes, hold.thread_id, hold.patience)
+        first_input = await read_first_messages(store.execution.nodes, held_run.thread_id, held_run.retry_timeout)
         old = await read_turns(self._history(newest, conversation))
         kept = await asyncio.to_thread(overlap_of, old, conversation, first_input)
         if not kept.turns:
@@ -81,7 +81,7 @@ class OldChat:
         await store.commit(operations)
 
     async def _history(
-        self, saved: CheckpointTuple, conversation: list[Json]
+        self, saved: CheckpointTuple, conversation: list[JsonObject]
     ) -> AsyncIterator[tuple[CheckpointTuple, Any]]:
         """Yields a checkpoint with its messages. Its ancestors follow, unless an id shows that nothing was edited."""
         messages = await self._messages(saved)
@@ -131,9 +131,11 @@ class OldChat:
         return sorted(namespace for namespace in namespaces if namespace and ":" not in namespace)
 
     async def _operations(self, saver: Saver, namespace: str, saved: CheckpointTuple) -> list[Operation]:
-        place, id = [saver.store.execution.hold.thread_id, namespace], saved.checkpoint["id"]
+        place, id = [saver.store.execution.held_run.thread_id, namespace], saved.checkpoint["id"]
 
-        def copy(id: str, parent_id: str | None, values: Json, writes: Sequence[PendingWrite]) -> Iterator[Operation]:
+        def copy(
+            id: str, parent_id: str | None, values: JsonObject, writes: Sequence[PendingWrite]
+        ) -> Iterator[Operation]:
             body = [{**saved.checkpoint, **_numbered(saved.checkpoint), "id": id, "channel_values": {}}, saved.metadata]
             dumped = {channel: saver.dump(value) for channel, value in values.items()}
             yield ["checkpoint", *place, id, parent_id, saver.dump(body), dumped]
@@ -150,13 +152,13 @@ class OldChat:
         parent = [*copy(_DELTAS, None, await self._with_transcripts(saved, seeds), deltas)] if seeds or deltas else []
         return [*parent, *copy(id, _DELTAS if parent else None, values, pending)]
 
-    async def _state(self, saved: CheckpointTuple) -> Json:
+    async def _state(self, saved: CheckpointTuple) -> JsonObject:
         """Reads a checkpoint of the outer graph through its channels, which compute the values that it lacks."""
         state = (await _read(self._graph.aget_state, self._graph.get_state, self._config_of(saved.config))).values
         written = saved.checkpoint["channel_versions"]
         return {name: value for name, value in state.items() if name in written} if isinstance(state, dict) else {}
 
-    async def _deltas(self, saved: CheckpointTuple) -> tuple[Json, list[PendingWrite]]:
+    async def _deltas(self, saved: CheckpointTuple) -> tuple[JsonObject, list[PendingWrite]]:
         """Returns the last stored values of the state's keys that a checkpoint lacks, and the writes since then."""
         missing = saved.checkpoint["channel_versions"].keys() - saved.checkpoint["channel_values"].keys()
         channels = sorted(name for name in missing if ":" not in name and name != START)
@@ -170,7 +172,7 @@ class OldChat:
         seeds = {channel: history["seed"] for channel, history in read.items() if "seed" in history}
         return seeds, [write for history in read.values() for write in history["writes"]]
 
-    async def _with_transcripts(self, saved: CheckpointTuple, values: Json) -> Json:
+    async def _with_transcripts(self, saved: CheckpointTuple, values: JsonObject) -> JsonObject:
         """Returns values with the messages in place of each pointer to them."""
         whole, old, config = {**values}, self._checkpointer, self._config_of(saved.config)
         for channel, value in values.items():
@@ -185,8 +187,8 @@ class OldChat:
 
 async def covered_by_copy(saver: Saver) -> set[str]:
     """Returns the ids of the imported messages that the newest checkpoint stands for, if it is a copy."""
-    saved = await saver.aget_tuple({"configurable": {"thread_id": saver.store.execution.hold.thread_id}})
-    return {*cast(Json, saved.metadata).get(_COVERED, ())} if saved else set()
+    saved = await saver.aget_tuple({"configurable": {"thread_id": saver.store.execution.held_run.thread_id}})
+    return {*cast(JsonObject, saved.metadata).get(_COVERED, ())} if saved else set()
 
 
 async def _read(

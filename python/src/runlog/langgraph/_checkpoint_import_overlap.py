@@ -5,7 +5,7 @@ from itertools import pairwise
 from typing import NamedTuple
 
 from .._errors import RunlogError
-from .._events import Json
+from .._events import JsonObject
 from ._checkpoint_import_messages import OldTurns, Said, said_in
 
 _PAIR = 3  # a pair outweighs a user message that both sides skip because they have different texts for it
@@ -36,7 +36,7 @@ class _Match(NamedTuple):
     stored: int = 0
 
 
-def overlap_of(old: OldTurns, conversation: Sequence[Json], first_input: Sequence[Json]) -> Overlap:
+def overlap_of(old: OldTurns, conversation: Sequence[JsonObject], first_input: Sequence[JsonObject]) -> Overlap:
     """Both lists end with a new message. Raises if the place is unclear or has no checkpoint."""
     shown, new_ids = said_in(conversation[:-1]), {one["id"] for one in conversation[-1:] if one["role"] == "user"}
     end = next((at for at, one in enumerate(old.messages) if one.id in new_ids), len(old.messages))

@@ -84,11 +84,11 @@ class Saver(BaseCheckpointSaver[int]):
 
     def first_step(self, namespace: str) -> int | None:
         """Returns the step at which an earlier host of this run has begun or resumed a graph of `invoke`."""
-        hold, step = self.store.execution.hold, None
-        continues = hold.lease_number > 1 or hold.is_retry
+        held_run, step = self.store.execution.held_run, None
+        continues = held_run.lease_number > 1 or held_run.is_retry
         for change in reversed(self.store.history) if self._display and continues else ():
-            for operation in reversed(change.operations) if change.run_id == hold.run_id else ():
-                if operation[:3] == ["checkpoint", hold.thread_id, namespace]:
+            for operation in reversed(change.operations) if change.run_id == held_run.run_id else ():
+                if operation[:3] == ["checkpoint", held_run.thread_id, namespace]:
                     metadata = self.load(operation[5])[1]
                     step = int(metadata["step"])
                     if metadata.get("source") == "input":
@@ -107,7 +107,7 @@ class Saver(BaseCheckpointSaver[int]):
 
     def unfinished(self) -> Iterator[tuple[str, CheckpointTuple]]:
         """Yields the newest checkpoint of the outer graph, and those of the subgraphs that have begun since then."""
-        state, thread = self.store.state, self.store.execution.hold.thread_id
+        state, thread = self.store.state, self.store.execution.held_run.thread_id
         newest: dict[str, str] = {}
         for its_thread, namespace in sorted(state.checkpoints, key=lambda key: len(key[1])):  # outer graphs first
             if its_thread != thread or not (id := state.newest_checkpoint(thread, namespace)):
@@ -122,10 +122,10 @@ class Saver(BaseCheckpointSaver[int]):
         execution = self.store.execution
         if not (error := divergence(saved, nodes, channels)):
             return
-        if running_loop() is execution.hold.loop:
+        if running_loop() is execution.held_run.loop:
             execution.fail(error)
         else:
-            execution.hold.loop.call_soon_threadsafe(execution.fail, error)
+            execution.held_run.loop.call_soon_threadsafe(execution.fail, error)
         raise error
 
     async def aget_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
@@ -225,7 +225,7 @@ class Saver(BaseCheckpointSaver[int]):
     # A synchronous node that invokes a subgraph uses these, from its thread.
 
     def get_tuple(self, config: RunnableConfig) -> CheckpointTuple | None:
-        return wait_for(self.store.execution.hold.loop, lambda: self.aget_tuple(config))
+        return wait_for(self.store.execution.held_run.loop, lambda: self.aget_tuple(config))
 
     def put(
         self,
@@ -236,13 +236,15 @@ class Saver(BaseCheckpointSaver[int]):
     ) -> RunnableConfig:
         if waits_for_checkpoints(config):  # with another durability, the writes can come later or never
             self.write_order.wait(_place_of(config)[1], metadata["step"])
-        return wait_for(self.store.execution.hold.loop, lambda: self.aput(config, checkpoint, metadata, new_versions))
+        return wait_for(
+            self.store.execution.held_run.loop, lambda: self.aput(config, checkpoint, metadata, new_versions)
+        )
 
     def put_writes(
         self, config: RunnableConfig, writes: Sequence[tuple[str, Any]], task_id: str, task_path: str = ""
     ) -> None:
         try:
-            wait_for(self.store.execution.hold.loop, lambda: self.aput_writes(config, writes, task_id, task_path))
+            wait_for(self.store.execution.held_run.loop, lambda: self.aput_writes(config, writes, task_id, task_path))
         finally:  # the loop can have ended
             self.write_order.written(task_id)
 

@@ -30,18 +30,18 @@ class Draining(BaseCallbackHandler):
     async def on_chain_start(self, serialized: Any, inputs: Any, *, run_id: uuid.UUID, **details: Any) -> None:
         """A graph without checkpoints, or in a thread, is only a part of the node around it."""
         namespace = node_namespace(details)
-        if not namespace or asyncio.get_running_loop() is not self._execution.hold.loop:
+        if not namespace or asyncio.get_running_loop() is not self._execution.held_run.loop:
             return
         is_task = details["metadata"].get("langgraph_path", [None])[-1] is True  # of the functional API
         if is_task or namespace.rpartition("|")[0] in self._stored_graphs:
             await self._execution.admit(lambda: self.cut_off(namespace.rpartition("|")[0]))
             self._must_finish[namespace], self._namespaces[run_id] = False, namespace
             self._execution.gate.begin(namespace)
-            self._execution.hold.probe.node("before", namespace)
+            self._execution.held_run.probe.node("before", namespace)
 
     def on_chain_end(self, outputs: Any, *, run_id: uuid.UUID, **_: Any) -> None:
         if namespace := self._namespaces.pop(run_id, None):  # the node goes on until its writes are stored
-            self._execution.hold.probe.node("after", namespace)
+            self._execution.held_run.probe.node("after", namespace)
 
     async def on_chain_error(self, error: BaseException, *, run_id: uuid.UUID, **_: Any) -> None:
         if namespace := self._namespaces.pop(run_id, None):
@@ -82,7 +82,7 @@ class Draining(BaseCallbackHandler):
             if namespace.endswith(task_id):
                 self._end(namespace)
                 if task_id:
-                    self._execution.hold.probe.node("stored", namespace)
+                    self._execution.held_run.probe.node("stored", namespace)
 
     def _end(self, namespace: str) -> None:
         self._must_finish.pop(namespace, None)

@@ -27,7 +27,7 @@ from langgraph.prebuilt.tool_node import ToolCallRequest
 from langgraph.types import Command, Interrupt
 
 from .._call_ids import logged_id
-from .._events import INTERRUPTED, Json
+from .._events import INTERRUPTED, JsonObject
 from .._records._failures import (
     error_members,
     failed_result,
@@ -69,7 +69,7 @@ class _Call:
     repeat: bool
     no_repeat: Collection[str]
     """The tools that its `durable_tools` protects."""
-    edit: Json | None
+    edit: JsonObject | None
     """The `name` and `args` from a reviewer."""
     namespace: str
     id: str
@@ -120,7 +120,7 @@ class ToolCalls(BaseCallbackHandler):
         self._saver, self._display, self._answers, self._timeout = saver, display, answers, timeout
         self._store, self._execution = saver.store, saver.store.execution
         self._contexts, self._draining, self._earlier = contexts, draining, earlier
-        self.loop = self._execution.hold.loop
+        self.loop = self._execution.held_run.loop
         self._framework = Framework(
             self._place,
             pauses=(GraphBubbleUp,),
@@ -132,7 +132,7 @@ class ToolCalls(BaseCallbackHandler):
         self._locks: defaultdict[str, defaultdict[str, asyncio.Lock]] = defaultdict(lambda: defaultdict(asyncio.Lock))
         self._interrupts: defaultdict[str, dict[str, Interrupt]] = defaultdict(dict)
         self._uses: defaultdict[str, Counter[str]] = defaultdict(Counter)
-        self._failures: dict[str, tuple[str | None, Json]] = {}
+        self._failures: dict[str, tuple[str | None, JsonObject]] = {}
         self._unfinished: dict[str, tuple[_Call, Attempt]] = {}  # their tools run, or were cancelled
         self._nodes: dict[uuid.UUID, str] = {}
 
@@ -243,7 +243,7 @@ class ToolCalls(BaseCallbackHandler):
         if (namespace := self._nodes.pop(run_id, None)) and isinstance(error, GraphInterrupt):
             check_pause(f"{escape(namespace)}#1", self._execution.journal.begun)
 
-    def on_tool_start(self, serialized: Json, input_str: str, **details: Any) -> None:
+    def on_tool_start(self, serialized: JsonObject, input_str: str, **details: Any) -> None:
         """An agent inside a tool can have the tools of the outer agent without its middleware, as in Deep Agents."""
         name, around = serialized.get("name", ""), _calls_around.get()
         if not _may_run_again() or not _is_protected_outside(name):
@@ -263,7 +263,7 @@ class ToolCalls(BaseCallbackHandler):
         except KeyError:  # a log filter asks between two nodes, and a chain has called the graph
             return ""
         except RuntimeError:  # in Python 3.10, LangGraph does not know in which async node it is
-            return self._store.state.newest_checkpoint(self._execution.hold.thread_id) or ""
+            return self._store.state.newest_checkpoint(self._execution.held_run.thread_id) or ""
 
     def _has_checkpoints(self, config: RunnableConfig) -> bool:
         """Without checkpoints, a new host would ask the model again, and would get a call with another id."""
@@ -271,7 +271,7 @@ class ToolCalls(BaseCallbackHandler):
         graph = config["configurable"]["checkpoint_ns"].rpartition("|")[0]
         return isinstance(checkpointer_of(config), Saver) and (is_task or graph in self._saver.opened)
 
-    def _identify(self, asked: ToolCall, edit: Json | None, namespace: str) -> str:
+    def _identify(self, asked: ToolCall, edit: JsonObject | None, namespace: str) -> str:
         """Returns the key of a call. A node can use an id twice, or for other arguments next time."""
         state, place = self._store.state, f"{namespace} {asked['id'] and logged_id(asked['id'])}"
         call = f"{place} {_checksum(asked)}"
@@ -309,7 +309,7 @@ class ToolCalls(BaseCallbackHandler):
         self._draining.let_finish(call.namespace)
         self._earlier.continue_as(name, call.id)
         attempt = self._execution.new_attempt(name)
-        gate, probe = self._execution.gate, self._execution.hold.probe
+        gate, probe = self._execution.gate, self._execution.held_run.probe
         with gate.running(attempt), probe.step(name, repeat=call.repeat, ordered=False):
             await self._begin(name, call)
             return await self._attempt(attempt, call)
@@ -338,7 +338,7 @@ class ToolCalls(BaseCallbackHandler):
 
     async def _store_outcome(self, attempt: Attempt, call: _Call, result: Result, changes: list[Operation]) -> None:
         shown = self._result_events(call, result)
-        outcome: Json = {"result": "text"} if shown else {"value": None}
+        outcome: JsonObject = {"result": "text"} if shown else {"value": None}
         if self._earlier.is_refused(call.key, repeat=call.repeat):  # the node takes a success for final
             outcome = {"error": "a person has refused the call"}
         if attempt.timeout:
@@ -354,9 +354,9 @@ class ToolCalls(BaseCallbackHandler):
             has_asked = call.key in self._store.state.tool_questions
             if corrections := self._display.of_earlier_call(call.id, call.edit, has_asked=has_asked):
                 await self._store.commit([], corrections=corrections)
-        record, hold = {"begin": name}, self._execution.hold
+        record, held_run = {"begin": name}, self._execution.held_run
         if self._store.answers():  # a run with another answer needs the call and its key
-            record |= {"call": call.key} | ({"firstRunId": hold.first_run_id} if hold.is_retry else {})
+            record |= {"call": call.key} | ({"firstRunId": held_run.first_run_id} if held_run.is_retry else {})
         operations = [] if call.repeat else [["tool_begin", call.key]]
         operations += [["settle", call.id]] if call.id in self._store.state.effects else []
         if operations:
@@ -364,7 +364,7 @@ class ToolCalls(BaseCallbackHandler):
         else:
             await self._execution.begin(record, call.shown_id, may_defer=call.repeat)
 
-    def _result_events(self, call: _Call, result: Result) -> list[Json]:
+    def _result_events(self, call: _Call, result: Result) -> list[JsonObject]:
         own = [message for message in results_in(result) if logged_id(message.tool_call_id) == call.id]
         return self._display.result_events(call.namespace.rpartition("|")[0], own[0]) if own else []
 
@@ -375,11 +375,11 @@ class ToolCalls(BaseCallbackHandler):
             answers.append(self._answers[own_id])
         number = renumber(call.request.runtime.config, answers, first_subgraph=int(own_id[:12], 16))
         call.writes = watch_writes(call.request.runtime.config)
-        hold, progress = self._execution.hold, self._execution.progress
+        held_run, progress = self._execution.held_run, self._execution.progress
         try:
             self._unfinished[call.key] = call, attempt
-            work = functools.partial(hooked_in_task, hold, attempt, call.run)
-            result = await detached(progress, hold, attempt, work, self._timeout)
+            work = functools.partial(hooked_in_task, held_run, attempt, call.run)
+            result = await detached(progress, held_run, attempt, work, self._timeout)
         except BaseException as error:
             if isinstance(error, Exception):  # after a cancel, the call stays unfinished
                 del self._unfinished[call.key]
@@ -396,15 +396,20 @@ class ToolCalls(BaseCallbackHandler):
                 self.asking.update(dict.fromkeys(ids, call.shown_id))
             elif isinstance(error, Exception) and not isinstance(error, GraphBubbleUp):
                 # A call has only one result, and the node's retry policy may still run this one again.
-                members = error_members(error, hold.run_id)
+                members = error_members(error, held_run.run_id)
                 self._failures[call.key] = call.shown_id, {"step": attempt.name, **members, **attempt.measures()}
-                note_failed(error, hold.run_id, attempt.name)
+                note_failed(error, held_run.run_id, attempt.name)
             raise
         del self._unfinished[call.key]
         return result
 
     async def _store_result(
-        self, call: _Call, result: Result, events: list[Json], record: Json | None, changes: Sequence[Operation] = ()
+        self,
+        call: _Call,
+        result: Result,
+        events: list[JsonObject],
+        record: JsonObject | None,
+        changes: Sequence[Operation] = (),
     ) -> None:
         for message in results_in(result):
             message.id = message.id or str(uuid.uuid4())
@@ -423,7 +428,7 @@ _current_calls: ContextVar[ToolCalls | None] = ContextVar("runlog_tool_calls", d
 _calls_around: ContextVar[tuple[_Call, ...]] = ContextVar("runlog_calls_around", default=())
 
 
-def _checksum(call: ToolCall | Json) -> str:
+def _checksum(call: ToolCall | JsonObject) -> str:
     content = json.dumps([call["name"], call["args"]], default=lambda value: type(value).__name__)
     return f"{zlib.crc32(content.encode()):x}"
 

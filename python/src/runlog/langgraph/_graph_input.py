@@ -6,35 +6,42 @@ from typing import Any
 from langchain_core.messages import AIMessage, BaseMessage, HumanMessage, ToolMessage
 
 from .._call_ids import logged_id, provider_id
-from .._conversation import LEFT_OUT, NOT_ANSWERED, noted, readable, source_of, with_notes
-from .._events import Json, as_text, parse_object
+from .._conversation import (
+    ATTACHMENT_PLACEHOLDER,
+    MISSING_RESULT,
+    part_or_placeholder,
+    readable_messages,
+    source_of,
+    with_placeholders,
+)
+from .._events import JsonObject, as_text, parse_object
 from ._message_lookup import calls_in
 
 _BLOCK_TYPES = {"image": "image", "audio": "audio", "video": "video", "document": "file"}
 
 
-def human_message(message: Json) -> HumanMessage:
+def human_message(message: JsonObject) -> HumanMessage:
     """Converts the AG-UI message of a user."""
     content = message.get("content") or ""
     return HumanMessage(content if isinstance(content, str) else [_block(part) for part in content], id=message["id"])
 
 
-def parts_of(content: Any, before: Any) -> str | list[Json]:
+def parts_of(content: Any, before: Any) -> str | list[JsonObject]:
     """Converts the edited content of a user's message back. It keeps the attachments of `before` that are left."""
     if isinstance(content, str):
         return content
-    parts: list[Json] = []
+    parts: list[JsonObject] = []
     for at, block in enumerate(content):
-        if block == LEFT_OUT and isinstance(before, list) and len(before) == len(content):
+        if block == ATTACHMENT_PLACEHOLDER and isinstance(before, list) and len(before) == len(content):
             parts.append(before[at])  # only the model gets the note
         elif isinstance(block, str) or block.get("type") == "text":
             parts.append({"type": "text", "text": block if isinstance(block, str) else block["text"]})
         elif isinstance(before, list):
-            parts += [part for part in before if _block(noted(part)) == block][:1]
+            parts += [part for part in before if _block(part_or_placeholder(part)) == block][:1]
     return parts
 
 
-def unseen(conversation: Sequence[Json], given: Collection[str], run_ids: Collection[str]) -> list[Json]:
+def unseen(conversation: Sequence[JsonObject], given: Collection[str], run_ids: Collection[str]) -> list[JsonObject]:
     """Returns the messages that the graph has not got: new ones of the user, and answers that it has not written.
 
     Such answers were imported, or come from another agent. `run_ids` has the runs of the graph.
@@ -48,27 +55,27 @@ def unseen(conversation: Sequence[Json], given: Collection[str], run_ids: Collec
     ]
 
 
-def is_subagents(message: Json) -> bool:
+def is_subagents(message: JsonObject) -> bool:
     """Reports whether a subagent has written a message of the conversation."""
     return bool(message.get("subagentRunId"))
 
 
-def _is_reply(message: Json) -> bool:
+def _is_reply(message: JsonObject) -> bool:
     return message["role"] == "assistant" and not is_subagents(message)
 
 
-def writer_of(message: Json, run_ids: Collection[str]) -> str | None:
+def writer_of(message: JsonObject, run_ids: Collection[str]) -> str | None:
     """Returns the one of some runs whose host has written an answer."""
     run_id = str(message["id"]).rsplit("-", 2)[0]
     return run_id if run_id in run_ids else None
 
 
-def from_conversation(messages: Sequence[Json], conversation: Sequence[Json]) -> list[BaseMessage]:
+def from_conversation(messages: Sequence[JsonObject], conversation: Sequence[JsonObject]) -> list[BaseMessage]:
     """Converts some messages of a conversation. An answer brings the results of its calls."""
-    return [converted for message in readable([*messages]) for converted in _converted(message, conversation)]
+    return [converted for message in readable_messages([*messages]) for converted in _converted(message, conversation)]
 
 
-def without_known(input: Sequence[Any], conversation: Sequence[Json], state: Sequence[BaseMessage]) -> list[Any]:
+def without_known(input: Sequence[Any], conversation: Sequence[JsonObject], state: Sequence[BaseMessage]) -> list[Any]:
     """Converts the messages of `run.messages` in a host's own input, and drops those that the state has.
 
     An answer has another id in the state, so the model would get it twice.
@@ -80,18 +87,20 @@ def without_known(input: Sequence[Any], conversation: Sequence[Json], state: Seq
             messages.append(one)
         elif one["role"] in ("user", "assistant") and one["id"] not in ids:
             is_known = one["role"] == "assistant" and any(is_answer(one, old) for old in state)
-            messages += [] if is_known else _converted(one if at == len(input) else with_notes(one), conversation)
+            messages += (
+                [] if is_known else _converted(one if at == len(input) else with_placeholders(one), conversation)
+            )
     return messages
 
 
-def is_answer(message: Json, answer: BaseMessage) -> bool:
+def is_answer(message: JsonObject, answer: BaseMessage) -> bool:
     """Reports whether an answer in the conversation is a message of the graph."""
     calls, ids = message.get("toolCalls") or (), calls_in(answer)
     has_calls = bool(calls) == bool(ids) and all(is_call(one["id"], id) for one, id in zip(calls, ids, strict=False))
     return answer.type == "ai" and has_calls and (message.get("content") or "") == answer.text
 
 
-def _converted(message: Json, conversation: Sequence[Json]) -> list[BaseMessage]:
+def _converted(message: JsonObject, conversation: Sequence[JsonObject]) -> list[BaseMessage]:
     if message["role"] == "user":
         return [human_message(message)]
     calls = [
@@ -104,18 +113,20 @@ def _converted(message: Json, conversation: Sequence[Json]) -> list[BaseMessage]
     return [AIMessage(text, tool_calls=calls, id=message["id"]), *results]
 
 
-def _result_of(call: Json, conversation: Sequence[Json]) -> ToolMessage:
-    result = result_for(call["id"], [one for one in conversation if one.get("toolCallId") == call["id"]], NOT_ANSWERED)
+def _result_of(call: JsonObject, conversation: Sequence[JsonObject]) -> ToolMessage:
+    result = result_for(
+        call["id"], [one for one in conversation if one.get("toolCallId") == call["id"]], MISSING_RESULT
+    )
     result.tool_call_id = provider_id(call)
     return result
 
 
-def _arguments(text: str) -> Json:
+def _arguments(text: str) -> JsonObject:
     arguments = parse_object(text or "{}")
     return {"incomplete": text} if arguments is None else arguments
 
 
-def owed_results(state: Sequence[Any], conversation: Sequence[Json]) -> list[ToolMessage]:
+def owed_results(state: Sequence[Any], conversation: Sequence[JsonObject]) -> list[ToolMessage]:
     """Returns results for the calls that the last run has left open, because models reject a call without one.
 
     That run was lost, failed, was cancelled, or got a new question in place of an answer.
@@ -126,13 +137,13 @@ def owed_results(state: Sequence[Any], conversation: Sequence[Json]) -> list[Too
             answered.add(message.tool_call_id)
         elif isinstance(message, AIMessage):
             owed = [call["id"] for call in message.tool_calls if call["id"] not in answered]
-            return [result_for(call_id, conversation, NOT_ANSWERED) for call_id in owed]
+            return [result_for(call_id, conversation, MISSING_RESULT) for call_id in owed]
         else:
             break
     return []
 
 
-def result_for(call_id: str | None, conversation: Sequence[Json], otherwise: str) -> ToolMessage:
+def result_for(call_id: str | None, conversation: Sequence[JsonObject], otherwise: str) -> ToolMessage:
     """Returns the result that the conversation has for the newest call with an id, or else an error with a text."""
     for message in reversed(conversation):
         if message["role"] == "tool" and is_call(message["toolCallId"], call_id):
@@ -142,10 +153,10 @@ def result_for(call_id: str | None, conversation: Sequence[Json], otherwise: str
     return ToolMessage(otherwise, tool_call_id=call_id, status="error")
 
 
-def has_result(conversation: Sequence[Json], call_id: str, content: str) -> bool:
+def has_result(conversation: Sequence[JsonObject], call_id: str, content: str) -> bool:
     """Reports whether the newest call with an id has a result, and one of the calls with this id has a content."""
     results = [one for one in conversation if one["role"] == "tool" and is_call(one["toolCallId"], call_id)]
-    is_answered = result_for(call_id, conversation, NOT_ANSWERED).content != NOT_ANSWERED
+    is_answered = result_for(call_id, conversation, MISSING_RESULT).content != MISSING_RESULT
     return is_answered and any(result["content"] == content for result in results)
 
 
@@ -155,7 +166,7 @@ def is_call(id_in_transcript: str, call_id: str | None) -> bool:
     return id_in_transcript == id or id_in_transcript.startswith(f"{id}--")
 
 
-def _block(part: Json) -> Json:
+def _block(part: JsonObject) -> JsonObject:
     if part.get("type") == "text":
         return {"type": "text", "text": part["text"]}
     kind, source = source_of(part)

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from .._errors import RunlogError
-from .._events import Json
+from .._events import JsonObject
 from ._private_api import INTERRUPT, RESUME
 from ._record_format import Operation, Stored
 
@@ -50,7 +50,7 @@ class GraphState:
         """For each call that has paused, the ids of its last interrupts."""
         self.node_answers: dict[tuple[str, str], Stored | None] = {}
         """By checkpoint and task: the answers that a node had used when it paused for the last time."""
-        self.effects: dict[str, Json] = {}
+        self.effects: dict[str, JsonObject] = {}
         """By the id of the call: the members of a `BegunCall` that was taken back, until the model has been told."""
         self.untold: dict[tuple[str, str], tuple[str, Stored]] = {}
         """By namespace and channel: the id of the last message at the question, and the messages taken back."""

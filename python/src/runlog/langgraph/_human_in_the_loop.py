@@ -10,7 +10,7 @@ from typing import Any
 from langgraph.prebuilt.tool_node import ToolCallRequest
 
 from .._errors import RunlogError
-from .._events import Json, parse_object
+from .._events import JsonObject, parse_object
 from ._message_lookup import member_of
 from ._resume_values import Answers, are_equal, consent_in
 
@@ -18,22 +18,22 @@ EDITS = "hitl_edited_tool_calls"
 """The channel with the `name` and `args` of each edited call, by its id."""
 
 
-def edit_of(request: ToolCallRequest, answers: Answers) -> Json | None:
+def edit_of(request: ToolCallRequest, answers: Answers) -> JsonObject | None:
     """Returns the `name` and `args` that a reviewer has given a call. What other middleware changes can be secret."""
     call = request.tool_call
-    edits: dict[str | None, Json] = member_of(request.state, EDITS) or {}
+    edits: dict[str | None, JsonObject] = member_of(request.state, EDITS) or {}
     action = {"name": call["name"], "args": call["args"]}
     is_edited_per_call = any(member_of(answer, "edited_action") == action for answer in answers.values())
     return action if is_edited_per_call else edits.get(call["id"])
 
 
-def review_in(interrupt: Json) -> Json | None:
+def review_in(interrupt: JsonObject) -> JsonObject | None:
     """Returns the request if the middleware has raised an interrupt. Its calls are in `message`."""
     question = parse_object(str(interrupt.get("message"))) or {}
     return question if _is_about_all_calls(question) or _is_about_one_call(question) else None
 
 
-def approval_for(interrupt_id: str, review: Json, payload: Any) -> Any:
+def approval_for(interrupt_id: str, review: JsonObject, payload: Any) -> Any:
     """Returns `{"approved": true}` in the middleware's form, and any other payload as it is.
 
     `review` comes from the stored interrupt, so the approval covers the calls that the approver was shown. It raises
@@ -81,11 +81,11 @@ def refusal_for(question: Any, answer: Any) -> Any:
     return answer
 
 
-def _has_form_of_langchain(payload: Json) -> bool:
+def _has_form_of_langchain(payload: JsonObject) -> bool:
     return "decisions" in payload or "type" in payload
 
 
-def _has_edit(payload: Json, edited: Any) -> bool:
+def _has_edit(payload: JsonObject, edited: Any) -> bool:
     """Returns whether the only decision in a payload of LangChain is an edit with these arguments."""
     match payload.get("decisions", [payload]):
         case [{"type": "edit", "edited_action": {"args": args}}]:
@@ -103,7 +103,7 @@ def _are_same_arguments(first: Any, second: Any) -> bool:
     return are_equal(*(json.loads(json.dumps(one), parse_float=by_value) for one in (first, second)))
 
 
-def _check_edit_spelling(interrupt_id: str, payload: Json) -> None:
+def _check_edit_spelling(interrupt_id: str, payload: JsonObject) -> None:
     """Raises RunlogError for an edit that nothing reads. The tool would run with the original arguments."""
     unread = ("edited_args",) if _has_form_of_langchain(payload) else ("edited_args", "edited_action")
     for field in unread:
@@ -113,7 +113,7 @@ def _check_edit_spelling(interrupt_id: str, payload: Json) -> None:
             raise RunlogError("edit_not_supported", f"{cause} {remedy}")
 
 
-def _decision(interrupt_id: str, call: Json, edited: Any) -> Json:
+def _decision(interrupt_id: str, call: JsonObject, edited: Any) -> JsonObject:
     if edited is None or _are_same_arguments(edited, call.get("args")):
         return {"type": "approve"}
     if not isinstance(edited, dict):
@@ -126,10 +126,10 @@ def _edit_not_supported(interrupt_id: str, why: str) -> RunlogError:
     return RunlogError("edit_not_supported", f"{cause} Approve without them, or send LangChain's decisions.")
 
 
-def _is_about_all_calls(question: Json) -> bool:
+def _is_about_all_calls(question: JsonObject) -> bool:
     return question.keys() >= {"action_requests", "review_configs"}
 
 
-def _is_about_one_call(question: Json) -> bool:
+def _is_about_one_call(question: JsonObject) -> bool:
     has_fields = question.keys() >= {"tool_call_id", "name", "args", "description"}
     return has_fields and question.get("type") == "tool_approval"

@@ -14,12 +14,12 @@ from langgraph.pregel import Pregel
 from langgraph.types import Command, Interrupt, StreamMode
 from pydantic import BaseModel
 
-from .._approval_payload import refuses
+from .._approval_payload import denies
 from .._call_ids import logged_id
 from .._cluster._run_reads import find_run
-from .._conversation import NOT_ANSWERED, without_untrusted
+from .._conversation import MISSING_RESULT, without_untrusted
 from .._durations import timeout_of
-from .._events import CANCELLED, INTERRUPTED, TIMED_OUT, Json, needs_metadata, result_event, with_metadata
+from .._events import CANCELLED, INTERRUPTED, TIMED_OUT, JsonObject, needs_metadata, result_event, with_metadata
 from .._option_names import flag_of, with_checked_options
 from .._rejected_attachments import read_rejected
 from .._run import Run
@@ -180,15 +180,15 @@ class _Invocation:
     _late: LateMessages
     _usage: Usage
     _has_cache: bool
-    _needs: Json
+    _needs: JsonObject
     _timeout: float | None
     _streams_custom: bool
 
     def __post_init__(self) -> None:
         store = self._store = self._run._execution.shared(Store)
         graph, name = self._graph, self._name
-        self._execution, hold = store.execution, store.execution.hold
-        self._run_id, self._thread_id = hold.run_id, hold.thread_id
+        self._execution, held_run = store.execution, store.execution.held_run
+        self._run_id, self._thread_id = held_run.run_id, held_run.thread_id
         self._asides = Asides(store.execution, store.own_runs)
         self._display = Display(store.execution, self._asides, Workers(graph), store.withheld)
         serde = graph.checkpointer.serde if isinstance(graph.checkpointer, BaseCheckpointSaver) else None
@@ -200,7 +200,7 @@ class _Invocation:
         self._limits = self._saver.limits = Limits(store, name)
         self._saver.late, self._saver.has_cache = self._late, self._has_cache
         self._graph = graph.copy({"checkpointer": self._saver})
-        self._config = merge_configs(self._config, {"configurable": {"thread_id": hold.thread_id}})
+        self._config = merge_configs(self._config, {"configurable": {"thread_id": held_run.thread_id}})
 
     async def run(self, input: Any, context: Any, model: str | None, old_chat: OldChat | None) -> dict[str, Any]:
         if old_chat:
@@ -280,21 +280,23 @@ class _Invocation:
             if id in self._store.state.passed:
                 continue
             asker = await find_run(
-                self._execution.nodes, self._store.state.asked_in[id], patience=self._execution.hold.patience
+                self._execution.nodes,
+                self._store.state.asked_in[id],
+                retry_timeout=self._execution.held_run.retry_timeout,
             )
             if asker and asker["status"] == "waiting":
                 answers[id] = answer
-        if refused := {id for id, answer in answers.items() if answer is None or refuses(answer)}:
+        if refused := {id for id, answer in answers.items() if answer is None or denies(answer)}:
             asked = (await self._graph.aget_state({"configurable": {"thread_id": self._thread_id}})).interrupts
             answers |= {one.id: refusal_for(one.value, answers[one.id]) for one in asked if one.id in refused}
         return answers
 
     @property
-    def _conversation(self) -> list[Json]:
+    def _conversation(self) -> list[JsonObject]:
         """All messages of the branch. The agent can trim `run.messages`, but the graph's state keeps the old ones."""
-        return cast(list[Json], self._execution.branch["messages"])
+        return cast(list[JsonObject], self._execution.branch["messages"])
 
-    def _unseen(self) -> list[Json]:
+    def _unseen(self) -> list[JsonObject]:
         return unseen(self._run.messages, self._store.state.given_messages, {*self._store.run_ids, self._run_id})
 
     async def _first_input(self, input: Any) -> tuple[Any, list[str]]:
@@ -360,7 +362,7 @@ class _Invocation:
             call = begun.get(call_id := logged_id(result.tool_call_id))
             if call and not (call.result or call.error) and result.content not in (INTERRUPTED, CANCELLED, TIMED_OUT):
                 result.content, result.status = INTERRUPTED, "error"
-            elif result.content != NOT_ANSWERED:
+            elif result.content != MISSING_RESULT:
                 continue
             is_shown = any(is_call(one["id"], call_id) for one in calls)  # that of a private reply is not
             if is_shown and not execution.calls.get(call_id):

@@ -13,7 +13,7 @@ from langgraph.constants import START, TAG_NOSTREAM
 from langgraph.errors import ParentCommand
 
 from .._call_ids import logged_id
-from .._events import CANCELLED, INTERRUPTED, TIMED_OUT, Json, of_subagent, result_event
+from .._events import CANCELLED, INTERRUPTED, TIMED_OUT, JsonObject, of_subagent, result_event
 from .._lease._live_message import LiveMessage
 from .._steps._execution import Execution
 from ._graph_input import is_call
@@ -32,7 +32,7 @@ _MIDDLEWARE_NODES = (".before_agent", ".before_model", ".after_model", ".after_a
 class Output:
     """What readers get together with a record."""
 
-    events: list[Json] = field(default_factory=list)
+    events: list[JsonObject] = field(default_factory=list)
     corrections: list[Correction] = field(default_factory=list)
 
 
@@ -194,7 +194,7 @@ class Display(BaseCallbackHandler):
         with self._lock:
             return self._output(namespace, self._known.unwritten(namespace, values), [])
 
-    def of_earlier_call(self, call_id: str, edit: Json | None, *, has_asked: bool) -> list[Correction]:
+    def of_earlier_call(self, call_id: str, edit: JsonObject | None, *, has_asked: bool) -> list[Correction]:
         """Returns a correction if an earlier run has left other arguments for a call than its tool gets now."""
         with self._lock:
             correction = self._known.current_call(call_id, edit)
@@ -214,7 +214,9 @@ class Display(BaseCallbackHandler):
         with self._lock:
             return self._known.is_call_withheld(namespace, call_id)
 
-    def result_events(self, namespace: str, message: ToolMessage, before: Sequence[Json] = ()) -> list[Json]:
+    def result_events(
+        self, namespace: str, message: ToolMessage, before: Sequence[JsonObject] = ()
+    ) -> list[JsonObject]:
         """Returns the event with a tool's result, unless the call has one. `before` are events of the same append."""
         call_id = logged_id(message.tool_call_id)
         if self.is_call_withheld(namespace, call_id):
@@ -258,7 +260,7 @@ class Display(BaseCallbackHandler):
     def _output(self, namespace: str, changes: Changes, answers: list[_Answer]) -> Output:
         self._execution.provisional.ids -= {answer.message.id for answer in answers}
         self._keep_only_reply()
-        events: list[Json] = []
+        events: list[JsonObject] = []
         has_message = False
         for written in changes.new:
             message = written.message
@@ -296,7 +298,7 @@ class Display(BaseCallbackHandler):
             return is_streamed or shown not in self._withheld
         return is_streamed and (written.channel == "messages" or bool(self._workers.subagent_at(namespace)))
 
-    def _message_events(self, namespace: str, written: Written, answer: _Answer | None) -> list[Json]:
+    def _message_events(self, namespace: str, written: Written, answer: _Answer | None) -> list[JsonObject]:
         _, text, calls, _ = shown_of(written.message)
         self._has_answer |= bool(text)
         if not (answer or calls) and self._asides.has_stayed(text):

@@ -11,7 +11,7 @@ from langchain_core.messages import AIMessage, BaseMessage, ToolMessage
 from pydantic import BaseModel
 
 from .._call_ids import id_metadata, logged_id
-from .._events import Json, as_text, call_events, to_text
+from .._events import JsonObject, as_text, call_events, to_text
 
 
 class Call(NamedTuple):
@@ -26,7 +26,7 @@ class Call(NamedTuple):
         """Its id in the log."""
         return logged_id(self.graph_id)
 
-    def events(self, message_id: str, metadata: Json | None = None) -> list[Json]:
+    def events(self, message_id: str, metadata: JsonObject | None = None) -> list[JsonObject]:
         """Returns the events that add the call to a message."""
         metadata = {**(metadata or {}), **(id_metadata(self.graph_id) or {})}
         return call_events(message_id, self.id, self.name, self.arguments, metadata)
@@ -80,7 +80,7 @@ def result_for_caller(state: Any) -> Any:
     return _as_json(state)
 
 
-def progress_event(value: Any) -> Json:
+def progress_event(value: Any) -> JsonObject:
     """Returns the event for a value of the stream writer. The AI SDK reads only names that begin with `data-`."""
     return {"type": "CUSTOM", "name": "data-custom", "value": _as_json(value)}
 

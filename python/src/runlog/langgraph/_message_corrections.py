@@ -7,7 +7,7 @@ calls that start again can change only the newest things. Every other change nee
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
-from .._events import WITHDRAWN, Json, call_events, text_start, to_bytes, withdrawal_events
+from .._events import WITHDRAWN, JsonObject, call_events, text_start, to_bytes, withdrawal_events
 from ._graph_input import is_call, is_subagents, parts_of, writer_of
 from ._message_conversion import Call, Shown
 
@@ -32,7 +32,7 @@ class Correction(NamedTuple):
     """Whether it concerns only a subagent's message in this run. That of an earlier run is not worth a snapshot."""
 
 
-def correction_events(corrections: Sequence[Correction], transcript: list[Json], run_id: str) -> list[Json]:
+def correction_events(corrections: Sequence[Correction], transcript: list[JsonObject], run_id: str) -> list[JsonObject]:
     """Returns the events that bring the corrections into the current transcript of a run's branch."""
     edit = _Edit(transcript, run_id)
     for correction, message in [(one, _find(one, transcript, run_id)) for one in corrections]:
@@ -41,7 +41,7 @@ def correction_events(corrections: Sequence[Correction], transcript: list[Json],
     return edit.events()
 
 
-def _find(correction: Correction, transcript: list[Json], run_id: str) -> Json | None:
+def _find(correction: Correction, transcript: list[JsonObject], run_id: str) -> JsonObject | None:
     before = correction.before
     if before.role == "user":
         return next((one for one in transcript if one["role"] == "user" and one["id"] == correction.id), None)
@@ -51,7 +51,7 @@ def _find(correction: Correction, transcript: list[Json], run_id: str) -> Json |
     return found[correction.later] if correction.later < len(found) else None
 
 
-def _is_same(message: Json, shown: Shown) -> bool:
+def _is_same(message: JsonObject, shown: Shown) -> bool:
     if (message.get("content") or "") != shown.text:
         return False
     if shown.role == "tool":
@@ -63,14 +63,14 @@ def _is_same(message: Json, shown: Shown) -> bool:
 class _Edit:
     """Changes a transcript, and collects the events with the same effect."""
 
-    def __init__(self, transcript: list[Json], run_id: str) -> None:
+    def __init__(self, transcript: list[JsonObject], run_id: str) -> None:
         self._transcript, self._run_id = [*transcript], run_id
-        self._events: list[Json] = []
-        self._new_calls: list[Json] = []
+        self._events: list[JsonObject] = []
+        self._new_calls: list[JsonObject] = []
         self._changed: set[str] = set()
         self._needs_snapshot = False
 
-    def apply(self, correction: Correction, message: Json) -> None:
+    def apply(self, correction: Correction, message: JsonObject) -> None:
         self._changed.add(message["id"])
         after = correction.after
         if message["role"] == "assistant":
@@ -86,7 +86,7 @@ class _Edit:
             self._needs_snapshot |= content != message.get("content")
             message["content"] = content
 
-    def events(self) -> list[Json]:
+    def events(self) -> list[JsonObject]:
         if not self._needs_snapshot:
             return self._events + self._new_calls
         messages = self._transcript
@@ -95,7 +95,7 @@ class _Edit:
             messages = [one if one["id"] in self._changed else {"id": one["id"], **mark} for one in messages]
         return [*self._events, {"type": "MESSAGES_SNAPSHOT", "messages": messages}, *self._new_calls]
 
-    def _set_calls(self, message: Json, correction: Correction) -> None:
+    def _set_calls(self, message: JsonObject, correction: Correction) -> None:
         after = correction.after.calls if correction.after else ()
         old, new = [call.id for call in correction.before.calls], {call.id: call for call in after}
         for id in (id for id in old if id not in correction.begun):
@@ -107,7 +107,7 @@ class _Edit:
         if not message.get("toolCalls"):
             message.pop("toolCalls", None)
 
-    def _set_call(self, message: Json, found: Json, id: str, call: Call | None) -> None:
+    def _set_call(self, message: JsonObject, found: JsonObject, id: str, call: Call | None) -> None:
         function = call and {"name": call.name, "arguments": call.arguments}
         if function == found["function"]:
             return
@@ -126,7 +126,7 @@ class _Edit:
             for result in results:
                 self._remove(result)
 
-    def _set_text(self, message: Json, text: str) -> None:
+    def _set_text(self, message: JsonObject, text: str) -> None:
         if text == (message.get("content") or ""):
             return
         had_text, message["content"] = bool(message.get("content")), text
@@ -140,7 +140,7 @@ class _Edit:
             content = {"type": "TEXT_MESSAGE_CONTENT", **id, "delta": text}
             self._events += [text_start(message["id"]), content, {"type": "TEXT_MESSAGE_END", **id}]
 
-    def _remove(self, message: Json) -> bool:
+    def _remove(self, message: JsonObject) -> bool:
         count = len(self._transcript)
         self._transcript = [one for one in self._transcript if one is not message]
         return len(self._transcript) < count

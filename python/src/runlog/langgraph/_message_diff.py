@@ -13,7 +13,7 @@ from langgraph.graph.message import REMOVE_ALL_MESSAGES
 from langgraph.types import Overwrite
 
 from .._call_ids import logged_id
-from .._events import Json
+from .._events import JsonObject
 from ._hidden_messages import Withheld
 from ._human_in_the_loop import EDITS
 from ._message_conversion import Shown, shown_of, text_of
@@ -155,7 +155,7 @@ class Known:
                 return None if self._is_withheld(entry) else self._correction(key, result)
         return None
 
-    def current_call(self, call_id: str, edit: Json | None) -> Correction | None:
+    def current_call(self, call_id: str, edit: JsonObject | None) -> Correction | None:
         """Returns the correction that shows the last call with an id as the graph has it, or with a reviewer's edit."""
         for entry in reversed(self._entries.values()):
             if call := next((call for call in entry.shown.calls if call.id == call_id), None):

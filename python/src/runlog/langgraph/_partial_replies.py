@@ -6,18 +6,18 @@ from typing import Any
 from langchain_core.messages import BaseMessage
 
 from .._cluster._run_reads import find_run, read_other_events
-from .._events import WITHDRAWN, Json
+from .._events import WITHDRAWN, JsonObject
 from ._graph_input import is_answer, writer_of
 from ._state_store import Store
 from ._subagents import is_workers
 from ._unsaved_replies import is_aside
 
 
-async def stopped_replies(store: Store, conversation: Sequence[Json], state: Sequence[Any]) -> list[Json]:
+async def stopped_replies(store: Store, conversation: Sequence[JsonObject], state: Sequence[Any]) -> list[JsonObject]:
     """Returns the last replies of cancelled or lost runs that belong to the chat, and that its state lacks."""
     execution = store.execution
     replies = [one for one in state if isinstance(one, BaseMessage) and one.type == "ai"]
-    found: list[Json] = []
+    found: list[JsonObject] = []
     parallel: dict[str, set[str]] = {}  # by run
     for message in reversed(conversation):
         if message["id"] in store.state.given_messages:
@@ -29,7 +29,7 @@ async def stopped_replies(store: Store, conversation: Sequence[Json], state: Seq
         if is_workers(message) or not (run_id := writer_of(message, store.run_ids)):
             continue
         if run_id not in parallel:
-            run = await find_run(execution.nodes, run_id, patience=execution.hold.patience)
+            run = await find_run(execution.nodes, run_id, retry_timeout=execution.held_run.retry_timeout)
             if not run or run["status"] not in ("cancelled", "lost"):
                 break
             parallel[run_id] = await _parallel_texts(store, run_id)

@@ -19,7 +19,7 @@ from ._private_api import MISSING, NO_TASK
 
 async def keep_writes(saver: Saver, channels: Mapping[str, Any], call_ids: Collection[str]) -> None:
     """Lets the outer graph apply the writes of some calls before its next input. A second call changes nothing."""
-    thread_id = saver.store.execution.hold.thread_id
+    thread_id = saver.store.execution.held_run.thread_id
     if not call_ids or not (saved := await saver.aget_tuple({"configurable": {"thread_id": thread_id}})):
         return
     updates: defaultdict[str, list[Any]] = defaultdict(list)

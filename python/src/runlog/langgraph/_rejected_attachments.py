@@ -4,8 +4,8 @@ import copy
 from functools import cached_property
 from typing import Any
 
-from .._conversation import LEFT_OUT, with_notes
-from .._rejected_attachments import RejectedMessages, is_attachment, name_of
+from .._conversation import ATTACHMENT_PLACEHOLDER, with_placeholders
+from .._rejected_attachments import RejectedMessages, attachment_name, is_attachment
 from ._graph_input import human_message
 from ._message_lookup import member_of, messages_in
 
@@ -16,10 +16,10 @@ class Rejected:
     def __init__(self, rejected: RejectedMessages | None = None) -> None:
         self._ids = RejectedMessages() if rejected is None else rejected
         conversation, files = self._ids.conversation, self._ids.files
-        self._messages = {conversation[file.at]["id"]: conversation[file.at] for file in files}
-        self._suspected = {conversation[file.at]["id"] for file in files if file.was_rejected}
+        self._messages = {conversation[file.index]["id"]: conversation[file.index] for file in files}
+        self._suspected = {conversation[file.index]["id"] for file in files if file.was_rejected}
         kept = [file for file in files if not file.rejection]
-        self._kept = {(conversation[file.at]["id"], name) for file in kept for name in (file.name, file.sent_as)}
+        self._kept = {(conversation[file.index]["id"], name) for file in kept for name in (file.name, file.sent_as)}
         # A host or a reducer can make its own messages, with other ids. A file that the user has sent again stays.
         self._names = {name for file in files for name in (file.name, file.sent_as)} - {name for _, name in self._kept}
         self._sent_again = {file.sent_as for file in files if any(one.name == file.name for one in kept)}
@@ -31,29 +31,31 @@ class Rejected:
             if role in ("user", "human") and isinstance(blocks := member_of(message, "content"), list):
                 self._put_back(member_of(message, "id"), blocks)
                 for at, block in enumerate(blocks if self._ids else ()):
-                    if is_attachment(block) and self._has(member_of(message, "id"), name_of(block)):
-                        blocks[at] = {**LEFT_OUT}
+                    if is_attachment(block) and self._has(member_of(message, "id"), attachment_name(block)):
+                        blocks[at] = {**ATTACHMENT_PLACEHOLDER}
         return value
 
     def without(self, messages: list[Any]) -> list[Any]:
         """Like `leave_out`, for messages that belong to the host."""
         if self._ids and messages and isinstance(blocks := member_of(messages[-1], "content"), list):
-            self._names -= self._sent_again & {name_of(block) for block in blocks if is_attachment(block)}
+            self._names -= self._sent_again & {attachment_name(block) for block in blocks if is_attachment(block)}
         return [*self.leave_out(copy.deepcopy(messages))] if self._ids else messages
 
     @cached_property
     def _originals(self) -> dict[str, Any]:
-        return {id: human_message(with_notes(one)).content for id, one in self._messages.items()}
+        return {id: human_message(with_placeholders(one)).content for id, one in self._messages.items()}
 
     def _put_back(self, id: str, blocks: list[Any]) -> None:
         """A checkpoint keeps the notes of its run. A message with another id is found by its texts."""
-        if LEFT_OUT not in blocks:
+        if ATTACHMENT_PLACEHOLDER not in blocks:
             return
         alike = [key for key, original in self._originals.items() if _texts_of(original) == _texts_of(blocks)]
         alike = [key for key in alike if key in self._suspected] or alike
         original = self._originals.get(id) or (self._originals[alike[0]] if len(alike) == 1 else [])
         for at, block in enumerate(original if len(original) == len(blocks) else ()):
-            if blocks[at] == LEFT_OUT and not self._has(id if id in self._originals else alike[0], name_of(block)):
+            if blocks[at] == ATTACHMENT_PLACEHOLDER and not self._has(
+                id if id in self._originals else alike[0], attachment_name(block)
+            ):
                 blocks[at] = copy.deepcopy(block)
 
     def _has(self, id: str, name: str) -> bool:
@@ -61,4 +63,4 @@ class Rejected:
 
 
 def _texts_of(blocks: list[Any]) -> list[Any]:
-    return [LEFT_OUT if is_attachment(block) else block for block in blocks]
+    return [ATTACHMENT_PLACEHOLDER if is_attachment(block) else block for block in blocks]

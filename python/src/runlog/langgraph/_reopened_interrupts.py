@@ -14,7 +14,7 @@ from typing import Any
 
 from langchain_core.messages import BaseMessage, ToolMessage
 
-from .._events import INTERRUPTED, Json
+from .._events import INTERRUPTED, JsonObject
 from ._checkpointer import Saver
 from ._graph_input import result_for
 from ._graph_state import GraphState
@@ -31,13 +31,13 @@ class Reopening:
     def __init__(self, saver: Saver, failed: dict[str, Answers]) -> None:
         self._saver, self._store, self._failed = saver, saver.store, failed
         self._execution = saver.store.execution
-        self._answers = {**failed, self._execution.hold.run_id: self._store.answers()}
+        self._answers = {**failed, self._execution.held_run.run_id: self._store.answers()}
         self.run_ids = [*self._answers]
         """The runs since the question, up to this one."""
         history = self._store.history
         self._start = next((n for n, change in enumerate(history) if change.run_id in self._answers), len(history))
         self._asked = self._store.state_before(self._start)
-        self.checkpoint_id = self._asked.newest_checkpoint(self._execution.hold.thread_id)
+        self.checkpoint_id = self._asked.newest_checkpoint(self._execution.held_run.thread_id)
         """That of the outer graph at the question."""
 
     @classmethod
@@ -59,16 +59,16 @@ class Reopening:
     def calls(self) -> BegunCalls:
         """Returns the calls that have begun since the question."""
         calls = BegunCalls(self._asked.effects, self._known(), self._saver.load)
-        hold = self._execution.hold
+        held_run = self._execution.held_run
         for change in self._store.history[self._start :]:
-            answers, own = self._answers[change.run_id], change.run_id == hold.run_id
-            calls.read(change._replace(run_id=hold.first_run_id) if own else change, answers, own=own)
+            answers, own = self._answers[change.run_id], change.run_id == held_run.run_id
+            calls.read(change._replace(run_id=held_run.first_run_id) if own else change, answers, own=own)
         return calls
 
     def is_overtaken(self, interrupt_id: str) -> bool:
         """Returns whether the graph has had a turn without an answer since it raised an interrupt."""
         is_about_call = interrupt_id in self._store.about_calls
-        if is_about_call and not self._asked.waits_for(self._execution.hold.thread_id, interrupt_id):
+        if is_about_call and not self._asked.waits_for(self._execution.held_run.thread_id, interrupt_id):
             return True  # the run that asked can have invoked the graph again
         last_turn = self._store.history[self._start - 1].run_id
         return self._store.state.asked_in[interrupt_id] not in (last_turn, *self.run_ids)
@@ -95,7 +95,7 @@ class Reopening:
 
     async def _continue_or_take_back(self, display: Display) -> "Reopening":
         store = self._store
-        is_new = not store.state.invocations.get(self._execution.hold.run_id)
+        is_new = not store.state.invocations.get(self._execution.held_run.run_id)
         unrecorded = dict(self._unrecorded()) if is_new else {}
         if self._is_changed():
             effects = unrecorded | {call_id: asdict(begun) for call_id, begun in self.calls().asked.items()}
@@ -107,9 +107,9 @@ class Reopening:
         await self._show_changes_beside(display)
         return self
 
-    def _paused(self, state: GraphState) -> Iterator[tuple[str, Json]]:
+    def _paused(self, state: GraphState) -> Iterator[tuple[str, JsonObject]]:
         """Yields the namespace and the values of each graph that waits for an answer."""
-        thread = self._execution.hold.thread_id
+        thread = self._execution.held_run.thread_id
         for namespace, newest in state.paused(thread):
             yield namespace, state.checkpoints[thread, namespace][newest].values
 
@@ -118,13 +118,13 @@ class Reopening:
 
         A checkpoint lacks them if an older package has stored a DeltaChannel, or if a channel has a format of its own.
         """
-        load, thread = self._saver.load, self._execution.hold.thread_id
+        load, thread = self._saver.load, self._execution.held_run.thread_id
         for namespace, stored in self._paused(self._asked):
             yield (values := {channel: load(value) for channel, value in stored.items()})
             if not isinstance(values.get("messages"), list):
                 yield from map(load, self._asked.written(thread, namespace, "messages"))
 
-    def _unrecorded(self) -> Iterator[tuple[str, Json]]:
+    def _unrecorded(self) -> Iterator[tuple[str, JsonObject]]:
         """Yields the effects of runs that are not part of the state. Older versions have left such runs."""
         for step in self._execution.journal.earlier.tools:
             if step.run_id not in self._store.run_ids and (outcome := step.outcome):
@@ -135,7 +135,7 @@ class Reopening:
 
     def _untold(self) -> Iterator[Operation]:
         """Keeps the messages that readers have got since the question. They can tell of further effects."""
-        state, thread = self._store.state, self._execution.hold.thread_id
+        state, thread = self._store.state, self._execution.held_run.thread_id
         if [*self._failed][-1] not in self._execution.branch["runIds"]:
             return
         for namespace, values in self._paused(self._asked):

@@ -6,7 +6,7 @@ If an older interrupt gets a payload that is no clear yes or no, the run fails o
 import json
 from typing import Any
 
-from .._approval_payload import refuses
+from .._approval_payload import denies
 
 Answers = dict[str, Any]
 """What `interrupt()` returns, by the id of the interrupt."""
@@ -35,7 +35,7 @@ def consent_in(answer: Any) -> bool | None:
         return True if word in (*_YES, "yes") else False if word in (*_NO, "no") else None
     if not isinstance(answer, dict):
         return None
-    if refuses(answer):
+    if denies(answer):
         return False
     if isinstance(decisions := answer.get("decisions"), list):
         consents = {consent_in(decision) for decision in decisions}

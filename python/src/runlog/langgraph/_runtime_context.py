@@ -21,7 +21,7 @@ from .._context._change_tracker import context_lost
 from .._context._snapshot import snapshot
 from .._context._snapshot_diff import apply_changes, changes_between
 from .._context._values import Unstorable
-from .._events import Json
+from .._events import JsonObject
 from ._live_events import node_namespace
 from ._private_api import ERROR, INTERRUPT
 from ._record_format import Operation, Stored, Value
@@ -68,7 +68,7 @@ class _Watch:
         if changed:
             self.writers |= running
 
-    def take_changes(self) -> Json:
+    def take_changes(self) -> JsonObject:
         """Returns the changes that are not stored yet."""
         before, self._stored = self._stored, self._seen
         try:
@@ -83,7 +83,7 @@ class Contexts(BaseCallbackHandler):
     run_inline = True
 
     def __init__(self, saver: _Saver, invocation: str) -> None:
-        self.run_ids = [saver.store.execution.hold.run_id]
+        self.run_ids = [saver.store.execution.held_run.run_id]
         """The runs whose changes count. A context lasts for one run, and for those that continue it after a failure."""
         self._saver, self._invocation = saver, invocation
         self._lock = threading.RLock()
@@ -153,7 +153,7 @@ class Contexts(BaseCallbackHandler):
 
     def _apply(self, context: object, stored: Sequence[Any]) -> None:
         """Applies stored changes. If that is impossible, the run fails."""
-        entry: Json = {}
+        entry: JsonObject = {}
         try:
             for value in stored:
                 following = json.loads(self._saver.load(value))

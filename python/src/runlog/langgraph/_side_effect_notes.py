@@ -6,18 +6,18 @@ from typing import Any
 from langchain_core.messages import BaseMessage, ToolMessage
 
 from .._call_ids import logged_id
-from .._events import CANCELLED, INTERRUPTED, Json
+from .._events import CANCELLED, INTERRUPTED, JsonObject
 from ._graph_input import result_for
 from ._message_lookup import calls_in, member_of, messages_in, results_in
 from ._record_format import Operation
 
 
-def message_id_of(call_id: str, effect: Json) -> str:
+def message_id_of(call_id: str, effect: JsonObject) -> str:
     """Returns the id of the message with an effect. When a node has written that message, the effect is told."""
     return f"{effect['run_id']}-{logged_id(call_id)}-effect"
 
 
-def result_of(call_id: str, effect: Json, stored: Any, conversation: list[Json]) -> Any:
+def result_of(call_id: str, effect: JsonObject, stored: Any, conversation: list[JsonObject]) -> Any:
     """Returns the result of a call that does not run again. `stored` is what its tool has returned, or None."""
     if stored is None:
         cancelled = result_for(call_id, conversation, INTERRUPTED).content == CANCELLED
@@ -29,7 +29,7 @@ def result_of(call_id: str, effect: Json, stored: Any, conversation: list[Json])
     return stored
 
 
-def overwrite(refusal: BaseMessage | Json, truth: ToolMessage) -> None:
+def overwrite(refusal: BaseMessage | JsonObject, truth: ToolMessage) -> None:
     """Changes a message in place, because its node has given it to the graph already."""
     for name in ("id", "content", "status", "artifact"):
         if isinstance(refusal, dict):
@@ -38,7 +38,7 @@ def overwrite(refusal: BaseMessage | Json, truth: ToolMessage) -> None:
             setattr(refusal, name, getattr(truth, name))
 
 
-def told_by(written: Iterable[Any], effects: dict[str, Json]) -> list[Operation]:
+def told_by(written: Iterable[Any], effects: dict[str, JsonObject]) -> list[Operation]:
     """Returns the operations for the effects that the writes of a node tell. LangGraph has them in a deque."""
     ids = {member_of(message, "id") for message in messages_in([*written])} if effects else set()
     return [["settle", call_id] for call_id, effect in effects.items() if message_id_of(call_id, effect) in ids]

@@ -4,19 +4,19 @@ from collections import defaultdict
 from collections.abc import Collection
 from typing import Any
 
-from .._cluster._run_reads import find_run, members_of, read_events, read_thread_step_records
+from .._cluster._run_reads import find_run, read_events, read_thread_step_records, record_content
 from .._errors import RunlogError
-from .._events import Json
+from .._events import JsonObject
 from .._steps._execution import Execution
 from ._resume_values import Answers, answers_in
 
 NAME = "%graph"  # no name of a user's step begins like this, because `%` is escaped
 
-Chain = dict[str, list[Json]]
+Chain = dict[str, list[JsonObject]]
 """The records of graphs and of tools by run, the oldest run first."""
 
 
-def text_of(record: Json) -> str:
+def text_of(record: JsonObject) -> str:
     """Returns the text of `Format` in a record, or an empty string."""
     return str(record["value"] if record.get("step", "").startswith(f"{NAME}#") else record.get("graph", ""))
 
@@ -30,20 +30,24 @@ class Chains:
 
     def __init__(self, execution: Execution, runs: Chain) -> None:
         self._execution, self._runs = execution, runs
-        hold, branch = execution.hold, execution.branch["runIds"]
-        retried = branch[branch.index(hold.first_run_id) :] if hold.is_retry and hold.first_run_id in branch else []
-        self.own_runs: set[str] = {*retried, hold.run_id}
+        held_run, branch = execution.held_run, execution.branch["runIds"]
+        retried = (
+            branch[branch.index(held_run.first_run_id) :]
+            if held_run.is_retry and held_run.first_run_id in branch
+            else []
+        )
+        self.own_runs: set[str] = {*retried, held_run.run_id}
         """The run, and the failed runs that it retries."""
 
     @classmethod
     async def read(cls, execution: Execution) -> "Chains":
         """Reads the step records of the thread."""
         await execution.read_branch_runs()
-        runs: defaultdict[str, list[Json]] = defaultdict(list)
+        runs: defaultdict[str, list[JsonObject]] = defaultdict(list)
         for stored in await read_thread_step_records(
-            execution.nodes, execution.hold.thread_id, execution.hold.patience
+            execution.nodes, execution.held_run.thread_id, execution.held_run.retry_timeout
         ):
-            record = members_of(stored)
+            record = record_content(stored)
             if text_of(record) or str(record.get("step", record.get("begin"))).startswith("tool:"):
                 runs[stored["runId"]].append(record)
         return cls(execution, {run_id: records for run_id, records in runs.items() if any(map(text_of, records))})
@@ -79,10 +83,10 @@ class Chains:
 
     async def failed_answers(self, run_id: str, questions: Collection[str]) -> Answers:
         """Returns the answers of a run to some questions, or none unless it has failed, was cancelled or was lost."""
-        nodes, patience = self._execution.nodes, self._execution.hold.patience
-        run = await find_run(nodes, run_id, patience=patience)
+        nodes, retry_timeout = self._execution.nodes, self._execution.held_run.retry_timeout
+        run = await find_run(nodes, run_id, retry_timeout=retry_timeout)
         if run and run["status"] in ("failed", "cancelled", "lost"):
-            async for _, started in read_events(nodes, run_id, 0, live=False, patience=patience):
+            async for _, started in read_events(nodes, run_id, 0, live=False, retry_timeout=retry_timeout):
                 return {id: answer for id, answer in answers_in(started.get("input")).items() if id in questions}
         return {}
 

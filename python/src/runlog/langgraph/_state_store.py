@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 from .._cluster._nodes import run_path
 from .._decisions import read_decisions
 from .._errors import RunlogError
-from .._events import Json, step_record, to_bytes
+from .._events import JsonObject, step_record, to_bytes
 from .._steps._execution import Execution
 from ._graph_state import GraphState
 from ._hidden_messages import Withheld
@@ -29,7 +29,7 @@ class Change(NamedTuple):
     """A record of a graph or of a tool, and the operations in it."""
 
     run_id: str
-    record: Json
+    record: JsonObject
     operations: list[Operation]
 
 
@@ -38,8 +38,8 @@ class _Commit:
     """The content of one append."""
 
     operations: list[Operation]
-    events: list[Json]
-    record: Json | None
+    events: list[JsonObject]
+    record: JsonObject | None
     corrections: Sequence[Correction]
     counters: list[Any]
     expects_checkpoint: bool = False
@@ -77,10 +77,10 @@ class Store:
         self.format = Format()
         self.with_next: list[Operation] = []
         """Operations that are stored together with the next ones."""
-        self.model_calls: list[Json] = []
+        self.model_calls: list[JsonObject] = []
         """The outcomes of model calls that are stored with the next record. Any thread may add to the list."""
         self.withheld = Withheld()
-        self.own_runs = {execution.hold.run_id}
+        self.own_runs = {execution.held_run.run_id}
         """This run, and the failed runs that it retries. The history and the state have them all as this run."""
         self.about_calls: set[str] = set()
         """The interrupts in the run's `resume` that are about tool calls."""
@@ -90,7 +90,9 @@ class Store:
         self.run_ids: list[str] = []
         """The runs on which the state builds."""
         self.chains: Chains | None = None
-        self._reviews: dict[str, Json] = {}  # the requests of HumanInTheLoopMiddleware, by the ids of their interrupts
+        self._reviews: dict[
+            str, JsonObject
+        ] = {}  # the requests of HumanInTheLoopMiddleware, by the ids of their interrupts
         self._lock = asyncio.Lock()
         self._waiting: _Commit | None = None  # the newest commit, until its append begins
         self._after: list[Any] | None = None
@@ -140,8 +142,8 @@ class Store:
     async def commit(
         self,
         operations: list[Operation],
-        events: Sequence[Json] = (),
-        record: Json | None = None,
+        events: Sequence[JsonObject] = (),
+        record: JsonObject | None = None,
         *,
         corrections: Sequence[Correction] = (),
         counters: Sequence[Any] = (),
@@ -170,7 +172,7 @@ class Store:
     async def _read_decisions(self) -> None:
         decisions, _ = await read_decisions(self.execution)
         self._reviews = {one.id: review for one in decisions if (review := review_in(one.interrupt))}
-        about_calls = [one for one in decisions if one.call_id or not one.asked or one.id in self._reviews]
+        about_calls = [one for one in decisions if one.call_id or not one.entry or one.id in self._reviews]
         self.about_calls = {one.id for one in about_calls}
         self.replaced = {one.id: one.payload for one in about_calls if not one.is_in_branch}
 
@@ -188,7 +190,7 @@ class Store:
             await self._append(commit, operations)
 
     async def _append(self, commit: _Commit, operations: str) -> None:
-        text, run_id = self.format.encode(operations), self.execution.hold.run_id
+        text, run_id = self.format.encode(operations), self.execution.held_run.run_id
         record = (
             {**commit.record, "graph": text} if commit.record else {"step": f"{NAME}#{self._count + 1}", "value": text}
         )
@@ -199,9 +201,9 @@ class Store:
         }
         record |= {name: value for name, value in members.items() if value}
 
-        async def corrections() -> list[Json]:
+        async def corrections() -> list[JsonObject]:
             branch = await self.execution.nodes.read(
-                run_path(run_id, "/transcript"), scope="branch", patience=self.execution.hold.patience
+                run_path(run_id, "/transcript"), scope="branch", retry_timeout=self.execution.held_run.retry_timeout
             )
             events = correction_events(commit.corrections, branch["messages"], run_id)
             self.execution.journal.note_events(events)
@@ -212,8 +214,8 @@ class Store:
         self._count += 1
         self._apply(record, run_id)
 
-    def _take_model_calls(self) -> list[Json]:
-        events: list[Json] = []
+    def _take_model_calls(self) -> list[JsonObject]:
+        events: list[JsonObject] = []
         size = 0
         while self.model_calls and len(events) < _MODEL_CALLS and size < _JOINED_BYTES:
             events.append(step_record(self.model_calls.pop(0)))
@@ -225,14 +227,14 @@ class Store:
         self.history, self.taken_back = [], {}
         for run_id, records in chain.items():
             for record in records:
-                self._apply(record, self.execution.hold.run_id if run_id in self.own_runs else run_id)
+                self._apply(record, self.execution.held_run.run_id if run_id in self.own_runs else run_id)
             count = sum(1 for record in records if text_of(record))
-            if run_id == self.execution.hold.run_id:
+            if run_id == self.execution.held_run.run_id:
                 self._count = count
             else:
                 self._after = [run_id, count]
 
-    def _apply(self, record: Json, run_id: str) -> None:
+    def _apply(self, record: JsonObject, run_id: str) -> None:
         operations = self.format.decode(text) if (text := text_of(record)) else []
         match operations:
             case [["take_back", last_run], *operations]:

@@ -6,7 +6,7 @@ from langchain_core.messages import BaseMessage
 from langgraph.checkpoint.base import Checkpoint
 
 from .._conversation import new_messages
-from .._events import Json
+from .._events import JsonObject
 from .._step import current_step
 from .._steps._wait_steps import take_inbox
 from ._graph_input import human_message
@@ -18,7 +18,7 @@ class LateMessages:
     """Adds such messages to a checkpoint after which it is the model's turn."""
 
     def __init__(self, store: Store, *, steer: bool) -> None:
-        self.waiting: list[Json] = []
+        self.waiting: list[JsonObject] = []
         """The messages that came with an answer. The graph has not got them yet."""
         self._store, self._steer = store, steer
         self._outer_step = current_step()
@@ -45,7 +45,7 @@ class LateMessages:
         given = self._store.state.given_messages
         return current_step() is self._outer_step and any(member_of(one, "id") in given for one in messages)
 
-    async def _take(self, parent_id: str) -> list[Json]:
+    async def _take(self, parent_id: str) -> list[JsonObject]:
         await self._store.flush()  # readers get the results of tools first
         inputs = await take_inbox(self._store.execution, f"%steer:{parent_id}")
         old = self._store.state.given_messages | {one["id"] for one in self._store.execution.branch["messages"]}

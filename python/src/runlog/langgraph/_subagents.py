@@ -15,7 +15,7 @@ from typing import Any
 from langchain_core.messages import BaseMessage
 from langgraph.pregel import Pregel
 
-from .._events import Json, dicts_in, object_in
+from .._events import JsonObject, dicts_in, object_in
 from ._graph_input import is_answer, is_subagents
 
 Graph = Pregel[Any, Any, Any, Any]
@@ -81,18 +81,18 @@ def graphs_down_to(outermost: Graph, namespace: str) -> list[Graph] | None:
     return graphs[1:]
 
 
-def is_workers(message: Json) -> bool:
+def is_workers(message: JsonObject) -> bool:
     """Reports whether a message of the transcript was written outside the chat."""
     parts = dicts_in([message], message.get("toolCalls"))
     return is_subagents(message) or any(_MARK in object_in(part, "metadata") for part in parts)
 
 
-def without_workers(input: Sequence[Any], state: Sequence[Any], is_work: Callable[[Json], bool]) -> list[Any]:
+def without_workers(input: Sequence[Any], state: Sequence[Any], is_work: Callable[[JsonObject], bool]) -> list[Any]:
     """Drops some replies and their results from a host's copy of `run.messages`, unless the state has them."""
     replies = [one for one in state if isinstance(one, BaseMessage)]
     ids = {one.get("id") for one in dicts_in(state)}
 
-    def is_in_state(message: Json) -> bool:
+    def is_in_state(message: JsonObject) -> bool:
         return message.get("id") in ids or any(is_answer(message, one) for one in replies)
 
     kept: list[Any] = []

@@ -10,10 +10,10 @@ from langchain_core.callbacks import BaseCallbackHandler
 from langchain_core.messages import AIMessage, BaseMessage
 from langchain_core.outputs import LLMResult
 
-from .._events import Json, step_record, without_none
+from .._events import JsonObject, step_record, without_none
 from .._records._exception_codec import cause_of
 from .._records._failures import attempt_members
-from .._rejected_attachments import mark_of
+from .._rejected_attachments import prompt_mark_of
 from .._steps._scope import escape
 from ._state_lineage import NAME
 from ._state_store import Store
@@ -28,9 +28,9 @@ _SHOWN_CALLS = 20
 
 class _Call(NamedTuple):
     name: str
-    settings: Json
+    settings: JsonObject
     began: float
-    mark: Json
+    mark: JsonObject
 
 
 class Usage(BaseCallbackHandler):
@@ -53,7 +53,7 @@ class Usage(BaseCallbackHandler):
         nodes = "|".join(node_names(settings.get("langgraph_checkpoint_ns", "")))
         name = f"{_SCOPE}{escape(nodes[-_NODE_CHARS:])}#1/model#{next(self._numbers)}"
         asked = [{"content": one.content} for one in messages[0] if one.type in ("human", "chat")]
-        mark = mark_of(self._execution, asked, settings.get("ls_model_name"))
+        mark = prompt_mark_of(self._execution, asked, settings.get("ls_model_name"))
         self._calls[run_id] = _Call(name, settings, time.monotonic(), mark)
         self._execution.writer.defer(step_record(self._execution.with_host({"begin": name})))
         if self._stores_instructions:
@@ -63,7 +63,7 @@ class Usage(BaseCallbackHandler):
             self._execution.store_instructions(name, request)
 
     def on_llm_error(self, error: BaseException, *, run_id: uuid.UUID, **details: Any) -> None:
-        if isinstance(error, Exception) or not self._execution.hold.has_stopped:  # otherwise it is cut off
+        if isinstance(error, Exception) or not self._execution.held_run.has_stopped:  # otherwise it is cut off
             self._end(run_id, details.get("response"), attempt_members(error) | {"cause": _cause_of(error)})
 
     def on_llm_end(self, response: LLMResult, *, run_id: uuid.UUID, **_: Any) -> None:
@@ -73,9 +73,9 @@ class Usage(BaseCallbackHandler):
         """Stores the outcomes that no record of the graph has followed, also if somebody has cancelled the run."""
         writer, outcomes = self._execution.writer, self._store.model_calls
         while outcomes:
-            (writer.add_after_stop if writer.hold.has_stopped else writer.stream)(step_record(outcomes.pop(0)))
+            (writer.add_after_stop if writer.held_run.has_stopped else writer.stream)(step_record(outcomes.pop(0)))
 
-    def _end(self, run_id: uuid.UUID, response: LLMResult | None, outcome: Json) -> None:
+    def _end(self, run_id: uuid.UUID, response: LLMResult | None, outcome: JsonObject) -> None:
         if not (call := self._calls.pop(run_id, None)):
             return
         first = next((one for choices in (response.generations if response else ()) for one in choices), None)
@@ -93,7 +93,7 @@ class Usage(BaseCallbackHandler):
         self._store.model_calls.append(record)
 
 
-def _cause_of(error: BaseException) -> Json:
+def _cause_of(error: BaseException) -> JsonObject:
     """Later runs find a rejected attachment by the status. Some models wrap the error of the provider's client."""
     status = cause_of(error.__cause__).get("status") if error.__cause__ else None
     return ({"status": status} if status else {}) | cause_of(error)
@@ -103,7 +103,7 @@ def _is_instruction(message: BaseMessage) -> bool:
     return message.type == "system" or getattr(message, "role", None) in ("system", "developer")
 
 
-def _beginning_of(answer: AIMessage) -> Json:
+def _beginning_of(answer: AIMessage) -> JsonObject:
     """Returns as much of an answer as the tree of steps shows. It shares an append with the graph's record."""
     calls = [
         {"function": {"name": call["name"], "arguments": json.dumps(call["args"], default=str)[:_SHOWN_CHARS]}}
@@ -112,9 +112,9 @@ def _beginning_of(answer: AIMessage) -> Json:
     return {"content": answer.text[:_SHOWN_CHARS], "tool_calls": calls}
 
 
-def _tokens_of(message: AIMessage, settings: Json) -> Json:
+def _tokens_of(message: AIMessage, settings: JsonObject) -> JsonObject:
     """Returns what the provider has reported, with the names of AG-UI."""
-    usage: Json = {**(message.usage_metadata or {})}
+    usage: JsonObject = {**(message.usage_metadata or {})}
     if usage.get("total_cost") == 0:  # the mark of an answer from LangChain's cache
         usage = {}
     input, output = usage.get("input_token_details") or {}, usage.get("output_token_details") or {}

@@ -6,7 +6,7 @@ from typing import Any
 from urllib.parse import unquote
 
 from .._call_ids import logged_id
-from .._events import Json
+from .._events import JsonObject
 from .._records._scope_history import name_of, scope_of
 from .._records._unfinished_steps import EarlierStep
 from ._interrupt_isolation import interrupt_id
@@ -26,7 +26,7 @@ class BegunCall:
     run_id: str
     name: str
     """The step with which the call first began. The key comes from it."""
-    records: list[Json] = field(default_factory=list)
+    records: list[JsonObject] = field(default_factory=list)
     """Its attempts, and the records of the steps inside it."""
     answers: Answers | None = None
     """Those of the run with the last attempt, if they are known."""
@@ -70,12 +70,12 @@ class BegunCall:
         only_failed = self.error is not None and all(name_of(record) == self.name for record in self.records)
         return only_failed and len(now) == len(questions) and all(map(consent_in, now))
 
-    def begin(self, record: Json, answers: Answers) -> None:
+    def begin(self, record: JsonObject, answers: Answers) -> None:
         """Notes a new attempt."""
         self.records, self.context = self._for_next_attempt(), [] if self.result else self.context
         self.answers, self.call, self.result, self.error = answers, record.get("call"), None, None
 
-    def _for_next_attempt(self) -> list[Json]:
+    def _for_next_attempt(self) -> list[JsonObject]:
         """A finished tool runs again only after a refusal. Its steps for that case do not count for a permission."""
         return [record for record in self.records if not self.result or name_of(record) == self.name]
 
@@ -83,7 +83,7 @@ class BegunCall:
 class BegunCalls:
     """Reads the changes after a question in their order. Models use the ids of calls again."""
 
-    def __init__(self, effects: Mapping[str, Json], known: Iterable[Any], load: Callable[[Stored], Any]) -> None:
+    def __init__(self, effects: Mapping[str, JsonObject], known: Iterable[Any], load: Callable[[Stored], Any]) -> None:
         """`known` are the values of the graph at the question."""
         self.asked: dict[str, BegunCall] = {}
         """The calls that the model had made before the question, by their ids."""
@@ -113,7 +113,7 @@ class BegunCalls:
                 case ["writes", *_, writes]:
                     self._read_messages([self._load(value) for _, channel, value in writes if channel != ERROR])
 
-    def _start_with(self, effects: Mapping[str, Json]) -> None:
+    def _start_with(self, effects: Mapping[str, JsonObject]) -> None:
         self.asked |= {call_id: BegunCall(**members) for call_id, members in effects.items()}
         self.open, self._made, self._running = {**self.asked}, set(), set()
 

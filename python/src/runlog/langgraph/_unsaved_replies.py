@@ -11,7 +11,7 @@ from itertools import takewhile
 
 from .._cluster._nodes import run_path
 from .._cluster._run_reads import read_other_events
-from .._events import WITHDRAWN, Json, withdrawal_events
+from .._events import WITHDRAWN, JsonObject, withdrawal_events
 from .._lease._live_message import LiveMessage
 from .._steps._execution import Execution
 from ._graph_input import writer_of
@@ -22,7 +22,7 @@ _MARK = "langgraph.aside"
 _WITHDRAWALS_PER_RECORD = 100  # an append has room for these beside an answer
 
 
-def is_aside(message: Json) -> bool:
+def is_aside(message: JsonObject) -> bool:
     """Reports whether a message of the transcript, or its END event, has the mark of an aside."""
     return _MARK in (message.get("metadata") or {})
 
@@ -38,19 +38,19 @@ class Asides:
 
     async def take_over(self) -> None:
         """Continues with the asides of earlier hosts. A retry shows again those that the failure has withdrawn."""
-        hold = self._execution.hold
-        if hold.lease_number == 1 and not hold.is_retry:
+        held_run = self._execution.held_run
+        if held_run.lease_number == 1 and not held_run.is_retry:
             return
         cut_off = {end.get("messageId") for end in self._execution.journal.withdrawals.values()}
         texts = [one for one in self._own_texts(await self._read_transcript()) if one["id"] not in cut_off]
         for aside in filter(is_aside, texts):
             self._has_any = True
-            if writer_of(aside, [hold.run_id]):
+            if writer_of(aside, [held_run.run_id]):
                 self._add(aside["id"])
-        if hold.is_retry and all(map(is_aside, texts)):
+        if held_run.is_retry and all(map(is_aside, texts)):
             await self._show_again({aside["content"] for aside in texts})
 
-    def end(self, message: LiveMessage, *, has_answer: bool) -> list[Json]:
+    def end(self, message: LiveMessage, *, has_answer: bool) -> list[JsonObject]:
         """Returns the event that ends an aside. It withdraws the text if there is an answer."""
         if message.started and has_answer:
             self._execution.provisional.ids.add(message.id)  # a cancel can come before the event is stored
@@ -63,7 +63,7 @@ class Asides:
         turn = takewhile(lambda message: message["role"] != "user", reversed(self._execution.branch["messages"]))
         return any(is_aside(one) and one.get("content") == text and not writer_of(one, self._own_runs) for one in turn)
 
-    def withdrawals(self) -> list[Json]:
+    def withdrawals(self) -> list[JsonObject]:
         """Returns the events to store with an answer."""
         ids, self._shown = self._shown[:_WITHDRAWALS_PER_RECORD], self._shown[_WITHDRAWALS_PER_RECORD:]
         return [event for id in ids for event in withdrawal_events(id)]
@@ -74,7 +74,7 @@ class Asides:
         transcript = await self._read_transcript() if self._has_any else []
         texts = self._own_texts(transcript)
         for aside in () if all(map(is_aside, texts)) else filter(is_aside, texts):
-            if writer_of(aside, [execution.hold.run_id]):
+            if writer_of(aside, [execution.held_run.run_id]):
                 await execution.commit(withdrawal_events(aside["id"]))
             else:
                 corrections.append(_removal(aside, transcript))
@@ -90,7 +90,7 @@ class Asides:
         """A retry skips the nodes that have finished, so it would lose a text that is the graph's result."""
         execution = self._execution
         for run_id in execution.branch["runIds"]:
-            if run_id not in self._own_runs or run_id == execution.hold.run_id:
+            if run_id not in self._own_runs or run_id == execution.held_run.run_id:
                 continue
             texts = [text for text in await self._read_asides(run_id) if text not in shown]
             shown.update(texts)
@@ -110,17 +110,19 @@ class Asides:
                 texts.append("".join(deltas[event["messageId"]]))
         return texts
 
-    async def _read_transcript(self) -> list[Json]:
-        hold = self._execution.hold
-        path, scope = run_path(hold.run_id, "/transcript"), "branch" if hold.is_retry else None
-        return [*(await self._execution.nodes.read(path, scope=scope, patience=hold.patience))["messages"]]
+    async def _read_transcript(self) -> list[JsonObject]:
+        held_run = self._execution.held_run
+        path, scope = run_path(held_run.run_id, "/transcript"), "branch" if held_run.is_retry else None
+        return [
+            *(await self._execution.nodes.read(path, scope=scope, retry_timeout=held_run.retry_timeout))["messages"]
+        ]
 
-    def _own_texts(self, transcript: list[Json]) -> list[Json]:
+    def _own_texts(self, transcript: list[JsonObject]) -> list[JsonObject]:
         texts = (one for one in transcript if one["role"] == "assistant" and one.get("content"))
         return [one for one in texts if writer_of(one, self._own_runs)]
 
 
-def _removal(aside: Json, transcript: list[Json]) -> Correction:
+def _removal(aside: JsonObject, transcript: list[JsonObject]) -> Correction:
     equal = [one for one in transcript[transcript.index(aside) + 1 :] if one.get("content") == aside["content"]]
     later = sum(one["role"] == "assistant" and not one.get("toolCalls") for one in equal)
     return Correction("", Shown("assistant", aside["content"]), later, None)

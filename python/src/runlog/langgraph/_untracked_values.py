@@ -12,7 +12,7 @@ from langchain_core.callbacks import BaseCallbackHandler
 from langgraph.checkpoint.base import PendingWrite
 from langgraph.types import Send
 
-from .._events import Json
+from .._events import JsonObject
 from ._live_events import node_namespace
 from ._private_api import NO_TASK
 from ._state_store import Store
@@ -29,11 +29,11 @@ class Limits(BaseCallbackHandler):
     def __init__(self, store: Store, invocation: str) -> None:
         self._invocation = invocation
         self._nodes: dict[uuid.UUID, str] = {}
-        self._unstored: dict[str, Json] = {}  # by the id of the task
-        self._earlier: dict[str, Json] = {}
+        self._unstored: dict[str, JsonObject] = {}  # by the id of the task
+        self._earlier: dict[str, JsonObject] = {}
         for change in store.history:
             for name, namespace, counters in change.record.get("counters", ()):
-                if name == invocation and change.run_id == store.execution.hold.run_id:
+                if name == invocation and change.run_id == store.execution.held_run.run_id:
                     self._earlier[namespace] = self._earlier.get(namespace, {}) | counters
 
     def on_chain_start(self, serialized: Any, inputs: Any, *, run_id: uuid.UUID, **details: Any) -> None:

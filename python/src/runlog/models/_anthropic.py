@@ -4,7 +4,7 @@ import contextlib
 import json
 from collections.abc import Iterator
 
-from .._events import Json, to_text
+from .._events import JsonObject, to_text
 from ._built_in_tools import is_built_in_block
 from ._live_events import SIGNED_AFTER, SIGNED_WITH
 from ._signed_thinking import digest_of, setup_of
@@ -34,10 +34,10 @@ class Anthropic(Wire):
     deltas = DeltaForm(grows=r"^\.delta\.(text|thinking|partial_json)$", says=r"^\.delta\.")
 
     def __post_init__(self) -> None:
-        self._entries: list[Json] = []
-        self._blocks: dict[int, Json] = {}  # the entries of the blocks
-        self._message: Json = {}
-        self._usage: Json = {}
+        self._entries: list[JsonObject] = []
+        self._blocks: dict[int, JsonObject] = {}  # the entries of the blocks
+        self._message: JsonObject = {}
+        self._usage: JsonObject = {}
 
     def continued(self) -> list[str]:
         return [str(thread.get("previous_message_id")) for thread in objects_in(self.request.get("thread"))]
@@ -54,7 +54,7 @@ class Anthropic(Wire):
             if message.get("role") == "user" and not results:
                 yield texts_of(message.get("content"))
 
-    def take(self, frame: Json) -> None:
+    def take(self, frame: JsonObject) -> None:
         match frame.get("type"):
             case "ping" | "content_block_stop":
                 pass
@@ -80,7 +80,7 @@ class Anthropic(Wire):
                 self._usage |= {name: count for name, count in (frame.get("usage") or {}).items() if count is not None}
                 self.is_over |= kind == "message_stop"
 
-    def take_whole(self, body: Json) -> None:
+    def take_whole(self, body: JsonObject) -> None:
         self._message = body
         update(self._usage, body.get("usage") or {})
         for index, block in enumerate(body["content"] or ()):
@@ -89,10 +89,10 @@ class Anthropic(Wire):
     def is_complete(self) -> bool:
         return self.is_over and bool(self._message)
 
-    def joined(self) -> list[Json]:
+    def joined(self) -> list[JsonObject]:
         return self._entries
 
-    def replay(self, joined: list[Json]) -> Iterator[Json]:
+    def replay(self, joined: list[JsonObject]) -> Iterator[JsonObject]:
         for entry in joined:
             if "deltas" not in entry:
                 yield entry
@@ -103,20 +103,20 @@ class Anthropic(Wire):
             yield {"type": "content_block_stop", "index": index}
 
     def calls(self) -> list[Call]:
-        blocks: list[tuple[Json, list[Json]]] = [(block, []) for block in self._message["content"] or ()]
+        blocks: list[tuple[JsonObject, list[JsonObject]]] = [(block, []) for block in self._message["content"] or ()]
         blocks += [(entry["content_block"], entry["deltas"]) for entry in self._blocks.values()]
         return [_call_of(block, deltas) for block, deltas in blocks if block.get("type") == "tool_use"]
 
-    def body(self) -> Json:
+    def body(self) -> JsonObject:
         return {"content": [*(self._message["content"] or ()), *content_of([*self._blocks.values()])]}
 
-    def tokens(self) -> list[Json]:
+    def tokens(self) -> list[JsonObject]:
         """Compaction and advisors are only in the iterations."""
         passes = [self._tokens_of(usage) for usage in objects_in(self._usage.get("iterations")) or [self._usage]]
         passes[-1]["reasoningTokens"] = (self._usage.get("output_tokens_details") or {}).get("thinking_tokens")
         return passes
 
-    def _tokens_of(self, usage: Json) -> Json:
+    def _tokens_of(self, usage: JsonObject) -> JsonObject:
         read, written = usage.get("cache_read_input_tokens"), usage.get("cache_creation_input_tokens")
         return {
             "model": usage.get("model") or self._message.get("model"),
@@ -126,7 +126,7 @@ class Anthropic(Wire):
             "cacheWriteInputTokens": written,
         }
 
-    def _show(self, index: int, part: Json) -> None:
+    def _show(self, index: int, part: JsonObject) -> None:
         """Takes a block or a delta."""
         kind = part.get("type")
         if kind in ("text", "text_delta"):
@@ -140,13 +140,13 @@ class Anthropic(Wire):
                     signature, index, lambda: self._digests_for(index), is_redacted=bool(part.get("data"))
                 )
 
-    def _digests_for(self, index: int) -> Json:
+    def _digests_for(self, index: int) -> JsonObject:
         before = self.body()["content"][:index]
         messages = [*objects_in(self.request["messages"]), {"role": "assistant", "content": before}]
         return {SIGNED_AFTER: digest_of(messages), SIGNED_WITH: setup_of(self.request)}
 
 
-def _add(deltas: list[Json], delta: Json) -> None:
+def _add(deltas: list[JsonObject], delta: JsonObject) -> None:
     member = _JOINED.get(delta["type"])
     if member and delta.get(member) is None:
         return
@@ -156,13 +156,13 @@ def _add(deltas: list[Json], delta: Json) -> None:
         deltas.append({**delta})
 
 
-def content_of(entries: list[Json]) -> list[Json]:
+def content_of(entries: list[JsonObject]) -> list[JsonObject]:
     """Returns the blocks of a stored stream."""
     whole = [block for entry in entries for block in (entry.get("message") or {}).get("content") or ()]
     return whole + [_block_of(entry["content_block"], entry["deltas"]) for entry in entries if "deltas" in entry]
 
 
-def _block_of(begun: Json, deltas: list[Json]) -> Json:
+def _block_of(begun: JsonObject, deltas: list[JsonObject]) -> JsonObject:
     block = {**begun}
     for delta in deltas:
         if (member := _JOINED.get(delta["type"])) == "partial_json":
@@ -177,6 +177,6 @@ def _block_of(begun: Json, deltas: list[Json]) -> Json:
     return block
 
 
-def _call_of(block: Json, deltas: list[Json]) -> Call:
+def _call_of(block: JsonObject, deltas: list[JsonObject]) -> Call:
     streamed = "".join(delta.get("partial_json", "") for delta in deltas)
     return Call(block.get("id"), block.get("name", ""), streamed or to_text(block.get("input") or {}))

@@ -3,7 +3,7 @@
 Each retrieval is a step, and the first one with the end puts the answer into the conversation.
 """
 
-from .._events import Json
+from .._events import JsonObject
 from .._steps._execution import Execution
 from ._step_names import earlier_answers
 
@@ -13,9 +13,9 @@ class Backgrounds:
 
     def __init__(self, execution: Execution) -> None:
         known = [answer["background"] for answer in earlier_answers(execution.journal) if "background" in answer]
-        self.by_id: dict[str, Json] = {one["id"]: {**one} for one in known}
+        self.by_id: dict[str, JsonObject] = {one["id"]: {**one} for one in known}
 
 
-def is_unfinished(request: Json, body: Json) -> bool:
+def is_unfinished(request: JsonObject, body: JsonObject) -> bool:
     """Returns whether an answer without a stream only says that the provider still works."""
     return bool(request.get("background")) and body.get("status") in ("queued", "in_progress")

@@ -8,7 +8,7 @@ import re
 from typing import Any
 
 from .._errors import RunlogError
-from .._events import Json, as_text, call_events, result_event, to_text
+from .._events import JsonObject, as_text, call_events, result_event, to_text
 from .._step import Attempt
 from .._steps._execution import Execution
 from ._built_in_tools import Extra, extras_of
@@ -34,11 +34,11 @@ class ExtraEvents:
         self._open_calls = {str(sent_id): id for sent_id, id in pairs}
         """The ids of the calls without a result, by those of the provider."""
 
-    def emit(self, attempt: Attempt, display: Display, request: ModelRequest, stored: Json) -> None:
+    def emit(self, attempt: Attempt, display: Display, request: ModelRequest, stored: JsonObject) -> None:
         """Adds the extras of an answer to its attempt. The answer gets what `finish` needs."""
         taken, characters, count = self._execution.shared(Scopes).call_ids, 0, 0
         for at, extra in enumerate(extras_of(wire_of(request, stored))):
-            place: Json = {"at": at}
+            place: JsonObject = {"at": at}
             if extra.activity:
                 place["messageId"] = display.next_id()
             elif extra.name:
@@ -54,15 +54,17 @@ class ExtraEvents:
             characters, count = characters + len(to_text(events)), count + len(events)
             # The log can refuse a result without its call. That must not cost the answer.
             if characters > _ROOM_CHARACTERS or count > _ROOM_EVENTS or "messageId" not in place:
-                stored.setdefault("late", {"runId": self._execution.hold.run_id, "places": []})["places"].append(place)
+                stored.setdefault("late", {"runId": self._execution.held_run.run_id, "places": []})["places"].append(
+                    place
+                )
             else:
                 attempt.events += events
 
-    async def finish(self, request: ModelRequest, stored: Json) -> None:
+    async def finish(self, request: ModelRequest, stored: JsonObject) -> None:
         """Stores the extras that follow the record of an answer. Each host calls it before the SDK gets that answer."""
         self._open_calls |= {str(sent_id): id for sent_id, id in stored.get("openCalls", ())}
-        hold, shown = self._execution.hold, self._execution.journal.shown
-        if stored.get("late", {}).get("runId") != hold.run_id or hold.only_reads:
+        held_run, shown = self._execution.held_run, self._execution.journal.shown
+        if stored.get("late", {}).get("runId") != held_run.run_id or held_run.is_read_only:
             return
         extras = extras_of(wire_of(request, stored))
         for place in stored["late"]["places"]:
@@ -74,7 +76,7 @@ class ExtraEvents:
                     if error.code not in ("invalid_event", "too_large"):
                         raise
 
-    async def results_in(self, request: Json) -> list[Json]:
+    async def results_in(self, request: JsonObject) -> list[JsonObject]:
         """Returns the events for the results that a request of Responses gives to built-in tools, such as a shell.
 
         A call of an earlier run counts only if the provider keeps the conversation. A history has a made-up result.
@@ -88,7 +90,7 @@ class ExtraEvents:
         return [result_event(self._open_calls.pop(id), to_text(newest[id]), _BUILT_IN) for id in answered]
 
 
-def _events_of(extra: Extra, place: Json) -> list[Json]:
+def _events_of(extra: Extra, place: JsonObject) -> list[JsonObject]:
     if content := extra.activity:
         snapshot = {"messageId": place["messageId"], "activityType": content["type"], "content": content}
         return [{"type": "ACTIVITY_SNAPSHOT", **snapshot}]

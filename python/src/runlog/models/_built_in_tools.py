@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
-from .._events import Json, dicts_in
+from .._events import JsonObject, dicts_in
 from ._wire import Wire, objects_in, without
 
 # The members of an item of Responses that are no arguments.
@@ -28,23 +28,23 @@ class Extra:
     arguments: Any = None
     result: Any = None
     has_failed: bool = False
-    activity: Json | None = None
+    activity: JsonObject | None = None
     """As a part of a UI message of the AI SDK."""
 
 
-def is_built_in_item(item: Json) -> bool:
+def is_built_in_item(item: JsonObject) -> bool:
     """Returns whether an item of Responses calls a built-in tool."""
     if (kind := str(item.get("type"))) in _OWN_CALLS or kind.endswith("_output"):
         return False
     return bool(item.get("call_id")) or kind.endswith(("_call", "_approval_request"))
 
 
-def is_built_in_block(block: Json) -> bool:
+def is_built_in_block(block: JsonObject) -> bool:
     """Returns the same for a block of Anthropic."""
     return str(block.get("type")).endswith("_tool_use")
 
 
-def is_built_in_part(part: Json) -> bool:
+def is_built_in_part(part: JsonObject) -> bool:
     """Returns the same for a part of Gemini."""
     return bool(_at(part, "executableCode") or _at(part, "toolCall"))
 
@@ -102,7 +102,7 @@ def _of_responses(wire: Wire) -> Iterator[Extra]:
             yield _unknown("openai", kind)
 
 
-def _of_built_in_item(item: Json) -> list[Extra]:
+def _of_built_in_item(item: JsonObject) -> list[Extra]:
     asks = (kind := str(item.get("type"))).endswith("_request")
     given = {} if asks else item
     arguments = given.get("arguments", without(item, *_BOOKKEEPING, *_OUTCOME))
@@ -154,12 +154,12 @@ def _of_gemini(wire: Wire) -> Iterator[Extra]:
     yield from map(_source, dicts_in(grounds, cited.get("citationSources"), cited.get("citations"), urls))
 
 
-def _at(holder: Json, name: str) -> Json:
+def _at(holder: JsonObject, name: str) -> JsonObject:
     """Returns a member that is an object, or the first one of a list. Anything else counts as empty."""
     return next(iter(objects_in(holder.get(name))), {})
 
 
-def _without_none(members: Json) -> Json:
+def _without_none(members: JsonObject) -> JsonObject:
     return {name: value for name, value in members.items() if value is not None}
 
 
@@ -176,7 +176,7 @@ def _unknown(provider: str, kind: object) -> Extra:
     return Extra(activity={"type": "custom", "kind": f"{provider}.{kind or 'unknown'}"})
 
 
-def _source(cited: Json) -> Extra:
+def _source(cited: JsonObject) -> Extra:
     """Reads a citation of any provider."""
 
     def first(*names: str) -> str | None:

@@ -4,7 +4,7 @@ from collections.abc import Coroutine
 from typing import Any, TypeVar
 
 from .._errors import RunlogError
-from .._lease._leases import Hold
+from .._lease._leases import HeldRun
 from .._run import Run, run_of_agent
 from .._runtime._agent_tasks import working_runs
 from .._runtime._open_steps import bound_to
@@ -26,15 +26,15 @@ def run_of_caller() -> Run[Any] | None:
         raise RunlogError("run_ended", f"this call is bound to the step {attempt.name}, which has ended")
     is_in_adapter = current_framework in context or (attempt and attempt.is_model_call)
     if not place and not is_in_adapter:
-        _warn_of_other_agents(run._execution.hold if run else None)
+        _warn_of_other_agents(run._execution.held_run if run else None)
     return run
 
 
-def _warn_of_other_agents(own: Hold | None) -> None:
+def _warn_of_other_agents(own: HeldRun | None) -> None:
     """An unbound call may be that of another agent. Behind a shared worker, its calls never show its own run."""
     if own:
-        own.is_named = False
-    if all(other is own or other.is_named for other in working_runs.copy()):
+        own.is_bound = False
+    if all(other is own or other.is_bound for other in working_runs.copy()):
         return
     if own:
         warn_once("a model or a tool is unbound beside other runs. A shared queue can mix up their replies. %s", ADVICE)
@@ -46,11 +46,11 @@ def wait_for(run: Run[Any], work: Coroutine[Any, Any, T], what: str, advice: str
     """Does some work in the host's event loop, and blocks the caller's thread until then."""
     execution = run._execution
     refusal = execution.progress.refusal(None)  # then the event loop can end at any moment
-    if not refusal and running_loop() is execution.hold.loop:
+    if not refusal and running_loop() is execution.held_run.loop:
         # Libraries catch exceptions, and give those of tools to the model. This one must reach the programmer.
         detail = f"{what} is called in the event loop, where it cannot wait for a step. {advice}"
         refusal = execution.fail(RunlogError("blocking_call", f"{detail}, or call it through asyncio.to_thread"))
     if refusal:
         work.close()
         raise refusal
-    return context_of_caller().run(wait_in, execution.hold.loop, work)
+    return context_of_caller().run(wait_in, execution.held_run.loop, work)

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from typing import Any
 
-from .._events import Json, as_text, object_in, parse_object, to_text
+from .._events import JsonObject, as_text, object_in, parse_object, to_text
 from ._stream_frames import DeltaForm
 from ._wire import (
     Call,
@@ -38,7 +38,7 @@ class Chat(Wire):
     )
 
     def __post_init__(self) -> None:
-        self._head: Json = {}
+        self._head: JsonObject = {}
         self._choices: dict[int, _Choice] = {}
 
     def inputs(self) -> Iterator[Input]:
@@ -50,7 +50,7 @@ class Chat(Wire):
             elif message.get("role") == "assistant":
                 yield SentReply([*map(_sent_call_of, objects_in(message.get("tool_calls")))])
 
-    def take(self, frame: Json) -> None:
+    def take(self, frame: JsonObject) -> None:
         update(self._head, without(frame, "choices", "obfuscation"))
         for choice in objects_in(frame.get("choices")):
             index, delta = choice.get("index") or 0, choice.get("delta") or {}
@@ -59,7 +59,7 @@ class Chat(Wire):
                 self._show(delta, has_text=any(texts_of(joined.delta.get("content"))))
             joined.take(choice, delta)
 
-    def take_whole(self, body: Json) -> None:
+    def take_whole(self, body: JsonObject) -> None:
         choices = []
         for index, choice in enumerate(objects_in([*body["choices"]])):
             message = choice.get("message") or {}  # a content filter can leave it out
@@ -76,13 +76,13 @@ class Chat(Wire):
         is_cut = any(parse_object(text_of(one.get("arguments")) or "{}") is None for one in functions)
         return has_usage and self.is_over and not is_cut
 
-    def body(self) -> Json:
+    def body(self) -> JsonObject:
         return self._head | {"choices": [{"message": choice.delta} for _, choice in sorted(self._choices.items())]}
 
-    def joined(self) -> list[Json]:
+    def joined(self) -> list[JsonObject]:
         return [self._head | {"choices": [choice.joined() for _, choice in sorted(self._choices.items())]}]
 
-    def replay(self, joined: list[Json]) -> Iterator[Json]:
+    def replay(self, joined: list[JsonObject]) -> Iterator[JsonObject]:
         head, usage = without(joined[0], "usage"), joined[0].get("usage")
         chunks = [head | {"choices": [part]} for choice in joined[0]["choices"] for part in _parts_of(choice)]
         if usage and self._has_usage_chunk():
@@ -93,10 +93,10 @@ class Chat(Wire):
     def calls(self) -> list[Call]:
         return [*map(_call_of, self._choices[0].calls)] if 0 in self._choices else []
 
-    def tokens(self) -> list[Json]:
+    def tokens(self) -> list[JsonObject]:
         return openai_tokens(self._head, "prompt", "completion")
 
-    def error_in(self, frame: Json) -> Any:
+    def error_in(self, frame: JsonObject) -> Any:
         failed = (choice for choice in objects_in(frame.get("choices")) if choice.get("finish_reason") == "error")
         return frame.get("error") or next((choice.get("error") or "the reply has failed" for choice in failed), None)
 
@@ -104,7 +104,7 @@ class Chat(Wire):
         """Whether the request asks for a last chunk with only the usage. If not, each chunk must have a choice."""
         return any(options.get("include_usage") for options in objects_in(self.request.get("stream_options")))
 
-    def _show(self, delta: Json, *, has_text: bool) -> None:
+    def _show(self, delta: JsonObject, *, has_text: bool) -> None:
         content = delta.get("content")
         thoughts = [text for part in objects_in(content) for text in texts_of(part.get("thinking"))]  # of Mistral
         details = [one.get("text") or one.get("summary") for one in objects_in(delta.get("reasoning_details"))]
@@ -118,12 +118,12 @@ class Chat(Wire):
 
 class _Choice:
     def __init__(self, index: int) -> None:
-        self.members: Json = {"index": index}
-        self.delta: Json = {}
-        self.calls: list[Json] = []
-        self._calls_by_index: dict[int | None, Json] = {}
+        self.members: JsonObject = {"index": index}
+        self.delta: JsonObject = {}
+        self.calls: list[JsonObject] = []
+        self._calls_by_index: dict[int | None, JsonObject] = {}
 
-    def take(self, choice: Json, delta: Json) -> None:
+    def take(self, choice: JsonObject, delta: JsonObject) -> None:
         update(self.members, without(choice, "delta", "logprobs"))
         if "logprobs" in choice:
             _add(self.members, {"logprobs": choice["logprobs"]})
@@ -134,10 +134,10 @@ class _Choice:
     def has_ended(self) -> bool:
         return bool(self.members.get("finish_reason") or (self.delta.get("audio") or {}).get("expires_at"))
 
-    def joined(self) -> Json:
+    def joined(self) -> JsonObject:
         return self.members | {"delta": self.delta | ({"tool_calls": self.calls} if self.calls else {})}
 
-    def _call_for(self, delta: Json) -> Json:
+    def _call_for(self, delta: JsonObject) -> JsonObject:
         """Some providers give all calls the index 0, or none. Then a name with another id begins a new call."""
         index = delta.get("index")
         call, has_name = self._calls_by_index.get(index), bool((delta.get("function") or {}).get("name"))
@@ -147,7 +147,7 @@ class _Choice:
         return call
 
 
-def _add(joined: Json, delta: Json) -> None:
+def _add(joined: JsonObject, delta: JsonObject) -> None:
     """Adds a delta as the SDK of OpenAI does. `joined` shares no list or object with it."""
     for name, value in delta.items():
         before = joined.get(name)
@@ -179,14 +179,14 @@ def _extend(joined: list[Any], entries: list[Any]) -> None:
         _add(joined[-1], entry)
 
 
-def _continues(last: Any, entry: Json) -> bool:
+def _continues(last: Any, entry: JsonObject) -> bool:
     """Parts of text are deltas, as in OpenRouter's `reasoning_details`. Annotations and encrypted parts are whole."""
     is_same = isinstance(last, dict) and all(last.get(name) == entry.get(name) for name in ("type", "index"))
     is_text = entry.get("type") in ("text", "thinking", "reasoning.text", "reasoning.summary")
     return is_same and is_text and not last.get("signature")
 
 
-def _parts_of(choice: Json) -> Iterator[Json]:
+def _parts_of(choice: JsonObject) -> Iterator[JsonObject]:
     """Programs expect one kind of delta in a chunk, and at most one call."""
     delta = choice["delta"]
     rest = {name: value for name, value in without(delta, "role", "content", "tool_calls").items() if value}
@@ -201,7 +201,7 @@ def _parts_of(choice: Json) -> Iterator[Json]:
             deltas.append({"tool_calls": [{"index": call["index"], kind: {member: arguments}}]})
         else:
             deltas.append({"tool_calls": [call]})
-    parts: list[Json] = [{"index": choice["index"], "delta": one, "finish_reason": None} for one in deltas]
+    parts: list[JsonObject] = [{"index": choice["index"], "delta": one, "finish_reason": None} for one in deltas]
     if choice.get("logprobs") and len(parts) > 1:  # they belong to the text
         next((part for part in parts if part["delta"].get("content")), parts[-1])["logprobs"] = choice["logprobs"]
         choice = choice | {"logprobs": None}
@@ -209,19 +209,19 @@ def _parts_of(choice: Json) -> Iterator[Json]:
     yield choice | {"delta": {}}
 
 
-def _kind_of(call: Json) -> str:
+def _kind_of(call: JsonObject) -> str:
     """Snowflake sends an empty `custom` beside each `function`."""
     is_function = call.get("type") != "custom" and call.get("function")
     return "custom" if call.get("custom") and not is_function else "function"
 
 
-def _call_of(call: Json) -> Call:
+def _call_of(call: JsonObject) -> Call:
     kind = _kind_of(call)
     called = call.get(kind) or {}
     arguments = called.get(_ARGUMENTS[kind]) or ""
     return Call(call.get("id"), called.get("name", ""), to_text(arguments) if kind == "custom" else as_text(arguments))
 
 
-def _sent_call_of(call: Json) -> SentCall:
+def _sent_call_of(call: JsonObject) -> SentCall:
     called = object_in(call, kind := _kind_of(call))
     return SentCall(id_in(call, "id"), called.get("name"), called.get(_ARGUMENTS[kind]))

@@ -10,7 +10,7 @@ from email.utils import parsedate_to_datetime
 from typing import Any, NamedTuple
 
 from .._errors import STEP_TIMEOUT, StepFailed, describe
-from .._events import Json
+from .._events import JsonObject
 from ._request import ModelRequest
 
 _REFUSED = "model_refused"
@@ -66,7 +66,7 @@ def refusal(request: ModelRequest, status: int, headers: Mapping[str, str], body
 
 def reported(request: ModelRequest, headers: Mapping[str, str], error: Any) -> ModelError:
     """The provider has reported an error after the status 200."""
-    details: Json = error if isinstance(error, dict) else {"message": str(error)}
+    details: JsonObject = error if isinstance(error, dict) else {"message": str(error)}
     code = str(details.get("code"))
     if re.fullmatch(r"[45]\d\d", code):
         status = int(code)

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 from typing import Any
 
-from .._events import Json, to_text
+from .._events import JsonObject, to_text
 from ._built_in_tools import is_built_in_part
 from ._stream_frames import DeltaForm
 from ._wire import Call, Input, Result, SentCall, SentReply, Wire, id_in, objects_in, sum_of, texts_of, update, without
@@ -28,8 +28,8 @@ class Gemini(Wire):
     )
 
     def __post_init__(self) -> None:
-        self._head: Json = {}
-        self._candidates: dict[int, Json] = {}
+        self._head: JsonObject = {}
+        self._candidates: dict[int, JsonObject] = {}
         self._texts = 0  # reasoning after a text is a new message
 
     def inputs(self) -> Iterator[Input]:
@@ -42,7 +42,7 @@ class Gemini(Wire):
             if content.get("role") != "model" and not results:
                 yield texts_of(objects_in(content.get("parts")))
 
-    def take(self, frame: Json) -> None:
+    def take(self, frame: JsonObject) -> None:
         update(self._head, without(frame, "candidates"))
         for candidate in frame.get("candidates") or ():
             index = candidate.get("index") or 0
@@ -50,7 +50,7 @@ class Gemini(Wire):
             for part in _parts_of(candidate) if index == 0 else ():
                 self._show(part)
 
-    def take_whole(self, body: Json) -> None:
+    def take_whole(self, body: JsonObject) -> None:
         if not body.keys() & {"candidates", "promptFeedback", "usageMetadata"}:
             raise KeyError("candidates")
         self.take(body)
@@ -60,11 +60,11 @@ class Gemini(Wire):
             return True
         return bool(self._candidates) and all(one.get("finishReason") for one in self._candidates.values())
 
-    def joined(self) -> list[Json]:
+    def joined(self) -> list[JsonObject]:
         candidates = [candidate for _, candidate in sorted(self._candidates.items())]
         return [self._head | ({"candidates": candidates} if candidates else {})]
 
-    def replay(self, joined: list[Json]) -> Iterator[Json]:
+    def replay(self, joined: list[JsonObject]) -> Iterator[JsonObject]:
         """If the SDK calls functions, it hides a chunk with a call from the program, and needs the calls at the end."""
         [response] = joined
         if len(response.get("candidates", ())) != 1 or not (parts := _parts_of(candidate := response["candidates"][0])):
@@ -77,14 +77,14 @@ class Gemini(Wire):
             yield head | {"candidates": [index | {"content": content | {"parts": [part]}}]}
         yield response | {"candidates": [candidate | {"content": content | {"parts": parts[len(leading) :]}}]}
 
-    def body(self) -> Json:
+    def body(self) -> JsonObject:
         return self.joined()[0]
 
     def calls(self) -> list[Call]:
         calls = objects_in([part.get("functionCall") for part in _parts_of(self._candidates.get(0, {}))])
         return [Call(call.get("id"), call.get("name", ""), to_text(call.get("args") or {})) for call in calls]
 
-    def tokens(self) -> list[Json]:
+    def tokens(self) -> list[JsonObject]:
         usage = self._head.get("usageMetadata") or {}
         input = sum_of(usage.get("promptTokenCount"), usage.get("toolUsePromptTokenCount"))
         output = sum_of(usage.get("candidatesTokenCount"), usage.get("thoughtsTokenCount"))
@@ -99,7 +99,7 @@ class Gemini(Wire):
         }
         return [tokens]
 
-    def _show(self, part: Json) -> None:
+    def _show(self, part: JsonObject) -> None:
         if is_built_in_part(part):
             self.display.tool()
         elif part.get("thought"):
@@ -109,11 +109,11 @@ class Gemini(Wire):
             self.display.text(part["text"])
 
 
-def _parts_of(candidate: Json) -> list[Json]:
+def _parts_of(candidate: JsonObject) -> list[JsonObject]:
     return (candidate.get("content") or {}).get("parts") or []
 
 
-def _add(joined: Json, candidate: Json) -> None:
+def _add(joined: JsonObject, candidate: JsonObject) -> None:
     update(joined, without(candidate, "content", *_GROWING))
     for name in (name for name in _GROWING if candidate.get(name)):
         grown = joined.setdefault(name, {})
@@ -131,7 +131,7 @@ def _add(joined: Json, candidate: Json) -> None:
                 parts.append({**part})
 
 
-def _add_call(parts: list[Json], part: Json) -> None:
+def _add_call(parts: list[JsonObject], part: JsonObject) -> None:
     """Adds a call, or a piece of the last one. Vertex AI can stream arguments as values at JSON paths."""
     if (given := part["functionCall"]).get("name"):
         parts.append({"functionCall": without(given, "partialArgs", "willContinue")})
@@ -141,12 +141,12 @@ def _add_call(parts: list[Json], part: Json) -> None:
             _set(last["functionCall"].setdefault("args", {}), partial)
 
 
-def _is_plain(part: Json) -> bool:
+def _is_plain(part: JsonObject) -> bool:
     """A signature is valid only for its own part."""
     return {name for name, value in part.items() if value is not None} - {"thought"} == {"text"}
 
 
-def _set(arguments: Json, partial: Json) -> None:
+def _set(arguments: JsonObject, partial: JsonObject) -> None:
     """Puts a value at its path. A string can come in several pieces."""
     path = [int(index) if index else name or quoted for name, index, quoted in _PATH_STEP.findall(partial["jsonPath"])]
     owner: Any = arguments
@@ -164,7 +164,7 @@ def _set(arguments: Json, partial: Json) -> None:
             owner[key] = partial.get("numberValue", partial.get("boolValue", owner[key]))
 
 
-def _result_of(result: Json) -> Result:
+def _result_of(result: JsonObject) -> Result:
     """By Google's convention, a response has its value in `output` or `result`, and a failure in `error`."""
     value = result.get("response")
     has_failed = isinstance(value, dict) and bool(value.get("error"))
@@ -174,6 +174,6 @@ def _result_of(result: Json) -> Result:
     return Result(id_in(result, "id"), [text, *objects_in(result.get("parts"))], has_failed, result.get("name"))
 
 
-def _functions_in(content: Json, kind: str) -> list[Json]:
+def _functions_in(content: JsonObject, kind: str) -> list[JsonObject]:
     parts = objects_in(content.get("parts"))
     return objects_in([part.get(f"function{kind}", part.get(f"function_{kind.lower()}")) for part in parts])

@@ -5,7 +5,7 @@ import hashlib
 from typing import Any, Literal, get_args
 
 from .._cluster._prompt import read_prompt
-from .._events import Json
+from .._events import JsonObject
 from .._rejected_attachments import files_in, read_ahead, read_rejected
 from .._run import Run
 from .._steps._execution import Execution
@@ -65,38 +65,38 @@ async def history_for(
     return {"input" if format == "responses" else "messages": messages} | ({"system": system} if system else {})
 
 
-async def _read(execution: Execution, query: Json, conversation: list[Json]) -> Json:
+async def _read(execution: Execution, query: JsonObject, conversation: list[JsonObject]) -> JsonObject:
     """Returns the prompt with notes for the attachments that the model has rejected."""
-    nodes, hold, end = execution.nodes, execution.hold, await execution.shared(EarlierCalls).settle() or {}
+    nodes, held_run, end = execution.nodes, execution.held_run, await execution.shared(EarlierCalls).settle() or {}
     query = query | execution.view | {"resultsHead": end.get("runId"), "resultsAt": end.get("at")}
     ahead = asyncio.create_task(read_ahead(execution, conversation))
     try:
-        prompt = await read_prompt(nodes, hold.thread_id, query, conversation, hold.patience)
+        prompt = await read_prompt(nodes, held_run.thread_id, query, conversation, held_run.retry_timeout)
         await ahead
     finally:
         ahead.cancel()
         await asyncio.gather(ahead, return_exceptions=True)
     shown = [_as_attachment(one) if one.get("id") in prompt["pictures"] else one for one in conversation]
     rejected = await read_rejected(execution, shown if files_in(prompt["messages"]) else [], query["model"])
-    if places := [_place_of(shown[file.at], file.part) for file in rejected.files if file.rejection]:
+    if places := [_place_of(shown[file.index], file.part) for file in rejected.files if file.rejection]:
         left_out = {"leftOut": ",".join(places)}
-        return await read_prompt(nodes, hold.thread_id, query | left_out, conversation, hold.patience)
+        return await read_prompt(nodes, held_run.thread_id, query | left_out, conversation, held_run.retry_timeout)
     return prompt
 
 
-def _as_attachment(activity: Json) -> Json:
+def _as_attachment(activity: JsonObject) -> JsonObject:
     """Returns the activity with a model's picture as the prompt shows it."""
     source = {"type": "data", "value": activity["content"].get("url")}
     return {"id": activity["id"], "role": "user", "content": [{"type": "image", "source": source}]}
 
 
-def _place_of(message: Json, part: Json) -> str:
+def _place_of(message: JsonObject, part: JsonObject) -> str:
     """Names a part of a message for the node."""
     at = next(at for at, one in enumerate(message["content"]) if one is part)
     return f"{hashlib.sha256(message['id'].encode(errors='replace')).hexdigest()[:8]}.{at}"
 
 
-def _for_gemini(contents: list[Json], system: str | None) -> Json:
+def _for_gemini(contents: list[JsonObject], system: str | None) -> JsonObject:
     """Google's SDK for Python sends the value of a tool as `result`. The next prompt must begin like its last one."""
     for part in (part for content in contents for part in content["parts"]):
         if answer := part.get("functionResponse"):

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Hashable
 
-from .._events import Json
+from .._events import JsonObject
 from .._lease._live_message import LiveMessage
 from .._step import Attempt
 
@@ -37,7 +37,7 @@ class Display:
         if self._attempt and delta and isinstance(delta, str):
             self._thought(self._attempt, part).write(delta)
 
-    def signature(self, value: str, part: Hashable, digests: Callable[[], Json], *, is_redacted: bool) -> None:
+    def signature(self, value: str, part: Hashable, digests: Callable[[], JsonObject], *, is_redacted: bool) -> None:
         """Keeps what Anthropic needs to accept its thinking in later runs, where the export for Anthropic looks."""
         if not self._attempt:
             return

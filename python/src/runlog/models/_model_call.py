@@ -6,10 +6,10 @@ from collections.abc import Awaitable, Callable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 
-from .._call_ids import as_sent, logged_id
+from .._call_ids import logged_id, without_suffix
 from .._errors import RunlogError
-from .._events import Json
-from .._rejected_attachments import mark_of
+from .._events import JsonObject
+from .._rejected_attachments import prompt_mark_of
 from .._retry import Backoff
 from .._run import Run
 from .._runtime._threads import context_of_caller
@@ -67,7 +67,7 @@ class Exchange:
         return self.reception
 
 
-Send = Callable[[Exchange], Awaitable[Json]]
+Send = Callable[[Exchange], Awaitable[JsonObject]]
 """Sends the request, and returns what `Reception.stored` does."""
 
 
@@ -99,16 +99,16 @@ async def answer(run: Run, request: ModelRequest, settings: Settings, send: Send
         await pairing.store_results(results, is_silent=is_silent)
     setup = setup_of(request.body) if request.wire is Anthropic else None
 
-    async def ask(step: Step) -> Json:
+    async def ask(step: Step) -> JsonObject:
         attempt = step._work
         attempt.is_model_call = True
         await _store_results(execution, await extras.results_in(request.body))
         prompt = request.body.get("messages") or request.body.get("input") or request.body.get("contents")
         if not request.retrieves:
-            attempt.mark = mark_of(execution, prompt, request.model) or {"textOnly": True}
+            attempt.prompt_mark = prompt_mark_of(execution, prompt, request.model) or {"textOnly": True}
         if settings.stores_instructions and not request.retrieves:
             execution.store_instructions(attempt.name, {"model": request.model, **request.body})
-        stored = await _get(execution, request, attempt, send, is_silent=is_silent) | attempt.mark
+        stored = await _get(execution, request, attempt, send, is_silent=is_silent) | attempt.prompt_mark
         if results and "messageId" in stored and calls_in(request, stored):
             stored["askedAt"] = position_of(results)
         return stored | {"signedWith": setup} if setup else stored
@@ -132,7 +132,9 @@ async def answer(run: Run, request: ModelRequest, settings: Settings, send: Send
     return reply_of(request, stored)
 
 
-async def _get(execution: Execution, request: ModelRequest, attempt: Attempt, send: Send, *, is_silent: bool) -> Json:
+async def _get(
+    execution: Execution, request: ModelRequest, attempt: Attempt, send: Send, *, is_silent: bool
+) -> JsonObject:
     """Sends the request, and puts its answer into the conversation."""
     origin = {"model": request.model, "messageId": attempt.text.id}
     exchange = Exchange(request, attempt, Display(None if is_silent else attempt))
@@ -162,14 +164,14 @@ async def _get(execution: Execution, request: ModelRequest, attempt: Attempt, se
     return stored | origin
 
 
-async def _store_results(execution: Execution, results: list[Json]) -> None:
+async def _store_results(execution: Execution, results: list[JsonObject]) -> None:
     for result in results:
         if not execution.calls.get(result["toolCallId"]):
             with suppress(RunlogError):  # a parallel request has stored it, or it is too large
                 await execution.commit([result])
 
 
-def _replace_repeated_ids(body: Json, stored: Json, key: str, earlier: list[EarlierCall]) -> None:
+def _replace_repeated_ids(body: JsonObject, stored: JsonObject, key: str, earlier: list[EarlierCall]) -> None:
     """Gives a call another id if the prompt or the answer has it already.
 
     A history must have unique ids, so the prompts of later runs would otherwise differ from those of this one.
@@ -178,7 +180,7 @@ def _replace_repeated_ids(body: Json, stored: Json, key: str, earlier: list[Earl
     if any(map(body.get, ("previous_response_id", "conversation", "thread"))) or body.get("n") not in (None, 1):
         return
     used = [call.get(name) for call, name in _ids_in(body.get("messages") or body.get("input"))]
-    used += [as_sent(call.id) for call in earlier]  # they can still get a result, also if the prompt lacks them
+    used += [without_suffix(call.id) for call in earlier]  # they can still get a result, also if the prompt lacks them
     for index, (call, name) in enumerate(_ids_in(stored.get("body") or stored.get("frames"))):
         if call.get(name) and call[name] in used:
             call[name] = f"call_{key[:16]}_{index}"
@@ -186,7 +188,7 @@ def _replace_repeated_ids(body: Json, stored: Json, key: str, earlier: list[Earl
         used.append(call.get(name))
 
 
-def _ids_in(value: object) -> Iterator[tuple[Json, str]]:
+def _ids_in(value: object) -> Iterator[tuple[JsonObject, str]]:
     """Finds the calls of OpenAI and Anthropic, each with the name of its id."""
     for one in objects_in(value if isinstance(value, list) else [value]):
         if one.get("type") in ("tool_use", "function_call", "custom_tool_call"):
@@ -196,7 +198,7 @@ def _ids_in(value: object) -> Iterator[tuple[Json, str]]:
             yield from _ids_in(one.get(name))
 
 
-def _give_ids(request: ModelRequest, stored: Json, used: set[str], key: str) -> None:
+def _give_ids(request: ModelRequest, stored: JsonObject, used: set[str], key: str) -> None:
     """Gemini gives its calls no ids, and parallel answers can have the same. The SDK does not see the new ones."""
     given, ids = [call.id for call in calls_in(request, stored)], []
     for index, id in enumerate(given):

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from typing import Any
 
-from .._events import Json, as_text, to_text
+from .._events import JsonObject, as_text, to_text
 from ._built_in_tools import is_built_in_item
 from ._stream_frames import DeltaForm
 from ._wire import Call, Input, Result, SentCall, SentReply, Wire, id_in, objects_in, openai_tokens, text_of, texts_of
@@ -36,8 +36,8 @@ class Responses(Wire):
 
     def __post_init__(self) -> None:
         self._end = ""
-        self._response: Json = {}
-        self._items: dict[int, Json] = {}
+        self._response: JsonObject = {}
+        self._items: dict[int, JsonObject] = {}
         self._indexes: dict[str, int] = {}  # by the id of an item
         self._shown: dict[int, object] = {}  # the type of each item, by its index
 
@@ -57,7 +57,7 @@ class Responses(Wire):
             elif item.get("role") == "assistant":
                 yield SentReply([])
 
-    def take(self, frame: Json) -> None:
+    def take(self, frame: JsonObject) -> None:
         kind, index = frame.get("type"), frame.get("output_index")
         if index is None:  # llama.cpp sends none
             id = frame.get("item_id") or (frame.get("item") or {}).get("id")
@@ -83,13 +83,13 @@ class Responses(Wire):
                 if item.get("type") not in streamed:
                     self._show(index, item)
 
-    def take_whole(self, body: Json) -> None:
+    def take_whole(self, body: JsonObject) -> None:
         self.take({"type": _ENDS[0], "response": body})
 
-    def joined(self) -> list[Json]:
+    def joined(self) -> list[JsonObject]:
         return [{"type": self._end, "response": self._response}]
 
-    def replay(self, joined: list[Json]) -> Iterator[Json]:
+    def replay(self, joined: list[JsonObject]) -> Iterator[JsonObject]:
         response = joined[0]["response"]
         begun = response | {"status": "in_progress", "output": [], "usage": None, "incomplete_details": None}
         frames = [{"type": kind, "response": begun} for kind in ("response.created", "response.in_progress")]
@@ -101,18 +101,18 @@ class Responses(Wire):
     def calls(self) -> list[Call]:
         return [_call_of(item) for item in self._response["output"] if item.get("type") in _ARGUMENTS]
 
-    def body(self) -> Json:
+    def body(self) -> JsonObject:
         return self._response
 
-    def tokens(self) -> list[Json]:
+    def tokens(self) -> list[JsonObject]:
         return openai_tokens(self._response, "input", "output")
 
-    def error_in(self, frame: Json) -> Any:
+    def error_in(self, frame: JsonObject) -> Any:
         if frame.get("type") == "response.failed":
             return (frame.get("response") or {}).get("error") or "the response has failed"
         return frame.get("error") or (frame if frame.get("type") == "error" else None)
 
-    def _show(self, index: int, item: Json) -> None:
+    def _show(self, index: int, item: JsonObject) -> None:
         if index in self._shown:
             return
         self._shown[index] = item.get("type")
@@ -126,10 +126,10 @@ class Responses(Wire):
             self.display.tool()
 
 
-def _frames_of_item(item: Json) -> Iterator[Json]:
+def _frames_of_item(item: JsonObject) -> Iterator[JsonObject]:
     kind = item.get("type", "")
-    empty: Json = {"status": "in_progress"} if item.get("status") else {}
-    frames: list[Json] = []
+    empty: JsonObject = {"status": "in_progress"} if item.get("status") else {}
+    frames: list[JsonObject] = []
     if member := _ARGUMENTS.get(kind):
         empty[member] = ""
         frames += _frames_of_text(f"response.{kind}_{member}", member, item.get(member, ""))
@@ -144,10 +144,10 @@ def _frames_of_item(item: Json) -> Iterator[Json]:
     yield {"type": "response.output_item.done", "item": item}
 
 
-def _frames_of_part(events: str, part: Json) -> Iterator[Json]:
+def _frames_of_part(events: str, part: JsonObject) -> Iterator[JsonObject]:
     if part.get("type") in _TEXTS:
         member, text_events = _TEXTS[part["type"]]
-        lists: Json = {name: [] for name in ("annotations", "logprobs") if name in part}
+        lists: JsonObject = {name: [] for name in ("annotations", "logprobs") if name in part}
         yield {"type": f"{events}.added", "part": part | lists | {member: ""}}
         logprobs = {"logprobs": part.get("logprobs") or []} if part["type"] == "output_text" else {}
         delta, done = _frames_of_text(text_events, member, part.get(member, ""))
@@ -160,11 +160,11 @@ def _frames_of_part(events: str, part: Json) -> Iterator[Json]:
     yield {"type": f"{events}.done", "part": part}
 
 
-def _frames_of_text(events: str, member: str, text: str) -> tuple[Json, Json]:
+def _frames_of_text(events: str, member: str, text: str) -> tuple[JsonObject, JsonObject]:
     return {"type": f"{events}.delta", "delta": text}, {"type": f"{events}.done", member: text}
 
 
-def _call_of(item: Json) -> Call:
+def _call_of(item: JsonObject) -> Call:
     arguments = item.get(_ARGUMENTS[item["type"]]) or ""
     text = as_text(arguments) if item["type"] == "function_call" else to_text(arguments)
     return Call(item.get("call_id"), item.get("name", ""), text)

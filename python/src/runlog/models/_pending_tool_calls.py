@@ -4,12 +4,12 @@ import asyncio
 from contextlib import suppress
 from typing import NamedTuple
 
-from .._approval_payload import refuses, says
-from .._call_ids import as_sent, logged_id
+from .._approval_payload import denies, has_approved_value
+from .._call_ids import logged_id, without_suffix
 from .._cluster._nodes import run_path
 from .._decisions import Decision, read_decisions
 from .._errors import RunlogError, StepFailed
-from .._events import Json, result_event
+from .._events import JsonObject, result_event
 from .._step import Step
 from .._steps._execution import Execution
 from .._steps._function_step import perform
@@ -71,18 +71,18 @@ class EarlierCalls:
         state = next((state for id, state in asked if id), None)
         return state if state in ("pending", "expired", "closed") else None
 
-    async def settle(self) -> Json | None:
+    async def settle(self) -> JsonObject | None:
         """Gives the denied calls their results. If the run can have given any, it returns up to where the log has them.
 
         That is a step, because a new host would also find the results that have come later.
         """
-        execution, run_id, calls = self._execution, self._execution.hold.run_id, await self.all()
+        execution, run_id, calls = self._execution, self._execution.held_run.run_id, await self.all()
         for call in calls:
             if call.question in ("denied", "cancelled") and not call.has_begun:
                 await self._deny(call.id)
 
-        async def position(_: Step) -> Json:
-            run = await execution.nodes.read(run_path(run_id), patience=execution.hold.patience)
+        async def position(_: Step) -> JsonObject:
+            run = await execution.nodes.read(run_path(run_id), retry_timeout=execution.held_run.retry_timeout)
             return {"runId": run_id, "at": run["tail"]}
 
         can_have_any = any(call.is_due or call.has_begun for call in calls)
@@ -121,17 +121,17 @@ class EarlierCalls:
         answers, found = {one.id: one for one in decisions}, []
         for asked in reversed(before):
             named = logged_id(asked["interrupt"].get("toolCallId") or "")
-            call_id = next((id for id in call_ids if named in (id, as_sent(id))), None)
+            call_id = next((id for id in call_ids if named in (id, without_suffix(id))), None)
             found.append((call_id, self._note_answer(call_id or "", asked, answers.pop(asked["interruptId"], None))))
         return found
 
-    def _note_answer(self, call_id: str, asked: Json, answer: Decision | None) -> str:
+    def _note_answer(self, call_id: str, asked: JsonObject, answer: Decision | None) -> str:
         """Returns the state of a question."""
         if not answer:
             return str(asked["status"]) if asked["status"] in ("pending", "expired") else "closed"
         if answer.is_cancel:
             return "cancelled"
-        if refuses(payload := answer.payload):
+        if denies(payload := answer.payload):
             self.refused.add(call_id)
             return "approved" if self._was_misread(call_id, payload) else "denied"
         if not answer.approves:
@@ -144,7 +144,7 @@ class EarlierCalls:
         The agent must call that step again, or the run would diverge.
         """
         has_run = self._has_begun(f"tool:{call_id}") and not self._has_begun(f"denial:{call_id}")
-        return has_run and not says(payload, False)
+        return has_run and not has_approved_value(payload, False)
 
     def _has_begun(self, step: str) -> bool:
         ending = f"/{escape(step)}#1"

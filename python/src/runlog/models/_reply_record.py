@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from typing import Any
 
 from .._errors import describe
-from .._events import Json
+from .._events import JsonObject
 from ._background_responses import is_unfinished
 from ._failures import Reply, ids_in, refusal, reported, unanswered
 from ._live_events import Display
@@ -54,7 +54,7 @@ class Reception:
         """Returns whether the outcome is known, also if the connection breaks now."""
         return self._is_refusal or self.wire.is_over
 
-    def stored(self) -> Json:
+    def stored(self) -> JsonObject:
         """Returns the value of the step, when the body has ended."""
         if self._is_refusal:
             raise refusal(self._request, self._status, self._headers, self._content.decode(errors="replace"))
@@ -68,14 +68,14 @@ class Reception:
             calls_in(self._request, stored)
         return stored
 
-    def tokens(self) -> list[Json]:
+    def tokens(self) -> list[JsonObject]:
         """Returns the usage of the attempt. It is empty if the provider has not begun to answer."""
         try:
             return [*filter(None, map(self._valid, self.wire.tokens()))] if self.is_news else []
         except (AttributeError, TypeError):  # that must not cost the answer
             return []
 
-    def _valid(self, known: Json) -> Json:
+    def _valid(self, known: JsonObject) -> JsonObject:
         total = known.get("totalTokens") or sum_of(known["inputTokens"], known["outputTokens"])
         counts = {name: n for name, n in (known | {"totalTokens": total}).items() if type(n) is int and n >= 0}
         model = known["model"] if known["model"] and isinstance(known["model"], str) else self._request.model
@@ -89,7 +89,7 @@ class Reception:
         else:
             self.wire.display = Display()
 
-    def _answer(self) -> Json:
+    def _answer(self) -> JsonObject:
         if self._events:
             if not self.wire.is_over:  # a server can leave out the empty line after the last event
                 self._take_events(self._events.feed(b"\n\n"))
@@ -106,7 +106,7 @@ class Reception:
             raise unanswered(self._request, "the reply of the provider has ended before it was complete")
         return {"frames": self.wire.joined()}
 
-    def _remove_echoes(self, stored: Json) -> list[str]:
+    def _remove_echoes(self, stored: JsonObject) -> list[str]:
         echo = _echo_in(stored) if self.wire.echoes else {}
         names = [name for name in self.wire.echoes if name in echo and name in self._request.body]
         _set_echoes([echo, *(frame.get("response") for frame in self._sent.frames)], names, {})
@@ -127,11 +127,11 @@ class Reception:
                     frame.setdefault("type", name)
                 self._take(frame)
 
-    def _take(self, frame: Json) -> None:
+    def _take(self, frame: JsonObject) -> None:
         self._sent.add(self._checked(frame))
         self.wire.take(frame)
 
-    def _checked(self, frame: Json) -> Json:
+    def _checked(self, frame: JsonObject) -> JsonObject:
         if error := self.wire.error_in(frame):
             raise reported(self._request, self._headers, error)
         return frame
@@ -149,7 +149,7 @@ class Reception:
             raise unanswered(self._request, reason) from None
 
 
-def reply_of(request: ModelRequest, stored: Json) -> Reply:
+def reply_of(request: ModelRequest, stored: JsonObject) -> Reply:
     """Returns the HTTP answer for the value of a step."""
     wire, stored = request.wire(request.body), copy.deepcopy(stored)
     joined, sent = stored.get("frames"), stored.get("sent")
@@ -167,24 +167,24 @@ def reply_of(request: ModelRequest, stored: Json) -> Reply:
     return Reply(200, stored["headers"] | {"content-type": kind}, text.encode())
 
 
-def wire_of(request: ModelRequest, stored: Json) -> Wire:
+def wire_of(request: ModelRequest, stored: JsonObject) -> Wire:
     """Reads the value of a step."""
     return _read(request.wire(request.body), stored)
 
 
-def calls_in(request: ModelRequest, stored: Json) -> list[Call]:
+def calls_in(request: ModelRequest, stored: JsonObject) -> list[Call]:
     """Returns the calls in the value of a step, with the ids that they have in the log."""
     return [call._replace(id=id) for id, call in sent_calls_in(request.wire(request.body), stored)]
 
 
-def sent_calls_in(wire: Wire, stored: Json) -> list[tuple[Any, Call]]:
+def sent_calls_in(wire: Wire, stored: JsonObject) -> list[tuple[Any, Call]]:
     """Returns the calls with the ids of the provider, each behind its id in the log. `wire` is an empty one."""
     calls = _read(wire, stored).calls()
     ids = stored.get("callIds") or [call.id for call in calls]
     return [(id, call._replace(name=str(call.name or "unnamed"))) for call, id in zip(calls, ids, strict=True)]
 
 
-def _read(wire: Wire, stored: Json) -> Wire:
+def _read(wire: Wire, stored: JsonObject) -> Wire:
     if "body" in stored:
         wire.take_whole(stored["body"])
     for frame in wire.replay(stored["frames"]) if "frames" in stored else ():
@@ -192,15 +192,15 @@ def _read(wire: Wire, stored: Json) -> Wire:
     return wire
 
 
-def _set_echoes(responses: list[Any], names: list[str], values: Json) -> None:
+def _set_echoes(responses: list[Any], names: list[str], values: JsonObject) -> None:
     for response in objects_in(responses):
         response |= {name: values.get(name) for name in names if name in response}
 
 
-def _echo_in(stored: Json) -> Any:
+def _echo_in(stored: JsonObject) -> Any:
     return stored.get("body") or stored["frames"][0]["response"]
 
 
-def _event_of(frame: Json, *, has_name: bool) -> str:
+def _event_of(frame: JsonObject, *, has_name: bool) -> str:
     name = f"event: {frame['type']}\n" if has_name and "type" in frame else ""
     return f"{name}data: {json.dumps(frame)}\n\n"

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterable
 from typing import Any, NamedTuple
 
-from .._events import Json, dicts_in, parse_object
+from .._events import JsonObject, dicts_in, parse_object
 from ._anthropic import Anthropic
 from ._chat_completions import Chat
 from ._gemini import Gemini
@@ -46,9 +46,9 @@ class Digests(NamedTuple):
 class ModelRequest:
     """A request in one of the wire formats. Its `digests` name its step."""
 
-    def __init__(self, wire: type[Wire], url: Any, body: Json, secrets: Iterable[str]) -> None:
+    def __init__(self, wire: type[Wire], url: Any, body: JsonObject, secrets: Iterable[str]) -> None:
         self.wire, self.body = wire, body
-        self.retrieves: Json | None = None
+        self.retrieves: JsonObject | None = None
         """One of the run's `Backgrounds`."""
         in_path = _MODEL_IN_PATH.search(url.path)
         self.model = str(body.get("model") or (in_path[1] if in_path else ""))
@@ -81,7 +81,7 @@ def retrieved_id(request: Any) -> str | None:
     return found[1] if request.method == "GET" and (found := _RETRIEVAL.search(request.url.path)) else None
 
 
-def retrieval(request: Any, background: Json) -> ModelRequest:
+def retrieval(request: Any, background: JsonObject) -> ModelRequest:
     """Returns the request for a response that the run has begun in the background."""
     body = {"model": background["model"], "previous_response_id": background["id"], "background": True}
     asked = ModelRequest(Responses, request.url, body, _secrets_of(request, body))
@@ -119,7 +119,7 @@ def digest(text: str) -> str:
     return hashlib.sha256(text.encode(errors="surrogatepass")).hexdigest()[:8]
 
 
-def _secrets_of(request: Any, body: Json) -> set[str]:
+def _secrets_of(request: Any, body: JsonObject) -> set[str]:
     """Returns each key as it is, and as a URL and JSON spell it."""
     query = [part.partition("=")[::2] for part in request.url.query.decode().split("&")]
     named = [*request.headers.multi_items(), *request.url.params.multi_items(), *query, *_strings_in(body)]
@@ -128,7 +128,7 @@ def _secrets_of(request: Any, body: Json) -> set[str]:
     return words | {word.replace("/", r"\/") for word in words}
 
 
-def _strings_in(body: Json) -> list[tuple[str, str]]:
+def _strings_in(body: JsonObject) -> list[tuple[str, str]]:
     """Returns the settings of the MCP servers that the provider calls. They have keys, too."""
     servers = dicts_in(body.get("tools"), body.get("mcp_servers"))
     owners = dicts_in(servers, [one.get("headers") for one in servers])

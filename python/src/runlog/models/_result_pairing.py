@@ -7,9 +7,9 @@ import json
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from .._call_ids import as_sent, logged_id
+from .._call_ids import logged_id, without_suffix
 from .._errors import RunlogError
-from .._events import Json, result_event
+from .._events import JsonObject, result_event
 from .._lease._run_writer import REJECTIONS
 from .._steps._execution import Execution
 from .._steps._scope import escape
@@ -45,7 +45,7 @@ class _Call:
 
     def has_id(self, id: str | None) -> bool:
         if id and self.earlier:
-            return logged_id(id) in (self.id, as_sent(self.id))
+            return logged_id(id) in (self.id, without_suffix(self.id))
         return bool(id) and id == self.sent_id
 
 
@@ -62,7 +62,7 @@ class Pairing:
         self._calls: dict[tuple[str | None, str, str], _Call] = {}
         self._skipped = earlier_answers(execution.journal)
 
-    def expect(self, wire: Wire, stored: Json, asked_at: str | None) -> None:
+    def expect(self, wire: Wire, stored: JsonObject, asked_at: str | None) -> None:
         """Takes the calls of a reply that the library gets."""
         for call in _calls_in(wire, stored):
             known = self._add(call)
@@ -129,7 +129,7 @@ class Pairing:
             return
         is_denied = bool(call.earlier and call.earlier.question in ("denied", "cancelled"))
         key = f"result {call.id}"
-        if not execution.calls.get(call.id) and not execution.hold.only_reads:
+        if not execution.calls.get(call.id) and not execution.held_run.is_read_only:
             metadata = {"denied": True} if is_denied else {"failed": True} if sent.result.has_failed else None
             execution.journal.shown.add(key)
             await self._store(result_event(call.id, content, metadata), key)
@@ -138,7 +138,7 @@ class Pairing:
             advice = "Outside a step, it runs again after a crash. Wrap it in durable_tool or run.tool"
             warn_once("the tool %s is not durable. %s", call.name, advice, about=call.name)
 
-    async def _store(self, result: Json, key: str) -> None:
+    async def _store(self, result: JsonObject, key: str) -> None:
         """The record tells a later host that no step has given this result."""
         try:
             await self._execution.commit([result], {"shown": key})
@@ -171,7 +171,7 @@ class Pairing:
         return call.id not in execution.begun_calls and any(name not in execution.journal.cancelled for name in begun)
 
 
-def _calls_in(wire: Wire, stored: Json) -> list[_Call]:
+def _calls_in(wire: Wire, stored: JsonObject) -> list[_Call]:
     reply, asked_at = stored.get("messageId"), stored.get("askedAt")
     return [
         _Call(id, call.id, call.name, key_of(call.name, call.arguments), reply, asked_at)

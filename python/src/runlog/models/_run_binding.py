@@ -88,7 +88,7 @@ def bind_to_run(job: T, place: Run[Any] | Step | None = _HERE, /) -> T:
     """
     context = context_of_caller() if place is _HERE else _context_of(place)
     if run := context.get(run_of_agent):
-        run._execution.hold.is_named = True
+        run._execution.held_run.is_bound = True
         context.run(bound_to.set, run if place is _HERE else place)
     elif place is _HERE:
         raise TypeError("give bind_to_run the run, or call it inside the agent")
@@ -110,9 +110,9 @@ def _context_of(place: Run[Any] | Step | None) -> Context:
     if place is None and not caller.get(run_of_agent):
         return caller
     if isinstance(place, Run):
-        context = place._execution.hold.context.copy()
+        context = place._execution.held_run.context.copy()
     elif isinstance(place, Step):
-        own, agent = place._work.context, place._work.writer.hold.context
+        own, agent = place._work.context, place._work.writer.held_run.context
         is_in_own_run = own.get(run_of_agent) is agent[run_of_agent]  # a shared worker can have called the step
         context = (own if is_in_own_run else agent).copy()
         context.run(current_attempt.set, place._work)

@@ -13,7 +13,7 @@ import json
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
-from .._events import Json, object_in
+from .._events import JsonObject, object_in
 from .._steps._execution import Execution
 from ._live_events import SIGNED_AFTER, SIGNED_WITH
 from ._wire import objects_in, text_of, without
@@ -31,13 +31,13 @@ class EarlierThinking:
         """Takes the messages up to the run's question."""
         self._setups |= {_signature_of(one): (one.get("metadata") or {}).get(SIGNED_WITH) for one in conversation}
 
-    def expect_stale(self, stored: Json) -> None:
+    def expect_stale(self, stored: JsonObject) -> None:
         """Takes a stored answer to a request with another system prompt or other tools."""
         streamed = [[frame.get("content_block"), *frame.get("deltas", ())] for frame in stored.get("frames", ())]
         parts = objects_in([*stored.get("body", {}).get("content", ()), *(part for one in streamed for part in one)])
         self._setups |= dict.fromkeys(map(_signature_in, parts), "stale")
 
-    def without_stale(self, request: Json) -> Json | None:
+    def without_stale(self, request: JsonObject) -> JsonObject | None:
         """Returns a request without this thinking, if some of it was signed with another setup."""
         blocks = filter(self._has, _blocks_of(request.get("messages")))
         setups = {self._setups[_signature_in(block)] for block in blocks} - {None}
@@ -45,11 +45,11 @@ class EarlierThinking:
             return None
         return request | {"messages": without_thinking(objects_in(request["messages"]), self._has)}
 
-    def _has(self, block: Json) -> bool:
+    def _has(self, block: JsonObject) -> bool:
         return _is_thinking(block) and _signature_in(block) in self._setups
 
 
-def setup_of(request: Json) -> str:
+def setup_of(request: JsonObject) -> str:
     """Returns the digest of the system prompt and the tools of a request."""
     tools = [without(tool, "cache_control") for tool in objects_in(request.get("tools"))]
     return _digest("", [text_of(request.get("system")), tools])
@@ -60,18 +60,20 @@ def digest_of(messages: Any) -> str:
     return ["", *(digest for _, digest in _with_digests(messages))][-1]
 
 
-def is_as_signed(messages: list[Json], conversation: Iterable[Any]) -> bool:
+def is_as_signed(messages: list[JsonObject], conversation: Iterable[Any]) -> bool:
     """Returns whether all thinking in an export follows what it was signed with, as far as the conversation knows."""
     signed = {_signature_of(one): (one.get("metadata") or {}).get(SIGNED_AFTER) for one in conversation}
     thinking = ((block, digest) for block, digest in _with_digests(messages) if _is_thinking(block))
     return all(signed.get(_signature_in(block)) in (None, digest) for block, digest in thinking)
 
 
-def _is_thinking(block: Json) -> bool:
+def _is_thinking(block: JsonObject) -> bool:
     return block.get("type") in ("thinking", "redacted_thinking")
 
 
-def without_thinking(messages: list[Json], is_unwanted: Callable[[Json], bool] = _is_thinking) -> list[Json]:
+def without_thinking(
+    messages: list[JsonObject], is_unwanted: Callable[[JsonObject], bool] = _is_thinking
+) -> list[JsonObject]:
     """Returns a copy without these blocks, and without the messages that have no others."""
     kept = []
     for message in messages:
@@ -83,23 +85,23 @@ def without_thinking(messages: list[Json], is_unwanted: Callable[[Json], bool] =
     return kept
 
 
-def _signature_in(block: Json) -> str:
+def _signature_in(block: JsonObject) -> str:
     return str(block.get("signature") or block.get("data"))
 
 
-def _signature_of(message: Json) -> Any:
+def _signature_of(message: JsonObject) -> Any:
     of_provider = functools.reduce(object_in, ("metadata", "ai-sdk", "providerMetadata", "anthropic"), message)
     return message.get("encryptedValue") or of_provider.get("redactedData")
 
 
-def _blocks_of(messages: Any) -> Iterator[Json]:
+def _blocks_of(messages: Any) -> Iterator[JsonObject]:
     for message in objects_in(messages):
         content = message.get("content")
         for block in [{"type": "text", "text": content}] if isinstance(content, str) else objects_in(content):
             yield block | {"role": message.get("role")}
 
 
-def _with_digests(messages: Any) -> Iterator[tuple[Json, str]]:
+def _with_digests(messages: Any) -> Iterator[tuple[JsonObject, str]]:
     """Yields each block, with the digest of all up to the last block that is no thinking."""
     whole = before_thinking = ""
     for block in _blocks_of(messages):

@@ -13,7 +13,7 @@ from collections import Counter
 from typing import NamedTuple
 
 from .._errors import RunlogError
-from .._events import Json
+from .._events import JsonObject
 from .._records._journal import Journal
 from .._records._model_calls import Replies, is_model_call
 from .._records._scope_history import entries_of
@@ -128,7 +128,7 @@ class Names:
         return first.digests
 
 
-def earlier_answers(journal: Journal) -> list[Json]:
+def earlier_answers(journal: Journal) -> list[JsonObject]:
     """Returns the answers that earlier hosts have stored, also inside steps that this host skips."""
     records = journal.finished.copy().items()  # any thread may call this
     return [one["value"] for name, one in records if is_model_call(name) and "value" in one]

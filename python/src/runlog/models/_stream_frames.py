@@ -9,7 +9,7 @@ import zlib
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
-from .._events import Json
+from .._events import JsonObject
 
 _LABELS = r"\.(role|id|type|index|format|channel|closed|thought)$"  # servers repeat these beside each delta
 _NOTHING = "(?!)"
@@ -40,11 +40,11 @@ class Sent:
     """Collects the frames of one stream."""
 
     def __init__(self, form: DeltaForm) -> None:
-        self.frames: list[Json] = []
+        self.frames: list[JsonObject] = []
         self._form = form
         self._open: dict[str, _Delta] = {}  # the delta that each lane can continue
 
-    def add(self, given: Json) -> None:
+    def add(self, given: JsonObject) -> None:
         """Takes a copy of the next frame."""
         frame, delta = json.loads(json.dumps(given)), _Delta(self._form)
         if not (_fits(self._form.types, str(frame.get("type"))) and delta.read(frame, "") and delta.grown):
@@ -65,7 +65,7 @@ class _Delta:
         self.lane = ""
         self.grown: set[str] = set()
         self._form = form
-        self._slots: list[tuple[Json, str, bool]] = []  # a member, and whether it grows
+        self._slots: list[tuple[JsonObject, str, bool]] = []  # a member, and whether it grows
 
     def read(self, value: Any, path: str) -> bool:
         """Returns whether a value has the known form."""
@@ -87,7 +87,7 @@ class _Delta:
             else:
                 holder[name] = other[name]
 
-    def _read_member(self, holder: Json, name: str, path: str) -> bool:
+    def _read_member(self, holder: JsonObject, name: str, path: str) -> bool:
         value, kind = holder[name], list if ".logprobs" in path else str
         grows = bool(value) and isinstance(value, kind) and _fits(self._form.grows, path)
         self.kind.append((name, grows))
@@ -113,7 +113,7 @@ def _join_parts(parts: list[Any]) -> None:
             parts[at - 1]["text"] += parts.pop(at)["text"]
 
 
-def packed(sent: list[Json], joined: list[Json]) -> str | None:
+def packed(sent: list[JsonObject], joined: list[JsonObject]) -> str | None:
     """Returns the stored form of a stream, if it has one. Frames repeat most of each other, so they are compressed."""
     paths: dict[str, _Path] = {}
     _map_long(joined, [], paths.__setitem__)
@@ -123,10 +123,10 @@ def packed(sent: list[Json], joined: list[Json]) -> str | None:
     return base64.b64encode(data).decode() if len(data := zlib.compress(text.encode())) <= _MAX_BYTES else None
 
 
-def unpacked(stored: str, joined: Any) -> list[Json]:
+def unpacked(stored: str, joined: Any) -> list[JsonObject]:
     """Returns the frames that `packed` has got."""
 
-    def resolved(value: Json) -> Any:
+    def resolved(value: JsonObject) -> Any:
         return functools.reduce(operator.getitem, value[_REFERENCE], joined) if _REFERENCE in value else value
 
     return [*json.loads(zlib.decompress(base64.b64decode(stored)), object_hook=resolved)]

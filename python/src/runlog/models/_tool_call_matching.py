@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from typing import Any
 
-from .._call_ids import as_sent, logged_id
+from .._call_ids import logged_id, without_suffix
 from .._errors import RunlogError
 from .._steps._execution import Execution
 from .._steps._scope import current_framework, escape
@@ -71,7 +71,7 @@ async def take_call(execution: Execution, use: Use) -> Choice:
     scopes, earlier = execution.shared(Scopes), execution.shared(EarlierCalls)
     calls = [] if scopes.is_in_tool() else await earlier.all()
     id = logged_id(use.call_id or "")
-    named = next((call for call in calls if id and id in (call.id, as_sent(call.id))), None)
+    named = next((call for call in calls if id and id in (call.id, without_suffix(call.id))), None)
     may_have_result = id and not named and id not in scopes.call_ids and not scopes.is_in_tool()
     if may_have_result and (state := await earlier.unanswered_question_about(id)):
         raise _not_approved(id, state)  # the run with the approval has had the effect

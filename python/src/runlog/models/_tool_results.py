@@ -5,7 +5,7 @@ import re
 from collections.abc import Iterable
 from typing import Any, NamedTuple
 
-from .._events import Json, object_in
+from .._events import JsonObject, object_in
 from ._wire import Input, Result, SentCall, SentReply, key_of, objects_in
 
 _DATA_URL = re.compile(r"data:([^;,]+)[^,]*;base64,")
@@ -53,7 +53,7 @@ def _answers(result: Result, call: SentCall) -> bool:
     return result.id == call.id if result.id and call.id else result.name == call.name
 
 
-def content_of(result: Result) -> str | list[Json]:
+def content_of(result: Result) -> str | list[JsonObject]:
     """Returns a text, or the parts of AG-UI if the result has a file."""
     given = result.content if isinstance(result.content, list) else [result.content]
     parts = [_file_in(part) or {"type": "text", "text": _text_in(part)} for part in given if part is not None]
@@ -66,7 +66,7 @@ def _text_in(part: Any) -> str:
     return text if isinstance(text, str) else json.dumps(part, ensure_ascii=False, separators=(",", ":"))
 
 
-def _file_in(part: Any) -> Json | None:
+def _file_in(part: Any) -> JsonObject | None:
     """Reads a file in any of the four formats."""
     if not isinstance(part, dict):
         return None
@@ -93,7 +93,7 @@ def _file_in(part: Any) -> Json | None:
 
 def _file(
     kind: str, mime_type: Any = None, *, data: Any = None, url: Any = None, id: Any = None, provider: str = "openai"
-) -> Json | None:
+) -> JsonObject | None:
     if isinstance(url, str) and (head := _DATA_URL.match(url)):
         mime_type, data = head[1], url[head.end() :]
     known = {"mimeType": mime_type} if isinstance(mime_type, str) else {}

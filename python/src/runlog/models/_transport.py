@@ -12,7 +12,7 @@ from typing import Any
 from .._deprecated import deprecated
 from .._durations import timeout_of
 from .._errors import RunlogError, StepFailed, describe
-from .._events import Json, parse_object
+from .._events import JsonObject, parse_object
 from .._option_names import flag_of, with_checked_methods
 from .._retry import Backoff, Retry
 from .._run import Run
@@ -76,7 +76,7 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
             return polled
         caller = asyncio.get_running_loop()  # the connections belong to it
 
-        async def send(exchange: Exchange) -> Json:
+        async def send(exchange: Exchange) -> JsonObject:
             with _connected(request, exchange):
                 response = await client.send(request, stream=True, follow_redirects=True)
                 async with contextlib.aclosing(response), contextlib.aclosing(response.aiter_bytes()) as pieces:
@@ -104,7 +104,7 @@ class DurableTransport(_AnyTransport):  # type: ignore[misc]
         if _is_plain_poll(run, request, asked) and not _has_end(asked, polled := client.send(request)):
             return polled
 
-        def send(exchange: Exchange) -> Json:
+        def send(exchange: Exchange) -> JsonObject:
             with _connected(request, exchange):
                 response = client.send(request, stream=True, follow_redirects=True)
                 with contextlib.closing(response):

@@ -17,15 +17,15 @@ class TransportUse:
         execution.last_checks.append(self._check)
 
     def _check(self) -> None:
-        execution, hold = self._execution, self._execution.hold
+        execution, held_run = self._execution, self._execution.held_run
         pauses = any("interrupt" in note for note in execution.notes)
-        if self.has_request or pauses or hold.only_reads or execution.verdict.error:
+        if self.has_request or pauses or held_run.is_read_only or execution.verdict.error:
             return
-        is_continued = hold.lease_number > 1 or hold.is_retry  # then this host can have skipped all requests
+        is_continued = held_run.lease_number > 1 or held_run.is_retry  # then this host can have skipped all requests
         if is_continued and any(map(_MODEL_STEP.search, [*execution.journal.begun, *execution.journal.finished])):
             return
         warn_once(
             "run %s has ended, and transport_for has had no model request. If the run has called a model, its "
             "library has ignored the client, so the reply is neither stored nor in the chat",
-            hold.run_id,
+            held_run.run_id,
         )

@@ -7,7 +7,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, ClassVar, NamedTuple
 
-from .._events import Json
+from .._events import JsonObject
 from ._live_events import Display
 from ._stream_frames import DeltaForm
 
@@ -66,7 +66,7 @@ class Wire(ABC):
     echoes: ClassVar[tuple[str, ...]] = ()
     """The members of a request that its answer repeats. A stream has them in `response`."""
 
-    request: Json
+    request: JsonObject
     display: Display = field(default_factory=Display)
     is_over: bool = False
     """Whether the provider has said that no frame follows."""
@@ -94,11 +94,11 @@ class Wire(ABC):
         """Yields the conversation in the request."""
 
     @abstractmethod
-    def take(self, frame: Json) -> None:
+    def take(self, frame: JsonObject) -> None:
         """Reads the next frame of a stream."""
 
     @abstractmethod
-    def take_whole(self, body: Json) -> None:
+    def take_whole(self, body: JsonObject) -> None:
         """Reads an answer without a stream."""
 
     def is_complete(self) -> bool:
@@ -106,15 +106,15 @@ class Wire(ABC):
         return self.is_over
 
     @abstractmethod
-    def joined(self) -> list[Json]:
+    def joined(self) -> list[JsonObject]:
         """Returns the complete stream in its stored form."""
 
     @abstractmethod
-    def replay(self, joined: list[Json]) -> Iterator[Json]:
+    def replay(self, joined: list[JsonObject]) -> Iterator[JsonObject]:
         """Rebuilds a stream, for a record without `sent`."""
 
     @abstractmethod
-    def body(self) -> Json:
+    def body(self) -> JsonObject:
         """Returns the content of the complete answer, in the form that it has without a stream."""
 
     @abstractmethod
@@ -122,10 +122,10 @@ class Wire(ABC):
         """Returns the calls of the complete answer, without those that the provider has performed itself."""
 
     @abstractmethod
-    def tokens(self) -> list[Json]:
+    def tokens(self) -> list[JsonObject]:
         """Returns the tokens so far for each pass of a model, with the names of AG-UI. Unknown members are None."""
 
-    def error_in(self, frame: Json) -> Any:
+    def error_in(self, frame: JsonObject) -> Any:
         """Returns the error that a frame or a body reports in spite of the status 200."""
         return frame.get("error")
 
@@ -149,23 +149,23 @@ def key_of(name: object, arguments: object) -> str:
     return json.dumps([name, arguments or {}], sort_keys=True)
 
 
-def id_in(holder: Json, name: str) -> str | None:
+def id_in(holder: JsonObject, name: str) -> str | None:
     """Returns the id of a call, if a part of a request has one."""
     value = holder.get(name)
     return value if isinstance(value, str) and value else None
 
 
-def objects_in(values: Any) -> list[Json]:
+def objects_in(values: Any) -> list[JsonObject]:
     """Returns the objects in a list of a request. The provider must be the one who rejects a wrong request."""
     return [value for value in (values if isinstance(values, list) else [values]) if isinstance(value, dict)]
 
 
-def update(joined: Json, frame: Json) -> None:
+def update(joined: JsonObject, frame: JsonObject) -> None:
     """Takes the newest value of each member. Providers send empty values for what they do not repeat."""
     joined.update({name: value for name, value in frame.items() if value or joined.get(name) is None})
 
 
-def without(value: Json, *names: str) -> Json:
+def without(value: JsonObject, *names: str) -> JsonObject:
     """Returns a copy of an object that lacks some members."""
     return {name: member for name, member in value.items() if name not in names}
 
@@ -176,7 +176,7 @@ def sum_of(*counts: int | None) -> int | None:
     return sum(known) if known else None
 
 
-def openai_tokens(answer: Json, input: str, output: str) -> list[Json]:
+def openai_tokens(answer: JsonObject, input: str, output: str) -> list[JsonObject]:
     """Is `Wire.tokens` for both APIs of OpenAI. Each has its own words for input and output."""
     usage = answer.get("usage") or (answer.get("x_groq") or {}).get("usage") or {}
     of_input, of_output = (usage.get(f"{side}_tokens_details") or {} for side in (input, output))

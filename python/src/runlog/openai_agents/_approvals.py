@@ -11,9 +11,9 @@ from .._call_ids import logged_id
 from .._context._snapshot import snapshot
 from .._context._snapshot_diff import apply_changes, changes_between
 from .._context._values import Unstorable
-from .._decisions import Decision, outdated
+from .._decisions import Decision, outdated_error
 from .._errors import RunlogError
-from .._events import Json, object_in
+from .._events import JsonObject, object_in
 from .._run import Run
 from .._step import Step
 from .._steps._function_step import perform
@@ -52,13 +52,13 @@ class Approvals:
         self._before = snapshot(context)
         self._decisions: dict[str, Decision] = {}
 
-    async def ask(self, result: RunResult, metadata: Json) -> None:
+    async def ask(self, result: RunResult, metadata: JsonObject) -> None:
         """Makes the run end as `waiting`, with one interrupt for each approval. Each gets `metadata`."""
         set_first_agent(result, directory_of(self._agent))
         state = result.to_state()
         questions = [*_questions_of(state)]
 
-        async def store(_: Step) -> Json:
+        async def store(_: Step) -> JsonObject:
             ids = [question.id for question in questions]
             value = {"agent": self._agent.name, "ids": ids, "state": dump_state(state), "late": self._late.placed}
             return value | self._changes()
@@ -66,7 +66,7 @@ class Approvals:
         await perform(self._execution, STEP, store)
         for id, call_id, item in questions:
             call = {"agent": item.agent.name, "tool": item.name, "arguments": item.arguments}
-            details: Json = {"toolCallId": call_id, "message": f"{item.name}({item.arguments})"}
+            details: JsonObject = {"toolCallId": call_id, "message": f"{item.name}({item.arguments})"}
             details["metadata"] = {METADATA: call, **metadata}
             self._execution.note({"interrupt": {"id": id, "reason": "tool_approval", **details}})
 
@@ -109,7 +109,7 @@ class Approvals:
         due = [one for one in self._decisions.values() if is_due(self._execution, one)]
         for decision in due:
             if result_of(self._execution, decision):  # the model can have acted on this denial
-                raise self._execution.fail(outdated(decision.id))
+                raise self._execution.fail(outdated_error(decision.id))
         return bool(due)
 
     async def require_calls(self) -> None:
@@ -143,13 +143,13 @@ class Approvals:
         turns.remove(own[0])
         return own[0]
 
-    def _changes(self) -> Json:
+    def _changes(self) -> JsonObject:
         try:
             return {"changes": changes_between([self._before], snapshot(self._context))}
         except Unstorable as error:
             return {"lost": str(error)}
 
-    def _restore(self, value: Json) -> None:
+    def _restore(self, value: JsonObject) -> None:
         try:
             if "lost" in value:
                 raise Unstorable(value["lost"])

@@ -2,10 +2,10 @@
 
 from agents import ToolApprovalItem
 
-from .._call_ids import as_sent, find_call
-from .._decisions import Decision, outdated, shown_call, skipped
+from .._call_ids import find_call, without_suffix
+from .._decisions import Decision, outdated_error, reviewed_call, skipped_call_error
 from .._errors import RunlogError
-from .._events import Json, object_in, parse_object
+from .._events import JsonObject, object_in, parse_object
 from .._steps._execution import Execution
 
 
@@ -13,7 +13,7 @@ class _EditNotSupported(RunlogError, ValueError):
     """It is a ValueError, like the error for any other wrong payload."""
 
 
-def result_of(execution: Execution, decision: Decision) -> Json | None:
+def result_of(execution: Execution, decision: Decision) -> JsonObject | None:
     """Returns the result that an earlier run has given to the call."""
     messages = execution.branch["messages"]
     call = find_call(messages, decision.call_id)
@@ -36,17 +36,19 @@ def check_edit(execution: Execution, decision: Decision, item: ToolApprovalItem)
 
 async def check_shown(execution: Execution, decision: Decision, item: ToolApprovalItem) -> None:
     """Raises if the approver has seen another call. A snapshot can change it before a run asks again."""
-    shown = await shown_call(execution, decision)
+    shown = await reviewed_call(execution, decision)
     if shown and (shown["name"], _arguments(shown["arguments"])) != (item.name, _arguments(item.arguments)):
-        raise execution.fail(outdated(decision.id))
+        raise execution.fail(outdated_error(decision.id))
 
 
 def check_performed(execution: Execution, decision: Decision) -> None:
     """Fails a run at its end if an approved call has no step, no result and no new interrupt."""
     handled = execution.begun_calls | {id for id, has_result in execution.calls.items() if has_result}
     handled |= {note["interrupt"].get("toolCallId") for note in execution.notes if "interrupt" in note}
-    if is_due(execution, decision) and handled.isdisjoint({decision.call_id, as_sent(decision.call_id)}):
-        execution.fail(skipped(decision.id, "Invoke the agent that has asked, with the same name and tools."))
+    if is_due(execution, decision) and handled.isdisjoint({decision.call_id, without_suffix(decision.call_id)}):
+        execution.fail(
+            skipped_call_error(decision.id, "Invoke the agent that has asked, with the same name and tools.")
+        )
 
 
 def _arguments(text: str | None) -> object:

@@ -10,10 +10,10 @@ from typing import Any
 from agents import Model, ModelResponse
 from agents.items import TResponseStreamEvent
 
-from .._call_ids import as_sent, open_call_ids
+from .._call_ids import open_call_ids, without_suffix
 from .._errors import StepFailed
-from .._events import Json
-from .._rejected_attachments import mark_of
+from .._events import JsonObject
+from .._rejected_attachments import prompt_mark_of
 from .._retry import Backoff
 from .._runtime._user_functions import in_loop
 from .._step import Step, current_attempt, current_step
@@ -25,14 +25,14 @@ from ._model_stream import Stream, name_of_model, usage_of_model
 from ._reply_layout import order_of_results
 from ._runner_call import Invocation, for_the_sdk
 
-Ask = Callable[[Stream], Coroutine[Any, Any, Json]]
+Ask = Callable[[Stream], Coroutine[Any, Any, JsonObject]]
 """Makes a model call, and returns the value of its step. It tells the stream what the model has reported."""
 
 Request = tuple[tuple[Any, ...], dict[str, Any]]
 """The arguments and the options with which the SDK calls a model."""
 
 
-async def model_step(invocation: Invocation, model: Model, request: Request, ask: Ask) -> tuple[Json, bool]:
+async def model_step(invocation: Invocation, model: Model, request: Request, ask: Ask) -> tuple[JsonObject, bool]:
     """Returns the answer of a model, and whether this host has asked for it. The caller can have its own event loop."""
     execution, name, caller = invocation.execution, f"{invocation.prefix}model", asyncio.get_running_loop()
 
@@ -40,20 +40,20 @@ async def model_step(invocation: Invocation, model: Model, request: Request, ask
     # An inner agent streams only if its caller wants that. That caller has got the events already.
     backoff = Backoff(attempts=2 if invocation.display else 1, delay=0, when=lambda _: made[-1].is_broken)
 
-    async def call(step: Step) -> Json:
+    async def call(step: Step) -> JsonObject:
         step._work.is_model_call = True
         if invocation.caller.stores_instructions:
             execution.store_instructions(step._work.name, _members_of(model, request))
         prompt = request[0][1] if len(request[0]) > 1 else request[1].get("input")
-        step._work.mark = mark_of(execution, prompt, name_of_model(model))
+        step._work.prompt_mark = prompt_mark_of(execution, prompt, name_of_model(model))
         made.append(stream := Stream(model))
         try:
-            return await in_loop(caller, ask(stream)) | step._work.mark
+            return await in_loop(caller, ask(stream)) | step._work.prompt_mark
         finally:
             if stream.usage:
                 step._work.count(stream.usage)
 
-    def recall(record: Json) -> None:
+    def recall(record: JsonObject) -> None:
         """Earlier versions have stored the tokens only in the value."""
         if not record.keys() & {"tookMs", "retried"} and (value := record.get("value")) and value["usage"]:
             execution.note({"usage": usage_of_model(value["model"], value["usage"])})
@@ -67,12 +67,12 @@ async def model_step(invocation: Invocation, model: Model, request: Request, ask
                 if made or not execution.scopes.is_next(name):
                     raise for_the_sdk(failure) from None
 
-    value: Json = await in_loop(execution.hold.loop, answer())
+    value: JsonObject = await in_loop(execution.held_run.loop, answer())
     invocation.calls = [item for item in response_of(value).output if item.type == "function_call"]
     return value, bool(made)
 
 
-def _members_of(model: Model, request: Request) -> Json:
+def _members_of(model: Model, request: Request) -> JsonObject:
     """Returns a call of a model in the form of a provider's request."""
     names = ("system_instructions", "input", "model_settings", "tools", "output_schema", "handoffs")
     given = dict(zip(names, request[0], strict=False)) | request[1]
@@ -91,8 +91,8 @@ def _members_of(model: Model, request: Request) -> Json:
 
 def _taken_ids(execution: Execution) -> set[str]:
     """Returns the ids of the calls of earlier runs to which this run has given no result either."""
-    still_open = [id for id in open_call_ids(execution.branch["messages"]) if as_sent(id) not in execution.calls]
-    return {*still_open, *map(as_sent, still_open)}
+    still_open = [id for id in open_call_ids(execution.branch["messages"]) if without_suffix(id) not in execution.calls]
+    return {*still_open, *map(without_suffix, still_open)}
 
 
 class Proxy(Model):
@@ -148,7 +148,7 @@ class DurableModel(Proxy):
             self._display.held_answers.append(value)
         return response_of(value)
 
-    async def _ask(self, arguments: tuple[Any, ...], options: dict[str, Any], stream: Stream) -> Json:
+    async def _ask(self, arguments: tuple[Any, ...], options: dict[str, Any], stream: Stream) -> JsonObject:
         attempt, checked = current_attempt.get(), self._display.input_is_checked
         assert attempt is not None
         answer, guarded = Answer(attempt, self._invocation.execution), self._invocation.has_output_guardrails
@@ -161,10 +161,10 @@ class DurableModel(Proxy):
                     answer.stream(one)
                 unshown.clear()
 
-        async def streamed() -> Json:
+        async def streamed() -> JsonObject:
             return await stream.read(self.original.stream_response(*arguments, **options), show)
 
-        async def whole() -> Json:
+        async def whole() -> JsonObject:
             return stream.value_of(await self.original.get_response(*arguments, **options))
 
         # After a broken stream, the request is that of the SDK alone, which the provider's client repeats.

@@ -8,7 +8,7 @@ from agents.tool import ToolErrorFunction
 from agents.tool_context import ToolContext
 
 from .._errors import STEP_TIMEOUT, Exited, StepFailed, StepInterrupted
-from .._events import INTERRUPTED, TIMED_OUT, Json
+from .._events import INTERRUPTED, TIMED_OUT, JsonObject
 from .._runtime._process_exit import contained
 from .._runtime._user_functions import awaited
 from .._step import Attempt
@@ -79,7 +79,7 @@ class _Call:
         self._id = invocation.id_of_step(context.tool_call_id)
         self._scope = tool_state.get_agent_tool_state_scope(context)
         self._outputs: list[Any] = []  # has the output if the tool has run on this host
-        self._record: Json = {}
+        self._record: JsonObject = {}
 
     async def perform(self) -> Any:
         invocation, context, display = self._invocation, self._context, self._invocation.display
@@ -138,7 +138,7 @@ class _Call:
         attempt.has_output = True
 
         stored = storable(tool, output)
-        rest: Json = {"usage": usage} if usage else {}
+        rest: JsonObject = {"usage": usage} if usage else {}
         if output_schema_of(tool) and (attempt.result_metadata or {}).get("failed"):
             rest["skipsSchema"] = True
             skip_output_schema(context)
@@ -154,9 +154,9 @@ class _Call:
         if not self._invocation.display:
             return {"output": stored, **rest}
         if "paused" in rest or self._may_be_replaced():
-            attempt.holds_result = True
+            attempt.withholds_result = True
             return {HELD: {"output": stored, "metadata": attempt.result_metadata, **rest}}
-        attempt.members.update({_INNER_USAGE if name == "usage" else name: value for name, value in rest.items()})
+        attempt.record_fields.update({_INNER_USAGE if name == "usage" else name: value for name, value in rest.items()})
         return stored
 
     async def _invoke(self, tool: FunctionTool) -> Any:
@@ -180,7 +180,7 @@ class _Call:
         may_be_final = self._invocation.agent.tool_use_behavior != "run_llm_again"
         return bool(self._tool.tool_output_guardrails) or (may_be_final and self._invocation.has_output_guardrails)
 
-    async def _recalled(self, outcome: Json) -> Any:
+    async def _recalled(self, outcome: JsonObject) -> Any:
         """Does what the call has done to the SDK's state on another host, and returns its output."""
         context = self._context
         _with_added(context.usage, outcome.get(_INNER_USAGE) or outcome.get("usage", []))
@@ -196,7 +196,7 @@ class _Call:
         return output if is_same else outcome["output"]
 
 
-def _with_added(usage: Usage, requests: list[Json]) -> Usage:
+def _with_added(usage: Usage, requests: list[JsonObject]) -> Usage:
     for tokens in requests:
         usage.add(usage_of(tokens))
     return usage

@@ -10,7 +10,7 @@ from agents import (
     ToolGuardrailFunctionOutput,
 )
 
-from .._events import Json
+from .._events import JsonObject
 from .._runtime._user_functions import awaited, in_loop
 from .._step import Attempt
 from .._steps._scope import escape
@@ -33,12 +33,12 @@ def _durable(invocation: Invocation, guardrail: Any) -> Any:
         name = f"%guardrail:{escape(label)}" + ("" if of_agent else f":{escape(wrapper.tool_call_id)}")
         outputs = []
 
-        async def work(_: Attempt) -> Json:
+        async def work(_: Attempt) -> JsonObject:
             outputs.append(output := await awaited(guardrail.guardrail_function(*arguments)))
             verdict = bool(output.tripwire_triggered) if of_agent else output.behavior
             return {"verdict": verdict, **encoded(output.output_info)}
 
-        if invocation.caller.ended or await in_loop(invocation.execution.hold.loop, _was_no_step(invocation, name)):
+        if invocation.caller.ended or await in_loop(invocation.execution.held_run.loop, _was_no_step(invocation, name)):
             return await awaited(guardrail.guardrail_function(*arguments))
         value = await invocation.step(name, work, label=label, context=wrapper.context)
         kind = GuardrailFunctionOutput if of_agent else ToolGuardrailFunctionOutput

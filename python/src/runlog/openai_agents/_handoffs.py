@@ -6,7 +6,7 @@ from typing import Any
 
 from agents import Agent, Handoff, HandoffInputData, RunContextWrapper
 
-from .._events import Json
+from .._events import JsonObject
 from .._runtime._user_functions import awaited
 from .._step import Attempt
 from .._steps._scope import escape
@@ -30,7 +30,7 @@ def durable_handoff(
 
     async def invoke(context: RunContextWrapper[Any], arguments: str) -> Agent[Any]:
         chosen: list[Agent[Any]] = []
-        record: Json = {}
+        record: JsonObject = {}
 
         async def work(attempt: Attempt) -> Any:
             try:
@@ -39,10 +39,10 @@ def durable_handoff(
                 if not describe_failure:
                     raise
                 text = await awaited(describe_failure(context, error))
-                record["declined"] = attempt.members["declined"] = True
+                record["declined"] = attempt.record_fields["declined"] = True
                 attempt.result_metadata = {"failed": True}
                 return text
-            attempt.members["agent"], attempt.result_metadata = agent.name, {METADATA: {"handoff": agent.name}}
+            attempt.record_fields["agent"], attempt.result_metadata = agent.name, {METADATA: {"handoff": agent.name}}
             return handoff.get_transfer_message(agent)
 
         if not invocation.caller.ended:

@@ -5,10 +5,10 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from .._call_ids import as_sent, find_call, provider_id
+from .._call_ids import find_call, provider_id, without_suffix
 from .._cluster._history import read_branch
-from .._conversation import NOT_ANSWERED, readable, source_of
-from .._events import Json, has_summary
+from .._conversation import MISSING_RESULT, readable_messages, source_of
+from .._events import JsonObject, has_summary
 from .._steps._execution import Execution
 from ._model_reply import as_input
 from ._private_api import FAKE_RESPONSES_ID
@@ -16,21 +16,23 @@ from ._reply_layout import in_order, items_of, layout_in, own_metadata
 from ._tool_outputs import for_the_model
 
 
-def last_handoff(messages: list[Json]) -> str | None:
+def last_handoff(messages: list[JsonObject]) -> str | None:
     """Returns the name of the agent to which the last handoff has led."""
     names = (own_metadata(message).get("handoff") for message in reversed(messages) if message["role"] == "tool")
     return next(filter(None, names), None)
 
 
-async def read_last_handoff(execution: Execution, messages: list[Json]) -> str | None:
+async def read_last_handoff(execution: Execution, messages: list[JsonObject]) -> str | None:
     """Is `last_handoff`, but also finds one that a summary covers."""
     if (name := last_handoff(messages)) or not has_summary(messages):
         return name
-    whole = await read_branch(execution.nodes, execution.hold.first_run_id, patience=execution.hold.patience)
+    whole = await read_branch(
+        execution.nodes, execution.held_run.first_run_id, retry_timeout=execution.held_run.retry_timeout
+    )
     return last_handoff(whole["messages"])
 
 
-def after_call(messages: list[Json], call_id: str) -> list[Json]:
+def after_call(messages: list[JsonObject], call_id: str) -> list[JsonObject]:
     """Returns the messages after the one with a call. The id is that of the thread's transcript."""
     call = find_call(messages, call_id)
     found = [at for at, message in enumerate(messages) if call in (message.get("toolCalls") or ())]
@@ -48,7 +50,7 @@ def with_numbered_calls(items: list[Any]) -> list[Any]:
     for item in items:
         kind, id = item.get("type"), item.get("call_id")
         if kind == "function_call" and item.get("id") not in item_ids:
-            uses[sent := as_sent(id)] += 1
+            uses[sent := without_suffix(id)] += 1
             newest[id] = f"{sent}--{uses[sent]}" if uses[sent] > 1 else sent
             item_ids |= {item.get("id")} - {None, FAKE_RESPONSES_ID}
         is_of_call = kind in ("function_call", "function_call_output") and id in newest
@@ -57,18 +59,18 @@ def with_numbered_calls(items: list[Any]) -> list[Any]:
 
 
 def input_items(
-    messages: list[Json], stored: Mapping[str, Json] | None = None, *, reasoning_ids: bool = True
+    messages: list[JsonObject], stored: Mapping[str, JsonObject] | None = None, *, reasoning_ids: bool = True
 ) -> list[Any]:
     """Converts AG-UI messages. Each call gets a result. `stored` has the items to which their layouts refer."""
     results = {message["toolCallId"]: message for message in messages if message["role"] == "tool"}
-    reasoning: defaultdict[str, list[Json]] = defaultdict(list)  # by the id of the answer
+    reasoning: defaultdict[str, list[JsonObject]] = defaultdict(list)  # by the id of the answer
     for message in messages:
         if message["role"] == "reasoning":
             reasoning[message["id"].rpartition("-reasoning-")[0]].append(message)
 
-    items: list[Json] = []
+    items: list[JsonObject] = []
     last_results = slice(0)
-    for message in readable(messages):
+    for message in readable_messages(messages):
         if message["role"] in ("system", "developer", "user"):
             items.append({"role": message["role"], "content": _content(message.get("content") or "")})
         elif message["role"] == "assistant":
@@ -84,12 +86,12 @@ def input_items(
     return items
 
 
-def result_items(messages: list[Json]) -> dict[str, Json]:
+def result_items(messages: list[JsonObject]) -> dict[str, JsonObject]:
     """Returns the results among the items of a conversation, by the ids of their calls."""
     return {item["call_id"]: item for item in input_items(messages) if item.get("type") == "function_call_output"}
 
 
-def _plain_items(message: Json, thoughts: list[Json]) -> Iterator[Json]:
+def _plain_items(message: JsonObject, thoughts: list[JsonObject]) -> Iterator[JsonObject]:
     """Converts an answer without a layout.
 
     OpenAI accepts the id of an item only together with its reasoning, and reasoning only with the item's id.
@@ -111,8 +113,8 @@ def _plain_items(message: Json, thoughts: list[Json]) -> Iterator[Json]:
         yield own | {"type": "function_call", "call_id": provider_id(call), "name": name, "arguments": arguments}
 
 
-def _result_item(call_id: str, result: Json | None) -> Json:
-    output: Any = NOT_ANSWERED
+def _result_item(call_id: str, result: JsonObject | None) -> JsonObject:
+    output: Any = MISSING_RESULT
     if result and own_metadata(result).get("parts"):
         output = [{**part, "type": f"input_{part['type']}"} for part in json.loads(result["content"])]
     elif result and own_metadata(result).get("json"):
@@ -122,11 +124,11 @@ def _result_item(call_id: str, result: Json | None) -> Json:
     return {"type": "function_call_output", "call_id": call_id, "output": output}
 
 
-def _content(content: str | list[Json]) -> str | list[Json]:
+def _content(content: str | list[JsonObject]) -> str | list[JsonObject]:
     return content if isinstance(content, str) else [_part(part) for part in content]
 
 
-def _part(part: Json) -> Json:
+def _part(part: JsonObject) -> JsonObject:
     if part.get("type") == "text":
         return {"type": "input_text", "text": part["text"]}
     kind, source = source_of(part)

@@ -11,7 +11,7 @@ from agents.run import CallModelData
 from pydantic_core import to_jsonable_python
 
 from .._context._across_runs import LastingContexts
-from .._conversation import LEFT_OUT, without_untrusted
+from .._conversation import ATTACHMENT_PLACEHOLDER, without_untrusted
 from .._durations import timeout_of
 from .._events import needs_metadata
 from .._option_names import check_names, flag_of
@@ -90,7 +90,7 @@ async def invoke(
 
     async def history() -> list[Any]:
         with_ids = config.reasoning_item_id_policy != "omit"
-        accepted = (await rejected_in(run, model)).with_notes(messages)
+        accepted = (await rejected_in(run, model)).with_placeholders(messages)
         return input_items(accepted, await stored_items(run._execution, messages), reasoning_ids=with_ids)
 
     input = await _with_notes(run, options.pop("input"), model) if "input" in options else await history()
@@ -128,7 +128,7 @@ async def _with_notes(run: Run[Any], input: Any, model: str) -> Any:
     if not isinstance(input, list) or not any(map(attachments_of, input)):
         return input
     rejected = await rejected_in(run, model)
-    return rejected.with_notes(input, LEFT_OUT | {"type": "input_text"})
+    return rejected.with_placeholders(input, ATTACHMENT_PLACEHOLDER | {"type": "input_text"})
 
 
 def _check_options(options: dict[str, Any]) -> None:

@@ -7,7 +7,7 @@ from typing import Any
 from agents import MessageOutputItem, RunResult
 
 from .._call_ids import logged_id
-from .._events import Json, as_text, result_event
+from .._events import JsonObject, as_text, result_event
 from .._step import Attempt, Step
 from .._steps._execution import Execution
 from .._steps._function_step import perform
@@ -25,9 +25,9 @@ class Display:
         """Until then, readers see nothing of the first answer, and its tools do not begin."""
         self.attempts: dict[str, Attempt] = {}
         """Those of the tools that have begun on this host, by the ids of their calls."""
-        self.held_answers: list[Json] = []
+        self.held_answers: list[JsonObject] = []
         """The values of model steps, until the output guardrails have passed them."""
-        self.held_results: dict[str, Json] = {}
+        self.held_results: dict[str, JsonObject] = {}
         """The outcomes of tools, until it is known what the model gets."""
         self._execution = execution
         self._unchecked = 0
@@ -97,7 +97,7 @@ class Display:
         )
         await self.fail()
 
-    async def _show_answer(self, value: Json) -> None:
+    async def _show_answer(self, value: JsonObject) -> None:
         async def show(step: Step) -> None:
             Answer(step._work, self._execution).finish(value)
 

@@ -10,7 +10,7 @@ from openai.types.responses import Response, ResponseCompletedEvent, ResponseOut
 from openai.types.responses.response_usage import InputTokensDetails, OutputTokensDetails
 
 from .._call_ids import id_metadata, logged_id
-from .._events import Json, without_none
+from .._events import JsonObject, without_none
 from .._lease._live_message import LiveMessage
 from .._step import Attempt
 from .._steps._execution import Execution
@@ -25,7 +25,7 @@ class Answer:
     """One attempt at a model call. It has one assistant message, and one message for each reasoning item."""
 
     def __init__(self, attempt: Attempt, execution: Execution) -> None:
-        self._attempt, self._run_id = attempt, execution.hold.run_id
+        self._attempt, self._run_id = attempt, execution.held_run.run_id
         self._places: defaultdict[object, int] = defaultdict(lambda: len(self._places))  # of reasoning items
         self._summaries: dict[int, int] = {}
         self._streamed: set[str] = set()
@@ -43,7 +43,7 @@ class Answer:
             self._summaries[index] = part
             self._write(self._attempt.reasoning(index), gap + event.delta)
 
-    def finish(self, value: Json) -> None:
+    def finish(self, value: JsonObject) -> None:
         """Adds the events of the complete answer to the step."""
         items = value["output"]
         # A provider rejects reasoning without the item after it. A reader without the layout lacks the other items.
@@ -66,7 +66,7 @@ class Answer:
             metadata |= id_metadata(item["call_id"])
             self._attempt.call(logged_id(item["call_id"]), item["name"], item["arguments"], metadata)
 
-    def _finish_reasoning(self, message: LiveMessage, item: Json, whole: bool) -> None:
+    def _finish_reasoning(self, message: LiveMessage, item: JsonObject, whole: bool) -> None:
         parts = item.get("summary") or item.get("content") or ()
         message.start()
         self._write_unless_streamed(message, "\n\n".join(part["text"] for part in parts))
@@ -85,19 +85,19 @@ class Answer:
             message.write(text)
 
 
-def answer_value(id: str | None, model: str, output: Sequence[TResponseOutputItem], usage: Any) -> Json:
+def answer_value(id: str | None, model: str, output: Sequence[TResponseOutputItem], usage: Any) -> JsonObject:
     """Returns the value of a model call's step."""
     items = [{**item.model_dump(mode="json", exclude_unset=True), "type": item.type} for item in output]
     return {"id": id, "model": model, "output": items, "usage": tokens_of(usage)}
 
 
-def turn_of(decision: object) -> Json:
+def turn_of(decision: object) -> JsonObject:
     """Returns the field `turn` of a step's value, if the model itself has decided how the run goes on."""
     turn = without_none({name: getattr(decision, name, None) for name in ("end_turn", "checkpoint_reason")})
     return {"turn": turn} if turn else {}
 
 
-def name_calls(items: list[Json], key: str, taken: set[str]) -> None:
+def name_calls(items: list[JsonObject], key: str, taken: set[str]) -> None:
     """Some providers give calls no id, or one id for different calls. The log and the steps need one for each.
 
     A call that an answer repeats with its id counts once. `taken` has the ids of the open calls of earlier runs.
@@ -115,18 +115,18 @@ def name_calls(items: list[Json], key: str, taken: set[str]) -> None:
         del items[at]
 
 
-def response_of(value: Json) -> ModelResponse:
+def response_of(value: JsonObject) -> ModelResponse:
     """Returns the answer in the value of a step."""
     output = Response.construct(output=value["output"]).output  # like the OpenAI client, this accepts unknown members
     return ModelResponse(output, usage_of(value["usage"]), value["id"], **value.get("turn", {}))
 
 
-def as_input(items: list[Json]) -> list[Any]:
+def as_input(items: list[JsonObject]) -> list[Any]:
     """Returns the items of an answer as the SDK gives them to the next model call."""
     return response_of({"id": None, "output": items, "usage": {}}).to_input_items()
 
 
-def last_events(value: Json) -> list[TResponseStreamEvent]:
+def last_events(value: JsonObject) -> list[TResponseStreamEvent]:
     """Returns the events with which the stream of a stored answer has ended."""
     answer = response_of(value)
     usage = ResponseUsage.construct(**{name: getattr(answer.usage, name) for name in _USAGE})
@@ -139,7 +139,7 @@ def last_events(value: Json) -> list[TResponseStreamEvent]:
     return [*done, Model.with_turn_decision(end, **value["turn"]) if "turn" in value else end]
 
 
-def usage_of(tokens: Json) -> Usage:
+def usage_of(tokens: JsonObject) -> Usage:
     """Converts recorded tokens to the usage of one request."""
     counts = Counter(tokens)
     cached: Any = {"cached_tokens": counts["cachedInputTokens"], "cache_write_tokens": counts["cacheWriteInputTokens"]}
@@ -153,7 +153,7 @@ def usage_of(tokens: Json) -> Usage:
     )
 
 
-def tokens_of(usage: Any) -> Json:
+def tokens_of(usage: Any) -> JsonObject:
     """Returns the numbers that the provider has reported, with the names of AG-UI."""
     input_details, output_details = (getattr(usage, f"{side}_tokens_details", None) for side in ("input", "output"))
     tokens = {
@@ -167,6 +167,6 @@ def tokens_of(usage: Any) -> Json:
     return without_none(tokens)
 
 
-def _metadata(item: Json, *names: str) -> Json:
+def _metadata(item: JsonObject, *names: str) -> JsonObject:
     kept = {name: item[name] for name in names if item.get(name) is not None}
     return {METADATA: kept} if kept else {}

@@ -6,8 +6,8 @@ from typing import Any
 from agents import Model, ModelBehaviorError, ModelResponse
 from agents.items import TResponseOutputItem
 
-from .._breaks import is_break
-from .._events import Json
+from .._breaks import is_broken_stream
+from .._events import JsonObject
 from ._model_reply import answer_value, tokens_of, turn_of
 from ._private_api import chunk_reader, turn_decision
 
@@ -29,7 +29,7 @@ class Stream:
         self._has_begun = False
         self._awaits_last_chunk = False
 
-    async def read(self, events: AsyncIterator[Any], take: Callable[[Any], None]) -> Json:
+    async def read(self, events: AsyncIterator[Any], take: Callable[[Any], None]) -> JsonObject:
         """Passes each event on, and returns the value of the step. It raises if the answer is not whole."""
         token = chunk_reader.set(self._add_chunk)
         try:
@@ -39,7 +39,7 @@ class Stream:
         except Exception as error:
             # With OpenAI's own address, the SDK raises for a stream of Chat Completions that lacks its last chunk.
             is_cut_off = self._awaits_last_chunk and isinstance(error, ModelBehaviorError)
-            has_broken = is_cut_off or is_break(error, has_begun=self._has_begun)
+            has_broken = is_cut_off or is_broken_stream(error, has_begun=self._has_begun)
             if not (self.end and has_broken):  # nothing is missing after the last event
                 self.is_broken |= has_broken
                 raise
@@ -52,7 +52,7 @@ class Stream:
         model, output = getattr(response, "model", ""), response.output or self._items
         return answer_value(response.id, model, output, response.usage) | turn_of(turn_decision(self.end))
 
-    def value_of(self, response: ModelResponse) -> Json:
+    def value_of(self, response: ModelResponse) -> JsonObject:
         """Returns the value of the step for an answer that came as a whole."""
         self.usage = usage_of_model(self._name, tokens_of(response.usage))
         return answer_value(response.response_id, self._name, response.output, response.usage) | turn_of(response)
@@ -85,6 +85,6 @@ def name_of_model(model: Model | str | None) -> str:
     return name if isinstance(name := getattr(model, "model", model), str) else ""
 
 
-def usage_of_model(model: str, tokens: Json) -> Json:
+def usage_of_model(model: str, tokens: JsonObject) -> JsonObject:
     """Returns the usage of a model call, as a run counts it."""
     return ({"model": model} if model else {}) | tokens

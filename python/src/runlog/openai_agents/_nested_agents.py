@@ -14,7 +14,7 @@ from agents.items import TResponseStreamEvent
 from pydantic_core import to_json
 
 from .._errors import StepInterrupted
-from .._events import Json
+from .._events import JsonObject
 from .._runtime._threads import context_of_caller
 from .._steps._execution import Execution
 from .._steps._scope import escape
@@ -115,7 +115,7 @@ class _InnerModel(Proxy):
         if self._invocation.caller.ended:
             return await super().get_response(*arguments, **options)
 
-        async def ask(stream: Stream) -> Json:
+        async def ask(stream: Stream) -> JsonObject:
             return stream.value_of(await self.original.get_response(*arguments, **options))
 
         return response_of(await self._step((arguments, options), ask))
@@ -128,7 +128,7 @@ class _InnerModel(Proxy):
         events: asyncio.Queue[TResponseStreamEvent | None] = asyncio.Queue()
         ends: list[TResponseStreamEvent] = []
 
-        async def ask(stream: Stream) -> Json:
+        async def ask(stream: Stream) -> JsonObject:
             def take(event: TResponseStreamEvent) -> None:
                 (ends.append if event is stream.end else events.put_nowait)(event)
 
@@ -145,7 +145,7 @@ class _InnerModel(Proxy):
         for event in ends[-1:] or last_events(recorded):
             yield event
 
-    async def _step(self, request: Request, ask: Ask) -> Json:
+    async def _step(self, request: Request, ask: Ask) -> JsonObject:
         value, asked = await model_step(self._invocation, self.original, request, ask)
         if not asked and (calls := [item["type"] for item in value["output"] if item["type"] in _CALLS_WITHOUT_STEPS]):
             raise StepInterrupted(f"a host died after the agent had made a {calls[0]}. It may have had its effect")

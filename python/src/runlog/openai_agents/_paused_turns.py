@@ -4,8 +4,8 @@ import asyncio
 from typing import NamedTuple
 
 from .._cluster._run_reads import read_step_records
-from .._decisions import Decision, outdated, read_decisions
-from .._events import Json
+from .._decisions import Decision, outdated_error, read_decisions
+from .._events import JsonObject
 from .._steps._execution import Execution
 
 STEP = "%approvals"
@@ -15,7 +15,7 @@ class PausedTurn(NamedTuple):
     """An invocation that has ended with interrupts."""
 
     asker: str
-    value: Json
+    value: JsonObject
     """That of its step `STEP`."""
     decisions: dict[str, Decision]
     """Those of this run, by the ids of their interrupts. There is at least one."""
@@ -39,20 +39,22 @@ class PausedTurns:
         decisions, questions = await read_decisions(self._execution)
         for one in decisions:
             if one.approves_replaced:
-                raise self._execution.fail(outdated(one.id))
+                raise self._execution.fail(outdated_error(one.id))
         turns = []
         for asker in reversed(dict.fromkeys(one["runId"] for one in questions)):
-            decided = {one.id: one for one in decisions if one.asked.get("runId") == asker}
+            decided = {one.id: one for one in decisions if one.entry.get("runId") == asker}
             for value in await self._values_of(asker) if decided else ():
                 if own := {id: decided[id] for id in value["ids"] if id in decided}:
                     turns.append(PausedTurn(asker, value, own))
         return turns
 
-    async def _values_of(self, run_id: str) -> list[Json]:
-        nodes, hold = self._execution.nodes, self._execution.hold
-        records = await read_step_records(nodes, run_id, hold.thread_id, answers=False, patience=hold.patience)
+    async def _values_of(self, run_id: str) -> list[JsonObject]:
+        nodes, held_run = self._execution.nodes, self._execution.held_run
+        records = await read_step_records(
+            nodes, run_id, held_run.thread_id, resumes=False, retry_timeout=held_run.retry_timeout
+        )
         return [
             record["value"]
-            for record in (*(stored["event"] for stored in records.retried), *(row[3] for row in records.own))
+            for record in (*(stored["event"] for stored in records.retried), *(row[3] for row in records.rows))
             if record.get("step", "").rpartition("/")[2].startswith(f"{STEP}#") and "value" in record
         ]

@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from .._rejected_attachments import RejectedMessages, attachments_of, name_of, read_rejected
+from .._rejected_attachments import RejectedMessages, attachment_name, attachments_of, read_rejected
 from .._run import Run
 
 
@@ -14,8 +14,10 @@ async def rejected_in(run: Run[Any], model: str) -> RejectedMessages:
     own = {one.get("id"): one for one in run.messages}
     branch = [own.get(one["id"], one) for one in run._execution.branch["messages"]]
     files = (await read_rejected(run._execution, branch, model)).files
-    kept = {file for file in files if branch[file.at]["id"] in own}
-    moved = {name_of(part) for one in run.messages for part in attachments_of(one)} - {file.name for file in kept}
+    kept = {file for file in files if branch[file.index]["id"] in own}
+    moved = {attachment_name(part) for one in run.messages for part in attachments_of(one)} - {
+        file.name for file in kept
+    }
     return RejectedMessages(
         [own.get(one["id"], {"id": one["id"]}) for one in branch],
         [file for file in files if file in kept or file.name in moved],

@@ -13,8 +13,8 @@ from typing import Any
 
 from .._call_ids import provider_id
 from .._cluster._run_reads import read_events, read_step_records
-from .._earlier_records import memory_of
-from .._events import Json, to_bytes
+from .._earlier_records import cache_of
+from .._events import JsonObject, to_bytes
 from .._records._unfinished_steps import with_content
 from .._steps._execution import Execution
 
@@ -31,9 +31,9 @@ _OF_CALLS = ("call_id", "arguments", "provider_data")
 _TEXTS = {"output_text": "text", "refusal": "refusal"}
 
 
-def layout_of(items: list[Json], results: list[int] | None, run_id: str) -> Json:
+def layout_of(items: list[JsonObject], results: list[int] | None, run_id: str) -> JsonObject:
     """Returns the metadata for the items of an answer."""
-    layout: Json = {"items": [_entry(item) for item in items]} | ({"results": results} if results else {})
+    layout: JsonObject = {"items": [_entry(item) for item in items]} | ({"results": results} if results else {})
     if any(item["type"] not in IN_TRANSCRIPT for item in items):
         layout["run"] = run_id
     if len(to_bytes(layout)) > _MAX_BYTES:  # the messages have log probabilities, or the reasoning is very long
@@ -41,7 +41,7 @@ def layout_of(items: list[Json], results: list[int] | None, run_id: str) -> Json
     return {LAYOUT: layout}
 
 
-def _entry(item: Json) -> Json:
+def _entry(item: JsonObject) -> JsonObject:
     match item["type"]:
         case "reasoning":
             return {name: value for name, value in item.items() if name != "encrypted_content" or not value}
@@ -52,11 +52,11 @@ def _entry(item: Json) -> Json:
     return _reference(item)
 
 
-def _reference(item: Json) -> Json:
+def _reference(item: JsonObject) -> JsonObject:
     return _entry(item) if item["type"] == "function_call" else {"type": "stored", "id": item.get("id")}
 
 
-def _with_length(part: Json) -> Json:
+def _with_length(part: JsonObject) -> JsonObject:
     name = _TEXTS.get(part["type"])
     return part | {name: len(part.get(name) or "")} if name else part
 
@@ -76,12 +76,12 @@ def order_of_results(input: str | list[Any]) -> list[int] | None:
     return None if order == sorted(order) else order
 
 
-def own_metadata(holder: Json) -> Json:
+def own_metadata(holder: JsonObject) -> JsonObject:
     """Returns what a message or a call has in `METADATA`."""
     return dict((holder.get("metadata") or {}).get(METADATA) or {})
 
 
-def layout_in(message: Json) -> Json:
+def layout_in(message: JsonObject) -> JsonObject:
     """Returns the layout of an assistant's message. Earlier versions of this package and other agents store none."""
     for holder in (message, *(message.get("toolCalls") or ())[:1]):
         if isinstance(layout := (holder.get("metadata") or {}).get(LAYOUT), dict):
@@ -89,7 +89,7 @@ def layout_in(message: Json) -> Json:
     return {}
 
 
-def in_order(results: list[Json], layout: Json) -> list[Json]:
+def in_order(results: list[JsonObject], layout: JsonObject) -> list[JsonObject]:
     """Sorts the results before an answer as the model has got them."""
     order = layout.get("results")
     places = range(len(results))
@@ -97,7 +97,7 @@ def in_order(results: list[Json], layout: Json) -> list[Json]:
     return [results[int(at)] for at in layout["results"]] if fits else results
 
 
-async def stored_items(execution: Execution, messages: list[Json]) -> dict[str, Json]:
+async def stored_items(execution: Execution, messages: list[JsonObject]) -> dict[str, JsonObject]:
     """Returns the items to which the layouts of a conversation refer, by their ids."""
     answers = [(layout_in(one).get("run"), one) for one in messages if one["role"] == "assistant"]
     newest = {run_id: answer for run_id, answer in answers if isinstance(run_id, str)}
@@ -110,37 +110,41 @@ async def stored_items(execution: Execution, messages: list[Json]) -> dict[str, 
     return {item["id"]: item for items in await asyncio.gather(*reads) for item in items}
 
 
-async def _items_of_run(execution: Execution, run_id: str, newest_answer: Json) -> list[Json]:
+async def _items_of_run(execution: Execution, run_id: str, newest_answer: JsonObject) -> list[JsonObject]:
     """Each later turn needs them again. A run has more items only if it has a newer answer."""
     layout = json.dumps(layout_in(newest_answer))  # it tells the run from a forgotten one with the same ids
-    memory, key = memory_of(execution.nodes), (LAYOUT, run_id, newest_answer["id"], layout)
+    memory, key = cache_of(execution.nodes), (LAYOUT, run_id, newest_answer["id"], layout)
     if known := memory.get(key):
         return [*json.loads(known)]
-    items: list[Json] = []
+    items: list[JsonObject] = []
     for record in await _read_records(execution, run_id):
         if record.get("step", "").rpartition("/")[2].startswith("model#"):
             match record.get("value"):
                 case {"model": _, "output": list(output)}:
                     items += [item for item in output if item.get("id")]
-    memory.keep(key, json.dumps(items).encode())
+    memory.put(key, json.dumps(items).encode())
     return items
 
 
-async def _read_records(execution: Execution, run_id: str) -> list[Json]:
+async def _read_records(execution: Execution, run_id: str) -> list[JsonObject]:
     """Returns the records of a run and of those that it retries, with the texts that they have left to their events."""
-    nodes, patience = execution.nodes, execution.hold.patience
-    read = await read_step_records(nodes, run_id, execution.hold.thread_id, answers=False, patience=patience)
+    nodes, retry_timeout = execution.nodes, execution.held_run.retry_timeout
+    read = await read_step_records(
+        nodes, run_id, execution.held_run.thread_id, resumes=False, retry_timeout=retry_timeout
+    )
     records = [*map(with_content, read.retried)]
-    for offset, _, _, record in read.own:
+    for offset, _, _, record in read.rows:
         if count := record.get("emitted"):
-            stored = read_events(nodes, run_id, offset - count, live=False, patience=patience)
+            stored = read_events(nodes, run_id, offset - count, live=False, retry_timeout=retry_timeout)
             events = [event async for _, event in stored]
             record = with_content({"event": record, "events": events})
         records.append(record)
     return records
 
 
-def items_of(message: Json, reasoning: list[Json], stored: Mapping[str, Json]) -> list[Json] | None:
+def items_of(
+    message: JsonObject, reasoning: list[JsonObject], stored: Mapping[str, JsonObject]
+) -> list[JsonObject] | None:
     """Returns the items of an answer, or None if it has no layout that fits. A page can have changed the message."""
     try:
         return [*_filled(layout_in(message)["items"], message, reasoning, stored)]
@@ -148,7 +152,9 @@ def items_of(message: Json, reasoning: list[Json], stored: Mapping[str, Json]) -
         return None
 
 
-def _filled(entries: list[Json], message: Json, reasoning: list[Json], stored: Mapping[str, Json]) -> Iterator[Json]:
+def _filled(
+    entries: list[JsonObject], message: JsonObject, reasoning: list[JsonObject], stored: Mapping[str, JsonObject]
+) -> Iterator[JsonObject]:
     text, calls, thoughts = message.get("content") or "", [*(message.get("toolCalls") or ())], [*reasoning]
     for entry in entries:
         match entry["type"]:

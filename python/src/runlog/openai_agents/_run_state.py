@@ -8,7 +8,7 @@ from typing import Any
 from agents import Agent, RunState
 from pydantic_core import to_jsonable_python
 
-from .._events import Json
+from .._events import JsonObject
 from ._agent_discovery import team_of
 from ._private_api import inner_results, original_input
 
@@ -51,7 +51,7 @@ def paused_tools(state: RunState[Any]) -> dict[str, Any]:
     return {id: result for id, result in inner_results(state).items() if result and result.interruptions}
 
 
-def _correct(data: Json, state: RunState[Any]) -> None:
+def _correct(data: JsonObject, state: RunState[Any]) -> None:
     data["context"]["context"] = {}  # the SDK stores a dict itself, with all its secrets
     data["original_input"] = original_input(state)  # the SDK's form of assistant messages fails with Chat Completions
     paused = paused_tools(state)

@@ -11,7 +11,7 @@ from agents import Agent, RunConfig
 from .._call_ids import logged_id
 from .._context._change_tracker import keeper_of
 from .._errors import StepFailed
-from .._events import Json
+from .._events import JsonObject
 from .._runtime._user_functions import in_loop
 from .._step import Attempt, Step
 from .._steps._execution import Execution
@@ -89,7 +89,7 @@ class Invocation:
         repeat: bool = True,
         call_id: str | None = None,
         timeout: float | None = None,
-        recall: Callable[[Json], None] = lambda _: None,
+        recall: Callable[[JsonObject], None] = lambda _: None,
     ) -> Any:
         """Returns the stored value of a step, or runs the user's code in it. It keeps the changes of `context`.
 
@@ -113,13 +113,13 @@ class Invocation:
                 running.ended = not cancelled and not step._work.is_given_up
                 current_caller.reset(token)
 
-        def restore(record: Json) -> None:
+        def restore(record: JsonObject) -> None:
             keeper.restore(record)
             recall(record)
 
         options = Options(repeat, call_id, timeout=timeout, may_be_left=True, recall=restore)
         try:
-            return await in_loop(execution.hold.loop, perform(execution, self.prefix + name, call, options))
+            return await in_loop(execution.held_run.loop, perform(execution, self.prefix + name, call, options))
         except StepFailed as failure:
             raise for_the_sdk(failure) from None
 

@@ -4,8 +4,8 @@ from typing import Any
 
 from agents import InputGuardrail, InputGuardrailTripwireTriggered, RunContextWrapper
 
-from .._conversation import NOT_ANSWERED, new_messages
-from .._events import Json
+from .._conversation import MISSING_RESULT, new_messages
+from .._events import JsonObject
 from .._steps._wait_steps import take_inbox
 from ._guardrails import durable_guardrails
 from ._history import input_items, result_items
@@ -15,19 +15,19 @@ from ._runner_call import Invocation
 class LateMessages:
     """The SDK cannot add messages to a run. So each model call gets them here, at the place where they came."""
 
-    def __init__(self, invocation: Invocation, messages: list[Json], *, steer: bool) -> None:
+    def __init__(self, invocation: Invocation, messages: list[JsonObject], *, steer: bool) -> None:
         """`messages` is the conversation before the run."""
-        self.waiting: list[Json] = []
+        self.waiting: list[JsonObject] = []
         """The messages that no model has got yet."""
-        self.placed: list[Json] = []
+        self.placed: list[JsonObject] = []
         """Each has `items`, the SDK's item `after` which they stand, and the `count` of that item in the input."""
         self.guardrails: list[InputGuardrail[Any]] = []
         """Those that have checked the input of the run."""
         self._invocation, self._steer = invocation, steer
         self._known = {message["id"] for message in messages}
-        self._results: dict[str, Json] = {}
+        self._results: dict[str, JsonObject] = {}
 
-    def note_results(self, messages: list[Json]) -> None:
+    def note_results(self, messages: list[JsonObject]) -> None:
         """A stored state lacks the results of older calls that were approved after it. The model gets them anyway."""
         self._results = result_items(messages)
 
@@ -45,8 +45,8 @@ class LateMessages:
             await self._check(result, context)
         return result
 
-    def _with_result(self, item: Json) -> Json:
-        return self._results.get(item["call_id"], item) if item.get("output") == NOT_ANSWERED else item
+    def _with_result(self, item: JsonObject) -> JsonObject:
+        return self._results.get(item["call_id"], item) if item.get("output") == MISSING_RESULT else item
 
     async def _check(self, input: list[Any], context: Any) -> None:
         assert self._invocation.display is not None
@@ -56,7 +56,7 @@ class LateMessages:
             if checked.output.tripwire_triggered:
                 raise InputGuardrailTripwireTriggered(checked)
 
-    async def _take(self) -> list[Json]:
+    async def _take(self) -> list[JsonObject]:
         if not self._steer:
             return []
         new = new_messages(await take_inbox(self._invocation.execution, "%steer"), self._known)
@@ -64,7 +64,7 @@ class LateMessages:
         return [*new.values()]
 
 
-def _place_of(placed: Json, input: list[Any]) -> int:
+def _place_of(placed: JsonObject, input: list[Any]) -> int:
     """If the filter of a handoff has removed the item before them, messages follow the user's last one."""
     ends = [at + 1 for at, item in enumerate(input) if item == placed["after"]][: placed["count"]]
     ends = ends or [at + 1 for at, item in enumerate(input) if item.get("role") == "user"]

@@ -8,7 +8,7 @@ from agents import FunctionTool, ItemHelpers, ToolOutputFileContent, ToolOutputI
 from openai.types.responses import ResponseFunctionToolCall
 
 from .._context._values import Unstorable, decode, encode
-from .._events import Json, to_bytes, to_text
+from .._events import JsonObject, to_bytes, to_text
 from ._private_api import output_schema_of
 
 HELD = "%held"
@@ -44,7 +44,7 @@ def for_the_model(output: Any, **schema: Any) -> Any:
     return ItemHelpers.tool_call_output_item(call, output, **schema)["output"]
 
 
-def encoded(output: Any) -> Json:
+def encoded(output: Any) -> JsonObject:
     """Returns the member `object`, from which a new host makes an output with its types. It is empty if it cannot."""
     try:
         stored = {"object": encode(output)}
@@ -53,7 +53,7 @@ def encoded(output: Any) -> Json:
         return {}
 
 
-def decoded(stored: Json, otherwise: Any) -> Any:
+def decoded(stored: JsonObject, otherwise: Any) -> Any:
     """Returns the output that `encoded` has stored."""
     try:
         return decode(stored["object"]) if "object" in stored else otherwise

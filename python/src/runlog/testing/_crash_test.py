@@ -11,7 +11,7 @@ from typing import Any, Literal, get_args
 from .._durations import seconds_of
 from .._run import Agent
 from .._summary import Summarize
-from .._typed import AnyAgent, input_members
+from .._typed import AnyAgent, input_fields
 from ._crashing_host import Point
 from ._effects import Effect
 from ._test_cluster import TestCluster, jump
@@ -82,7 +82,7 @@ async def crash_test(
         raise ValueError(f"status must be one of {', '.join(get_args(_Status))}, not {status!r}")
     if type(concurrency) is not int or concurrency < 1:
         raise ValueError(f"concurrency must be a whole number from 1, not {concurrency!r}")
-    members = input_members({} if input is None else input, agent, metadata)
+    members = input_fields({} if input is None else input, agent, metadata)
     if not isinstance(input := members["input"], dict):
         raise TypeError(f"input must be a dict, not {type(input).__name__}. For a typed input, pass the TypedAgent")
     subject = Subject(create, agent, input, members["metadata"], answer, agents or {}, summarize)

@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from typing import Any, NamedTuple
 
 from .._errors import StepFailed
-from .._lease._crash_points import Moment, Probe
+from .._lease._crash_points import CrashProbe, Moment
 from .._runtime._threads import context_of_caller
 from .._step import current_attempt
 from .._steps._execution import Execution
@@ -54,7 +54,7 @@ class Host:
             if self.is_dead or not self._dies_at(point):
                 return
             self.is_dead = True
-        self.interrupted = {(run.hold.run_id, name) for run in self.runs for name in run.unrepeatable.copy()}
+        self.interrupted = {(run.held_run.run_id, name) for run in self.runs for name in run.unrepeatable.copy()}
         if threading.get_ident() == self._thread:
             self.stop_runs()
         else:
@@ -63,16 +63,16 @@ class Host:
     def stop_runs(self) -> None:
         """Call this in the event loop."""
         for run in self.runs:
-            run.hold.release("the crash test has ended this host")
+            run.held_run.release("the crash test has ended this host")
 
 
-class RunProbe(Probe):
+class RunProbe(CrashProbe):
     """Follows one run on one host."""
 
     is_test = True
 
     def __init__(self, host: Host, execution: Execution, child: str | None) -> None:
-        self.execution, self.hold = execution, execution.hold
+        self.execution, self.held_run = execution, execution.held_run
         self.open: dict[str, str] = {}
         """The line of each step that has no outcome."""
         self.unrepeatable: set[str] = set()
@@ -86,7 +86,7 @@ class RunProbe(Probe):
         self._texts: set[str] = set()
         self._nodes: list[str] = []
         self._loops: dict[object, int] = {}  # the items that each had left at its first step
-        self.hold.probe, execution.verdict.is_hurried = self, True
+        self.held_run.probe, execution.verdict.is_hurried = self, True
         host.runs.append(self)
 
     @contextmanager
@@ -96,7 +96,7 @@ class RunProbe(Probe):
         if not repeat:
             self.unrepeatable.add(name)
         if ordered and (task := asyncio.current_task()):
-            self.hold.loop.call_soon(self._look_for_sets, task, name + line)
+            self.held_run.loop.call_soon(self._look_for_sets, task, name + line)
         try:
             try:
                 yield
@@ -149,7 +149,7 @@ class RunProbe(Probe):
             raise asyncio.CancelledError
 
     def _tell(self, moment: Moment, part: str, line: str = "") -> None:
-        if not self.hold.has_stopped:
+        if not self.held_run.has_stopped:
             self._host.reach(Point(moment, part, self._child, line))
 
     def _look_for_sets(self, task: asyncio.Task[Any], step: str) -> None:

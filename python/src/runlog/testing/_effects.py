@@ -39,8 +39,8 @@ class Effects:
             raise TypeError("effect needs a name, and the idempotency key if the effect has one")
         if not host.is_dead:
             context = context_of_caller()
-            hold, attempt = context.get(current_run), context.get(current_attempt)
-            run_id, step = hold.run_id if hold else "", attempt.name if attempt else None
+            held_run, attempt = context.get(current_run), context.get(current_attempt)
+            run_id, step = held_run.run_id if held_run else "", attempt.name if attempt else None
             self.all.append(Reported(name, None if key is None else str(key), host, run_id, step, line_of_caller()))
 
     def keys_of(self, name: str) -> list[str]:

@@ -117,7 +117,7 @@ async def jump(url: str, seconds: float) -> float:
     connections = Connections(ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT))
     try:
         body = json.dumps({"ms": milliseconds(seconds)}).encode()
-        answer = await connections.send(Request("POST", url, "/v1/test/skip", (), body, silence=600))
+        answer = await connections.send(Request("POST", url, "/v1/test/skip", (), body, read_timeout=600))
         text = (await answer.read()).decode()
     finally:
         await connections.close()

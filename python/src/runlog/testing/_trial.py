@@ -11,8 +11,8 @@ from typing import Any, cast
 
 from .._client import Client
 from .._errors import describe
-from .._events import Json
-from .._run import Agent, Run, declared
+from .._events import JsonObject
+from .._run import Agent, Run, with_typed_input
 from .._runtime._threads import context_of_caller
 from .._runtime._user_functions import awaited
 from .._summary import Summarize, summarizing
@@ -32,9 +32,9 @@ class Subject:
 
     create: Callable[[Effect], Any]
     agent: AnyAgent | None
-    input: Json
-    metadata: Json | None
-    answer: Callable[[Json], Any] | None
+    input: JsonObject
+    metadata: JsonObject | None
+    answer: Callable[[JsonObject], Any] | None
     agents: Agents | Callable[[Effect], Agents]
     summarize: Summarize | None
 
@@ -51,8 +51,8 @@ class Trial:
         self.effects = Effects()
         self.points: list[Point] = []
         """Those that the first host has reached."""
-        self.inputs: dict[str, Json] = {}
-        self.runs: list[Json] = []
+        self.inputs: dict[str, JsonObject] = {}
+        self.runs: list[JsonObject] = []
         """The runs at the last look, the oldest first."""
         self._subject, self._dies_at = subject, dies_at
         self._answered: set[str] = set()
@@ -105,8 +105,8 @@ class Trial:
             raise self._broken
         if not self._host_rests():
             return None
-        changes, held = self._changes, {probe.hold.run_id: probe.execution.waits for probe in self._held()}
-        self.runs = [cast(Json, run) async for run in self.log.runs(prefix=self.prefix)][::-1]
+        changes, held = self._changes, {probe.held_run.run_id: probe.execution.waits for probe in self._held()}
+        self.runs = [cast(JsonObject, run) async for run in self.log.runs(prefix=self.prefix)][::-1]
         assert self.runs, "the list lacks the run of the trial"
         open = [run for run in self.runs if not run["ended"]]
         if any(run.get("cancelRequested") if run["runId"] in held else self._gets_host(run) for run in open):
@@ -141,15 +141,15 @@ class Trial:
         await asyncio.gather(*(self.log.cancel(run["runId"]) for run in self.runs if not run["ended"]))
 
     def _held(self) -> list[RunProbe]:
-        return [probe for probe in self.probes if not probe.hold.dropped.is_set()]
+        return [probe for probe in self.probes if not probe.held_run.dropped.is_set()]
 
     def _host_rests(self) -> bool:
         return all(
-            probe.execution.waits.rests and probe.execution.writer.is_idle and not probe.hold.has_stopped
+            probe.execution.waits.rests and probe.execution.writer.is_idle and not probe.held_run.has_stopped
             for probe in self._held()
         )
 
-    def _gets_host(self, run: Json) -> bool:
+    def _gets_host(self, run: JsonObject) -> bool:
         return run.get("agent") in self.agents and _wait_of(run) not in ("thread", "caller", "limit")
 
     def _reached(self, point: Point) -> bool:
@@ -179,9 +179,9 @@ class Trial:
             if not callable(child):
                 raise TypeError(f"agents[{name!r}] must be an agent, not {type(child).__name__}")
         every = [*children.items(), (self._subject.agent, summarizing(agent, self._subject.summarize))]
-        self.agents = {name_of_agent(name): declared(fn, name) for name, fn in every}
+        self.agents = {name_of_agent(name): with_typed_input(fn, name) for name, fn in every}
 
-    async def _ask(self, input: Json, thread_id: str, agent: str | None) -> None:
+    async def _ask(self, input: JsonObject, thread_id: str, agent: str | None) -> None:
         self._changes += 1
         ids = {"runId": f"{self.prefix}run-{len(self._answered)}", "threadId": thread_id}  # a list selects by run id
         input = {name: value for name, value in input.items() if name not in ids}
@@ -207,5 +207,5 @@ class Trial:
         return True
 
 
-def _wait_of(run: Json) -> str | None:
+def _wait_of(run: JsonObject) -> str | None:
     return (run.get("wait") or {}).get("for")

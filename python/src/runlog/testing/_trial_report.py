@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from .._errors import describe
-from .._events import Json
+from .._events import JsonObject
 from ._effects import Effects
 from ._trial import Trial
 
@@ -25,8 +25,8 @@ class RunReport:
     status: str
     code: str | None
     result: Any
-    transcript: list[Json]
-    questions: list[Json]
+    transcript: list[JsonObject]
+    questions: list[JsonObject]
     error: str
     """It is only shown."""
     has_parallel_steps: bool
@@ -60,9 +60,9 @@ async def report_of(trial: Trial) -> Report:
 
     reports = []
     for run in trial.runs:
-        probes = [probe for probe in trial.probes if probe.hold.run_id == run["runId"]]
+        probes = [probe for probe in trial.probes if probe.held_run.run_id == run["runId"]]
         whole = await trial.log.run(run["runId"]) if run["status"] == "failed" else None  # a list lacks the error
-        error: Json = dict((whole and whole.get("error")) or {})
+        error: JsonObject = dict((whole and whole.get("error")) or {})
         thrown = probes[-1].error if probes else None
         was_stopped = run["status"] == "cancelled" or error.get("code") == "run_timeout"  # time decides how far it came
         questions = [_question(one["interrupt"], calls) for one in asked if one["runId"] == run["runId"]]
@@ -84,7 +84,7 @@ async def report_of(trial: Trial) -> Report:
     return Report(reports, last, trial.effects, keys, any(host.interrupted for host in trial.hosts))
 
 
-def _name_of(trial: Trial, run: Json, ids: re.Pattern[str]) -> str:
+def _name_of(trial: Trial, run: JsonObject, ids: re.Pattern[str]) -> str:
     thread = [one["runId"] for one in trial.runs if one["threadId"] == run["threadId"]]
     after = f" after decision {answers}" if (answers := thread.index(run["runId"])) else ""
     if run["threadId"] == trial.thread_id:
@@ -94,12 +94,12 @@ def _name_of(trial: Trial, run: Json, ids: re.Pattern[str]) -> str:
     return f"{child} with the input {json.dumps(_plain(input, ids), sort_keys=True, ensure_ascii=False)}{after}"
 
 
-def _question(interrupt: Json, calls: Json) -> Json:
+def _question(interrupt: JsonObject, calls: JsonObject) -> JsonObject:
     call = calls.get(interrupt.get("toolCallId", ""))
     return {"reason": interrupt.get("reason"), "message": interrupt.get("message"), "call": call}
 
 
-def _shown(message: Json, calls: Json) -> Json:
+def _shown(message: JsonObject, calls: JsonObject) -> JsonObject:
     """Returns what a reader sees of a message. Frameworks put ids and times into its metadata."""
     shown = {name: message.get(name) for name in ("role", "name", "content", "error")}
     shown |= {name: (message.get("metadata") or {}).get(name) for name in ("failed", "interrupted", "denied")}

@@ -83,7 +83,7 @@ class Bench:
             self._ahead = await jump(self._cluster.url, seconds) - self._clock()
             self._skipped += seconds
             for probe in (probe for trial in trials for probe in trial.probes):
-                probe.hold.clock.skip_to(round(self._skipped * 1000))  # otherwise the next round could skip again
+                probe.held_run.clock.skip_to(round(self._skipped * 1000))  # otherwise the next round could skip again
         else:
             await asyncio.sleep(_LOOK_TIME)
         for trial in trials:
