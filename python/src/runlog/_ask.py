@@ -43,8 +43,10 @@ class RunCreator:
         """Creates a run with the fields that are not None, and returns its id."""
         body = without_none(fields)
         queue_options: list[str] = [name for name in ("agent", "startAt", "limit") if name in body]
-        queue_options += [f"onBusy: {body['onBusy']}"] if body.get("onBusy") in ("enqueue", "interrupt") else []
-        if job_options := [name for name in ("keepWaiting", "priority") if name in body]:
+        if body.get("onBusy") in ("enqueue", "interrupt"):
+            queue_options.append(f"onBusy: {body['onBusy']}")
+        job_options = [name for name in ("keepWaiting", "priority") if name in body]
+        if job_options:
             await self._levels.require(LEVEL_11_JOBS, ", ".join(job_options))
         if queue_options:
             await self._levels.require(LEVEL_8_CLAIMS, ", ".join(queue_options))

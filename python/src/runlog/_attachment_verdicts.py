@@ -94,7 +94,11 @@ class Attachment:
 
     def is_quoted(self, call: ModelCall) -> bool:
         """Reports whether the error of a call has its link."""
-        return bool(self.link) and any(not re.match(r"\w", rest, re.A) for rest in call.text.split(self.link)[1:])
+        if not self.link:
+            return False
+        # If a letter or a digit follows, the error has a longer link.
+        _, *texts_after_link = call.text.split(self.link)
+        return any(not re.match(r"\w", rest, re.A) for rest in texts_after_link)
 
 
 def model_call_of(record: JsonObject) -> ModelCall:
@@ -105,18 +109,27 @@ def model_call_of(record: JsonObject) -> ModelCall:
     value = record.get("value") or record
     # The mark is what the record says about the prompt.
     mark = _object(value[0] if isinstance(value, list) else value)  # a list has the chunks of TanStack AI
-    otherwise = "size" if status == 413 else "unknown"
-    blamed = next((what for what, words in _ERROR_PATTERNS.items() if re.search(words, text, re.I | re.A)), otherwise)
+    blamed = _blamed_by(text, status)
     is_rejection = status in REJECTION_STATUSES or (status in (403, 404) and blamed == "attachment")
     if cause.get("name") == "AI_DownloadError":  # it has the mark of the call before
         is_final = status in (400, 401, 403, 404, 410) or re.search("not allowed|exceed", text)
-        mark, blamed = {}, "attachment" if is_final else "setting"
+        mark = {}
+        blamed = "attachment" if is_final else "setting"
     elif not (is_rejection if status else _UNSUPPORTED.search(text)):
         blamed = ""
     names = [] if mark.get("textOnly") else mark.get("attachments")
-    reason, has_succeeded = re.sub(r"\b\w*\d\w*", "", text), "error" not in record and not record.get("interrupted")
+    reason = re.sub(r"\b\w*\d\w*", "", text)
+    has_succeeded = "error" not in record and not record.get("interrupted")
     names = [*map(str, names)] if isinstance(names, list) else None
     return ModelCall(names, mark.get("promptFor", []), status, blamed, text, reason, has_succeeded)
+
+
+def _blamed_by(text: str, status: object) -> str:
+    """Returns the key of `_ERROR_PATTERNS` for an error."""
+    for blamed, pattern in _ERROR_PATTERNS.items():
+        if re.search(pattern, text, re.I | re.A):
+            return blamed
+    return "size" if status == 413 else "unknown"
 
 
 def _object(value: object) -> JsonObject:
@@ -142,13 +155,14 @@ class Verdicts:
         sent = [
             attachment for attachment in attachments if not attachment.rejection or attachment.rejection.turn == turn
         ]
-        had_file, failed = _matcher_of(all_calls, sent), list[tuple[Attachment, ModelCall]]()
+        had_file = _matcher_of(all_calls, sent)
+        failed: list[tuple[Attachment, ModelCall]] = []
         for attachment in sent:
             has_reply = self._has_reply(attachment.index, end)
             calls_with_file = [one for one in calls if had_file(one, attachment) and not (one.is_other and has_reply)]
-            rejected_call = next(
-                (one for one in reversed(calls_with_file[-1:] if has_reply else calls_with_file) if one.blamed), None
-            )
+            # If the run got a reply after the attachment, only its last call can count against it.
+            deciding_calls = calls_with_file[-1:] if has_reply else calls_with_file
+            rejected_call = next((one for one in reversed(deciding_calls) if one.blamed), None)
             has_succeeded = any(one.has_succeeded for one in calls_with_file)
             attachment.is_readable |= any(one.has_succeeded and had_file(one, attachment) for one in all_calls)
             attachment.has_succeeded |= has_succeeded
@@ -157,12 +171,10 @@ class Verdicts:
             ):
                 failed.append((attachment, rejected_call))
             elif has_succeeded:
-                attachment.is_accepted, attachment.is_last_try, attachment.rejection, attachment.failures = (
-                    True,
-                    False,
-                    None,
-                    0,
-                )
+                attachment.is_accepted = True
+                attachment.is_last_try = False
+                attachment.rejection = None
+                attachment.failures = 0
         suspects = self._suspects(failed)
         self._restore_attachments(calls, [attachment for attachment in attachments if attachment not in sent], suspects)
         for attachment, call in suspects:
@@ -188,41 +200,49 @@ class Verdicts:
     def _is_at_named_position(self, attachment: Attachment, call: ModelCall) -> bool:
         """Reports whether an error names the index of the attachment in its message, as in `content[2]`."""
         position = re.search(r"content[.\[](\d+)", call.text)
-        return position is not None and self._messages[attachment.index]["content"][int(position[1]) :][:1] == [
-            attachment.part
-        ]
+        if position is None:
+            return False
+        parts_from_there = self._messages[attachment.index]["content"][int(position[1]) :]
+        return bool(parts_from_there[:1] == [attachment.part])
 
     def _blame(self, attachment: Attachment, call: ModelCall, turn: int, *, has_worked: bool) -> None:
         """Counts a rejection against an attachment, by rule 1."""
         is_unrelated = call.reason in self._unrelated_reasons
         is_sure = not is_unrelated and (call.blamed == "attachment" or (call.blamed == "size" and not has_worked))
         is_unlikely = not is_sure and (is_unrelated or call.blamed == "setting" or attachment.is_accepted)
-        # After an answer, the result of a tool is the more likely reason.
-        allowed = _MAX_UNLIKELY_FAILURES if is_unlikely else 1 if has_worked and not attachment.is_quoted(call) else 0
+        if is_unlikely:
+            allowed = _MAX_UNLIKELY_FAILURES
+        elif has_worked and not attachment.is_quoted(call):
+            allowed = 1  # after a reply, the result of a tool is the more likely cause
+        else:
+            allowed = 0
         attachment.failures += 1
         if attachment.failures > allowed:
-            attachment.rejection, attachment.was_rejected = (
-                _Rejection(call.reason, turn, attachment.is_last_try or is_sure),
-                True,
-            )
+            attachment.rejection = _Rejection(call.reason, turn, is_final=attachment.is_last_try or is_sure)
+            attachment.was_rejected = True
 
     def _restore_attachments(
         self, calls: list[ModelCall], left_out: list[Attachment], suspects: list[tuple[Attachment, ModelCall]]
     ) -> None:
         """Takes placeholders back, by the rules 2 and 3."""
-        has_success, reasons = any(one.has_succeeded for one in calls), {one.reason for one in calls if one.blamed}
+        has_success = any(one.has_succeeded for one in calls)
+        reasons = {one.reason for one in calls if one.blamed}
         if calls and not suspects:
             self._unrelated_reasons = set() if has_success else reasons
-        for attachment, rejection in (
-            (attachment, attachment.rejection) for attachment in left_out if attachment.rejection
-        ):
+        for attachment in left_out:
+            rejection = attachment.rejection
+            if not rejection:
+                continue
             if rejection.reason not in reasons:
                 rejection.successes += has_success
                 if rejection.successes == _SUCCESSES_BEFORE_LAST_TRY and not rejection.is_final:
-                    attachment.rejection, attachment.is_last_try = None, True
+                    attachment.rejection = None
+                    attachment.is_last_try = True
             elif rejection.successes == 0:
                 if self._unrelated_reasons and not suspects:
-                    attachment.rejection, attachment.is_last_try, attachment.failures = None, False, 0
+                    attachment.rejection = None
+                    attachment.is_last_try = False
+                    attachment.failures = 0
                 elif all(other.has_succeeded and not other.is_quoted(call) for other, call in suspects):
                     rejection.is_final = False  # no new attachment explains the error
 
@@ -235,19 +255,22 @@ def _matcher_of(calls: list[ModelCall], attachments: list[Attachment]) -> Callab
 
     A library can download or convert one, so unknown names stand for the last attachments that no call names.
     """
-    lists, known = [call.names or [] for call in calls], {attachment.name for attachment in attachments}
-    named = {name for names in lists for name in names}
-    unknown = (name for name in reversed(max([[], *lists], key=len)) if name not in known)
-    found = {
-        attachment: attachment.name if attachment.name in named else next(unknown, None)
-        for attachment in reversed(attachments)
-    }
+    name_lists = [call.names or [] for call in calls]
+    known = {attachment.name for attachment in attachments}
+    named = {name for names in name_lists for name in names}
+    longest_list = max([[], *name_lists], key=len)
+    unknown = (name for name in reversed(longest_list) if name not in known)
+    found: dict[Attachment, str | None] = {}  # the name of each attachment in the calls
+    for attachment in reversed(attachments):
+        found[attachment] = attachment.name if attachment.name in named else next(unknown, None)
     for attachment, name in found.items():
         attachment.sent_as = name or attachment.sent_as
 
     def had_file(call: ModelCall, attachment: Attachment) -> bool:
         if call.names is None:  # an earlier version, or a call before the first attachment came by steering
             return not (call.has_succeeded and named)
-        return found[attachment] in call.names if found[attachment] else len(call.names) >= MAX_NAMES
+        if found[attachment]:
+            return found[attachment] in call.names
+        return len(call.names) >= MAX_NAMES  # the record had no room for its name
 
     return had_file

@@ -26,7 +26,8 @@ def id_metadata(call_id: str) -> JsonObject:
 
 def provider_id(call: JsonObject) -> str:
     """Returns the id that a model gets for a call of a transcript. The suffix of an id that was used before stays."""
-    id, original = str(call["id"]), (call.get("metadata") or {}).get(_ORIGINAL_ID_FIELD)
+    id = str(call["id"])
+    original = (call.get("metadata") or {}).get(_ORIGINAL_ID_FIELD)
     return id.replace(logged_id(original), original) if isinstance(original, str) else id
 
 

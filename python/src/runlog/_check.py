@@ -79,7 +79,8 @@ async def check(host: Host, agent: Agent, name: str | None, tenant: str, prefix:
         async for run in read_rows(host.nodes, "runs", {"status": "running", "order": "asc"}):
             if not _has_prefix(run, tenant):
                 continue
-            if (its_name := run.get("agent") or None) != name or not _has_prefix(run, prefix) or len(tasks) == limit:
+            its_name = run.get("agent") or None
+            if its_name != name or not _has_prefix(run, prefix) or len(tasks) == limit:
                 left_out[its_name] += 1
                 continue
             await slots.acquire()
@@ -140,7 +141,8 @@ class _Replay(AppendBatcher):
                 elif time.monotonic() > deadline:
                     break
                 await asyncio.wait([hosting], timeout=pause)
-                pause = min(2 * pause, 0.5) if self._execution else pause
+                if self._execution:
+                    pause = min(2 * pause, 0.5)
                 if pause > _SLOT_TIME:
                     self.slot_freed.cancel()
         finally:

@@ -161,12 +161,13 @@ class Client:
             raise ValueError(f"max_takeovers must be 0 or more, not {max_takeovers}")
         self._tenant = Tenant(tenant)
         parsed_access = read_access(access)
-        nodes = ((urls,) if isinstance(urls, str) else tuple(urls)) if urls else parsed_access.servers
+        nodes = _as_tuple(urls) if urls else parsed_access.servers
         headers = _checked_headers(headers, parsed_access.headers())
         self._first_session = Session(Settings(nodes, parsed_access, headers, lease, takeover, holder))
         self._keep_waiting = flag_of(keep_waiting, "keep_waiting")
         self._max_takeovers = max_takeovers
-        self._around, self._global_hooks = checked_around(around), flag_of(global_hooks, "global_hooks")
+        self._around = checked_around(around)
+        self._global_hooks = flag_of(global_hooks, "global_hooks")
 
     async def __aenter__(self) -> "Client":
         self._first_session = self._first_session.reopened()
@@ -241,8 +242,11 @@ class Client:
         fn, name = _function_and_name(fn, agent)
         if name is not None and run_id is None:
             raise ValueError("record takes the name of an agent only together with run_id")
-        tenant, host = self._tenant, self._host(isinstance(agent, TypedAgent) if result is None else result)
-        run_id = tenant.in_cluster(await self._new_run_id(thread_id, None) if run_id is None else run_id)
+        tenant = self._tenant
+        host = self._host(isinstance(agent, TypedAgent) if result is None else result)
+        if run_id is None:
+            run_id = await self._new_run_id(thread_id, None)
+        run_id = tenant.in_cluster(run_id)
         new = tenant.sent({"input": input, "metadata": metadata, "parentRunId": parent_run_id, "onBusy": on_busy})
         held_run = await host.leases.acquire(run_id, tenant.in_cluster(thread_id), new, name, wait)
         return await self._execute(host, fn, None, held_run)
@@ -482,16 +486,18 @@ class Client:
             warn_once("the key of ask is empty, so a repeated call creates another run")
         fields = _run_fields(input, agent, limit, priority, timeout, metadata)
         takeover_window = self._session.settings.takeover if takeover is None else seconds_of(takeover, "takeover")
-        fields |= {"takeoverMs": milliseconds(takeover_window), "onBusy": on_busy, "threadId": thread_id}
-        fields |= {"parentRunId": parent_run_id, "newBranch": flag_of(new_branch, "new_branch") or None}
+        fields["takeoverMs"] = milliseconds(takeover_window)
+        fields["onBusy"] = on_busy
+        fields["threadId"] = thread_id
+        fields["parentRunId"] = parent_run_id
+        fields["newBranch"] = flag_of(new_branch, "new_branch") or None
         keeps_waiting = self._keep_waiting if keep_waiting is None else flag_of(keep_waiting, "keep_waiting")
-        fields |= {
-            "keepWaiting": keeps_waiting or None,
-            "startAt": start_time(start_at),
-            "retainMs": _retain_ms(retain),
-        }
-        fields |= {"runId": await self._new_run_id(thread_id, key) if run_id is None else run_id}
-        return typed_id(self._tenant.in_program(await self._session.asking.ask(self._tenant.sent(fields), key)), agent)
+        fields["keepWaiting"] = keeps_waiting or None
+        fields["startAt"] = start_time(start_at)
+        fields["retainMs"] = _retain_ms(retain)
+        fields["runId"] = await self._new_run_id(thread_id, key) if run_id is None else run_id
+        created = await self._session.asking.ask(self._tenant.sent(fields), key)
+        return typed_id(self._tenant.in_program(created), agent)
 
     @overload
     async def retry(
@@ -808,7 +814,8 @@ class Client:
         `retain` is how long the run is kept after its end. `math.inf` is for ever, and None leaves it to the cluster.
         """
         fields: dict[str, Any] = {} if metadata is None else {"metadata": metadata}
-        fields |= {} if retain is ... else {"retainMs": _retain_ms(retain)}
+        if retain is not ...:
+            fields["retainMs"] = _retain_ms(retain)
         path = run_path(self._tenant.in_cluster(run_id))
         return cast(RunInfo, self._received(await self._nodes.send("PATCH", path, to_bytes(fields))))
 
@@ -824,7 +831,9 @@ class Client:
         run. After an error, call it again.
         """
         path = self._thread_path(thread_id)
-        if chosen := [name for name, value in (("cancel", cancel), ("children", children)) if flag_of(value, name)]:
+        options = {"cancel": cancel, "children": children}
+        chosen = [name for name, value in options.items() if flag_of(value, name)]
+        if chosen:
             await self._levels.require(LEVEL_13_LIFETIMES, f"the option {chosen[0]} of delete_thread")
             path += "?" + "&".join(f"{name}=true" for name in chosen)
         await self._nodes.send("DELETE", path)
@@ -886,7 +895,8 @@ class Client:
         If the host does not end the run `within` that time, the cluster does.
         """
         fields: dict[str, Any] = {"reason": reason} if reason else {}
-        fields |= {} if within is None else {"withinMs": milliseconds(seconds_of(within, "within"))}
+        if within is not None:
+            fields["withinMs"] = milliseconds(seconds_of(within, "within"))
         try:
             await self._nodes.send("POST", run_path(self._tenant.in_cluster(run_id), "/cancel"), fields)
         except RunlogError as error:
@@ -901,15 +911,16 @@ class Client:
         It is valid for at most a day. `sub` names its user in the audit log.
         """
         fields: dict[str, Any] = {"grants": [self._tenant.grant(_checked_grant(grant)) for grant in grants]}
-        fields |= {"expiresInMs": milliseconds(seconds_of(expires_in, "expires_in"))} | ({"sub": sub} if sub else {})
+        fields["expiresInMs"] = milliseconds(seconds_of(expires_in, "expires_in"))
+        if sub:
+            fields["sub"] = sub
         return str((await self._nodes.send("POST", "/v1/tickets", fields))["ticket"])
 
     async def _execute(
         self, host: Host, fn: Agent, on_end: Callable[[Outcome], object] | None, held_run: HeldRun
     ) -> Outcome:
-        outcome = dataclasses.replace(
-            await Hosting(host, held_run).run(fn), run_id=self._tenant.in_program(held_run.run_id)
-        )
+        outcome = await Hosting(host, held_run).run(fn)
+        outcome = dataclasses.replace(outcome, run_id=self._tenant.in_program(held_run.run_id))
         if on_end:
             try:
                 on_end(outcome)
@@ -959,10 +970,10 @@ class Client:
             raise ValueError(f"idle must be 0 or more seconds, not {idle}")
         if on_end is not None and (not callable(on_end) or inspect.iscoroutinefunction(on_end)):
             raise TypeError(f"on_end must be a function that takes the outcome and is not async, not {on_end!r}")
-        selection: dict[str, Any] = {"prefix": self._tenant.in_cluster(prefix)} | (
-            {} if name is None else {"agent": name}
-        )
-        selection |= {"maxTakeovers": int(min(self._max_takeovers, MAX_TAKEOVERS))}
+        selection: dict[str, Any] = {"prefix": self._tenant.in_cluster(prefix)}
+        if name is not None:
+            selection["agent"] = name
+        selection["maxTakeovers"] = int(min(self._max_takeovers, MAX_TAKEOVERS))
         fn = summarizing(fn, summarize, trusts_claims=True)
 
         def serve(session: Session) -> Awaitable[int]:
@@ -977,9 +988,19 @@ class Client:
         return serve
 
     def _host(self, publishes_result: bool, session: Session | None = None) -> Host:
-        of, takeovers = session or self._session, self._max_takeovers
-        parts = (of.nodes, of.appends, of.leases, of.levels, of.skips)
-        return Host(*parts, takeovers, publishes_result, self._tenant, self._around, self._global_hooks)
+        session = session or self._session
+        return Host(
+            nodes=session.nodes,
+            appends=session.appends,
+            leases=session.leases,
+            levels=session.levels,
+            test_clock=session.skips,
+            max_takeovers=self._max_takeovers,
+            publishes_result=publishes_result,
+            tenant=self._tenant,
+            around=self._around,
+            global_hooks=self._global_hooks,
+        )
 
     @property
     def _session(self) -> Session:
@@ -992,6 +1013,10 @@ class Client:
     @property
     def _levels(self) -> Levels:
         return self._session.levels
+
+
+def _as_tuple(urls: str | Sequence[str]) -> tuple[str, ...]:
+    return (urls,) if isinstance(urls, str) else tuple(urls)
 
 
 def _run_fields(
@@ -1025,7 +1050,8 @@ def _checked_grant(grant: Grant) -> dict[str, Any]:
     if not isinstance(grant, dict):
         raise TypeError(f"ticket takes a list of grants, which are dicts, not {grant!r}")
     check_names("a grant", grant, Grant.__annotations__)
-    check_names("the `runs` of a grant", fixed := grant.get("runs", {}), FixedValues.__annotations__)
+    fixed = grant.get("runs", {})
+    check_names("the `runs` of a grant", fixed, FixedValues.__annotations__)
     if None in (*grant.values(), *fixed.values()):
         raise TypeError("a field of a grant is None, so the ticket would not restrict it")
     return dict(grant)

@@ -33,7 +33,8 @@ class Clock:
         is_test = run.get("skippedMs") is not None
         self._steady_time = asyncio.get_running_loop().time if is_test else time.monotonic
         self._max_drift = _MAX_DRIFT_IN_TESTS if is_test else _MAX_DRIFT
-        self._start_wall_time, self._start_steady_time = wall_time(), self._steady_time()
+        self._start_wall_time = wall_time()
+        self._start_steady_time = self._steady_time()
         now = run.get("now")
         self.skew: int = math.floor(now - self._start_wall_time) if now else 0
         """The log's time is at least so far ahead."""
@@ -68,8 +69,10 @@ class Clock:
 
     def of_wall_time(self, moment: float) -> float:
         """Converts a time of this host's wall clock, such as one that the agent has named, to this clock."""
-        difference = self._start_wall_time + (self._steady_time() - self._start_steady_time) * 1000 - wall_time()
-        return moment + self._skipped + (difference if abs(difference) > self._max_drift else 0)
+        expected_wall_time = self._start_wall_time + (self._steady_time() - self._start_steady_time) * 1000
+        difference = expected_wall_time - wall_time()
+        was_set = abs(difference) > self._max_drift
+        return moment + self._skipped + (difference if was_set else 0)
 
     def for_cluster(self, moment: datetime) -> datetime:
         """Converts a time that the agent has named to the clock on which the nodes agree. It never gets earlier."""
@@ -78,8 +81,9 @@ class Clock:
 
     def wait_fields(self, until: int) -> JsonObject:
         """Returns the fields of a record from which a host with another clock learns when a wait ends."""
-        clock = {"skew": self._max_skew, "leaps": self._leaps}
-        return {"until": until} | ({} if self._leaps is None else {"clock": clock})
+        if self._leaps is None:
+            return {"until": until}
+        return {"until": until, "clock": {"skew": self._max_skew, "leaps": self._leaps}}
 
     def convert(self, record: JsonObject) -> None:
         """Changes the `until` in the record of another host to this clock."""

@@ -56,9 +56,8 @@ def source_of(part: JsonObject) -> tuple[str, JsonObject]:
         mime_type = part.get("mimeType") or ""
         kind = mime_type.partition("/")[0] if mime_type.startswith(_KINDS) else "document"
         candidates = [("data", part.get("data")), ("url", part.get("url")), ("file", part.get("id"))]
-        source = next(
-            ({"type": type, "value": value, "mimeType": mime_type} for type, value in candidates if value), None
-        )
+        sources = ({"type": type, "value": value, "mimeType": mime_type} for type, value in candidates if value)
+        source = next(sources, None)
     if kind not in _KINDS or not isinstance(source, dict) or source.get("type") not in ("data", "url", "file"):
         raise ValueError(f"a message has a content part of the type {part.get('type')!r} that a model cannot read")
     return kind, source

@@ -53,15 +53,17 @@ async def read_decisions(execution: Execution) -> tuple[list[Decision], list[Jso
         branch = await read_branch(
             execution.nodes, held_run.first_run_id, messages=0, retry_timeout=held_run.retry_timeout
         )
-    interrupts, run_ids = (
-        await read_thread_interrupts(execution.nodes, held_run.thread_id, held_run.retry_timeout),
-        {*branch["runIds"][:-1]},
-    )
-    by_id, decisions = {one["interruptId"]: one for one in interrupts}, []
-    for resumed in (journal.started or {})["input"]["resume"] if journal.has_answers else ():
-        entry, is_cancel = by_id.get(id := resumed["interruptId"], {}), resumed["status"] != "resolved"
+    interrupts = await read_thread_interrupts(execution.nodes, held_run.thread_id, held_run.retry_timeout)
+    run_ids = {*branch["runIds"][:-1]}
+    by_id = {one["interruptId"]: one for one in interrupts}
+    resume = (journal.started or {})["input"]["resume"] if journal.has_answers else ()
+    decisions = []
+    for resumed in resume:
+        id = resumed["interruptId"]
+        entry = by_id.get(id, {})
+        is_cancel = resumed["status"] != "resolved"
         payload = None if is_cancel else resumed.get("payload")
-        decisions.append(Decision(id, is_cancel, payload, entry, entry.get("runId") in run_ids))
+        decisions.append(Decision(id, is_cancel, payload, entry, is_in_branch=entry.get("runId") in run_ids))
     return decisions, [one for one in interrupts if one["runId"] in run_ids]
 
 

@@ -43,7 +43,8 @@ def timeout_of(timeout: float | timedelta | None, what: str = "timeout") -> floa
 
 def timeout_ms(timeout: float | timedelta | None) -> int | None:
     """Checks a timeout, and returns it as the HTTP API takes it."""
-    return None if (seconds := timeout_of(timeout)) is None else round(seconds * 1000)
+    seconds = timeout_of(timeout)
+    return None if seconds is None else round(seconds * 1000)
 
 
 def end_of(time: float | timedelta | datetime, clock: Clock) -> int:

@@ -30,11 +30,9 @@ class EarlierRecords:
     """Reads earlier runs for the host of one run, in its event loop."""
 
     def __init__(self, execution: Execution) -> None:
-        self._nodes, self._run_id, self._retry_timeout = (
-            execution.nodes,
-            execution.held_run.run_id,
-            execution.held_run.retry_timeout,
-        )
+        self._nodes = execution.nodes
+        self._run_id = execution.held_run.run_id
+        self._retry_timeout = execution.held_run.retry_timeout
         self._run_ids: list[str] | None = execution.branch.get("runIds")
 
     async def run_ids(self) -> list[str]:
@@ -76,6 +74,11 @@ class EarlierRecords:
 
 def run_of_message(id: str, run_ids: Collection[str]) -> str | None:
     """Returns the run whose step has written a message. The id of such a message contains `RUN-EPOCH-NUMBER`."""
-    ends = [one.start() for one in re.finditer(r"(?=-\d+-\d+)", id)]
-    parts = (id[start.end() : end] for start in re.finditer("^|-", id) for end in reversed(ends))
-    return next((part for part in parts if part in run_ids), None)
+    # The id of a run can contain dashes, too. So each part from a dash to an `-EPOCH-NUMBER` is a candidate.
+    ends = [match.start() for match in re.finditer(r"(?=-\d+-\d+)", id)]
+    for start in re.finditer("^|-", id):
+        for end in reversed(ends):
+            candidate = id[start.end() : end]
+            if candidate in run_ids:
+                return candidate
+    return None

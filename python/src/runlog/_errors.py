@@ -86,7 +86,9 @@ class Exited(RuntimeError):
 
 def original_of(error: BaseException) -> BaseException:
     """Returns the exception that user code has raised."""
-    return error.__cause__ or error if isinstance(error, Exited) else error
+    if isinstance(error, Exited):
+        return error.__cause__ or error
+    return error
 
 
 def describe(error: BaseException) -> str:

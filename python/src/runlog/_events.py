@@ -103,7 +103,8 @@ def without_none(fields: JsonObject) -> JsonObject:
 
 def object_in(parent: JsonObject, name: str) -> JsonObject:
     """Returns the value of a field if it is an object, or else an empty object."""
-    return value if isinstance(value := parent.get(name), dict) else {}
+    value = parent.get(name)
+    return value if isinstance(value, dict) else {}
 
 
 def dicts_in(*lists: object) -> list[JsonObject]:

@@ -24,7 +24,9 @@ class Framework:
 
         A name can stay and change its meaning, and no check notices that.
         """
-        if not (release := _release(self._version())) or not _release(self.oldest) <= release <= _release(self.newest):
+        release = _release(self._version())
+        is_tested = release and _release(self.oldest) <= release <= _release(self.newest)
+        if not is_tested:
             logger.warning("%s, and may not work with it. %s", self._describe("is not tested with"), self._advice())
 
     def require(self, module: str, *names: str) -> Any:

@@ -79,9 +79,8 @@ class WakeHandler:
                 runs = await self._serve(invocation)
             finally:
                 timer.cancel()
-            if (
-                not runs and self._idle < self._work and time.monotonic() >= deadline
-            ):  # no claim has shown that it is idle
+            never_became_idle = self._idle < self._work and time.monotonic() >= deadline
+            if not runs and never_became_idle:  # no claim has come back in time to show that the host is idle
                 raise Refusal(503, _TOO_LATE)
             return runs
 

@@ -201,7 +201,8 @@ class Hosting:
             self._writer.stream(withdrawal)
         if not claim and journal.takeovers > self._host.max_takeovers:  # for a claim, the cluster has counted
             raise RunlogError("too_many_takeovers", f"{journal.takeovers} hosts in a row died without finishing a step")
-        if self._leases.is_invocation and (times := journal.cut_offs) > self._host.max_takeovers:
+        times = journal.cut_offs
+        if self._leases.is_invocation and times > self._host.max_takeovers:
             why = f"A step was cut off {times} times in a row. It takes longer than one invocation of the handler."
             raise RunlogError("too_many_takeovers", why, {"cutOffs": times})
         if held_run.is_retry and not claim:
@@ -246,10 +247,12 @@ class Hosting:
             )
         is_stored = execution.result_is_stored and not interrupts
         returned = result_to_json(execution.for_caller(result), execution.declared) if is_stored else None
-        unset = unset_of_result(execution.for_caller(result), execution.declared) if returned is not None else []
+        unset = [] if returned is None else unset_of_result(execution.for_caller(result), execution.declared)
+        # A caller reads the result from a step record, unless RUN_FINISHED has it.
         for_caller: JsonObject = {"unset": unset} if unset else {}
         if returned is not None and self._host.publishes_result:  # a caller gets this, too
-            event = with_metadata(event, event.get("metadata", {}) | {UNSET: unset} if unset else None)
+            if unset:
+                event = with_metadata(event, event.get("metadata", {}) | {UNSET: unset})
             event["result"] = returned
         elif returned is not None:
             for_caller["returned"] = returned
@@ -288,15 +291,17 @@ class Hosting:
         for task in tasks:
             task.cancel()
         began = time.monotonic()
-        while tasks and (left := began + self._held_run.cleanup_time - time.monotonic()) > 0:
-            _, tasks = await asyncio.wait(
-                tasks, timeout=min(left, _POLL_INTERVAL)
-            )  # the end of a drain shortens the time
+        while tasks:
+            left = began + self._held_run.cleanup_time - time.monotonic()  # the end of a drain shortens this time
+            if left <= 0:
+                break
+            _, tasks = await asyncio.wait(tasks, timeout=min(left, _POLL_INTERVAL))
 
         if reason.code in ("fenced", "producer_fenced"):
             return Outcome(run_id, "fenced", error=reason)
         # After too_large, a proxy rejects live events or a call. Another host would only repeat their step.
-        if reason.code == "too_large" or (self._execution and reason is self._execution.verdict.error):
+        has_fatal_error = self._execution and reason is self._execution.verdict.error
+        if reason.code == "too_large" or has_fatal_error:
             with contextlib.suppress(RunlogError, asyncio.TimeoutError):  # then the next host comes to the same end
                 if await self._leases.last_requests.send(self._give_back(reason)):
                     return Outcome(run_id, "released", error=reason)
@@ -348,7 +353,8 @@ class Hosting:
                 ):
                     await asyncio.sleep(_POLL_INTERVAL)
 
-        if not (returned := self._held_run.functions.returned()).done():
+        returned = self._held_run.functions.returned()
+        if not returned.done():
             polling = asyncio.create_task(poll())
             try:
                 await asyncio.wait([returned, polling], timeout=within, return_when=asyncio.FIRST_COMPLETED)

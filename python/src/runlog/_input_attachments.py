@@ -42,7 +42,8 @@ def _files(input: Any) -> Iterator[tuple[int, str]]:
             if prefix or source.get("type") == "data" or value is part.get("data"):
                 name = metadata.get("filename") or part.get("filename")
                 kind = source.get("mimeType") or part.get("mimeType") or part.get("type")
-                yield len(value) - (prefix.end() if prefix else 0), str(name or kind)
+                base64_length = len(value) - (prefix.end() if prefix else 0)
+                yield base64_length, str(name or kind)
 
 
 def _describe_files(files: list[tuple[int, str]]) -> str:

@@ -72,9 +72,11 @@ def check_names(what: str, given: Iterable[object], known: Collection[str]) -> N
     for name in given:
         if name not in known:
             meant = meant_by(str(name), known)
-            advice = f"Use {_ADVICE.get(meant, meant)}" if meant else f"It has {', '.join(known) or 'none'}"
-            unit = ", in seconds" if meant and str(name).endswith(("Ms", "_ms")) and meant != "start_at" else ""
-            raise TypeError(f"{what} has no option {name!r}. {advice}{unit}")
+            if not meant:
+                raise TypeError(f"{what} has no option {name!r}. It has {', '.join(known) or 'none'}")
+            is_in_ms = str(name).endswith(("Ms", "_ms")) and meant != "start_at"
+            unit = ", in seconds" if is_in_ms else ""
+            raise TypeError(f"{what} has no option {name!r}. Use {_ADVICE.get(meant, meant)}{unit}")
 
 
 def with_checked_options(fn: F) -> F:

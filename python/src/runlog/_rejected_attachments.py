@@ -52,7 +52,8 @@ class RejectedMessages(set[str]):
 
         A host can have resized or uploaded a file. Then it is among the unknown parts of the same message.
         """
-        unmatched, originals = [*self.files], dict[int, Attachment]()
+        unmatched = [*self.files]
+        originals: dict[int, Attachment] = {}  # by the `id` of a part
         for part in reversed([part for one in prompt for part in attachments_of(one)]):
             name = attachment_name(part)
             if file := next((one for one in reversed(unmatched) if one.name == name), None):
@@ -62,23 +63,28 @@ class RejectedMessages(set[str]):
             copy = _copy_of(self.conversation[rejected.index], self.conversation, prompt)
             converted = [id(part) for part in attachments_of(copy) if id(part) not in originals]
             files = [file for file in unmatched if file.index == rejected.index]
-            originals |= {
-                part: files[index] if len(files) == len(converted) else rejected for index, part in enumerate(converted)
-            }
+            for index, part_id in enumerate(converted):
+                # If the numbers differ, nobody knows which part is which. Then all count as rejected.
+                originals[part_id] = files[index] if len(files) == len(converted) else rejected
         return {part for part, file in originals.items() if file.rejection}
 
 
 def _copy_of(message: JsonObject, conversation: Sequence[JsonObject], prompt: list[Any]) -> object:
     """Finds the copy of an earlier message in a host's prompt by its text, or else by its position."""
-    logged, prompted = ([*filter(_parts_of, messages)] for messages in (conversation, prompt))
-    text = "".join(map(_text_of, _parts_of(message)))
-    alike, copies = (
-        [one for one in some if "".join(map(_text_of, _parts_of(one))) == text] for some in (logged, prompted)
-    )
-    pairs = [*zip(reversed(alike), reversed(copies), strict=False)]
+    logged = [one for one in conversation if _parts_of(one)]
+    prompted = [one for one in prompt if _parts_of(one)]
+    text = _whole_text_of(message)
+    logged_alike = [one for one in logged if _whole_text_of(one) == text]
+    prompted_alike = [one for one in prompted if _whole_text_of(one) == text]
+    pairs = [*zip(reversed(logged_alike), reversed(prompted_alike), strict=False)]
     if len(logged) == len(prompted):
         pairs += zip(logged, prompted, strict=True)
+    # The last message of the prompt is that of this run.
     return next((copy for one, copy in pairs if one is message and copy is not prompted[-1]), None)
+
+
+def _whole_text_of(message: object) -> str:
+    return "".join(map(_text_of, _parts_of(message)))
 
 
 def _parts_of(message: object) -> list[Any]:
@@ -86,7 +92,9 @@ def _parts_of(message: object) -> list[Any]:
     if not isinstance(message, dict) or message.get("role", "user") != "user" or message.get("type") == "reasoning":
         return []
     content = message.get("content", message.get("parts"))
-    return content if isinstance(content, list) else [content] if isinstance(content, str) else []
+    if isinstance(content, str):
+        return [content]
+    return content if isinstance(content, list) else []
 
 
 def _text_of(part: object) -> str:
@@ -103,7 +111,9 @@ def is_attachment(part: object) -> bool:
     """Reports whether a part of a message is an attachment. The parts of Gemini have no type."""
     if not isinstance(part, dict):
         return False
-    return not re.search("text$|^tool_", str(part["type"])) if part.get("type") else bool(_content_of(part))
+    if not part.get("type"):
+        return bool(_content_of(part))
+    return not re.search("text$|^tool_", str(part["type"]))
 
 
 def attachment_name(part: JsonObject) -> str:
@@ -112,15 +122,23 @@ def attachment_name(part: JsonObject) -> str:
     if "\n" in text or " " in text:
         text = "".join(text.split())
     start = text.find(",") + 1 if text.startswith("data:") else 0  # a slice would copy the file
-    if not re.match(r"\w{2,5}:|file", text[start : start + 6]):
-        end = padding if (padding := text.find("=", start)) >= 0 else len(text)
-        if (end - start) % 4:
-            end -= 1  # the export clears the unused bits of that character
-        head, tail = text[start : min(start + 1024, end)], text[max(start, end - 1024) : end]
-        text = re.sub("[-_+]", "/", f"{end - start}{head}{tail}{text[start : end : ((end - start) >> 10) + 1]}")
-    else:
-        text = text[start:]
+    is_link = re.match(r"\w{2,5}:|file", text[start : start + 6])
+    text = text[start:] if is_link else _samples_of(text, start)
     return hashlib.sha256(text.encode(errors="replace")).hexdigest()[:8]
+
+
+def _samples_of(text: str, start: int) -> str:
+    """Returns the length of the base64 from `start` on, both its ends, and about 1,024 characters from all over it."""
+    padding = text.find("=", start)
+    end = padding if padding >= 0 else len(text)
+    if (end - start) % 4:
+        end -= 1  # the export clears the unused bits of that character
+    length = end - start
+    head = text[start : min(start + 1024, end)]
+    tail = text[max(start, end - 1024) : end]
+    stride = (length >> 10) + 1
+    # The alphabets of base64 differ in these characters.
+    return re.sub("[-_+]", "/", f"{length}{head}{tail}{text[start:end:stride]}")
 
 
 def _content_of(part: object) -> str | None:
@@ -134,8 +152,12 @@ def _content_of(part: object) -> str | None:
 def files_in(prompt: object) -> list[JsonObject]:
     """Returns the attachments of a prompt, with the text files of an export."""
     parts: list[JsonObject] = []
-    for part in (part for one in (prompt if isinstance(prompt, list) else [prompt]) for part in _parts_of(one)):
-        parts += [part] if is_attachment(part) else [{"data": head} for head in _TEXT_FILE_HEAD.findall(_text_of(part))]
+    for message in prompt if isinstance(prompt, list) else [prompt]:
+        for part in _parts_of(message):
+            if is_attachment(part):
+                parts.append(part)
+            else:
+                parts += [{"data": head} for head in _TEXT_FILE_HEAD.findall(_text_of(part))]
     return parts
 
 
@@ -186,14 +208,17 @@ async def _judge_earlier_runs(
     The status of a run does not tell how its model calls have ended, because an agent can catch the error.
     """
     run_ids = await earlier.run_ids()
-    known, index_by_id, runs = {*run_ids}, {one["id"]: index for index, one in enumerate(messages)}, []
+    known = {*run_ids}
+    index_by_id = {one["id"]: index for index, one in enumerate(messages)}
     last_reply_index = {
         run_of_message(one["id"], known): index for index, one in enumerate(messages) if one["role"] == "assistant"
     }
+    runs = []
     for run_id in reversed(run_ids):
         all_calls = [ModelCall(*call) for call in await earlier.cached(_calls_of, run_id)]
         calls = [call for call in all_calls if not model or not call.models or model in call.models]
-        end, has_succeeded = last_reply_index.get(run_id, -1), all(call.has_succeeded for call in calls)
+        end = last_reply_index.get(run_id, -1)  # the index of the run's last message
+        has_succeeded = all(call.has_succeeded for call in calls)
         if end < 0 or not has_succeeded:  # an attachment can have come by steering, after the last reply
             end = max(end, index_by_id.get(await earlier.cached(_last_id_of, run_id), -1))
         if end < 0 and has_summary(messages):
@@ -210,7 +235,9 @@ async def _judge_earlier_runs(
 
 async def _calls_of(earlier: EarlierRecords, run_id: str) -> list[ModelCall]:
     """Returns the model calls of a run that have succeeded or were rejected."""
-    calls, others, has_failed = list[ModelCall](), list[ModelCall](), False
+    calls: list[ModelCall] = []
+    others: list[ModelCall] = []
+    has_failed = False
     async for record in earlier.records_of(run_id):
         has_failed |= "failure" in record
         if _MODEL_STEP.search(str(record.get("step"))):

@@ -71,7 +71,8 @@ class Backoff:
 
     def pause(self, failures: int, error: Exception) -> float:
         """Returns the seconds between a failed attempt and the next one."""
-        for retry_after_ms in (getattr(one, "retry_after_ms", None) for one in (error, error.__cause__)):
+        for one in (error, error.__cause__):
+            retry_after_ms = getattr(one, "retry_after_ms", None)
             if isinstance(retry_after_ms, int | float) and 0 <= retry_after_ms < math.inf:
                 return retry_after_ms / 1000
         doubled = self.delay * 2.0 ** min(failures - 1, 64) * random.uniform(1, 1.25)

@@ -116,20 +116,18 @@ class Run(Generic[RunInput]):
     def __init__(self, execution: Execution, tenant: Tenant | None = None) -> None:
         self._execution, self._tenant = execution, tenant or Tenant()
         held_run, in_program = execution.held_run, self._tenant.in_program
-        self.run_id, self.thread_id, self.epoch = (
-            in_program(held_run.run_id),
-            in_program(held_run.thread_id),
-            held_run.epoch,
-        )
-        self.agent, self.metadata = held_run.run.get("agent") or None, without_unset(held_run.metadata or {})
+        self.run_id = in_program(held_run.run_id)
+        self.thread_id = in_program(held_run.thread_id)
+        self.epoch = held_run.epoch
+        self.agent = held_run.run.get("agent") or None
+        self.metadata = without_unset(held_run.metadata or {})
         self.taken_over = held_run.lease_number > 1 + execution.journal.releases_to_wait
         self._input: JsonObject = (execution.journal.started or {}).get("input") or {}
         self.messages = [*execution.branch["messages"]]  # the agent can trim its list
-        self.created_by, self.retry_of = held_run.created_by, in_program(held_run.run.get("retryOf"))
-        self.caller_run_id, self.caller_status = (
-            in_program(held_run.run.get("callerRunId")),
-            held_run.run.get("callerStatus"),
-        )
+        self.created_by = held_run.created_by
+        self.retry_of = in_program(held_run.run.get("retryOf"))
+        self.caller_run_id = in_program(held_run.run.get("callerRunId"))
+        self.caller_status = held_run.run.get("callerStatus")
         ms = held_run.run.get("scheduledAt")
         self.scheduled_at = None if ms is None else datetime.fromtimestamp(ms / 1000, timezone.utc)
 
@@ -162,7 +160,8 @@ class Run(Generic[RunInput]):
         that run, this raises RunlogError with the code `no_first_input`.
         """
         journal = self._execution.journal
-        if (first := journal.first_input if journal.has_answers else self._input) is None:
+        first = journal.first_input if journal.has_answers else self._input
+        if first is None:
             raise RunlogError("no_first_input", _WHY_UNKNOWN)
         value = read_input(first, self._execution.declared)
         if not journal.has_answers:
@@ -317,7 +316,8 @@ class Run(Generic[RunInput]):
         """
         fields = _child_fields(input, agent, metadata, limit=checked_limit(limit), timeoutMs=timeout_ms(timeout))
         returned, unset = await self._on_host(self._wait(CallTask, name, fields))
-        restore_unset(result := read_returned(returned, agent), unset)
+        result = read_returned(returned, agent)
+        restore_unset(result, unset)
         return result
 
     @overload

@@ -59,7 +59,10 @@ class Serving:
         claiming = asyncio.create_task(self._claim_until_idle())
         ends: list[asyncio.Future[Any]] = [claiming, self._leases.stopping]
         try:
-            while not any(end.done() for end in ends) and (left := self._idle_time_left() + _LAST_CLAIM_GRACE_TIME) > 0:
+            while not any(end.done() for end in ends):
+                left = self._idle_time_left() + _LAST_CLAIM_GRACE_TIME
+                if not left > 0:
+                    break
                 await asyncio.wait(ends, timeout=min(left, 3600), return_when=asyncio.FIRST_COMPLETED)
             if claiming.done():
                 claiming.result()

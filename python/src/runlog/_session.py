@@ -93,7 +93,8 @@ class Session:
 
         If that of this process is closed, a new one follows it.
         """
-        if not (current := self.in_this_process())._is_closed:
+        current = self.in_this_process()
+        if not current._is_closed:
             return self
         if current is self:
             return Session(self.settings)

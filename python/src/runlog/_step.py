@@ -230,10 +230,12 @@ class Step:
         given = without_none(tokens)
         for name, value in given.items():
             is_count = type(value) is int and value >= 0
-            if not (isinstance(value, str) if name in ("provider", "model") else is_count):
+            is_valid = isinstance(value, str) if name in ("provider", "model") else is_count
+            if not is_valid:
                 raise ValueError(f"usage takes `provider`, `model` and whole numbers from 0, not {name!r}: {value!r}")
             if name not in _USAGE_FIELDS:
-                if (meant := meant_by(name, _USAGE_FIELDS, closeness=0.9)) and meant not in given:
+                meant = meant_by(name, _USAGE_FIELDS, closeness=0.9)
+                if meant and meant not in given:  # a misspelling, so this raises TypeError
                     check_names("usage", [name], _USAGE_FIELDS)
                 warn_once("usage has no field %r, so statistics do not count it", name)
         self._work.count(given)

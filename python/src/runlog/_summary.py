@@ -80,11 +80,16 @@ class _Summaries:
                     return
                 branch = await self._read(self._limits if may_begin else {})
                 if not (due := branch.get("nextSummary")):
-                    return self._use_branch(branch)
-            self._newest = await perform(execution, SUMMARY_STEP, functools.partial(self._store, due)) or self._newest
+                    self._use_branch(branch)
+                    return
+            written = await perform(execution, SUMMARY_STEP, functools.partial(self._store, due))
+            self._newest = written or self._newest
 
     async def _store(self, due: JsonObject | None, step: Step) -> JsonObject | None:
-        if not (due := due or (await self._read(self._limits)).get("nextSummary")):
+        """The function of a summary's step. `due` is the node's `nextSummary`, if the caller has read it."""
+        if not due:
+            due = (await self._read(self._limits)).get("nextSummary")
+        if not due:
             return None  # a host with a lower limit has begun this step
         text = await call(functools.partial(self._write, due["messages"]), step)
         if not isinstance(text, str) or not text.strip():
@@ -97,7 +102,8 @@ class _Summaries:
         nodes, held_run = self._execution.nodes, self._execution.held_run
         run_id, query = held_run.first_run_id, limits | {"summarized": True}
         if self._newest:
-            run_id, query = self._newest["runId"], query | {"at": None, "atSummary": self._newest["messageId"]}
+            run_id = self._newest["runId"]
+            query |= {"at": None, "atSummary": self._newest["messageId"]}
         return await self._conversations.read_branch(
             nodes, held_run.thread_id, run_id, retry_timeout=held_run.retry_timeout, **query
         )

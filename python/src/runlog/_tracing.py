@@ -18,7 +18,8 @@ def traceparent_for(method: str, path: str) -> bytes | None:
 
     Claims and renewals serve many runs. Below the span of a step, each append would get a span.
     """
-    if not (trace := _trace_module()) or not path.startswith(("/v1/runs", "/v1/threads", "/v1/schedules")):
+    trace = _trace_module()
+    if not trace or not path.startswith(("/v1/runs", "/v1/threads", "/v1/schedules")):
         return None
     span = trace.get_current_span().get_span_context()
     if not span.is_valid or (span.is_remote and (method, path) != ("POST", "/v1/runs")):
@@ -47,11 +48,13 @@ class Spans:
 
     @contextmanager
     def _inside(self, name: str) -> Iterator[None]:
-        if not (trace := _trace_module()) or not self._parent:
+        trace = _trace_module()
+        if not trace or not self._parent:
             yield
             return
-        flags = trace.TraceFlags(int(self._parent[2], 16) & 1)
-        span = trace.NonRecordingSpan(trace.SpanContext(int(self._parent[1], 16), span_id(name), True, flags))
+        trace_id = int(self._parent[1], 16)
+        flags = trace.TraceFlags(int(self._parent[2], 16) & 1)  # only the flag `sampled`
+        span = trace.NonRecordingSpan(trace.SpanContext(trace_id, span_id(name), True, flags))
         with trace.use_span(span, record_exception=False, set_status_on_exception=False):
             yield
 

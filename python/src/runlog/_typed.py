@@ -98,7 +98,8 @@ def input_to_json(input: Any, agent: AnyAgent | None) -> Any:
     if not isinstance(agent, TypedAgent):
         return input
     location = f"the input of {agent.name}"
-    if not isinstance(data := _to_json_at(input, location), dict):
+    data = _to_json_at(input, location)
+    if not isinstance(data, dict):
         raise TypeError(f"{location} must have fields, but its class is {type(input).__name__}")
     is_resume = bool(data.get("resume"))  # a decision need not have all fields of the input
     check_arrival(input, data, agent._input, location, must_fit=not is_resume)

@@ -48,7 +48,9 @@ class Wake:
         header = next((value for name, value in headers.items() if name.lower() == "webhook-signature"), "")
         parts = dict(re.findall(r"(\w+)=([^,\s]*)", header))
         sent_at, key_id, signature = (parts.get(name, "") for name in ("t", "kid", "ed25519"))
-        if not (re.fullmatch(r"[0-9]{1,12}", sent_at) and key_id and re.fullmatch(r"[\w-]{86}", signature, re.ASCII)):
+        has_time = re.fullmatch(r"[0-9]{1,12}", sent_at)
+        has_signature = re.fullmatch(r"[\w-]{86}", signature, re.ASCII)  # 64 bytes in base64url
+        if not (has_time and key_id and has_signature):
             raise Refusal(401, "the request has no valid header Webhook-Signature")
         if abs(time.time() - int(sent_at)) > _TOLERANCE:
             raise Refusal(401, "the signature is more than five minutes from the time of this host")
@@ -96,7 +98,8 @@ class WakeVerifier:
         """Raises a Refusal unless the cluster has signed the wake."""
         if wake.key_id not in self._keys and time.monotonic() > self._read_at + _REREAD_TIME:
             published = await nodes.send("GET", "/v1/stream/__ds/jwks.json", retry_timeout=10.0)
-            self._keys, self._read_at = {key["kid"]: _decoded(key["x"]) for key in published["keys"]}, time.monotonic()
+            self._keys = {key["kid"]: _decoded(key["x"]) for key in published["keys"]}
+            self._read_at = time.monotonic()
         if (key := self._keys.get(wake.key_id)) is None:
             raise Refusal(401, "the signature is not from the cluster of this client")
         if not wake.is_signed_by(key):

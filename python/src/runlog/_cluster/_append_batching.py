@@ -101,13 +101,16 @@ class AppendBatcher:
         - `on_fence` is called if the append fails, but its producer number is used up.
         - `was_batched` says that the append was in a batch already, which has not confirmed it.
         """
-        path, headers = run_path(run_id, "/events"), {_HEADERS[name]: value for name, value in numbers.items()}
-        counted, fits = None, len(events) <= LARGE_BYTES and b"\n" not in events
-        if fits and not was_batched and time.monotonic() >= self._no_batches_until:
+        path = run_path(run_id, "/events")
+        headers = {_HEADERS[name]: value for name, value in numbers.items()}
+        counted = None
+        fits_batch = len(events) <= LARGE_BYTES and b"\n" not in events
+        if fits_batch and not was_batched and time.monotonic() >= self._no_batches_until:
             if len(self._requests) < _MAX_REQUESTS:
                 counted = self._count_request()
             else:
-                self._waiting.append(waiting := _WaitingAppend(batch_line(run_id, numbers, events), asyncio.Future()))
+                waiting = _WaitingAppend(batch_line(run_id, numbers, events), asyncio.Future())
+                self._waiting.append(waiting)
                 if result := await waiting.result:
                     return result
                 was_batched = True
@@ -128,7 +131,8 @@ class AppendBatcher:
     def offer(self, text: BatchedAppend) -> bool:
         """Lets live text wait for a batch. Returns False if the caller should `send` it at once."""
         now = time.monotonic()
-        if now < self._no_batches_until or (len(self._requests) < _MAX_REQUESTS and now >= self._text_paused_until):
+        is_busy = len(self._requests) >= _MAX_REQUESTS or now < self._text_paused_until
+        if now < self._no_batches_until or not is_busy:
             return False
         self._waiting_texts.append(text)
         return True
@@ -234,6 +238,11 @@ def batch_line(run_id: str, numbers: JsonObject, events: bytes) -> bytes:
 
 def _snake_case_field_in(events: bytes) -> str | None:
     """Returns a field of an event, or of one of its messages, whose name is in snake case. AG-UI has none."""
-    found = [*dicts_in([parsed] if isinstance(parsed := json.loads(events), dict) else parsed)]
-    found += [message for event in found for message in dicts_in(event.get("messages"))]
-    return next((name for one in found for name in one if "_" in name.strip("_")), None)
+    parsed = json.loads(events)
+    objects = dicts_in([parsed] if isinstance(parsed, dict) else parsed)
+    messages = [message for event in objects for message in dicts_in(event.get("messages"))]
+    for one in objects + messages:
+        for name in one:
+            if "_" in name.strip("_"):
+                return name
+    return None

@@ -72,11 +72,14 @@ class Connections:
         await asyncio.sleep(0)  # the event loop closes the sockets
 
     def _take_idle(self, node: str) -> "_Connection | None":
-        idle, oldest = self._idle[node], time.monotonic() - _IDLE_TIME
+        """Returns the newest idle connection that still works. The caller holds `_idle_lock`."""
+        idle = self._idle[node]
+        oldest = time.monotonic() - _IDLE_TIME
         while idle and idle[0].idle_since < oldest:
             idle.pop(0).abort()
         while idle:
-            if (connection := idle.pop()).loop is not asyncio.get_running_loop():  # only that loop would get the answer
+            connection = idle.pop()
+            if connection.loop is not asyncio.get_running_loop():  # only that loop would get the response
                 connection.abort()
             elif connection in self._open:
                 return connection
@@ -84,8 +87,10 @@ class Connections:
 
     async def _connect(self, address: httpx.URL) -> "_Connection":
         tls_context = self._tls_context if address.scheme == "https" else None
-        host, port = address.raw_host.decode(), address.port or (443 if tls_context else 80)
-        loop, connection = asyncio.get_running_loop(), _Connection(self._open)
+        host = address.raw_host.decode()
+        port = address.port or (443 if tls_context else 80)
+        loop = asyncio.get_running_loop()
+        connection = _Connection(self._open)
         options: dict[str, Any] = {"ssl": tls_context}
         is_name = ":" not in host and not host.replace(".", "").isdigit()
         if is_name and isinstance(loop, asyncio.BaseEventLoop):  # uvloop does not have this option
@@ -151,7 +156,8 @@ class _Connection(asyncio.Protocol):
         assert self._socket is not None
         # Data without a request, such as the 408 of a proxy, is not the response to the next request.
         if self._http.our_state is h11.IDLE:
-            return self.abort()
+            self.abort()
+            return
         self._http.receive_data(data)
         self._unread_bytes += len(data)
         if self._unread_bytes > _MAX_UNREAD_BYTES:
@@ -186,7 +192,10 @@ class _Connection(asyncio.Protocol):
         """Prepares the connection for the next request. Returns False if it cannot be reused."""
         assert self._socket is not None
         is_done = self._http.our_state is h11.DONE and self._http.their_state is h11.DONE
-        if not is_done or self not in self._open or self._socket.get_write_buffer_size() or self._http.trailing_data[0]:
+        if not is_done or self not in self._open:
+            return False
+        unexpected_data, _ = self._http.trailing_data
+        if self._socket.get_write_buffer_size() or unexpected_data:
             return False
         self._http.start_next_cycle()
         self._resume_reading()

@@ -47,7 +47,8 @@ class ConversationCache(BoundedCache):
 
     async def read_branch(self, nodes: Nodes, thread_id: str, run_id: str, **query: object) -> JsonObject:
         """Returns the transcript of a run's branch, up to the run's user message. The caller may change it."""
-        cached: JsonObject = marshal.loads(copy) if (copy := self.get(thread_id)) else {}
+        copy = self.get(thread_id)
+        cached: JsonObject = marshal.loads(copy) if copy else {}
         branch = await read_branch(nodes, run_id, known=cached.get("known", ""), **query)
         for name in ("messages", "runIds"):
             if unchanged := branch.pop(f"{name}Kept", 0):

@@ -67,11 +67,14 @@ async def has_deleted_runs(nodes: Nodes, thread_id: str, retry_timeout: float) -
     """Reports whether a run before the open runs of a thread was deleted or purged. Such a run keeps its ordinal."""
     path = thread_path(thread_id)
     cursor = (await nodes.read(path, messages="false", limit=1, retry_timeout=retry_timeout))["cursor"]
+    # A cursor is `c<ordinal>.<offset>`, and its ordinal is the number of runs before the open ones.
     created = int(cursor.removeprefix("c").partition(".")[0]) % _RUNS_PER_THREAD
-    existing, before = 0, created or None
+    existing = 0
+    before = created or None
     while before:
         page = await nodes.read(path, messages="false", limit=1000, before=before, retry_timeout=retry_timeout)
-        existing, before = existing + len(page["runs"]), page.get("nextCursor")
+        existing += len(page["runs"])
+        before = page.get("nextCursor")
     return existing < created
 
 
@@ -79,12 +82,16 @@ async def _read_newest_run(nodes: Nodes, thread_id: str) -> tuple[JsonObject, st
     """Returns a thread without its messages, and the id of its newest run that is not queued or skipped."""
     thread = page = await nodes.read(thread_path(thread_id), messages="false", limit=1)
     while True:
-        started = (run for run in page["runs"] if not run.get("skipped") and run.get("wait", {}).get("for") != "thread")
+        started = (run for run in page["runs"] if not _is_queued_or_skipped(run))
         if run := next(started, thread.get("activeRun")):
             return thread, run["runId"]
         if not page.get("nextCursor"):
             return thread, None
         page = await nodes.read(thread_path(thread_id), messages="false", limit=100, before=page["nextCursor"])
+
+
+def _is_queued_or_skipped(run: JsonObject) -> bool:
+    return bool(run.get("skipped")) or run.get("wait", {}).get("for") == "thread"
 
 
 def _interrupts_on_page(

@@ -162,7 +162,8 @@ class ProxyTransport:
 
 
 def _transport_error(error: httpx.RequestError) -> NoAnswer:
-    return (Silence if isinstance(error, httpx.ReadTimeout) else NoAnswer)(str(error) or type(error).__name__)
+    kind = Silence if isinstance(error, httpx.ReadTimeout) else NoAnswer
+    return kind(str(error) or type(error).__name__)
 
 
 def needs_proxy(nodes: Sequence[str]) -> bool:

@@ -27,7 +27,9 @@ class Filter(NamedTuple):
 
 async def query_of(filter: Filter, levels: Levels) -> JsonObject:
     """Returns the parameters for a filter. It raises RunlogError if a node would ignore one of them."""
-    query = period_of(filter.since, filter.until) | ({} if filter.agent is None else {"agent": filter.agent})
+    query = period_of(filter.since, filter.until)
+    if filter.agent is not None:
+        query["agent"] = filter.agent
     for name, value in (filter.metadata or {}).items():
         if not isinstance(value, str | int | float):
             raise TypeError(f"the filter for {name!r} must be a str, a number or a bool, not {type(value).__name__}")

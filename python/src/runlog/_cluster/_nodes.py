@@ -52,6 +52,8 @@ _QUICK_ROUTES = re.compile(r"/v1/(access|append|runs|stream|threads)\b")
 _WRONG_ADDRESS_TIME = 3.0  # a deploy of a proxy is shorter
 _SMALL_BYTES = 4096  # no proxy has a lower limit for bodies. A 413 for a smaller one is a fault like any other
 _BYTES_PER_SECOND = 64_000  # the slowest network that is good enough
+_PROBES_OF_ONE_ADDRESS = 3  # so that a proxy gives one to each node
+_MIN_PAUSE, _MAX_PAUSE, _MAX_DOUBLINGS = 0.05, 2.0, 6  # of the backoff after all nodes have failed
 _TRUST_HINT = "Give the client an access file, or name the cluster's ca.crt in SSL_CERT_FILE"
 
 
@@ -59,7 +61,9 @@ class ProxyResponseStreak:
     """Counts the proxy responses that one request gets in a row, with a status that a wrong address would give."""
 
     def __init__(self) -> None:
-        self.count, self.since = 0, 0.0
+        self.count = 0
+        self.since = 0.0
+        """The monotonic time of the first one."""
 
     def record(self, status: int | None) -> None:
         """Takes the status of a proxy response, or None for any other end of an attempt."""
@@ -81,12 +85,16 @@ class Nodes:
         self._urls = [_base_url_of(url) for url in urls]
         if not self._urls:
             raise ValueError("give the address of at least one node, for example http://127.0.0.1:4437")
-        self.count, self._index = len(self._urls), 0
+        self.count = len(self._urls)
+        self._index = 0  # of the current node
         headers = {"Content-Type": "application/json", "User-Agent": "runlog-python", **access.headers()}
         headers["Runlog-Client-Level"] = str(PACKAGE_LEVEL)
-        self._headers, self._user_headers = _encoded(headers), {} if user_headers is None else user_headers
-        self._tls_context, self._has_proxy = access.trust(), needs_proxy(self._urls)
-        self._transport: Transport = (ProxyTransport if self._has_proxy else Connections)(self._tls_context)
+        self._headers = _encoded(headers)
+        self._user_headers = {} if user_headers is None else user_headers  # the program may change them later
+        self._tls_context = access.trust()
+        self._has_proxy = needs_proxy(self._urls)
+        transport_class = ProxyTransport if self._has_proxy else Connections
+        self._transport: Transport = transport_class(self._tls_context)
         self._slot_pools = RequestSlotPools()
         self._closed = False
         self._has_reached_node = False  # whether runlog itself has ever responded
@@ -138,7 +146,8 @@ class Nodes:
         query = (query or {}) | {name.rstrip("_"): value for name, value in more.items()}
         query |= {"consistency": "linearizable", "waitMs": milliseconds(wait) or None}
         parameters = {
-            name: str(one).lower() if isinstance(one, bool) else one for name, one in without_none(query).items()
+            name: str(value).lower() if isinstance(value, bool) else value
+            for name, value in without_none(query).items()
         }
         return await self.send(
             "GET", f"{path}?{urlencode(parameters)}", retry_timeout=retry_timeout, wait=wait, urgent=urgent
@@ -172,18 +181,18 @@ class Nodes:
         content = to_bytes(body) if isinstance(body, dict) else body or b""
         headers = {"Accept": "application/json", **(headers or {})}
         slots = self._slot_pools.slots_for(method, path, headers, at_once=urgent or wait > 0)
-        deadline, proxy_responses = time.monotonic() + retry_timeout, ProxyResponseStreak()
-        response_time = _POLL_GRACE_TIME if wait and retry_timeout == math.inf else _RESPONSE_TIME
-        short_attempts, failures = self._short_attempts(path), 0
+        deadline = time.monotonic() + retry_timeout
+        proxy_responses = ProxyResponseStreak()
+        is_endless_poll = wait and retry_timeout == math.inf
+        response_time = _POLL_GRACE_TIME if is_endless_poll else _RESPONSE_TIME
+        short_attempts = self._short_attempts(path)
+        failures = 0
         while True:
             failures += 1
             deadline = await slots.take(deadline)
-            url, read_timeout = (
-                self.current,
-                _read_timeout(
-                    len(content), wait + (min(response_time, _SHORT_TIME) if short_attempts else response_time)
-                ),
-            )
+            url = self.current
+            time_after_wait = min(response_time, _SHORT_TIME) if short_attempts else response_time
+            read_timeout = _read_timeout(len(content), wait + time_after_wait)
             try:
                 with slots.attempt():
                     request = Request(method, url, path, _encoded(headers), content, read_timeout, is_movable=wait > 0)
@@ -192,8 +201,11 @@ class Nodes:
             except InvalidRequest:
                 raise RunlogError("bad_request", "a key or a producer contains control characters") from None
             except NoAnswer as error:
-                failure, is_outcome_unknown, is_silent = _unreachable(url, error), True, isinstance(error, Silence)
-                response_time = min(1.5 * response_time, _RESPONSE_TIME) if is_silent else response_time
+                failure = _unreachable(url, error)
+                is_outcome_unknown = True
+                is_silent = isinstance(error, Silence)
+                if is_silent:
+                    response_time = min(1.5 * response_time, _RESPONSE_TIME)
                 proxy_responses.record(None)
                 untrusted = "CERTIFICATE_VERIFY_FAILED" in failure.detail  # time does not correct this
                 if untrusted and failures >= self.count:
@@ -209,15 +221,15 @@ class Nodes:
                     return await resolve_rejection(rejection, is_outcome_unknown, look_up)
                 if failure.code in final_codes:
                     raise failure
+            # This attempt has failed, and another one can succeed.
             self.switch_from(url)
             if is_silent:  # behind the address of a proxy, the retries of waiting requests can reach another node
                 await self._transport.abandon(url, only_movable=True)
             if short_attempts and isinstance(failure.__cause__, Silence):
                 short_attempts -= 1
             elif failures >= self.count:
-                if (
-                    time.monotonic() >= deadline + extra_time() or failure.code == "archive_damaged"
-                ):  # no wait repairs it
+                is_overdue = time.monotonic() >= deadline + extra_time()
+                if is_overdue or failure.code == "archive_damaged":  # no wait repairs the archive
                     raise failure
                 await self._pause(failures - self.count, failure)
 
@@ -268,18 +280,17 @@ class Nodes:
             return None
         if _is_over_limit(status, size):
             return RunlogError("too_large", "a proxy rejected the request as too large")
-        if (
-            size > len("{}")
-            and not polls
-            and min(time.monotonic() - proxy_responses.since, self._served_time()) >= BLOCKED_TIME
-        ):
+        has_content = size > len("{}")
+        blocked_time = min(time.monotonic() - proxy_responses.since, self._served_time())
+        if has_content and not polls and blocked_time >= BLOCKED_TIME:
             detail = f"a proxy keeps rejecting this request with the status {status}, although it passes others on"
             return RunlogError("too_large", detail)
         return None
 
     def record_success(self) -> None:
         """Records that runlog has carried out a request. Any thread may call this."""
-        self._has_reached_node, now = True, time.monotonic()
+        self._has_reached_node = True
+        now = time.monotonic()
         self._served_since, self._served_last = now - self._served_time(), now
 
     def _served_time(self) -> float:
@@ -301,7 +312,7 @@ class Nodes:
                 return isinstance(error, NoAnswer)
             return False
 
-        silences = await asyncio.gather(*(is_silent() for _ in range(1 if self.count > 1 else 3)))
+        silences = await asyncio.gather(*(is_silent() for _ in range(1 if self.count > 1 else _PROBES_OF_ONE_ADDRESS)))
         if any(silences):
             self.switch_from(url)
             await self._transport.abandon(url)
@@ -369,7 +380,8 @@ class Nodes:
             logger.warning("a request keeps failing and will be repeated: %s", failure)
         else:
             logger.debug("a request has failed and will be repeated: %s", failure)
-        await asyncio.sleep(min(2.0, 0.05 * 2 ** min(earlier_pauses, 6)) * random.uniform(0.5, 1))
+        backoff = min(_MAX_PAUSE, _MIN_PAUSE * 2 ** min(earlier_pauses, _MAX_DOUBLINGS))
+        await asyncio.sleep(backoff * random.uniform(0.5, 1))
 
 
 def _encoded(headers: Mapping[str, object]) -> list[tuple[bytes, bytes]]:

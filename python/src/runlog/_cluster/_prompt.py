@@ -37,10 +37,12 @@ async def read_prompt(
     nodes: Nodes, thread_id: str, query: JsonObject, conversation: list[JsonObject], retry_timeout: float
 ) -> JsonObject:
     """Returns the node's response. It downloads neither the last prompt again, nor the conversation's attachments."""
-    path, cache = thread_path(thread_id, "/prompt"), _last_prompts.setdefault(nodes, BoundedCache())
-    mark, known, cached_messages = (
-        marshal.loads(last) if (last := cache.get(thread_id)) else (secrets.token_hex(10), None, [])
-    )
+    path = thread_path(thread_id, "/prompt")
+    cache = _last_prompts.setdefault(nodes, BoundedCache())
+    if last_prompt := cache.get(thread_id):
+        mark, known, cached_messages = marshal.loads(last_prompt)
+    else:
+        mark, known, cached_messages = secrets.token_hex(10), None, []
     prompt = await _read_from_new_node(
         nodes, path, query | {"attachmentMark": mark, "known": known, "allFiles": "true"}, retry_timeout
     )

@@ -59,7 +59,9 @@ def json_of(method: str, path: str, response: Response, body: bytes) -> JsonObje
     if response.status == HTTPStatus.NO_CONTENT:
         return {} if expected is None or method == "DELETE" or route in _WITHOUT_CONTENT else None
     value = parse_object(body)
-    return value if value is None or expected is None or any(name in value for name in expected) else None
+    if value is None or expected is None:
+        return value
+    return value if any(name in value for name in expected) else None
 
 
 def problem_of(response: Response, body: bytes) -> RunlogError:
@@ -68,6 +70,10 @@ def problem_of(response: Response, body: bytes) -> RunlogError:
     if str(problem.get("type")).startswith("urn:runlog:problem:") and isinstance(problem.get("code"), str):
         return RunlogError(problem["code"], problem.get("detail") or problem.get("title", ""), problem)
     location = response.header(b"location").partition("?")[0]
-    text = f"redirect to {location}" if location else " ".join(body[:2000].decode(errors="replace").split())[:200]
+    if location:
+        text = f"redirect to {location}"
+    else:
+        words = body[:2000].decode(errors="replace").split()
+        text = " ".join(words)[:200]
     detail = f"the response of {response.node} is not from a runlog node: {response.status} {text}"
     return RunlogError("unreachable", detail.strip())

@@ -74,6 +74,7 @@ async def look_up_append(
             return error.problem
 
     code = (await post_fence(headers, writes=is_outcome_unknown and on_fence is not None)).get("code")
+    # Without a code, the fence is stored, so the append never will be.
     if code is None and on_fence:
         on_fence()
         return None
@@ -81,6 +82,7 @@ async def look_up_append(
         if is_outcome_unknown and code != "run_ended":
             raise _unknown_outcome_error(rejection)
         return None
+    # The append is stored. A request without its producer finds the run's tail.
     run = await post_fence({name: value for name, value in headers.items() if name == "Run-Epoch"})
     tail = run["terminalOffset"] + 1 if "terminalOffset" in run else run.get("tail", 0)
     # As a node responds to an old duplicate.

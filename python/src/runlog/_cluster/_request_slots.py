@@ -68,7 +68,8 @@ class RequestSlots:
 
     def _release(self) -> None:
         while self._waiting:
-            if not (turn := self._waiting.popleft()).done() and not turn.get_loop().is_closed():
+            turn = self._waiting.popleft()
+            if not turn.done() and not turn.get_loop().is_closed():
                 turn.set_result(None)
                 return
         self._free += 1
@@ -93,4 +94,7 @@ class RequestSlotPools:
                 if other.is_closed():
                     self._by_loop.pop(other, None)
             self._by_loop[loop] = defaultdict(RequestSlots)
-        return self._by_loop[loop]["reads" if method == "GET" else "cancels" if path.endswith("/cancel") else "writes"]
+        pools = self._by_loop[loop]
+        if method == "GET":
+            return pools["reads"]
+        return pools["cancels" if path.endswith("/cancel") else "writes"]

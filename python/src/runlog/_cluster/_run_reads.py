@@ -119,10 +119,13 @@ async def read_step_records(
     the run `resumes` interrupts, an earlier run may have resumed them, too. Then it also waits for a node that reports
     the steps of that run.
     """
-    found, offset, path = StepRecords(), 0, run_path(run_id, "/records")
+    found = StepRecords()
+    offset = 0
+    path = run_path(run_id, "/records")
 
     async def read_page() -> JsonObject:
-        url, wants_other_runs = nodes.current, None if offset else "true"
+        url = nodes.current
+        wants_other_runs = None if offset else "true"  # only with the first page
         query = {
             "from": offset,
             "limit": _LARGEST_PAGE,
@@ -131,7 +134,8 @@ async def read_step_records(
             "retried": wants_other_runs,
         }
         page = await nodes.read(path, query, retry_timeout=retry_timeout)
-        if resumes and not offset and "earlier" not in page and not await _is_first_resume(nodes, run_id, thread_id):
+        lacks_earlier_runs = resumes and not offset and "earlier" not in page
+        if lacks_earlier_runs and not await _is_first_resume(nodes, run_id, thread_id):
             raise RunlogError("upgrade_pending", f"{url} does not report the steps of earlier runs")
         return page
 
@@ -176,7 +180,9 @@ async def read_thread_step_records(nodes: Nodes, thread_id: str, retry_timeout: 
 
 async def _read_thread_pages(nodes: Nodes, thread_id: str, retry_timeout: float) -> list[JsonObject]:
     """Raises `run_deleted` if a run is deleted between two pages with its records."""
-    path, cursor, found = thread_path(thread_id, "/records"), None, list[JsonObject]()
+    path = thread_path(thread_id, "/records")
+    cursor = None
+    found: list[JsonObject] = []
     while True:
         page = await nodes.read(path, cursor=cursor, limit=_LARGEST_PAGE, retry_timeout=retry_timeout)
         if found:  # an older node skips the rest of a deleted run without an error, so this read checks the run

@@ -39,6 +39,7 @@ class Tenant:
 
         The list has only this tenant, also if the credential may read all tenants.
         """
+        # Without any prefix, the tenant's own selects the runs. With `thread_prefix`, that selects the tenant already.
         return {
             "prefix": self.in_cluster(prefix if thread_prefix else prefix or "") or None,
             "threadId": self.in_cluster(thread_id),

@@ -10,6 +10,8 @@ from .._events import JsonObject
 from ._http import Response
 from ._nodes import Nodes, ProxyResponseStreak, logger, thread_path
 
+_MIN_PAUSE, _MAX_PAUSE, _MAX_DOUBLINGS = 0.02, 2.0, 7  # of the backoff between two connections
+
 
 async def follow_thread(nodes: Nodes, thread_id: str, cursor: str) -> AsyncIterator[tuple[str, JsonObject]]:
     """Yields cursor and event for ever. After a failure, it continues on another node."""
@@ -21,7 +23,7 @@ async def follow_thread(nodes: Nodes, thread_id: str, cursor: str) -> AsyncItera
                 proxy_responses.record(None)
             elif not response.has_events:
                 failure = nodes.error_of(response, await response.read(), proxy_responses)
-                if failures % 30 == 7:
+                if failures % 30 == 7:  # after a few seconds, and then about once a minute
                     logger.warning("a request keeps failing and will be repeated: %s", failure)
             else:
                 proxy_responses.record(None)
@@ -29,7 +31,8 @@ async def follow_thread(nodes: Nodes, thread_id: str, cursor: str) -> AsyncItera
                     cursor, failures = id or cursor, 0
                     yield cursor, event
         failures += 1
-        await asyncio.sleep(min(2.0, 0.02 * 2 ** min(failures, 7)) * random.uniform(0.5, 1))
+        backoff = min(_MAX_PAUSE, _MIN_PAUSE * 2 ** min(failures, _MAX_DOUBLINGS))
+        await asyncio.sleep(backoff * random.uniform(0.5, 1))
 
 
 async def _events_of(response: Response) -> AsyncIterator[tuple[str, JsonObject]]:

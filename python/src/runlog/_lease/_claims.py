@@ -22,6 +22,7 @@ _MAX_RUNS = 1000  # that one claim can ask for
 # whole burst.
 _MIN_RUNS = 4
 _NOTHING_CONFIRMED = "none"  # makes a node ask this host for a confirmation before each takeover
+_SHORT_RETRY_TIME = 2.0
 
 
 class Claims:
@@ -62,7 +63,8 @@ class Claims:
             runs = await self._nodes.when_upgraded(lambda: self._send(key, count, wait, math.inf), warning)
         finally:
             ending.cancel()
-        self._pending_key, self._next_count = None, max(_MIN_RUNS, len(runs) * 3 // 2)
+        self._pending_key = None
+        self._next_count = max(_MIN_RUNS, len(runs) * 3 // 2)
         return runs
 
     async def send_heartbeat(self) -> None:
@@ -78,7 +80,7 @@ class Claims:
         key, self._pending_key = self._pending_key, None
         if key:
             with contextlib.suppress(RunlogError):  # then their leases expire
-                return await self._send(key, 0, 0.0, 2.0)
+                return await self._send(key, 0, 0.0, _SHORT_RETRY_TIME)
         return []
 
     async def leave(self) -> None:
@@ -94,7 +96,7 @@ class Claims:
         """
         await slots.until(lambda free: free < count)
         with contextlib.suppress(RunlogError):
-            await self._send(key, 0, 0.0, 2.0)
+            await self._send(key, 0, 0.0, _SHORT_RETRY_TIME)
 
     async def _send(self, key: uuid.UUID, count: int, wait: float, retry_timeout: float) -> list[JsonObject]:
         """Sends a claim, and returns its runs.
@@ -119,7 +121,8 @@ class Claims:
 
     async def _post(self, key: uuid.UUID, count: int, wait: float, retry_timeout: float, confirmed: str) -> JsonObject:
         body, headers = {**self._fields, "max": count, "waitMs": milliseconds(wait)}, {"Idempotency-Key": key}
-        path = f"/v1/claims?instance={self._instance}&confirmed={confirmed}&messageBytes={MIN_CONVERSATION_BYTES}{self._summary_query}"
+        path = f"/v1/claims?instance={self._instance}&confirmed={confirmed}"
+        path += f"&messageBytes={MIN_CONVERSATION_BYTES}{self._summary_query}"
         return await self._nodes.send(
             "POST", path, body, headers=headers, retry_timeout=retry_timeout, wait=wait, final_codes=OLD_CLUSTER_CODES
         )
@@ -129,7 +132,7 @@ class Claims:
         try:
             for lease in leases:
                 path, headers = run_path(lease["runId"], "/lease"), {"Run-Epoch": lease["epoch"]}
-                await self._nodes.send("PUT", path, {}, headers=headers, retry_timeout=2.0)
+                await self._nodes.send("PUT", path, {}, headers=headers, retry_timeout=_SHORT_RETRY_TIME)
         except RunlogError:  # the next regular renewal deals with the cause
             return False
         return True

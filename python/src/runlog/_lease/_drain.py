@@ -42,8 +42,10 @@ class LastRequests:
 
         It raises asyncio.TimeoutError after `within`, or when a drain is overdue.
         """
-        self._tasks.add(task := asyncio.create_task(requests))
-        task.add_done_callback(lambda _: task.cancelled() or task.exception())  # nobody may ask for it
+        task = asyncio.create_task(requests)
+        self._tasks.add(task)
+        # This retrieves a late exception, which asyncio would log otherwise.
+        task.add_done_callback(lambda _: task.cancelled() or task.exception())
         try:
             await asyncio.wait([task], timeout=0 if self._is_overdue else within)
         finally:

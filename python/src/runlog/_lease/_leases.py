@@ -31,6 +31,8 @@ from ._running_functions import RunningFunctions
 _RENEWALS_PER_REQUEST = 1000
 _CLEANUP_TIME, _CLEANUP_TIME_AFTER_DRAIN = 2.0, 0.5
 _RENEWER_END_TIME = 0.5
+_EPOCHS_PER_CYCLE = 1_000_000_000
+_MAX_ACQUIRE_POLL_TIME = 10.0
 
 
 class HeldRun:
@@ -43,7 +45,7 @@ class HeldRun:
         self.thread_id: str = run["threadId"]
         self.epoch: int = run["epoch"]
         # How many leases the run has had. A cluster that forgets ids adds a multiple of a billion to its epochs.
-        self.lease_number = self.epoch % 1_000_000_000
+        self.lease_number = self.epoch % _EPOCHS_PER_CYCLE
         self.holder: str = run["holder"]
         self.first_run_id: str = run.get("firstRunId") or self.run_id
         """In a retry, the run whose work it continues, with that run's input and keys. Otherwise `run_id`."""
@@ -91,7 +93,8 @@ class HeldRun:
         self.probe = CrashProbe()
         self.is_read_only = False
         """Whether this is a replay of `Client.check`, which has no lease and begins no step."""
-        self._lease, self._confirmed_at = lease, requested_at
+        self._lease = lease
+        self._confirmed_at = requested_at
 
     @property
     def is_lease_fresh(self) -> bool:
@@ -235,16 +238,15 @@ class Leases:
             raise RunlogError("run_ended", f"run {run['runId']} has ended")
         held_run = HeldRun(run | {"holder": self._holder}, self.lease, requested_at, claimed=claimed)
         self._pending.add(held_run.dropped)
-        other, fenced = (
-            self._held_runs.get(held_run.run_id),
-            RunlogError("fenced", f"run {held_run.run_id} has a newer lease"),
-        )
+        other = self._held_runs.get(held_run.run_id)
+        fenced = RunlogError("fenced", f"run {held_run.run_id} has a newer lease")
         if other and other.epoch >= held_run.epoch:
             held_run.stop(fenced)
             return held_run
         if other:
             other.stop(fenced)
-        self._held_runs[held_run.run_id], held_run.replaced = held_run, other
+        self._held_runs[held_run.run_id] = held_run
+        held_run.replaced = other
         if self.stopping.done():
             held_run.drain()
         if self._releasing:
@@ -383,7 +385,7 @@ class Leases:
         )
 
     async def _take_over(self, run_id: str, agent: str | None, wait: float) -> JsonObject:
-        poll_time = min(wait, 10.0)
+        poll_time = min(wait, _MAX_ACQUIRE_POLL_TIME)
         body = without_none(
             {**self.lease_fields(), "waitMs": math.ceil(poll_time * 1000), "retries": True, "agent": agent}
         )
@@ -425,7 +427,9 @@ class Leases:
 
 @contextlib.contextmanager
 def _tracked_in(events: set[asyncio.Event]) -> Iterator[None]:
-    events.add(done := asyncio.Event())
+    """Keeps an event in a set during a block, and sets the event at the end."""
+    done = asyncio.Event()
+    events.add(done)
     try:
         yield
     finally:

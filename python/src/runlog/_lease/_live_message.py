@@ -44,7 +44,9 @@ class LiveMessage:
         if not isinstance(delta, str):
             raise TypeError(f"text must be a str, not {type(delta).__name__}")
         with self._lock:
-            for first in range(0, 0 if self._has_ended else len(delta), _MAX_DELTA_CHARACTERS):
+            if self._has_ended:
+                return
+            for first in range(0, len(delta), _MAX_DELTA_CHARACTERS):
                 self._start(self._writer.stream)
                 self._writer.stream_delta(self._source, self._delta_head, delta[first : first + _MAX_DELTA_CHARACTERS])
                 self._writer.held_run.probe.wrote(self.id)

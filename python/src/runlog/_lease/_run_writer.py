@@ -124,7 +124,9 @@ class RunWriter:
         # Without the quotes.
         text = to_bytes(delta)[1:-1]
         with self._lock:
-            if self.held_run.has_stopped or (self._queue and self._queue[-1].join_delta(source, head, text)):
+            if self.held_run.has_stopped:
+                return
+            if self._queue and self._queue[-1].join_delta(source, head, text):
                 return
             append = self._add(head + text + _DELTA_END)
             append.last_delta_index[source] = len(append.events) - 1
@@ -142,7 +144,8 @@ class RunWriter:
             return await self.commit([data])
         if append := self._add_shared(data):
             self.commits += 1
-            append.stored.append(stored := self.held_run.loop.create_future())
+            stored = self.held_run.loop.create_future()
+            append.stored.append(stored)
             self._start_sender()
             await stored
         self.held_run.raise_if_stopped()
@@ -211,12 +214,14 @@ class RunWriter:
         """See `Passenger`."""
         self._is_offered = False
         with self._lock:
-            if is_batchable := self._can_send() and self._has_only_text():
+            is_batchable = self._can_send() and self._has_only_text()
+            if is_batchable:
                 self._queue[0].sealed = True
         if not is_batchable:
             self._start_sender()
             return None
-        self._sender, self._queue[0].batched_at = self.held_run.loop.create_future(), time.monotonic()
+        self._sender = self.held_run.loop.create_future()
+        self._queue[0].batched_at = time.monotonic()
         return batch_line(self.held_run.run_id, self._numbers(), _array_of(self._queue[0].events))
 
     def on_batch_result(self, response: JsonObject | None) -> None:
@@ -314,7 +319,9 @@ class RunWriter:
             sent = [append, self._queue[1]] if append.includes_next else [append]
             try:
                 if append.first:
-                    append.events[:0], append.first = map(to_bytes, await append.first()), None
+                    first_events = await append.first()
+                    append.events[:0] = map(to_bytes, first_events)
+                    append.first = None
                     _check_size(append.events)
                 await self._send([event for one in sent for event in one.events], was_batched=bool(append.batched_at))
             except RunlogError as error:
@@ -330,7 +337,8 @@ class RunWriter:
                     append.stored[0].set_exception(error)
             except Exception as defect:  # otherwise the steps would wait for ever, while the lease is renewed
                 failure = RunlogError("internal", f"an append has raised {type(defect).__name__}")
-                failure.__cause__, self._broken = defect, True
+                failure.__cause__ = defect
+                self._broken = True
                 self.held_run.stop(failure)
                 self._drop_queue()
                 return
@@ -347,7 +355,8 @@ class RunWriter:
         return {"runEpoch": epoch, "producerId": "runlog-python", "producerEpoch": epoch, "producerSeq": self._sequence}
 
     async def _send(self, events: list[bytes], *, was_batched: bool) -> None:
-        numbers, body, sent_at = self._numbers(), _array_of(events), time.monotonic()
+        numbers, body = self._numbers(), _array_of(events)
+        sent_at = time.monotonic()
         extra_time = partial(self.held_run.extra_retry_time, sent_at)
         send = partial(
             self._appends.send, retry_timeout=self._retry_timeout, extra_time=extra_time, on_fence=self._next_sequence

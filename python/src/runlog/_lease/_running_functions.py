@@ -16,7 +16,8 @@ class RunningFunctions:
 
     def begin(self) -> Callable[[], None]:
         """Counts a call, and returns the function that ends it."""
-        self._running.add(call := object())
+        call = object()
+        self._running.add(call)
         return functools.partial(self._end, call)
 
     @contextlib.contextmanager
