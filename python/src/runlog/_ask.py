@@ -4,6 +4,7 @@ import uuid
 from datetime import datetime
 from typing import Literal, TypedDict, get_args
 
+from ._api_types import JsonObject
 from ._clock import wall_time
 from ._cluster._levels import (
     LEVEL_8_CLAIMS,
@@ -17,7 +18,7 @@ from ._cluster._levels import (
 from ._cluster._lists import time_of_date
 from ._cluster._nodes import Nodes, milliseconds, run_path
 from ._errors import RunlogError
-from ._events import JsonObject, without_none
+from ._events import without_none
 from ._input_attachments import naming_attachments
 from ._option_names import check_names
 

@@ -18,7 +18,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from ._events import JsonObject
+from ._api_types import JsonObject
 
 MAX_NAMES = 32
 """A record names only so many attachments, the last ones of its prompt."""

@@ -7,7 +7,7 @@ provider keep such an id. Events, interrupts and the names of steps have a short
 import hashlib
 import re
 
-from ._events import JsonObject
+from ._api_types import JsonObject
 
 _MAX_BYTES = 1024 - len("-result")  # the id of a result's message has this suffix
 _ORIGINAL_ID_FIELD = "runlog.callId"

@@ -10,13 +10,13 @@ import sys
 import time
 from collections import Counter
 from dataclasses import dataclass
-from typing import NamedTuple
+from typing import NamedTuple, cast
 
+from ._api_types import AppendNumbers, AppendResult, JsonObject, LeasedRun
 from ._cluster._append_batching import AppendBatcher
 from ._cluster._lists import read_rows
 from ._cluster._nodes import logger
 from ._errors import RunlogError, describe
-from ._events import JsonObject
 from ._hosting import Host, Hosting
 from ._lease._leases import HeldRun, Leases
 from ._records._same_name_order import REORDERED
@@ -118,14 +118,14 @@ class _Replay(AppendBatcher):
         leases = _NoLeases(host.nodes, host.leases.lease, host.leases.takeover)
         self._host = dataclasses.replace(host, appends=self, leases=leases, max_takeovers=sys.maxsize)
         as_next_host = {"holder": "check", "epoch": max(run["epoch"], 1) + 1}
-        self._held_run = HeldRun(run | as_next_host, leases.lease, time.monotonic(), claimed=False)
+        self._held_run = HeldRun(cast(LeasedRun, run | as_next_host), leases.lease, time.monotonic(), claimed=False)
         self._held_run.is_read_only = True
         self._agent, self._is_held = agent, (run.get("lease") or {}).get("state") == "held"
         self._execution: Execution | None = None
         self.slot_freed: asyncio.Future[None] = self._held_run.loop.create_future()
         """Is done when the replay no longer counts for `_MAX_PARALLEL_REPLAYS`."""
 
-    async def send(self, run_id: str, numbers: JsonObject, events: bytes, **options: object) -> JsonObject:
+    async def send(self, run_id: str, numbers: AppendNumbers, events: bytes, **options: object) -> AppendResult:
         if self._is_complete():  # the agent must not get an outcome that the log does not have
             raise _check_over_error()
         return {}

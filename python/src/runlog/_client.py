@@ -18,6 +18,7 @@ from types import EllipsisType
 from typing import TYPE_CHECKING, Any, Literal, TypedDict, cast, overload
 
 from ._answers import FixedValues, Grant, History, RunInfo, ThreadInfo
+from ._api_types import AppendNumbers, Query
 from ._around_hook import Around, checked_around
 from ._ask import Limit, OnBusy, Priority, checked_limit, checked_priority, start_time
 from ._check import Checked, check
@@ -666,14 +667,14 @@ class Client:
         session = self._session
         async with session.appending.locked(run_id):
             # Without the caller's numbers, each call begins a producer epoch. So a failed call leaves no gap.
-            head = {
+            numbers: AppendNumbers = {
                 "producerId": session.producer if producer is None else producer,
                 "producerEpoch": next(session.producer_epochs) if producer is None else epoch or 0,
                 "producerSeq": seq or 0,
             }
             if epoch is not None:
-                head["runEpoch"] = epoch
-            return await session.appends.send(run_id, head, body)
+                numbers["runEpoch"] = epoch
+            return cast(dict[str, Any], await session.appends.send(run_id, numbers, body))
 
     async def transcript(self, run_id: str, *, scope: str = "run") -> dict[str, Any]:
         """Returns the `messages` of a run. With the scope `branch` or `thread`, those of earlier runs come first."""
@@ -937,7 +938,7 @@ class Client:
             return None
         return str(uuid.uuid5(uuid.NAMESPACE_OID, f"{thread_id or ''} {key}") if key else uuid.uuid4())
 
-    async def _list(self, name: str, filter: Filter, query: dict[str, Any]) -> AsyncIterator[Any]:
+    async def _list(self, name: str, filter: Filter, query: Query) -> AsyncIterator[Any]:
         async for row in read_rows(self._nodes, name, query | await query_of(filter, self._levels)):
             yield self._received(row)
 
@@ -947,7 +948,7 @@ class Client:
                 yield position, self._tenant.received_event(event)
 
     def _received(self, response: dict[str, Any]) -> dict[str, Any]:
-        return cast(dict[str, Any], self._tenant.received(response))
+        return self._tenant.received(response)
 
     def _thread_path(self, thread_id: str) -> str:
         return thread_path(self._tenant.in_cluster(thread_id))

@@ -10,7 +10,7 @@ import time
 from collections.abc import Callable
 from datetime import datetime, timedelta
 
-from ._events import JsonObject
+from ._api_types import JsonObject, LeasedRun
 
 _MAX_SECONDS = 1e9
 _MAX_DRIFT = 1000  # after a larger difference, somebody has set the clock of this host
@@ -27,7 +27,7 @@ def wall_time() -> float:
 class Clock:
     """Follows the clock of this host, unless that is set during the run. No wait ends early because of any clock."""
 
-    def __init__(self, run: JsonObject, requested_at: float) -> None:
+    def __init__(self, run: LeasedRun, requested_at: float) -> None:
         """`run` is the cluster's response to a request that was sent at the monotonic time `requested_at`."""
         # A test can freeze the clocks of the module time. Its waits must still end, also directly after a skip.
         is_test = run.get("skippedMs") is not None
@@ -35,14 +35,14 @@ class Clock:
         self._max_drift = _MAX_DRIFT_IN_TESTS if is_test else _MAX_DRIFT
         self._start_wall_time = wall_time()
         self._start_steady_time = self._steady_time()
-        now = run.get("now")
+        now, cluster_time = run.get("now"), run.get("clock")
         self.skew: int = math.floor(now - self._start_wall_time) if now else 0
         """The log's time is at least so far ahead."""
         # The log's time is at most so far ahead, because the response can be as old as the request.
         self._max_skew = self.skew + math.ceil(max(time.monotonic() - requested_at, 0) * 1000)
         self._leaps: int | None = run.get("leaps")  # how far the log's time has moved while no leader measured it
         # How far the clock on which the nodes agree is ahead of this host's.
-        self._cluster_ahead: float | None = run["clock"] - self._start_wall_time if run.get("clock") else None
+        self._cluster_ahead = cluster_time - self._start_wall_time if cluster_time else None
         self._skipped_before: int | None = run.get("skippedMs")
         self._skipped = 0
         self.on_skip: Callable[[], None] = lambda: None

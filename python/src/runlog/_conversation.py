@@ -5,7 +5,8 @@ All integrations of frameworks use these functions.
 
 from typing import Any
 
-from ._events import JsonObject, object_in
+from ._api_types import JsonObject
+from ._events import object_in
 
 MISSING_RESULT = '{"status":"interrupted","reason":"not_answered"}'
 """What a model sees for a call that has no result in the log."""

@@ -6,10 +6,11 @@ An approver sees a call as the interrupted run has stored it. Later runs can cha
 from dataclasses import dataclass
 from typing import Any
 
+from ._api_types import JsonObject
 from ._approval_payload import has_approved_value
 from ._cluster._history import read_branch, read_interrupted_call, read_thread_interrupts
 from ._errors import RunlogError
-from ._events import JsonObject, object_in
+from ._events import object_in
 from ._steps._execution import Execution
 
 

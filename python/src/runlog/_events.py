@@ -3,7 +3,7 @@
 import json
 from typing import Any, NoReturn
 
-JsonObject = dict[str, Any]
+from ._api_types import JsonObject
 
 WITHDRAWN = {"runlog.withdrawn": True}
 """The metadata of an END event that removes its message or call from the transcript."""

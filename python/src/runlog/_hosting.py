@@ -13,6 +13,7 @@ from contextvars import copy_context
 from dataclasses import dataclass, field
 from typing import Any
 
+from ._api_types import JsonObject
 from ._around_hook import Around, hook_for
 from ._cluster._append_batching import AppendBatcher
 from ._cluster._conversation_cache import ConversationCache
@@ -21,7 +22,7 @@ from ._cluster._nodes import Nodes, run_path
 from ._cluster._run_reads import find_run, read_first_input
 from ._cluster._tenant import Tenant
 from ._errors import RUN_TIMEOUT, RunlogError, original_of
-from ._events import CANCELLED, EXPECTS, NEEDS, UNSET, JsonObject, result_event, step_record, with_metadata
+from ._events import CANCELLED, EXPECTS, NEEDS, UNSET, result_event, step_record, with_metadata
 from ._lease._leases import HeldRun, Leases
 from ._lease._run_writer import REJECTIONS, RunWriter
 from ._records._failures import failure_of

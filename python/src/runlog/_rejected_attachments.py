@@ -10,11 +10,12 @@ import re
 from collections.abc import Collection, Sequence
 from typing import Any
 
+from ._api_types import JsonObject
 from ._attachment_verdicts import MAX_NAMES, REJECTION_STATUSES, Attachment, ModelCall, Verdicts, model_call_of
 from ._cluster._nodes import logger
 from ._conversation import ATTACHMENT_PLACEHOLDER
 from ._earlier_records import EarlierRecords, run_of_message
-from ._events import JsonObject, has_summary
+from ._events import has_summary
 from ._steps._execution import Execution
 
 _MODEL_STEP = re.compile("(^|/)model[#:][^/]*$")

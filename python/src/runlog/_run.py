@@ -10,14 +10,15 @@ from contextvars import ContextVar
 from datetime import datetime, timedelta, timezone
 from typing import TYPE_CHECKING, Any, Generic, Literal, TypedDict, TypeVar, cast, get_args, overload
 
-from ._answers import EndStatus, History, Message, UsageSoFar
+from ._answers import EndStatus, History, Interrupt, Message, UsageSoFar
+from ._api_types import JsonObject
 from ._ask import Limit, checked_limit
 from ._cluster._nodes import logger
 from ._cluster._tenant import Tenant
 from ._decisions import read_interrupts
 from ._durations import end_of, iso_text, seconds_left, timeout_ms, timeout_of
 from ._errors import RunlogError
-from ._events import UNSET, JsonObject, expects_metadata, needs_metadata, with_metadata, without_none
+from ._events import UNSET, expects_metadata, needs_metadata, with_metadata, without_none
 from ._option_names import with_checked_methods
 from ._retry import Backoff, Retry
 from ._runtime._threads import context_of_caller
@@ -177,7 +178,7 @@ class Run(Generic[RunInput]):
         interrupts = await self._on_host(read_interrupts(self._execution))
         return {
             "messages": cast(list[Message], [*self.messages]),
-            "interrupts": [*map(self._tenant.received, interrupts)],
+            "interrupts": cast(list[Interrupt], [*map(self._tenant.received, interrupts)]),
         }
 
     @overload

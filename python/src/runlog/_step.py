@@ -9,7 +9,8 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext
 from contextvars import Context, ContextVar, copy_context
 from typing import Any
 
-from ._events import BY_ALIAS, WITHDRAWN, JsonObject, call_events, step_record, to_text, without_none
+from ._api_types import JsonObject
+from ._events import BY_ALIAS, WITHDRAWN, call_events, step_record, to_text, without_none
 from ._lease._live_message import LiveMessage
 from ._lease._run_writer import RunWriter
 from ._option_names import check_names, meant_by, with_checked_methods

@@ -7,8 +7,9 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from typing import Any
 
+from ._api_types import JsonObject
 from ._cluster._conversation_cache import ConversationCache
-from ._events import SUMMARY, JsonObject
+from ._events import SUMMARY
 from ._run import Agent, Run
 from ._runtime._user_functions import call
 from ._step import SUMMARY_STEP, Step

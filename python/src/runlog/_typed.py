@@ -10,7 +10,8 @@ import sys
 from collections.abc import Collection
 from typing import Any, Generic, TypeVar, overload
 
-from ._events import UNSET, JsonObject, to_bytes
+from ._api_types import JsonObject
+from ._events import UNSET, to_bytes
 from ._values._annotations import Mismatch, from_json
 from ._values._paths import with_place
 from ._values._round_trip_check import check_arrival

@@ -12,10 +12,11 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
 from http import HTTPStatus
-from typing import Protocol
+from typing import Protocol, cast
 
+from .._api_types import AppendNumbers, AppendResult
 from .._errors import RunlogError
-from .._events import BY_ALIAS, JsonObject, dicts_in, to_bytes
+from .._events import BY_ALIAS, dicts_in, to_bytes
 from ._nodes import TRANSIENT_STATUSES, Nodes, run_path
 from ._rejections import look_up_append
 
@@ -46,7 +47,7 @@ class BatchedAppend(Protocol):
         Returns the append's `batch_line`, or None if it no longer needs the batch.
         """
 
-    def on_batch_result(self, result: JsonObject | None) -> None:
+    def on_batch_result(self, result: AppendResult | None) -> None:
         """Is called once if the append was in the batch. None means that the append must be sent again on its own."""
 
 
@@ -55,12 +56,12 @@ class _WaitingAppend:
     """The append of a caller that waits in `AppendBatcher.send`."""
 
     line: bytes
-    result: asyncio.Future[JsonObject | None]
+    result: asyncio.Future[AppendResult | None]
 
     def on_batch_send(self) -> bytes | None:
         return None if self.result.done() else self.line  # its caller can be cancelled
 
-    def on_batch_result(self, result: JsonObject | None) -> None:
+    def on_batch_result(self, result: AppendResult | None) -> None:
         if not self.result.done():
             self.result.set_result(result)
 
@@ -85,14 +86,14 @@ class AppendBatcher:
     async def send(
         self,
         run_id: str,
-        numbers: JsonObject,
+        numbers: AppendNumbers,
         events: bytes,
         *,
         retry_timeout: float = 30.0,
         extra_time: Callable[[], float] = lambda: 0,
         on_fence: Callable[[], None] | None = None,
         was_batched: bool = False,
-    ) -> JsonObject:
+    ) -> AppendResult:
         """Returns the result when the events are in the log. The next append to the same run must wait for this.
 
         - `numbers` has the producer and the run's epoch.
@@ -118,7 +119,8 @@ class AppendBatcher:
 
         try:
             look_up = partial(look_up_append, send, headers, on_fence)
-            return await send(events, headers=headers, look_up=look_up, is_outcome_unknown=was_batched)
+            response = await send(events, headers=headers, look_up=look_up, is_outcome_unknown=was_batched)
+            return cast(AppendResult, response)
         except RunlogError as error:
             if error.code == "invalid_event" and (name := _snake_case_field_in(events)):
                 detail = f"{error.detail}. An event has the field {name}. {BY_ALIAS}"
@@ -231,7 +233,7 @@ class AppendBatcher:
         self._no_batches_until = max(self._no_batches_until, time.monotonic() + seconds)
 
 
-def batch_line(run_id: str, numbers: JsonObject, events: bytes) -> bytes:
+def batch_line(run_id: str, numbers: AppendNumbers, events: bytes) -> bytes:
     """Returns the line of an append in a batch, without its braces and its id."""
     return to_bytes({"runId": run_id, **numbers})[1:-1] + b',"events":' + events
 

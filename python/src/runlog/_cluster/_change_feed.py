@@ -6,9 +6,10 @@
 import asyncio
 import math
 from collections.abc import AsyncIterator
+from typing import cast
 
+from .._api_types import ChangesPage, JsonObject, Query
 from .._errors import RunlogError
-from .._events import JsonObject
 from ._lists import read_rows
 from ._nodes import POLL_TIME, Nodes
 
@@ -16,7 +17,7 @@ EDITS = frozenset({"deleted", "purged", "updated", "threadUpdated"})
 """The kinds of changes that say nothing about the work on a run."""
 
 
-async def follow_changes(nodes: Nodes, selection: JsonObject, after: int | None) -> AsyncIterator[JsonObject]:
+async def follow_changes(nodes: Nodes, selection: Query, after: int | None) -> AsyncIterator[JsonObject]:
     """Yields the changes after an offset, or from now on, for ever."""
     offset = (await nodes.read("/v1/changes", from_="tail"))["tail"] if after is None else after + 1
     while True:
@@ -25,7 +26,7 @@ async def follow_changes(nodes: Nodes, selection: JsonObject, after: int | None)
             yield change
 
 
-async def sync_runs(nodes: Nodes, selection: JsonObject, offset: int | None) -> AsyncIterator[JsonObject]:
+async def sync_runs(nodes: Nodes, selection: Query, offset: int | None) -> AsyncIterator[JsonObject]:
     """Lists the runs, and then follows their changes without a gap. It lists again if the cluster lacks the offset."""
     while True:
         if offset is None:
@@ -50,11 +51,12 @@ async def sync_runs(nodes: Nodes, selection: JsonObject, offset: int | None) -> 
             yield change | {"next": offset}
 
 
-async def _poll(nodes: Nodes, selection: JsonObject, offset: int) -> tuple[list[JsonObject], int]:
+async def _poll(nodes: Nodes, selection: Query, offset: int) -> tuple[list[JsonObject], int]:
     """Returns the changes from an offset on, and the offset at which to continue."""
-    page = await nodes.read(
+    response = await nodes.read(
         "/v1/changes", selection, from_=offset, partial=True, retry_timeout=math.inf, wait=POLL_TIME
     )
+    page = cast(ChangesPage, response)
     changes = page["changes"]
     if "next" not in page:  # an older node
         page["next"] = changes[-1]["offset"] + 1 if changes else max(offset, page["tail"])

@@ -6,7 +6,7 @@ messages that differ, and the number of those at the start that are unchanged.
 
 import marshal
 
-from .._events import JsonObject
+from .._api_types import JsonObject
 from ._history import read_branch
 from ._nodes import Nodes
 

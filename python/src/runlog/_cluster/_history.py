@@ -1,10 +1,10 @@
 """Reads the history of a branch: the messages and the interrupts of a run, and of the runs that it follows."""
 
-from typing import Any
+from typing import Any, cast
 
+from .._api_types import JsonObject, ThreadPage
 from .._call_ids import find_call, without_suffix
 from .._errors import RunlogError
-from .._events import JsonObject
 from ._nodes import Nodes, run_path, thread_path
 
 _RUNS_PER_THREAD = 1 << 32  # the higher bits of a cursor's ordinal count other things, such as restores
@@ -23,7 +23,7 @@ async def read_history(nodes: Nodes, thread_id: str, turns: int | None, before: 
     return {"messages": branch["messages"], "interrupts": interrupts, **next_page}
 
 
-async def read_state(nodes: Nodes, thread_id: str) -> Any:
+async def read_state(nodes: Nodes, thread_id: str) -> object:
     """Returns AG-UI's shared state on the branch of `read_history`."""
     _, run_id = await _read_newest_run(nodes, thread_id)
     return {} if run_id is None else (await nodes.read(run_path(run_id, "/state"), scope="branch"))["state"]
@@ -34,9 +34,18 @@ async def read_branch(nodes: Nodes, run_id: str, **query: Any) -> JsonObject:
     return await nodes.read(run_path(run_id, "/transcript"), {"at": 1, "scope": "branch"}, **query)
 
 
+async def read_thread_page(
+    nodes: Nodes, thread_id: str, *, limit: int, before: int | str | None = None, retry_timeout: float = 30.0
+) -> ThreadPage:
+    """Returns a thread without its messages, and with up to `limit` of its runs."""
+    path = thread_path(thread_id)
+    page = await nodes.read(path, messages="false", limit=limit, before=before, retry_timeout=retry_timeout)
+    return cast(ThreadPage, page)
+
+
 async def read_thread_interrupts(nodes: Nodes, thread_id: str, retry_timeout: float) -> list[JsonObject]:
     """Returns the interrupts of a thread."""
-    thread = await nodes.read(thread_path(thread_id), messages="false", limit=1, retry_timeout=retry_timeout)
+    thread = await read_thread_page(nodes, thread_id, limit=1, retry_timeout=retry_timeout)
     return [*thread["interrupts"]]
 
 
@@ -55,9 +64,7 @@ async def read_interrupted_call(nodes: Nodes, run_id: str, call_id: str, retry_t
 
 async def read_first_messages(nodes: Nodes, thread_id: str, retry_timeout: float) -> list[JsonObject]:
     """Returns the messages with which the first run of a thread has begun, or none if that run is gone."""
-    runs = (await nodes.read(thread_path(thread_id), messages="false", limit=1, before=1, retry_timeout=retry_timeout))[
-        "runs"
-    ]
+    runs = (await read_thread_page(nodes, thread_id, limit=1, before=1, retry_timeout=retry_timeout))["runs"]
     if not runs or not runs[0]["tail"]:
         return []
     return [*(await read_branch(nodes, runs[0]["runId"], retry_timeout=retry_timeout))["messages"]]
@@ -65,29 +72,28 @@ async def read_first_messages(nodes: Nodes, thread_id: str, retry_timeout: float
 
 async def has_deleted_runs(nodes: Nodes, thread_id: str, retry_timeout: float) -> bool:
     """Reports whether a run before the open runs of a thread was deleted or purged. Such a run keeps its ordinal."""
-    path = thread_path(thread_id)
-    cursor = (await nodes.read(path, messages="false", limit=1, retry_timeout=retry_timeout))["cursor"]
+    cursor = (await read_thread_page(nodes, thread_id, limit=1, retry_timeout=retry_timeout))["cursor"]
     # A cursor is `c<ordinal>.<offset>`, and its ordinal is the number of runs before the open ones.
     created = int(cursor.removeprefix("c").partition(".")[0]) % _RUNS_PER_THREAD
     existing = 0
-    before = created or None
+    before: int | str | None = created or None
     while before:
-        page = await nodes.read(path, messages="false", limit=1000, before=before, retry_timeout=retry_timeout)
+        page = await read_thread_page(nodes, thread_id, limit=1000, before=before, retry_timeout=retry_timeout)
         existing += len(page["runs"])
         before = page.get("nextCursor")
     return existing < created
 
 
-async def _read_newest_run(nodes: Nodes, thread_id: str) -> tuple[JsonObject, str | None]:
+async def _read_newest_run(nodes: Nodes, thread_id: str) -> tuple[ThreadPage, str | None]:
     """Returns a thread without its messages, and the id of its newest run that is not queued or skipped."""
-    thread = page = await nodes.read(thread_path(thread_id), messages="false", limit=1)
+    thread = page = await read_thread_page(nodes, thread_id, limit=1)
     while True:
         started = (run for run in page["runs"] if not _is_queued_or_skipped(run))
         if run := next(started, thread.get("activeRun")):
             return thread, run["runId"]
         if not page.get("nextCursor"):
             return thread, None
-        page = await nodes.read(thread_path(thread_id), messages="false", limit=100, before=page["nextCursor"])
+        page = await read_thread_page(nodes, thread_id, limit=100, before=page["nextCursor"])
 
 
 def _is_queued_or_skipped(run: JsonObject) -> bool:
@@ -111,5 +117,5 @@ def _interrupts_on_page(
     return [entry for entry in interrupts if belongs(entry)]
 
 
-def _interrupts_of(run_ids: list[str], thread: JsonObject) -> list[JsonObject]:
+def _interrupts_of(run_ids: list[str], thread: ThreadPage) -> list[JsonObject]:
     return [entry for entry in thread["interrupts"] if entry["runId"] in run_ids]

@@ -4,7 +4,8 @@ from collections.abc import AsyncIterator, Mapping
 from datetime import datetime
 from typing import NamedTuple
 
-from .._events import JsonObject, as_text
+from .._api_types import JsonObject, Query
+from .._events import as_text
 from ._levels import LEVEL_9_RETRIES, LEVEL_12_CHANGES, LEVEL_13_LIFETIMES, LEVEL_15_IDLE_RUNS, Levels
 from ._nodes import Nodes
 
@@ -25,7 +26,7 @@ class Filter(NamedTuple):
     children: bool = True
 
 
-async def query_of(filter: Filter, levels: Levels) -> JsonObject:
+async def query_of(filter: Filter, levels: Levels) -> Query:
     """Returns the parameters for a filter. It raises RunlogError if a node would ignore one of them."""
     query = period_of(filter.since, filter.until)
     if filter.agent is not None:
@@ -47,7 +48,7 @@ async def query_of(filter: Filter, levels: Levels) -> JsonObject:
     return query
 
 
-def period_of(since: datetime | None, until: datetime | None) -> JsonObject:
+def period_of(since: datetime | None, until: datetime | None) -> Query:
     """Returns the parameters for the times that are given."""
     times = {"since": since, "until": until}
     return {name: time_of_date(time) for name, time in times.items() if time is not None}
@@ -60,9 +61,7 @@ def time_of_date(time: datetime) -> int:
     return round(time.timestamp() * 1000) if time.year > _LAST_YEAR_AS_ZERO else 0
 
 
-async def read_rows(
-    nodes: Nodes, name: str, query: JsonObject, retry_timeout: float = 30.0
-) -> AsyncIterator[JsonObject]:
+async def read_rows(nodes: Nodes, name: str, query: Query, retry_timeout: float = 30.0) -> AsyncIterator[JsonObject]:
     """Yields the rows of all pages of /v1/`name`."""
     cursor = None
     while True:

@@ -19,8 +19,9 @@ from urllib.parse import quote, urlencode, urlsplit
 
 import httpx
 
+from .._api_types import JsonObject, Query
 from .._errors import RunlogError
-from .._events import JsonObject, to_bytes, without_none
+from .._events import to_bytes, without_none
 from .._tracing import traceparent_for
 from ._access import Access
 from ._connections import Connections
@@ -130,7 +131,7 @@ class Nodes:
     async def read(
         self,
         path: str,
-        query: JsonObject | None = None,
+        query: Query | None = None,
         /,
         *,
         retry_timeout: float = 30.0,

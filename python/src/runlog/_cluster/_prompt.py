@@ -11,10 +11,9 @@ import secrets
 import weakref
 from collections.abc import Iterator
 from contextlib import suppress
-from typing import Any
 
+from .._api_types import JsonObject, Query
 from .._errors import RunlogError
-from .._events import JsonObject
 from .._warnings import warn_once
 from ._conversation_cache import BoundedCache
 from ._nodes import Nodes, thread_path
@@ -34,7 +33,7 @@ _last_prompts = weakref.WeakKeyDictionary[Nodes, BoundedCache]()
 
 
 async def read_prompt(
-    nodes: Nodes, thread_id: str, query: JsonObject, conversation: list[JsonObject], retry_timeout: float
+    nodes: Nodes, thread_id: str, query: Query, conversation: list[JsonObject], retry_timeout: float
 ) -> JsonObject:
     """Returns the node's response. It downloads neither the last prompt again, nor the conversation's attachments."""
     path = thread_path(thread_id, "/prompt")
@@ -55,7 +54,7 @@ async def read_prompt(
     return await _read_from_new_node(nodes, path, query, retry_timeout)
 
 
-async def _read_from_new_node(nodes: Nodes, path: str, query: JsonObject, retry_timeout: float) -> JsonObject:
+async def _read_from_new_node(nodes: Nodes, path: str, query: Query, retry_timeout: float) -> JsonObject:
     """Tries further nodes while they are too old for the route."""
     for _ in range(_MAX_OLD_NODES):
         url = nodes.current
@@ -79,7 +78,7 @@ class _AttachmentFiller:
         self._unread = _attachments_in(conversation[::-1])
         self._by_digest: dict[str, str] = {}
 
-    def fill(self, value: Any) -> Any:
+    def fill(self, value: object) -> object:
         """Returns a value with its attachments. It raises KeyError if the conversation lacks one."""
         if isinstance(value, dict):
             return {name: self.fill(inner) for name, inner in value.items()}

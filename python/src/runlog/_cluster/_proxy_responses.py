@@ -6,8 +6,9 @@ A proxy response can have any status, also 200. It never says what has happened 
 import re
 from http import HTTPStatus
 
+from .._api_types import JsonObject
 from .._errors import RunlogError
-from .._events import JsonObject, parse_object
+from .._events import parse_object
 from ._http import Response
 
 _EXPECTED_FIELDS = {

@@ -6,8 +6,8 @@ stored. The client asks it with a small request that lacks the rejected content.
 
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 
+from .._api_types import JsonObject
 from .._errors import RunlogError
-from .._events import JsonObject
 
 LookUp = Callable[[RunlogError, bool], Awaitable[JsonObject | None]]
 """Asks a node about a write without sending its content. It gets the first two arguments of `resolve_rejection`.

@@ -5,10 +5,12 @@ import math
 import time
 from collections.abc import AsyncIterator
 from dataclasses import dataclass, field
-from typing import Any
+from typing import cast
 
+from .._api_types import EventEnvelope, EventsPage, JsonObject, Query, RecordsPage, StepRecordRow, ThreadRecord
 from .._errors import RunlogError
-from .._events import UNSET, JsonObject, object_in
+from .._events import UNSET, object_in
+from ._history import read_thread_page
 from ._nodes import POLL_TIME, Nodes, run_path, thread_path
 
 _MIN_POLL_TIME = 0.2  # an old node does not wait for the end of a run
@@ -31,7 +33,10 @@ async def read_events(
     """Yields the events from an offset on: until the run ends, or if not live, until its tail."""
     retry_timeout, wait = (math.inf, POLL_TIME) if live else (retry_timeout, 0.0)
     while True:
-        page = await nodes.read(run_path(run_id, "/events"), from_=offset, retry_timeout=retry_timeout, wait=wait)
+        page = cast(
+            EventsPage,
+            await nodes.read(run_path(run_id, "/events"), from_=offset, retry_timeout=retry_timeout, wait=wait),
+        )
         for stored in page["events"]:
             offset = stored["offset"] + 1
             yield stored["offset"], stored["event"]
@@ -39,12 +44,15 @@ async def read_events(
             return
 
 
-async def read_other_events(nodes: Nodes, run_id: str) -> tuple[list[JsonObject], int]:
+async def read_other_events(nodes: Nodes, run_id: str) -> tuple[list[EventEnvelope], int]:
     """Returns a run's events without its step records, and its tail. Only an older node includes the step records."""
-    found: list[JsonObject] = []
+    found: list[EventEnvelope] = []
     offset = 0
     while True:
-        page = await nodes.read(run_path(run_id, "/events"), from_=offset, limit=_LARGEST_PAGE, records="false")
+        page = cast(
+            EventsPage,
+            await nodes.read(run_path(run_id, "/events"), from_=offset, limit=_LARGEST_PAGE, records="false"),
+        )
         found += page["events"]
         offset = page.get("next", found[-1]["offset"] + 1 if found else 0)
         if offset >= page["tail"]:
@@ -66,19 +74,19 @@ async def read_completed(nodes: Nodes, run_id: str, agent: str | None) -> JsonOb
     return run
 
 
-async def read_unset_of_result(nodes: Nodes, run: JsonObject) -> Any:
+async def read_unset_of_result(nodes: Nodes, run: JsonObject) -> object:
     """Returns what the RUN_FINISHED of a run says about the fields of its result that were not set."""
     page = await nodes.read(run_path(run["runId"], "/events"), from_=run["terminalOffset"], limit=1)
     return object_in(page["events"][0]["event"], "metadata").get(UNSET)
 
 
-async def read_input(nodes: Nodes, run_id: str) -> Any:
+async def read_input(nodes: Nodes, run_id: str) -> object:
     """Returns the input of a run that has started."""
     page = await nodes.read(run_path(run_id, "/events"), from_=0, limit=1)
     return page["events"][0]["event"].get("input")
 
 
-async def read_first_input(nodes: Nodes, run_id: str) -> tuple[JsonObject | None, Any]:
+async def read_first_input(nodes: Nodes, run_id: str) -> tuple[JsonObject | None, object]:
     """Returns the input with which the work of a run began, and its unset fields.
 
     Both are None if they cannot be read.
@@ -96,8 +104,8 @@ async def read_first_input(nodes: Nodes, run_id: str) -> tuple[JsonObject | None
 class StepRecords:
     """The step records of a run, and those of other runs whose work it continues."""
 
-    rows: list[list[Any]] = field(default_factory=list)
-    """Each has its offset, its epoch, its time and its content."""
+    rows: list[StepRecordRow] = field(default_factory=list)
+    """The records of the run itself."""
     earlier: list[JsonObject] = field(default_factory=list)
     """The steps of earlier runs that have resumed the same interrupts."""
     retried: list[JsonObject] = field(default_factory=list)
@@ -123,17 +131,17 @@ async def read_step_records(
     offset = 0
     path = run_path(run_id, "/records")
 
-    async def read_page() -> JsonObject:
+    async def read_page() -> RecordsPage:
         url = nodes.current
         wants_other_runs = None if offset else "true"  # only with the first page
-        query = {
+        query: Query = {
             "from": offset,
             "limit": _LARGEST_PAGE,
             "rows": "true",
             "earlier": wants_other_runs,
             "retried": wants_other_runs,
         }
-        page = await nodes.read(path, query, retry_timeout=retry_timeout)
+        page = cast(RecordsPage, await nodes.read(path, query, retry_timeout=retry_timeout))
         lacks_earlier_runs = resumes and not offset and "earlier" not in page
         if lacks_earlier_runs and not await _is_first_resume(nodes, run_id, thread_id):
             raise RunlogError("upgrade_pending", f"{url} does not report the steps of earlier runs")
@@ -142,7 +150,8 @@ async def read_step_records(
     while True:
         page = await nodes.when_upgraded(read_page, f"run {run_id} waits until the nodes have a newer version")
         found.first_read_at = min(found.first_read_at, time.monotonic())
-        found.rows += [row if type(row) is list and type(row[3]) is dict else _row_of(row) for row in page["records"]]
+        rows = [row if type(row) is list and type(row[3]) is dict else _row_of(row) for row in page["records"]]
+        found.rows += cast(list[StepRecordRow], rows)
         found.earlier += page.get("earlier") or ()
         found.retried += page.get("retried") or ()
         found.retried_calls += page.get("retriedCalls") or ()
@@ -152,7 +161,7 @@ async def read_step_records(
             return found
 
 
-def _row_of(stored: JsonObject | list[Any]) -> list[Any]:
+def _row_of(stored: EventEnvelope | list[object]) -> list[object]:
     """Converts a record from an older node, or one with a content that this package does not know."""
     if isinstance(stored, list):
         return [*stored[:3], {}]
@@ -161,14 +170,14 @@ def _row_of(stored: JsonObject | list[Any]) -> list[Any]:
 
 async def _is_first_resume(nodes: Nodes, run_id: str, thread_id: str) -> bool:
     """Returns whether a run directly follows the run whose interrupts it resumes."""
-    thread = await nodes.read(thread_path(thread_id), messages="false", limit=2)
+    thread = await read_thread_page(nodes, thread_id, limit=2)
     newest, *before = [run["runId"] for run in thread["runs"]]
     return newest == run_id and all(
         one["runId"] in before for one in thread["interrupts"] if one.get("byRunId") == run_id
     )
 
 
-async def read_thread_step_records(nodes: Nodes, thread_id: str, retry_timeout: float) -> list[JsonObject]:
+async def read_thread_step_records(nodes: Nodes, thread_id: str, retry_timeout: float) -> list[ThreadRecord]:
     """Returns the step records of all runs of a thread, each with its `runId`. A run has all its records, or none."""
     while True:
         try:
@@ -178,11 +187,11 @@ async def read_thread_step_records(nodes: Nodes, thread_id: str, retry_timeout: 
                 raise
 
 
-async def _read_thread_pages(nodes: Nodes, thread_id: str, retry_timeout: float) -> list[JsonObject]:
+async def _read_thread_pages(nodes: Nodes, thread_id: str, retry_timeout: float) -> list[ThreadRecord]:
     """Raises `run_deleted` if a run is deleted between two pages with its records."""
     path = thread_path(thread_id, "/records")
     cursor = None
-    found: list[JsonObject] = []
+    found: list[ThreadRecord] = []
     while True:
         page = await nodes.read(path, cursor=cursor, limit=_LARGEST_PAGE, retry_timeout=retry_timeout)
         if found:  # an older node skips the rest of a deleted run without an error, so this read checks the run
@@ -195,6 +204,6 @@ async def _read_thread_pages(nodes: Nodes, thread_id: str, retry_timeout: float)
             return found
 
 
-def record_content(stored: JsonObject) -> JsonObject:
+def record_content(stored: EventEnvelope) -> JsonObject:
     """Returns the content of a step record. It is empty if the record has a form that this package does not know."""
     return object_in(stored["event"], "event")

@@ -1,9 +1,9 @@
 """Adds the tenant's prefix to the ids that a program sends, and removes it from those that the program receives."""
 
 from collections.abc import Callable, Collection
-from typing import Any, TypeVar, cast
+from typing import TypeVar, cast
 
-from .._events import JsonObject
+from .._api_types import JsonObject, Query
 
 T = TypeVar("T")
 
@@ -32,9 +32,7 @@ class Tenant:
         plain = id.removeprefix(self.prefix)
         return cast(T, plain if plain and not plain.startswith(self.prefix) else id)
 
-    def selection(
-        self, prefix: str | None, thread_id: str | None = None, thread_prefix: str | None = None
-    ) -> JsonObject:
+    def selection(self, prefix: str | None, thread_id: str | None = None, thread_prefix: str | None = None) -> Query:
         """Returns the parameters of a list.
 
         The list has only this tenant, also if the credential may read all tenants.
@@ -50,11 +48,12 @@ class Tenant:
         """Returns the fields of a request with the ids of the cluster."""
         return self._translated(fields, _ID_FIELDS, self.in_cluster)
 
-    def received(self, response: Any) -> Any:
+    def received(self, response: T) -> T:
         """Returns a run, a thread, an interrupt or another response with the ids of the program."""
         if not self.prefix or not isinstance(response, dict):
             return response
-        return self._translated(self._translated(response, _ID_FIELDS, self.in_program), _NESTED_FIELDS, self.received)
+        with_own_ids = self._translated(response, _ID_FIELDS, self.in_program)
+        return cast(T, self._translated(with_own_ids, _NESTED_FIELDS, self.received))
 
     def grant(self, grant: JsonObject) -> JsonObject:
         """Returns a grant that applies to ids of the cluster."""
@@ -72,7 +71,7 @@ class Tenant:
             return event | {"value": self.received(event.get("value"))}
         return self._translated(event, _ID_FIELDS, self.in_program) if _is_about_run(event) else event
 
-    def _translated(self, fields: JsonObject, names: Collection[str], change: Callable[[Any], Any]) -> JsonObject:
+    def _translated(self, fields: JsonObject, names: Collection[str], change: Callable[[object], object]) -> JsonObject:
         """Returns a copy in which `change` is applied to the fields with these names, or to their items."""
         if not self.prefix:
             return fields

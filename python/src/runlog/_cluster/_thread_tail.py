@@ -6,7 +6,7 @@ import random
 from collections.abc import AsyncIterator
 from urllib.parse import urlencode
 
-from .._events import JsonObject
+from .._api_types import JsonObject
 from ._http import Response
 from ._nodes import Nodes, ProxyResponseStreak, logger, thread_path
 

@@ -8,10 +8,11 @@ import asyncio
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
+from .._api_types import JsonObject
 from .._cluster._nodes import logger
 from .._cluster._run_reads import read_step_records
 from .._errors import RunlogError
-from .._events import JsonObject, object_in
+from .._events import object_in
 from .._records._scope_history import name_of
 from .._step import Step
 from .._steps._execution import Execution

@@ -4,8 +4,9 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
+from .._api_types import JsonObject
 from .._errors import RunlogError
-from .._events import JsonObject, to_bytes
+from .._events import to_bytes
 from .._step import Attempt
 from .._steps._execution import Execution
 from ._snapshot import Node, snapshot

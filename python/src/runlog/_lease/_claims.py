@@ -6,12 +6,13 @@ import math
 import time
 import uuid
 from collections.abc import Callable
+from typing import cast
 
+from .._api_types import ClaimResponse, JsonObject, LeasedRun, LeaseRef
 from .._cluster._conversation_cache import MIN_CONVERSATION_BYTES
 from .._cluster._levels import LEVEL_13_LIFETIMES, Levels
 from .._cluster._nodes import OLD_CLUSTER_CODES, POLL_TIME, Nodes, milliseconds, run_path
 from .._errors import RunlogError
-from .._events import JsonObject
 from ._concurrency_slots import ConcurrencySlots
 
 MAX_TAKEOVERS = 1_000_000
@@ -48,7 +49,7 @@ class Claims:
         self._next_count = _MIN_RUNS  # the most runs that the next claim asks for
         self._instance = uuid.uuid4().hex  # the cluster does not give an instance a run again that it has given back
 
-    async def claim(self, slots: ConcurrencySlots, wait: float) -> list[JsonObject]:
+    async def claim(self, slots: ConcurrencySlots, wait: float) -> list[LeasedRun]:
         """Returns runs for the free slots, each with a lease.
 
         If the call is cancelled, `end_pending` returns its runs.
@@ -75,7 +76,7 @@ class Claims:
         with contextlib.suppress(RunlogError):  # the next claim reports it
             await self._send(uuid.uuid4(), 0, POLL_TIME, math.inf)
 
-    async def end_pending(self) -> list[JsonObject]:
+    async def end_pending(self) -> list[LeasedRun]:
         """Ends a claim whose response has not arrived, and returns the runs that it has got."""
         key, self._pending_key = self._pending_key, None
         if key:
@@ -98,7 +99,7 @@ class Claims:
         with contextlib.suppress(RunlogError):
             await self._send(key, 0, 0.0, _SHORT_RETRY_TIME)
 
-    async def _send(self, key: uuid.UUID, count: int, wait: float, retry_timeout: float) -> list[JsonObject]:
+    async def _send(self, key: uuid.UUID, count: int, wait: float, retry_timeout: float) -> list[LeasedRun]:
         """Sends a claim, and returns its runs.
 
         Before a takeover, the node names the expired leases, and asks for a confirmation. If this host still works on
@@ -117,17 +118,22 @@ class Claims:
         # Each run also gets the cluster's clock, and the time that has passed before its lease began.
         times = {name: response.get(name) for name in ("now", "clock", "leaps", "skippedMs", "stayMs")}
         waited = int((sent - began) * 1000) + (response.get("waitedMs") or 0)
-        return [run | times | {"waitedMs": waited, "instance": self._instance} for run in response["runs"]]
+        runs = [run | times | {"waitedMs": waited, "instance": self._instance} for run in response["runs"]]
+        return cast(list[LeasedRun], runs)
 
-    async def _post(self, key: uuid.UUID, count: int, wait: float, retry_timeout: float, confirmed: str) -> JsonObject:
+    async def _post(
+        self, key: uuid.UUID, count: int, wait: float, retry_timeout: float, confirmed: str
+    ) -> ClaimResponse:
         body, headers = {**self._fields, "max": count, "waitMs": milliseconds(wait)}, {"Idempotency-Key": key}
         path = f"/v1/claims?instance={self._instance}&confirmed={confirmed}"
         path += f"&messageBytes={MIN_CONVERSATION_BYTES}{self._summary_query}"
-        return await self._nodes.send(
+        response = await self._nodes.send(
             "POST", path, body, headers=headers, retry_timeout=retry_timeout, wait=wait, final_codes=OLD_CLUSTER_CODES
         )
 
-    async def _renew(self, leases: list[JsonObject]) -> bool:
+        return cast(ClaimResponse, response)
+
+    async def _renew(self, leases: list[LeaseRef]) -> bool:
         """Returns whether it has renewed all of these leases."""
         try:
             for lease in leases:

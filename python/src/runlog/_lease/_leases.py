@@ -13,15 +13,16 @@ import time
 import uuid
 from collections.abc import Callable, Iterator
 from contextvars import Context
-from typing import Any
+from typing import Any, cast
 
 import httpx
 
+from .._api_types import AppendResult, JsonObject, LeasedRun, Renewal
 from .._clock import Clock
 from .._cluster._nodes import BLOCKED_TIME, OLD_CLUSTER_CODES, Nodes, milliseconds, run_path
 from .._cluster._run_reads import find_run
 from .._errors import RunlogError
-from .._events import JsonObject, to_bytes, without_none
+from .._events import to_bytes, without_none
 from ._cancel_watch import CancelWatch
 from ._concurrency_slots import ConcurrencySlots
 from ._crash_points import CrashProbe
@@ -38,7 +39,7 @@ _MAX_ACQUIRE_POLL_TIME = 10.0
 class HeldRun:
     """A run whose lease this process has."""
 
-    def __init__(self, run: JsonObject, lease: float, requested_at: float, *, claimed: bool) -> None:
+    def __init__(self, run: LeasedRun, lease: float, requested_at: float, *, claimed: bool) -> None:
         """`run` is the cluster's response. `requested_at` is the monotonic time at which its request was sent."""
         self.run = run
         self.run_id: str = run["runId"]
@@ -158,7 +159,7 @@ class HeldRun:
         """Stops the work, because somebody has cancelled the run."""
         self.stop(RunlogError("cancelled", f"somebody has cancelled run {self.run_id}"))
 
-    def stop_if_cancelled(self, response: JsonObject) -> None:
+    def stop_if_cancelled(self, response: AppendResult | Renewal) -> None:
         """Stops the work if the response to an append or a renewal says that somebody has cancelled the run."""
         if response.get("cancelRequested"):
             self.cancel()
@@ -229,7 +230,7 @@ class Leases:
         held_run = self._held_runs.get(run_id)
         return held_run is not None and held_run.epoch == epoch and not self._closed.is_set()
 
-    def adopt(self, run: JsonObject, requested_at: float, *, claimed: bool = False) -> HeldRun:
+    def adopt(self, run: LeasedRun, requested_at: float, *, claimed: bool = False) -> HeldRun:
         """Begins to renew a new lease.
 
         If another host had the run meanwhile, this process can still have an older one.
@@ -370,19 +371,21 @@ class Leases:
                 return self.adopt(await self._create(run_id, thread_id, new_run_fields, wait), requested_at)
             if thread_id is not None and thread_id != run["threadId"]:
                 raise RunlogError("run_exists", f"run {run_id} belongs to the thread {run['threadId']}")
-            return self.adopt({**run, **await self._take_over(run_id, agent, wait)}, requested_at)
+            lease = await self._take_over(run_id, agent, wait)
+            return self.adopt(cast(LeasedRun, run | lease), requested_at)
         finally:
             self._acquiring.remove(run_id)
 
     async def _create(
         self, run_id: str | None, thread_id: str | None, new_run_fields: JsonObject, wait: float
-    ) -> JsonObject:
+    ) -> LeasedRun:
         body = without_none({"runId": run_id, "threadId": thread_id, **new_run_fields})
         body |= {**self.lease_fields(), "takeoverMs": milliseconds(self.takeover), "retries": True}
         key = {"Idempotency-Key": uuid.uuid4()}
-        return await self._nodes.send(
+        run = await self._nodes.send(
             "POST", "/v1/runs", body, headers=key, retry_timeout=_retry_timeout_for(wait), urgent=True
         )
+        return cast(LeasedRun, run)
 
     async def _take_over(self, run_id: str, agent: str | None, wait: float) -> JsonObject:
         poll_time = min(wait, _MAX_ACQUIRE_POLL_TIME)
@@ -437,7 +440,7 @@ def _tracked_in(events: set[asyncio.Event]) -> Iterator[None]:
         done.set()
 
 
-def _apply_renewal(held_run: HeldRun, renewal: JsonObject, sent_at: float) -> None:
+def _apply_renewal(held_run: HeldRun, renewal: Renewal, sent_at: float) -> None:
     held_run.stop_if_cancelled(renewal)
     if renewal["ok"]:
         held_run.confirm_lease(sent_at)

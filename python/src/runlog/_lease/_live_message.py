@@ -4,7 +4,8 @@ import threading
 from collections.abc import Callable
 from typing import Literal
 
-from .._events import WITHDRAWN, JsonObject, of_subagent, with_metadata
+from .._api_types import JsonObject
+from .._events import WITHDRAWN, of_subagent, with_metadata
 from ._run_writer import RunWriter, delta_head
 
 _MAX_DELTA_CHARACTERS = 100_000  # with JSON escapes, this is still far below the size of an append

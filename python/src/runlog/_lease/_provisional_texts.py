@@ -2,7 +2,8 @@
 
 from collections.abc import Sequence
 
-from .._events import WITHDRAWN, JsonObject, withdrawal_events
+from .._api_types import JsonObject
+from .._events import WITHDRAWN, withdrawal_events
 from ._run_writer import RunWriter
 
 

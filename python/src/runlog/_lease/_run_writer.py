@@ -13,9 +13,10 @@ from contextvars import copy_context
 from dataclasses import dataclass, field
 from functools import partial
 
+from .._api_types import AppendNumbers, AppendResult, JsonObject
 from .._cluster._append_batching import LARGE_BYTES, AppendBatcher, batch_line
 from .._errors import RunlogError
-from .._events import JsonObject, to_bytes
+from .._events import to_bytes
 from ._leases import HeldRun
 
 # The node's limits for one append: its events, their nesting, its largest event, and all others together.
@@ -211,7 +212,7 @@ class RunWriter:
             await asyncio.wait([self._sender])
 
     def on_batch_send(self) -> bytes | None:
-        """See `Passenger`."""
+        """See `BatchedAppend`."""
         self._is_offered = False
         with self._lock:
             is_batchable = self._can_send() and self._has_only_text()
@@ -224,16 +225,16 @@ class RunWriter:
         self._queue[0].batched_at = time.monotonic()
         return batch_line(self.held_run.run_id, self._numbers(), _array_of(self._queue[0].events))
 
-    def on_batch_result(self, response: JsonObject | None) -> None:
+    def on_batch_result(self, result: AppendResult | None) -> None:
         """See `BatchedAppend`. Without a result, the append stays sealed, and a task sends it again."""
         assert self._sender is not None
         if self._sender.cancelled():  # by `close`
             return
         self._sender.set_result(None)
-        if response is not None:
+        if result is not None:
             with self._lock:
                 append = self._queue.popleft()
-            self._confirm(response, append.batched_at)
+            self._confirm(result, append.batched_at)
         self._batch_or_send()
 
     def _add_shared(self, data: bytes) -> _Append | None:
@@ -350,7 +351,7 @@ class RunWriter:
             if self._waits_for_batch():
                 return
 
-    def _numbers(self) -> JsonObject:
+    def _numbers(self) -> AppendNumbers:
         epoch = self.held_run.epoch  # each epoch has one writer, so all hosts can use the same producer
         return {"runEpoch": epoch, "producerId": "runlog-python", "producerEpoch": epoch, "producerSeq": self._sequence}
 
@@ -366,10 +367,10 @@ class RunWriter:
     def _next_sequence(self) -> None:
         self._sequence += 1
 
-    def _confirm(self, response: JsonObject, sent_at: float) -> None:
+    def _confirm(self, result: AppendResult, sent_at: float) -> None:
         self._next_sequence()
         self.held_run.confirm_lease(sent_at)
-        self.held_run.stop_if_cancelled(response)
+        self.held_run.stop_if_cancelled(result)
 
     def _drop_queue(self) -> None:
         with self._lock:

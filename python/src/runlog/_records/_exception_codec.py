@@ -12,8 +12,9 @@ import enum
 import json
 from typing import Any
 
+from .._api_types import JsonObject
 from .._errors import RunlogError, exceptions_in, message_of, original_of
-from .._events import JsonObject, as_text, to_bytes, without_none
+from .._events import as_text, to_bytes, without_none
 from ._class_names import class_name, loaded_class
 
 MAX_TEXT_BYTES = 32 << 10

@@ -3,6 +3,7 @@
 import traceback
 from collections.abc import Iterator
 
+from .._api_types import JsonObject
 from .._errors import (
     RESULT_NOT_STORED,
     STEP_TIMEOUT,
@@ -14,7 +15,7 @@ from .._errors import (
     exceptions_in,
     original_of,
 )
-from .._events import INTERRUPTED, TIMED_OUT, JsonObject
+from .._events import INTERRUPTED, TIMED_OUT
 from ._exception_codec import MAX_TEXT_BYTES, cause_of, cut, exception_of
 
 _MAX_BY = 100

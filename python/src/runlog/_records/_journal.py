@@ -5,9 +5,10 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
+from .._api_types import JsonObject
 from .._cluster._nodes import Nodes
 from .._cluster._run_reads import StepRecords, read_input, read_other_events, read_step_records
-from .._events import WITHDRAWN, JsonObject
+from .._events import WITHDRAWN
 from .._lease._leases import HeldRun
 from ._failures import is_unstored
 from ._scope_history import Timed, name_of, scope_of
@@ -208,8 +209,8 @@ async def read_journal(nodes: Nodes, held_run: HeldRun) -> Journal:
         }
     else:
         envelopes, tail = await read_other_events(nodes, run_id)
-        for stored in envelopes:
-            offset, event = stored["offset"], stored["event"]
+        for envelope in envelopes:
+            offset, event = envelope["offset"], envelope["event"]
             if event["type"] == "RUN_STARTED":
                 journal.started = event
             elif event["type"] == "CUSTOM" and event.get("name") == "runlog.waiting":

@@ -4,7 +4,7 @@ import itertools
 import re
 from collections.abc import Sequence
 
-from .._events import JsonObject
+from .._api_types import JsonObject
 from ._scope_history import Timed, name_of
 
 _MODEL_CALL = re.compile(r"model(:[0-9a-f]{8}){3,4}#\d+")

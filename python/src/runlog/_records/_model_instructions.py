@@ -5,7 +5,8 @@ import json
 import re
 from typing import Any
 
-from .._events import JsonObject, dicts_in, step_record
+from .._api_types import JsonObject
+from .._events import dicts_in, step_record
 
 # With these limits, a record fits into one append.
 _INSTRUCTION_CHARS = 100_000

@@ -5,8 +5,8 @@ import time
 from collections import deque
 from collections.abc import Callable, Sequence
 
+from .._api_types import JsonObject
 from .._errors import RunlogError
-from .._events import JsonObject
 from ._model_calls import Replies, is_model_call
 from ._optional_results import OptionalResults
 from ._same_name_order import EarlyCalls

@@ -6,7 +6,7 @@ A scope is the agent, or the function of one step.
 from collections.abc import Sequence
 from typing import Literal, NamedTuple
 
-from .._events import JsonObject
+from .._api_types import JsonObject
 
 Timed = tuple[JsonObject, int, int]
 """The content of a step record, and the epoch and the millisecond in which it was stored."""

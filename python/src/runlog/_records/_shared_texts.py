@@ -8,7 +8,8 @@ import operator
 from collections.abc import Iterator
 from typing import Any
 
-from .._events import JsonObject, step_record, to_bytes
+from .._api_types import JsonObject
+from .._events import step_record, to_bytes
 
 _REFERENCE = "runlog.textAt"  # the only member of a reference. It has the path of the text in the list of events
 _WRAPPER = "runlog.shared"  # around such a value. Earlier versions fail on it. They would take a reference for the text

@@ -1,7 +1,8 @@
 """The last event of a run."""
 
+from .._api_types import JsonObject
 from .._errors import RunlogError
-from .._events import JsonObject, with_metadata
+from .._events import with_metadata
 from ._failures import public_in, refusal_in
 
 _SHOWN_CODES = (

@@ -6,7 +6,7 @@ An answer and its effect belong to the call, not to the run. The node selects an
 import json
 from collections.abc import Sequence
 
-from .._events import JsonObject
+from .._api_types import JsonObject
 from ._scope_history import name_of, scope_of
 from ._shared_texts import with_texts
 

@@ -6,8 +6,8 @@ from collections.abc import Collection, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 
+from .._api_types import JsonObject
 from .._cluster._nodes import logger
-from .._events import JsonObject
 from .._warnings import warn_once
 
 _MAX_FRAMES = 10  # from here to `as_completed`

@@ -8,11 +8,12 @@ from contextlib import suppress
 from contextvars import copy_context
 from typing import Any, TypeVar
 
+from .._api_types import JsonObject
 from .._cluster._history import read_branch
 from .._cluster._levels import Levels
 from .._cluster._nodes import Nodes
 from .._errors import RunlogError
-from .._events import JsonObject, result_event, step_record
+from .._events import result_event, step_record
 from .._lease._drain_gate import DrainGate
 from .._lease._leases import HeldRun
 from .._lease._provisional_texts import ProvisionalTexts

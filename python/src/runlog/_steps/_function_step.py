@@ -7,8 +7,9 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 from typing import Any
 
+from .._api_types import JsonObject
 from .._errors import RunlogError
-from .._events import JsonObject, result_event, to_text
+from .._events import result_event, to_text
 from .._records._failures import attempt_members, error_members, timeout_members, unstored_members
 from .._records._replay_order import Order, let_code_run
 from .._records._shared_texts import shared

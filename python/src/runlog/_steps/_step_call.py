@@ -6,8 +6,9 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable
 from typing import Any
 
+from .._api_types import JsonObject
 from .._errors import RunlogError
-from .._events import JsonObject, step_record
+from .._events import step_record
 from .._records._failures import error_of, failed_result
 from .._records._replay_order import Order
 from .._records._unfinished_steps import EarlierStep, value_of

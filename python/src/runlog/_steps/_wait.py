@@ -6,7 +6,7 @@ import math
 from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass, field
 
-from .._events import JsonObject
+from .._api_types import JsonObject
 from .._step import Attempt
 from .._warnings import warn_once
 

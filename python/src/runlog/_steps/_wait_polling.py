@@ -5,9 +5,9 @@ import math
 import time
 from collections.abc import Callable, Collection, Iterable, Mapping
 
+from .._api_types import JsonObject
 from .._clock import Clock
 from .._cluster._nodes import POLL_TIME
-from .._events import JsonObject
 from ._wait import OpenWaits, Wait, conditions_of, warn_of_held_message
 from ._wait_requests import WaitRequests
 

@@ -7,9 +7,10 @@ from abc import abstractmethod
 from collections.abc import Callable
 from typing import Any
 
+from .._api_types import JsonObject
 from .._cluster._levels import LEVEL_10_ENDINGS, LEVEL_11_JOBS, LEVEL_16_UNSET_FIELDS
 from .._errors import RunlogError, describe
-from .._events import UNSET, JsonObject, step_record, to_text, without_none
+from .._events import UNSET, step_record, to_text, without_none
 from .._records._exception_codec import cause_of
 from .._runtime._agent_tasks import cancel_again
 from .._runtime._race_detection import race_of_caller

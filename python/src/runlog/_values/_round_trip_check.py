@@ -10,7 +10,8 @@ from collections import defaultdict
 from collections.abc import Mapping
 from typing import Any
 
-from .._events import JsonObject, to_text
+from .._api_types import JsonObject
+from .._events import to_text
 from .._warnings import warn_once
 from ._annotations import classes_in, field_annotations, from_json
 from ._paths import Part, Place, parts_of

@@ -15,7 +15,8 @@ from contextlib import suppress
 from typing import Any
 from zoneinfo import ZoneInfo
 
-from .._events import JsonObject, as_text, to_text
+from .._api_types import JsonObject
+from .._events import as_text, to_text
 from .._records._class_names import class_name, loaded_class
 from .._warnings import warn_once
 from ._scalars import SCALARS_BY_NAME, is_model, scalar_of

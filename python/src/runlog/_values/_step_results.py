@@ -13,7 +13,8 @@ from collections.abc import Awaitable, Callable, Coroutine
 from contextlib import suppress
 from typing import Any, get_args, get_origin
 
-from .._events import JsonObject, as_text, to_text
+from .._api_types import JsonObject
+from .._events import as_text, to_text
 from .._warnings import warn_once
 from ._annotations import classes_in, field_annotations, from_json
 from ._paths import with_place

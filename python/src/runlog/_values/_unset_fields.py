@@ -14,7 +14,8 @@ from collections import deque
 from collections.abc import Collection, Mapping
 from typing import Any
 
-from .._events import JsonObject, as_text, object_in, to_text
+from .._api_types import JsonObject
+from .._events import as_text, object_in, to_text
 from ._scalars import is_model
 from ._shapes import to_json
 

@@ -12,9 +12,9 @@ from langgraph.checkpoint.base import BaseCheckpointSaver, Checkpoint, Checkpoin
 from langgraph.constants import START
 from langgraph.pregel import Pregel
 
+from .._api_types import JsonObject
 from .._cluster._history import has_deleted_runs, read_first_messages
 from .._errors import RunlogError
-from .._events import JsonObject
 from ._checkpoint_import_messages import read_turns, said_in
 from ._checkpoint_import_overlap import overlap_of
 from ._checkpointer import Saver

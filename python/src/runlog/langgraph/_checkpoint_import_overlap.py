@@ -4,8 +4,8 @@ from collections.abc import Sequence
 from itertools import pairwise
 from typing import NamedTuple
 
+from .._api_types import JsonObject
 from .._errors import RunlogError
-from .._events import JsonObject
 from ._checkpoint_import_messages import OldTurns, Said, said_in
 
 _PAIR = 3  # a pair outweighs a user message that both sides skip because they have different texts for it

@@ -26,8 +26,9 @@ from langgraph.errors import GraphBubbleUp, GraphInterrupt
 from langgraph.prebuilt.tool_node import ToolCallRequest
 from langgraph.types import Command, Interrupt
 
+from .._api_types import JsonObject
 from .._call_ids import logged_id
-from .._events import INTERRUPTED, JsonObject
+from .._events import INTERRUPTED
 from .._records._failures import (
     error_members,
     failed_result,

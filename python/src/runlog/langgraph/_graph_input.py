@@ -5,6 +5,7 @@ from typing import Any
 
 from langchain_core.messages import AIMessage, BaseMessage, HumanMessage, ToolMessage
 
+from .._api_types import JsonObject
 from .._call_ids import logged_id, provider_id
 from .._conversation import (
     ATTACHMENT_PLACEHOLDER,
@@ -14,7 +15,7 @@ from .._conversation import (
     source_of,
     with_placeholders,
 )
-from .._events import JsonObject, as_text, parse_object
+from .._events import as_text, parse_object
 from ._message_lookup import calls_in
 
 _BLOCK_TYPES = {"image": "image", "audio": "audio", "video": "video", "document": "file"}

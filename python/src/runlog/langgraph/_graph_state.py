@@ -4,8 +4,8 @@ from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass
 
+from .._api_types import JsonObject
 from .._errors import RunlogError
-from .._events import JsonObject
 from ._private_api import INTERRUPT, RESUME
 from ._record_format import Operation, Stored
 

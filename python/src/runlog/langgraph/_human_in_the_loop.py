@@ -9,8 +9,9 @@ from typing import Any
 
 from langgraph.prebuilt.tool_node import ToolCallRequest
 
+from .._api_types import JsonObject
 from .._errors import RunlogError
-from .._events import JsonObject, parse_object
+from .._events import parse_object
 from ._message_lookup import member_of
 from ._resume_values import Answers, are_equal, consent_in
 

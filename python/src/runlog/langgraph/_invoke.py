@@ -14,12 +14,13 @@ from langgraph.pregel import Pregel
 from langgraph.types import Command, Interrupt, StreamMode
 from pydantic import BaseModel
 
+from .._api_types import JsonObject
 from .._approval_payload import denies
 from .._call_ids import logged_id
 from .._cluster._run_reads import find_run
 from .._conversation import MISSING_RESULT, without_untrusted
 from .._durations import timeout_of
-from .._events import CANCELLED, INTERRUPTED, TIMED_OUT, JsonObject, needs_metadata, result_event, with_metadata
+from .._events import CANCELLED, INTERRUPTED, TIMED_OUT, needs_metadata, result_event, with_metadata
 from .._option_names import flag_of, with_checked_options
 from .._rejected_attachments import read_rejected
 from .._run import Run

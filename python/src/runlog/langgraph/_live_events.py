@@ -12,8 +12,9 @@ from langchain_core.outputs import ChatGeneration, LLMResult
 from langgraph.constants import START, TAG_NOSTREAM
 from langgraph.errors import ParentCommand
 
+from .._api_types import JsonObject
 from .._call_ids import logged_id
-from .._events import CANCELLED, INTERRUPTED, TIMED_OUT, JsonObject, of_subagent, result_event
+from .._events import CANCELLED, INTERRUPTED, TIMED_OUT, of_subagent, result_event
 from .._lease._live_message import LiveMessage
 from .._steps._execution import Execution
 from ._graph_input import is_call

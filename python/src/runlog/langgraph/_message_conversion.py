@@ -10,8 +10,9 @@ from typing import Any, NamedTuple
 from langchain_core.messages import AIMessage, BaseMessage, ToolMessage
 from pydantic import BaseModel
 
+from .._api_types import JsonObject
 from .._call_ids import id_metadata, logged_id
-from .._events import JsonObject, as_text, call_events, to_text
+from .._events import as_text, call_events, to_text
 
 
 class Call(NamedTuple):

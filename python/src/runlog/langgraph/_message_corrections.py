@@ -7,7 +7,8 @@ calls that start again can change only the newest things. Every other change nee
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
-from .._events import WITHDRAWN, JsonObject, call_events, text_start, to_bytes, withdrawal_events
+from .._api_types import JsonObject
+from .._events import WITHDRAWN, call_events, text_start, to_bytes, withdrawal_events
 from ._graph_input import is_call, is_subagents, parts_of, writer_of
 from ._message_conversion import Call, Shown
 

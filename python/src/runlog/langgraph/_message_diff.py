@@ -12,8 +12,8 @@ from langchain_core.messages import BaseMessage, RemoveMessage, convert_to_messa
 from langgraph.graph.message import REMOVE_ALL_MESSAGES
 from langgraph.types import Overwrite
 
+from .._api_types import JsonObject
 from .._call_ids import logged_id
-from .._events import JsonObject
 from ._hidden_messages import Withheld
 from ._human_in_the_loop import EDITS
 from ._message_conversion import Shown, shown_of, text_of

@@ -5,8 +5,9 @@ from typing import Any
 
 from langchain_core.messages import BaseMessage
 
+from .._api_types import JsonObject
 from .._cluster._run_reads import find_run, read_other_events
-from .._events import WITHDRAWN, JsonObject
+from .._events import WITHDRAWN
 from ._graph_input import is_answer, writer_of
 from ._state_store import Store
 from ._subagents import is_workers

@@ -14,7 +14,8 @@ from typing import Any
 
 from langchain_core.messages import BaseMessage, ToolMessage
 
-from .._events import INTERRUPTED, JsonObject
+from .._api_types import JsonObject
+from .._events import INTERRUPTED
 from ._checkpointer import Saver
 from ._graph_input import result_for
 from ._graph_state import GraphState

@@ -17,11 +17,11 @@ from typing import Any, Protocol
 from langchain_core.callbacks import BaseCallbackHandler
 from langgraph.errors import GraphInterrupt
 
+from .._api_types import JsonObject
 from .._context._change_tracker import context_lost
 from .._context._snapshot import snapshot
 from .._context._snapshot_diff import apply_changes, changes_between
 from .._context._values import Unstorable
-from .._events import JsonObject
 from ._live_events import node_namespace
 from ._private_api import ERROR, INTERRUPT
 from ._record_format import Operation, Stored, Value

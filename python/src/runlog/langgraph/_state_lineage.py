@@ -4,9 +4,9 @@ from collections import defaultdict
 from collections.abc import Collection
 from typing import Any
 
+from .._api_types import JsonObject
 from .._cluster._run_reads import find_run, read_events, read_thread_step_records, record_content
 from .._errors import RunlogError
-from .._events import JsonObject
 from .._steps._execution import Execution
 from ._resume_values import Answers, answers_in
 

@@ -5,10 +5,11 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
+from .._api_types import JsonObject
 from .._cluster._nodes import run_path
 from .._decisions import read_decisions
 from .._errors import RunlogError
-from .._events import JsonObject, step_record, to_bytes
+from .._events import step_record, to_bytes
 from .._steps._execution import Execution
 from ._graph_state import GraphState
 from ._hidden_messages import Withheld

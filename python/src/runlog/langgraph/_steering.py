@@ -5,8 +5,8 @@ from typing import Any
 from langchain_core.messages import BaseMessage
 from langgraph.checkpoint.base import Checkpoint
 
+from .._api_types import JsonObject
 from .._conversation import new_messages
-from .._events import JsonObject
 from .._step import current_step
 from .._steps._wait_steps import take_inbox
 from ._graph_input import human_message

@@ -15,7 +15,8 @@ from typing import Any
 from langchain_core.messages import BaseMessage
 from langgraph.pregel import Pregel
 
-from .._events import JsonObject, dicts_in, object_in
+from .._api_types import JsonObject
+from .._events import dicts_in, object_in
 from ._graph_input import is_answer, is_subagents
 
 Graph = Pregel[Any, Any, Any, Any]

@@ -10,7 +10,8 @@ from langchain_core.callbacks import BaseCallbackHandler
 from langchain_core.messages import AIMessage, BaseMessage
 from langchain_core.outputs import LLMResult
 
-from .._events import JsonObject, step_record, without_none
+from .._api_types import JsonObject
+from .._events import step_record, without_none
 from .._records._exception_codec import cause_of
 from .._records._failures import attempt_members
 from .._rejected_attachments import prompt_mark_of

@@ -5,8 +5,8 @@ from dataclasses import dataclass, field
 from typing import Any
 from urllib.parse import unquote
 
+from .._api_types import JsonObject
 from .._call_ids import logged_id
-from .._events import JsonObject
 from .._records._scope_history import name_of, scope_of
 from .._records._unfinished_steps import EarlierStep
 from ._interrupt_isolation import interrupt_id

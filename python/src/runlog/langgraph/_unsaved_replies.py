@@ -9,9 +9,10 @@ from collections import defaultdict
 from collections.abc import Collection
 from itertools import takewhile
 
+from .._api_types import JsonObject
 from .._cluster._nodes import run_path
 from .._cluster._run_reads import read_other_events
-from .._events import WITHDRAWN, JsonObject, withdrawal_events
+from .._events import WITHDRAWN, withdrawal_events
 from .._lease._live_message import LiveMessage
 from .._steps._execution import Execution
 from ._graph_input import writer_of

@@ -12,7 +12,7 @@ from langchain_core.callbacks import BaseCallbackHandler
 from langgraph.checkpoint.base import PendingWrite
 from langgraph.types import Send
 
-from .._events import JsonObject
+from .._api_types import JsonObject
 from ._live_events import node_namespace
 from ._private_api import NO_TASK
 from ._state_store import Store

@@ -4,7 +4,8 @@ import contextlib
 import json
 from collections.abc import Iterator
 
-from .._events import JsonObject, to_text
+from .._api_types import JsonObject
+from .._events import to_text
 from ._built_in_tools import is_built_in_block
 from ._live_events import SIGNED_AFTER, SIGNED_WITH
 from ._signed_thinking import digest_of, setup_of

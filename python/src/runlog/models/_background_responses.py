@@ -3,7 +3,7 @@
 Each retrieval is a step, and the first one with the end puts the answer into the conversation.
 """
 
-from .._events import JsonObject
+from .._api_types import JsonObject
 from .._steps._execution import Execution
 from ._step_names import earlier_answers
 

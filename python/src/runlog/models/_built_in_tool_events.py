@@ -7,8 +7,9 @@ in its own append. The next host stores those that are missing.
 import re
 from typing import Any
 
+from .._api_types import JsonObject
 from .._errors import RunlogError
-from .._events import JsonObject, as_text, call_events, result_event, to_text
+from .._events import as_text, call_events, result_event, to_text
 from .._step import Attempt
 from .._steps._execution import Execution
 from ._built_in_tools import Extra, extras_of

@@ -8,7 +8,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
-from .._events import JsonObject, dicts_in
+from .._api_types import JsonObject
+from .._events import dicts_in
 from ._wire import Wire, objects_in, without
 
 # The members of an item of Responses that are no arguments.

@@ -3,7 +3,8 @@
 from collections.abc import Iterator
 from typing import Any
 
-from .._events import JsonObject, as_text, object_in, parse_object, to_text
+from .._api_types import JsonObject
+from .._events import as_text, object_in, parse_object, to_text
 from ._stream_frames import DeltaForm
 from ._wire import (
     Call,

@@ -9,8 +9,8 @@ from contextlib import suppress
 from email.utils import parsedate_to_datetime
 from typing import Any, NamedTuple
 
+from .._api_types import JsonObject
 from .._errors import STEP_TIMEOUT, StepFailed, describe
-from .._events import JsonObject
 from ._request import ModelRequest
 
 _REFUSED = "model_refused"

@@ -6,7 +6,8 @@ import re
 from collections.abc import Iterator
 from typing import Any
 
-from .._events import JsonObject, to_text
+from .._api_types import JsonObject
+from .._events import to_text
 from ._built_in_tools import is_built_in_part
 from ._stream_frames import DeltaForm
 from ._wire import Call, Input, Result, SentCall, SentReply, Wire, id_in, objects_in, sum_of, texts_of, update, without

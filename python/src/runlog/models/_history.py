@@ -4,8 +4,8 @@ import asyncio
 import hashlib
 from typing import Any, Literal, get_args
 
+from .._api_types import JsonObject
 from .._cluster._prompt import read_prompt
-from .._events import JsonObject
 from .._rejected_attachments import files_in, read_ahead, read_rejected
 from .._run import Run
 from .._steps._execution import Execution

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Hashable
 
-from .._events import JsonObject
+from .._api_types import JsonObject
 from .._lease._live_message import LiveMessage
 from .._step import Attempt
 

@@ -6,9 +6,9 @@ from collections.abc import Awaitable, Callable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 
+from .._api_types import JsonObject
 from .._call_ids import logged_id, without_suffix
 from .._errors import RunlogError
-from .._events import JsonObject
 from .._rejected_attachments import prompt_mark_of
 from .._retry import Backoff
 from .._run import Run

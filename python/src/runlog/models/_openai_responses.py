@@ -3,7 +3,8 @@
 from collections.abc import Iterator
 from typing import Any
 
-from .._events import JsonObject, as_text, to_text
+from .._api_types import JsonObject
+from .._events import as_text, to_text
 from ._built_in_tools import is_built_in_item
 from ._stream_frames import DeltaForm
 from ._wire import Call, Input, Result, SentCall, SentReply, Wire, id_in, objects_in, openai_tokens, text_of, texts_of

@@ -4,12 +4,13 @@ import asyncio
 from contextlib import suppress
 from typing import NamedTuple
 
+from .._api_types import JsonObject
 from .._approval_payload import denies, has_approved_value
 from .._call_ids import logged_id, without_suffix
 from .._cluster._nodes import run_path
 from .._decisions import Decision, read_decisions
 from .._errors import RunlogError, StepFailed
-from .._events import JsonObject, result_event
+from .._events import result_event
 from .._step import Step
 from .._steps._execution import Execution
 from .._steps._function_step import perform

@@ -7,8 +7,8 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from typing import Any
 
+from .._api_types import JsonObject
 from .._errors import describe
-from .._events import JsonObject
 from ._background_responses import is_unfinished
 from ._failures import Reply, ids_in, refusal, reported, unanswered
 from ._live_events import Display

@@ -6,7 +6,8 @@ import re
 from collections.abc import Iterable
 from typing import Any, NamedTuple
 
-from .._events import JsonObject, dicts_in, parse_object
+from .._api_types import JsonObject
+from .._events import dicts_in, parse_object
 from ._anthropic import Anthropic
 from ._chat_completions import Chat
 from ._gemini import Gemini

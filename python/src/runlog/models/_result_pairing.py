@@ -7,9 +7,10 @@ import json
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from .._api_types import JsonObject
 from .._call_ids import logged_id, without_suffix
 from .._errors import RunlogError
-from .._events import JsonObject, result_event
+from .._events import result_event
 from .._lease._run_writer import REJECTIONS
 from .._steps._execution import Execution
 from .._steps._scope import escape

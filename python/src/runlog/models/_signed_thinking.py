@@ -13,7 +13,8 @@ import json
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
-from .._events import JsonObject, object_in
+from .._api_types import JsonObject
+from .._events import object_in
 from .._steps._execution import Execution
 from ._live_events import SIGNED_AFTER, SIGNED_WITH
 from ._wire import objects_in, text_of, without

@@ -12,8 +12,8 @@ import time
 from collections import Counter
 from typing import NamedTuple
 
+from .._api_types import JsonObject
 from .._errors import RunlogError
-from .._events import JsonObject
 from .._records._journal import Journal
 from .._records._model_calls import Replies, is_model_call
 from .._records._scope_history import entries_of

@@ -9,7 +9,7 @@ import zlib
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
-from .._events import JsonObject
+from .._api_types import JsonObject
 
 _LABELS = r"\.(role|id|type|index|format|channel|closed|thought)$"  # servers repeat these beside each delta
 _NOTHING = "(?!)"

@@ -5,7 +5,8 @@ import re
 from collections.abc import Iterable
 from typing import Any, NamedTuple
 
-from .._events import JsonObject, object_in
+from .._api_types import JsonObject
+from .._events import object_in
 from ._wire import Input, Result, SentCall, SentReply, key_of, objects_in
 
 _DATA_URL = re.compile(r"data:([^;,]+)[^,]*;base64,")

@@ -9,10 +9,11 @@ from collections.abc import Iterator
 from datetime import timedelta
 from typing import Any
 
+from .._api_types import JsonObject
 from .._deprecated import deprecated
 from .._durations import timeout_of
 from .._errors import RunlogError, StepFailed, describe
-from .._events import JsonObject, parse_object
+from .._events import parse_object
 from .._option_names import flag_of, with_checked_methods
 from .._retry import Backoff, Retry
 from .._run import Run

@@ -7,7 +7,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, ClassVar, NamedTuple
 
-from .._events import JsonObject
+from .._api_types import JsonObject
 from ._live_events import Display
 from ._stream_frames import DeltaForm
 

@@ -7,13 +7,14 @@ from typing import Any, NamedTuple
 
 from agents import Agent, RunResult, RunState, ToolApprovalItem
 
+from .._api_types import JsonObject
 from .._call_ids import logged_id
 from .._context._snapshot import snapshot
 from .._context._snapshot_diff import apply_changes, changes_between
 from .._context._values import Unstorable
 from .._decisions import Decision, outdated_error
 from .._errors import RunlogError
-from .._events import JsonObject, object_in
+from .._events import object_in
 from .._run import Run
 from .._step import Step
 from .._steps._function_step import perform

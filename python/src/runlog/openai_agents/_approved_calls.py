@@ -2,10 +2,11 @@
 
 from agents import ToolApprovalItem
 
+from .._api_types import JsonObject
 from .._call_ids import find_call, without_suffix
 from .._decisions import Decision, outdated_error, reviewed_call, skipped_call_error
 from .._errors import RunlogError
-from .._events import JsonObject, object_in, parse_object
+from .._events import object_in, parse_object
 from .._steps._execution import Execution
 
 

@@ -10,9 +10,9 @@ from typing import Any
 from agents import Model, ModelResponse
 from agents.items import TResponseStreamEvent
 
+from .._api_types import JsonObject
 from .._call_ids import open_call_ids, without_suffix
 from .._errors import StepFailed
-from .._events import JsonObject
 from .._rejected_attachments import prompt_mark_of
 from .._retry import Backoff
 from .._runtime._user_functions import in_loop

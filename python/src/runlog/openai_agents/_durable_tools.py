@@ -7,8 +7,9 @@ from agents import FunctionTool, Usage, default_tool_error_function
 from agents.tool import ToolErrorFunction
 from agents.tool_context import ToolContext
 
+from .._api_types import JsonObject
 from .._errors import STEP_TIMEOUT, Exited, StepFailed, StepInterrupted
-from .._events import INTERRUPTED, TIMED_OUT, JsonObject
+from .._events import INTERRUPTED, TIMED_OUT
 from .._runtime._process_exit import contained
 from .._runtime._user_functions import awaited
 from .._step import Attempt

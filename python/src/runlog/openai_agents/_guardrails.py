@@ -10,7 +10,7 @@ from agents import (
     ToolGuardrailFunctionOutput,
 )
 
-from .._events import JsonObject
+from .._api_types import JsonObject
 from .._runtime._user_functions import awaited, in_loop
 from .._step import Attempt
 from .._steps._scope import escape

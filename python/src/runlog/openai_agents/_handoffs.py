@@ -6,7 +6,7 @@ from typing import Any
 
 from agents import Agent, Handoff, HandoffInputData, RunContextWrapper
 
-from .._events import JsonObject
+from .._api_types import JsonObject
 from .._runtime._user_functions import awaited
 from .._step import Attempt
 from .._steps._scope import escape

@@ -5,10 +5,11 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from .._api_types import JsonObject
 from .._call_ids import find_call, provider_id, without_suffix
 from .._cluster._history import read_branch
 from .._conversation import MISSING_RESULT, readable_messages, source_of
-from .._events import JsonObject, has_summary
+from .._events import has_summary
 from .._steps._execution import Execution
 from ._model_reply import as_input
 from ._private_api import FAKE_RESPONSES_ID

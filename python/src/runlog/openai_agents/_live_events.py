@@ -6,8 +6,9 @@ from typing import Any
 
 from agents import MessageOutputItem, RunResult
 
+from .._api_types import JsonObject
 from .._call_ids import logged_id
-from .._events import JsonObject, as_text, result_event
+from .._events import as_text, result_event
 from .._step import Attempt, Step
 from .._steps._execution import Execution
 from .._steps._function_step import perform

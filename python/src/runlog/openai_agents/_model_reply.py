@@ -9,8 +9,9 @@ from agents.items import TResponseOutputItem, TResponseStreamEvent
 from openai.types.responses import Response, ResponseCompletedEvent, ResponseOutputItemDoneEvent, ResponseUsage
 from openai.types.responses.response_usage import InputTokensDetails, OutputTokensDetails
 
+from .._api_types import JsonObject
 from .._call_ids import id_metadata, logged_id
-from .._events import JsonObject, without_none
+from .._events import without_none
 from .._lease._live_message import LiveMessage
 from .._step import Attempt
 from .._steps._execution import Execution

@@ -6,8 +6,8 @@ from typing import Any
 from agents import Model, ModelBehaviorError, ModelResponse
 from agents.items import TResponseOutputItem
 
+from .._api_types import JsonObject
 from .._breaks import is_broken_stream
-from .._events import JsonObject
 from ._model_reply import answer_value, tokens_of, turn_of
 from ._private_api import chunk_reader, turn_decision
 

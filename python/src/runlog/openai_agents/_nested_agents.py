@@ -13,8 +13,8 @@ from agents import Agent, ModelResponse, RunResult, RunState
 from agents.items import TResponseStreamEvent
 from pydantic_core import to_json
 
+from .._api_types import JsonObject
 from .._errors import StepInterrupted
-from .._events import JsonObject
 from .._runtime._threads import context_of_caller
 from .._steps._execution import Execution
 from .._steps._scope import escape

@@ -3,9 +3,9 @@
 import asyncio
 from typing import NamedTuple
 
+from .._api_types import JsonObject
 from .._cluster._run_reads import read_step_records
 from .._decisions import Decision, outdated_error, read_decisions
-from .._events import JsonObject
 from .._steps._execution import Execution
 
 STEP = "%approvals"

@@ -8,7 +8,7 @@ from typing import Any
 from agents import Agent, RunState
 from pydantic_core import to_jsonable_python
 
-from .._events import JsonObject
+from .._api_types import JsonObject
 from ._agent_discovery import team_of
 from ._private_api import inner_results, original_input
 

@@ -8,10 +8,10 @@ from typing import Any, TypeVar
 
 from agents import Agent, RunConfig
 
+from .._api_types import JsonObject
 from .._call_ids import logged_id
 from .._context._change_tracker import keeper_of
 from .._errors import StepFailed
-from .._events import JsonObject
 from .._runtime._user_functions import in_loop
 from .._step import Attempt, Step
 from .._steps._execution import Execution

@@ -7,8 +7,9 @@ from typing import Any
 from agents import FunctionTool, ItemHelpers, ToolOutputFileContent, ToolOutputImage, ToolOutputText, UserError
 from openai.types.responses import ResponseFunctionToolCall
 
+from .._api_types import JsonObject
 from .._context._values import Unstorable, decode, encode
-from .._events import JsonObject, to_bytes, to_text
+from .._events import to_bytes, to_text
 from ._private_api import output_schema_of
 
 HELD = "%held"

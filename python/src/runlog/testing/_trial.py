@@ -9,9 +9,9 @@ from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Any, cast
 
+from .._api_types import JsonObject
 from .._client import Client
 from .._errors import describe
-from .._events import JsonObject
 from .._run import Agent, Run, with_typed_input
 from .._runtime._threads import context_of_caller
 from .._runtime._user_functions import awaited

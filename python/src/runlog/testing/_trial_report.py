@@ -7,8 +7,8 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from .._api_types import JsonObject
 from .._errors import describe
-from .._events import JsonObject
 from ._effects import Effects
 from ._trial import Trial
 

@@ -1,0 +1,168 @@
+"""The shapes of the HTTP API's JSON that the package reads and writes. `_answers` has those that users see.
+
+docs/openapi.yaml describes the API in full. Each type here lists only the fields that the package uses. They are plain
+dicts at run time, and nothing validates them. A field of a type with `total=False` can be missing, for example in the
+response of an older node. Times are milliseconds.
+"""
+
+from typing import Any, TypedDict
+
+JsonObject = dict[str, Any]
+"""An object whose fields are not fixed here, such as an event, a message or a step record."""
+
+Query = dict[str, object]
+"""The parameters of a URL. Those that are None are left out."""
+
+
+class _Producer(TypedDict):
+    producerId: str
+    producerEpoch: int
+    producerSeq: int
+
+
+class AppendNumbers(_Producer, total=False):
+    """What makes an append safe to repeat: its producer's numbers, and the epoch of the run's lease, if it has one."""
+
+    runEpoch: int
+
+
+class AppendResult(TypedDict, total=False):
+    """The result of an append, alone or as a line of a batch."""
+
+    firstOffset: int
+    tail: int
+    duplicate: bool
+    cancelRequested: bool
+
+
+class EventEnvelope(TypedDict):
+    """A stored event with its position in the run."""
+
+    offset: int
+    epoch: int
+    time: int
+    event: JsonObject
+
+
+class _EventsPage(TypedDict):
+    events: list[EventEnvelope]
+    tail: int
+    ended: bool
+
+
+class EventsPage(_EventsPage, total=False):
+    """GET /v1/runs/{id}/events."""
+
+    next: int
+
+
+StepRecordRow = tuple[int, int, int, JsonObject]
+"""The offset, the epoch, the time and the content of a step record. At run time it is a JSON array, and so a list."""
+
+
+class _RecordsPage(TypedDict):
+    records: list[list[object] | EventEnvelope]
+    """Rows, or envelopes from an older node."""
+    next: int
+    tail: int
+
+
+class RecordsPage(_RecordsPage, total=False):
+    """GET /v1/runs/{id}/records. Only the first page has the fields about other runs."""
+
+    earlier: list[JsonObject]
+    retried: list[JsonObject]
+    retriedCalls: list[str]
+    retriedResults: list[str]
+
+
+class ThreadRecord(EventEnvelope):
+    """A step record in GET /v1/threads/{id}/records."""
+
+    runId: str
+
+
+class _ChangesPage(TypedDict):
+    changes: list[JsonObject]
+    tail: int
+
+
+class ChangesPage(_ChangesPage, total=False):
+    """GET /v1/changes."""
+
+    next: int
+
+
+class _ThreadPage(TypedDict):
+    runs: list[JsonObject]
+    """The newest first."""
+    interrupts: list[JsonObject]
+    cursor: str
+
+
+class ThreadPage(_ThreadPage, total=False):
+    """GET /v1/threads/{id}, without its messages."""
+
+    activeRun: JsonObject | None
+    nextCursor: str
+
+
+class LeasedRun(TypedDict, total=False):
+    """A run as its new host gets it from a claim, a creation or an acquisition."""
+
+    runId: str
+    threadId: str
+    epoch: int
+    holder: str
+    ended: bool
+    agent: str
+    metadata: JsonObject
+    limit: JsonObject
+    createdBy: JsonObject
+    firstRunId: str
+    retryOf: str
+    callerRunId: str
+    callerStatus: str
+    scheduledAt: int
+
+    # The cluster's time, for `Clock`.
+    now: int | None
+    clock: int | None
+    leaps: int | None
+    skippedMs: int | None
+
+    # Only a claim has the others. With them, the host of a new run need not read it.
+    instance: str
+    waitedMs: int
+    stayMs: int | None
+    tail: int
+    input: JsonObject
+    messages: list[JsonObject]
+    runIds: list[str]
+    records: list[JsonObject]
+    earlier: list[JsonObject]
+
+
+class LeaseRef(TypedDict):
+    """Names one lease of a run."""
+
+    runId: str
+    epoch: int
+
+
+class ClaimResponse(TypedDict, total=False):
+    """POST /v1/claims. Before a takeover, it names the `expired` leases, and has a `confirmation` to send back."""
+
+    runs: list[JsonObject]
+    waitedMs: int
+    expired: list[LeaseRef]
+    confirmation: str
+
+
+class Renewal(TypedDict, total=False):
+    """The result for one run in PUT /v1/leases. Unless it is `ok`, `code` says why the lease is lost."""
+
+    runId: str
+    ok: bool
+    code: str
+    cancelRequested: bool
