@@ -1,4 +1,5 @@
-// runlog for JavaScript: record the steps or the events of an agent, follow a run, take over a run whose host died.
+// The main entry point of runlog for JavaScript. Its client adds the work of a host to the frontend's client: it
+// records the steps or the events of an agent, serves queued runs, and takes over runs whose host has died.
 import { agentOf, defineAgent, isDeclared } from "./src/client/typed-agent.js";
 import { PageClient } from "./src/client/frontend-client.js";
 import { readQuestion } from "./src/cluster/history.js";
@@ -30,11 +31,11 @@ export { PublicError, RunlogError, StepFailed, StepInterrupted, currentRun, defi
 /** @typedef {import("./src/hosting/serve.js").Options & { prefix: string }} Served */
 /** @typedef {(context: ServeContext<any, any>) => any} Answer */
 
-/** A claim sends this for a larger `maxTakeovers`, such as Infinity. */
+/** A claim sends this number instead of a larger `maxTakeovers`, such as Infinity. */
 const mostTakeovers = 1_000_000;
-/** The time of a drain. Kubernetes waits 30 s. */
+/** The default time limit of a drain. Kubernetes waits 30 s before it kills a process. */
 const defaultWithinMs = 25_000;
-/** The cluster waits this long for the answer to a wake. */
+/** The cluster waits this long for the response to a wake, which is the webhook that starts a serverless host. */
 const longestInvocationMs = 3_600_000;
 
 /**
@@ -51,26 +52,26 @@ export class Runlog extends PageClient {
   /** Whether `drain` was called. The process is about to stop, so it never claims again. */
   #drained = false;
   /**
-   * The calls of `serve`, each with its end.
+   * The calls of `serve` in progress, each with a promise for its end.
    * @type {Map<Serving, Promise<void>>}
    */
   #servings = new Map();
-  /** The number of calls of `record` that do not have their run yet. */
+  /** The number of calls of `record` that are still acquiring their run. */
   #acquiring = 0;
-  /** Resolves when all calls of `close` so far have given their runs up. */
+  /** Resolves when all calls of `close` so far have released their runs. */
   #closed = Promise.resolve();
   /** The options of a host. The client of an invocation gets them, too. */
   #settings;
   #wakes;
   /**
-   * The clients of the invocations of `handler` that have not ended.
+   * Each invocation of `handler` has a client of its own. These are the clients of the invocations in progress.
    * @type {Set<Runlog>}
    */
   #invocations = new Set();
-  /** Whether this is such a client. */
+  /** Whether this is the client of one invocation of `handler`. */
   #isInvocation;
   /**
-   * The client that the program has made.
+   * The client that the program has created. For the client of an invocation, that is its parent.
    * @type {Runlog}
    */
   #root;
@@ -137,11 +138,11 @@ export class Runlog extends PageClient {
   }
 
   /**
-   * Calls an agent for a run that this process has.
+   * Calls an agent for a run whose lease this process holds, and records the run.
    * @param {Hold} hold
-   * @param {any} source
+   * @param {any} source an agent, or a source of events
    * @param {RecordOptions} options
-   * @param {(steps: Steps) => Promise<object>} [more] returns further members of the agent's context
+   * @param {(steps: Steps) => Promise<object>} [more] returns further properties of the agent's context
    */
   _start(hold, source, options, more) {
     const unfollow = onAbort(options.signal, (cause) => hold.stop(givenUp(cause)));
@@ -151,6 +152,7 @@ export class Runlog extends PageClient {
       threadId: hold.threadId,
       retryOf: hold.retryOf,
     });
+    // The cluster counts the takeovers of a run that a claim has assigned.
     const maxTakeovers = hold.served ? Infinity : this.#settings.maxTakeovers;
     const maxCutOffs = this.#isInvocation ? this.#settings.maxTakeovers : Infinity;
     const steps = new Steps(this._nodes, hold, {
@@ -240,7 +242,7 @@ export class Runlog extends PageClient {
   }
 
   /**
-   * Returns the options that `serve` and `handler` have in common.
+   * Checks and returns the options that `serve` and `handler` have in common.
    * @param {"serve" | "handler"} method
    * @param {unknown} answer
    * @param {ServeOptions<Named>} given
@@ -292,7 +294,8 @@ export class Runlog extends PageClient {
   }
 
   /**
-   * Includes the other invocations, because an expired lease makes the cluster wake this process again.
+   * Reports whether this process still works under a lease. It also checks the other invocations, because an expired
+   * lease makes the cluster wake this process again.
    * @param {import("./src/lease/claims.js").Lease} lease
    */
   #worksUnder(lease) {
@@ -304,7 +307,7 @@ export class Runlog extends PageClient {
    * do, because the platform can then freeze the process.
    * @param {Answer} answer
    * @param {Served} options
-   * @param {{ arrivedAt: number, workMs: number, withinMs: number }} times the first is from `performance.now`
+   * @param {{ arrivedAt: number, workMs: number, withinMs: number }} times `arrivedAt` is from `performance.now`
    */
   async #work(answer, { onEnd, ...options }, { arrivedAt, workMs, withinMs }) {
     const end = arrivedAt + workMs;
@@ -348,7 +351,10 @@ export class Runlog extends PageClient {
     );
   }
 
-  /** @param {number} withinMs */
+  /**
+   * Lets the runs of this client finish their steps, and then releases them.
+   * @param {number} withinMs
+   */
   async #drain(withinMs) {
     const draining = this.#draining;
     draining.abort();
@@ -364,7 +370,7 @@ export class Runlog extends PageClient {
     if (this.#isInvocation) for (const hold of this._leases.all) hold.isCutOff = !hold.signal.aborted;
     const closed = draining === this.#draining ? this.#close() : this.#closed;
     if (await endsInTime(closed, end - performance.now(), () => this._leases.kept.length)) return;
-    for (const hold of this._leases.kept) hold.abandon?.(); // the hold can be from an older copy of this package
+    for (const hold of this._leases.kept) hold.abandon?.(); // it can be from an older copy of this package
     for (const serving of this.#servings.keys()) serving.abandon();
   }
 

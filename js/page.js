@@ -1,4 +1,4 @@
-// runlog for web pages: the client without the code of a host. page.d.ts describes these names.
+// runlog for frontends: the client without the code of a host. page.d.ts describes these names.
 import { PageClient } from "./src/client/frontend-client.js";
 
 export { defineAgent } from "./src/client/typed-agent.js";

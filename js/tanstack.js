@@ -13,7 +13,7 @@ export { tailChunks, toChatMessages } from "./src/tanstack/chunks.js";
 export { invoke } from "./src/tanstack/invoke.js";
 
 /**
- * Returns what TanStack AI's middleware and transports take. tanstack.d.ts describes it.
+ * Returns the stores, locks and run logs for TanStack AI's middleware and transports. tanstack.d.ts describes them.
  * @param {string | readonly string[] | import("./index.js").Runlog} urls
  * @param {import("./index.js").Options & { prefix?: string }} [given]
  */

@@ -1,4 +1,6 @@
-/** A refusal of runlog or of this package. `code` says which one. */
+// The error class of this package, and helpers that handle errors by their code.
+
+/** An error of the cluster or of this package. `code` says which one. `problem` is the body of a node's response. */
 export class RunlogError extends Error {
   /**
    * @param {string} code
@@ -26,7 +28,7 @@ export function hasCode(error, ...codes) {
 }
 
 /**
- * Returns a function for `catch`. It gives a value in place of the errors with these codes.
+ * Returns a function for `catch`. It turns the errors with these codes into a value, and rejects with all others.
  * @type {<T>(value: T, ...codes: string[]) => (error: unknown) => T | Promise<never>}
  */
 export const fallback =

@@ -1,4 +1,4 @@
-// The events that steps store. The packages for Go and Python store the same.
+// Builds and recognizes the AG-UI events that steps store. The packages for Go and Python store the same events.
 import { encode, typesKey } from "./value-codec.js";
 
 /**
@@ -14,12 +14,12 @@ const recordSource = "runlog.record";
 
 /**
  * Returns the result of a tool that was cut off or has timed out, and must not run again.
- * @param {string} [code] of its record
+ * @param {string} [code] of the tool's step record
  */
 export const interruptedResult = (code) =>
   `{"status":"interrupted","reason":"${code === timeoutCode ? "timeout" : "host_lost"}"}`;
 
-/** The result of a tool that ran when somebody cancelled the run. The cluster writes the same. */
+/** The result of a tool that was running when somebody cancelled the run. The cluster writes the same text. */
 export const cancelledResult = '{"status":"interrupted","reason":"cancelled"}';
 
 /** @param {any} event */
@@ -55,7 +55,7 @@ export const callEvents = ({ parentMessageId, toolCallId, toolCallName, args, me
 ];
 
 /**
- * Returns the result of a call. A string is stored as it is, and every other value as JSON.
+ * Returns the event with the result of a tool call. A string is stored as it is, and every other value as JSON.
  * @param {string} toolCallId
  * @param {unknown} value
  * @param {Metadata} [metadata]
@@ -77,8 +77,8 @@ export function resultEvent(toolCallId, value, metadata, exact) {
 }
 
 /**
- * The type of the activity with a summary. In a short conversation, it is the member of the metadata that marks the
- * summary.
+ * The type of the activity that contains a summary. In a summarized conversation, it is also the metadata key that
+ * marks the summary.
  */
 export const summaryType = "runlog.summary";
 

@@ -1,10 +1,11 @@
-// What JSON drops without an error. Working programs may have such values, so the package only warns.
+// `JSON.stringify` silently drops getters, and the content of objects such as a Map. This module detects that. It only
+// warns, because working programs may have such values.
 import { warnOnce } from "./warnings.js";
 
 /**
  * Returns a replacer for one call of `JSON.stringify`. It changes nothing, and warns once about each kind of object.
- * @param {string} what names the value
- * @returns {(key: string, member: unknown) => unknown}
+ * @param {string} what names the value in the warning
+ * @returns {(key: string, value: unknown) => unknown}
  */
 export function lossWatcher(what) {
   let hasLostGetters = false; // the parts of such an object often have getters, too
@@ -32,7 +33,8 @@ export function lossWatcher(what) {
 }
 
 /**
- * Names a Map, a Response, an Error and the like. Such objects have a tag, and their content is no member.
+ * Returns the type of an object whose content JSON drops, such as Map, Response or Error. Such an object has a tag of
+ * its own, and its content is not in enumerable properties.
  * @param {object} value
  */
 function emptiedTypeOf(value) {
@@ -45,7 +47,7 @@ function emptiedTypeOf(value) {
 }
 
 /**
- * Names the public getters that JSON does not read. It calls none, because they can throw, or begin work.
+ * Returns the names of the public getters that JSON does not read. It calls none, because they can throw or begin work.
  * @param {object} value
  */
 function lostGettersOf(value) {

@@ -7,7 +7,7 @@
 export const isObject = (value) => typeof value === "object" && value !== null && !Array.isArray(value);
 
 /**
- * Returns the value of a text, if that is JSON.
+ * Parses JSON. It returns undefined if the text is not JSON.
  * @param {string} text
  */
 export function parsed(text) {
@@ -19,7 +19,7 @@ export function parsed(text) {
 }
 
 /**
- * Returns JSON with sorted members, so equal values have the same text.
+ * Returns JSON with sorted fields, so equal values have the same text.
  * @param {unknown} value
  */
 export const canonical = (value) =>

@@ -1,4 +1,4 @@
-// The types that many modules use. `Usage` is that of records, not the public one.
+// The types that many modules use. `Usage` is the type in step records, not the public one.
 import type {
   Agent,
   CallOptions,
@@ -52,7 +52,7 @@ export interface Client extends Runlog {
   readonly _nodes: Nodes;
   readonly _tenant: Tenant;
   readonly _level: Level;
-  /** Calls an agent for a run that this process has. `more` returns further members of its context. */
+  /** Calls an agent for a run whose lease this process holds. `more` returns further properties of its context. */
   _start(
     hold: Hold,
     agent: (context: any) => unknown,

@@ -1,9 +1,11 @@
-// Values as JSON. Beside the text, a list says where the value has something that JSON has no type for.
+// Stores the results of steps as JSON, and restores them. JSON has no type for some values, such as bytes or a BigInt.
+// So `encode` also returns a list with the type and the path of each such value. For example, `{ id: 1n }` becomes
+// `{"id":"1"}` with the list `[["bigint", "id"]]`.
 import { lossWatcher } from "./json-loss.js";
 
 /** @typedef {Array<[type: string, ...path: string[]]>} Types */
 
-/** The key of the types in the metadata of a tool's result. */
+/** The metadata key under which a tool's result has its list of types. */
 export const typesKey = "runlog.types";
 
 const { Buffer } = /** @type {any} */ (globalThis);
@@ -86,7 +88,7 @@ const allEntries = Object.entries(all);
 /**
  * Returns the JSON of a value. Bytes become base64, and a BigInt a string with its digits.
  * @param {unknown} value
- * @param {boolean} [exact] also keeps the types that a framework needs
+ * @param {boolean} [exact] also preserves the types that a framework needs
  * @param {string} [what] names the value in the warning about a part that loses its content
  * @returns {{ json: string, types?: Types }}
  */
@@ -118,8 +120,8 @@ export function encode(value, exact, what) {
 }
 
 /**
- * Returns the value that `encode` has got. It changes `parsed`. It ignores types that it does not know, and those that
- * do not fit the JSON: anybody can write the metadata of a message.
+ * Restores the value that `encode` was given. It modifies `parsed`. Anybody can write the metadata of a message, so it
+ * ignores unknown types, and those that do not fit the JSON.
  * @param {unknown} parsed
  * @param {unknown} [types]
  * @returns {any}
@@ -144,9 +146,9 @@ export function decode(parsed, types) {
 }
 
 /**
- * Returns a copy of a value for another run, whose host may use another language. It refuses what would lose its
- * content.
- * @param {string} what
+ * Returns a JSON copy of a value for another run, whose host may use another language. It throws if a part of the value
+ * would lose its content.
+ * @param {string} what names the value in the error
  * @param {unknown} value
  * @returns {unknown}
  */

@@ -1,3 +1,5 @@
+// Implements `ask`, which creates a run that waits until a host claims it. The request has an idempotency key, so a
+// retry creates no second run.
 import { copiesOf } from "../cluster/conversation-cache.js";
 import { claimsLevel, endingsLevel, jobsLevel } from "../cluster/levels.js";
 import { isTransient } from "../cluster/nodes.js";
@@ -13,6 +15,7 @@ import { attachmentsOf, checkAttachments, naming } from "./input-attachments.js"
 
 /** @typedef {import("../../index.js").AskOptions<Named>} AskOptions */
 
+/** The values of `onBusy` that put a run into the queue of its thread. */
 const queueing = ["enqueue", "interrupt"];
 
 /**
@@ -64,7 +67,7 @@ export async function ask(
 }
 
 /**
- * askAsAllowed is `ask` for a page. If its ticket has another `onBusy`, that value applies.
+ * Calls `ask` for a frontend. If its ticket fixes another value of `onBusy`, that value applies.
  * @param {Client} log
  * @param {object} input
  * @param {import("../types.js").AskOptions} options
@@ -98,7 +101,7 @@ function keyOf(key) {
 const weakKey = (subject) => digest(JSON.stringify([randomUUID(), subject]));
 
 /**
- * Returns the members that say for which host and for how long a run waits. `null` means absent.
+ * Returns the fields that say for which host and for how long a run waits. `null` means absent.
  * @param {AskOptions} options
  */
 function waitingOf({ agent, startAt, limit, onBusy }) {

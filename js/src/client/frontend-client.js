@@ -1,3 +1,5 @@
+// The client for frontends, which the client for hosts (index.js) extends. Its methods check their options and the
+// level of the cluster, translate ids for the tenant, and send the request.
 import { checkFixed } from "../cluster/access.js";
 import { changes, sync } from "../cluster/change-feed.js";
 import { connectBranch, connectThread } from "../cluster/thread-connect.js";
@@ -28,7 +30,7 @@ import { resultOf } from "./run-result.js";
 import { submit } from "./submit.js";
 /** @import { AskOptions, Client, Hit, Named, Options, ScheduleOptions } from "../types.js" */
 
-/** PageClient creates, reads and stops runs, but hosts none. index.d.ts describes its methods. */
+/** Creates, reads and stops runs, but hosts none. index.d.ts describes its methods. */
 export class PageClient {
   #keepWaiting;
   /**
@@ -45,7 +47,7 @@ export class PageClient {
     const { takeoverMs = 60_000, keepWaiting, tenant, ...connection } = checkOptions("runlog", options);
     const parent = urls instanceof PageClient ? urls.#client : undefined;
     this.#keepWaiting = flagOf("keepWaiting", keepWaiting);
-    /** The parts that the other modules of this package use. */
+    /** The other modules of this package use the properties that begin with `_`. So do other copies of the package. */
     this._nodes = parent?._nodes ?? new Nodes(/** @type {string} */ (urls), connection);
     this._tenant = new Tenant(this._nodes, tenant);
     this._level = parent?._level ?? new Level(this._nodes);
@@ -95,7 +97,7 @@ export class PageClient {
       throw wrong("the third argument of schedule", 'an object such as { cron: "@daily" }', options);
     refuseMistakes("schedule", options);
     warnOfEmptied("the input of schedule", input);
-    const { signal, ...members } = options; // the cluster rejects the members that it does not know
+    const { signal, ...members } = options; // the cluster rejects the fields that it does not know
     checkName("cron", members.cron ?? null);
     const json = {
       ...members,
@@ -313,7 +315,7 @@ export class PageClient {
     const { reason, withinMs, signal } = checkOptions("cancel", options);
     await this._nodes
       .json(runPath(this._tenant.inCluster(runId), "/cancel"), { method: "POST", json: { reason, withinMs }, signal })
-      .catch(fallback(null, "run_ended")); // it has its end
+      .catch(fallback(null, "run_ended")); // a run that has ended needs no cancel
   }
 
   /** @type {Client["ticket"]} */

@@ -1,9 +1,9 @@
-// The files in the input of a run.
+// Finds the attached files in the input of a run, and checks their size before they are uploaded.
 import { RunlogError } from "../errors.js";
 
 /** @typedef {{ name: string, base64: string }} Attachment */
 
-/** The largest event. An input is a part of the first event of its run. */
+/** The size limit of an event. An input is a part of the first event of its run. */
 export const inputLimit = 16 << 20;
 
 /**
@@ -31,7 +31,8 @@ export function attachmentsOf(input) {
 }
 
 /**
- * Refuses files that no node accepts. Their upload can take minutes, and a browser may never show the node's answer.
+ * Throws for files that no node accepts. Their upload can take minutes, and a browser may never show the node's
+ * response.
  * @param {Attachment[]} attachments
  */
 export function checkAttachments(attachments) {
@@ -43,7 +44,7 @@ export function checkAttachments(attachments) {
 }
 
 /**
- * Returns the error of a request that was too large for a proxy or a node, with its largest attachment.
+ * Adds the name and size of the largest attachment to the error of a request that was too large for a proxy or a node.
  * @param {RunlogError} error
  * @param {Attachment[]} attachments
  */
@@ -67,6 +68,6 @@ function described(attachments) {
 
 /** @param {Attachment[]} attachments */
 function sizeOf(attachments) {
-  const bytes = (lengthOf(attachments) * 3) / 4;
+  const bytes = (lengthOf(attachments) * 3) / 4; // base64 has four characters for three bytes
   return bytes < 1e6 ? `${Math.ceil(bytes / 1e3)} kB` : `${(bytes / 1e6).toFixed(1)} MB`;
 }

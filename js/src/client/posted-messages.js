@@ -1,4 +1,5 @@
-// Reads what the rule for posted lists needs to know, and cancels what its plan replaces.
+// The requests for a frontend that posts its whole list of messages. conversation/posted-messages-plan.js decides what
+// such a list means, without any I/O. This module reads what that plan needs, and cancels the runs that it replaces.
 import { findBranch } from "../cluster/branches.js";
 import { wasDeleted } from "../cluster/deleted-runs.js";
 import { readBranch, readThread } from "../cluster/history.js";
@@ -11,11 +12,11 @@ import { fallback } from "../errors.js";
 
 /**
  * @template {Version} V
- * @typedef {Object} Reading
+ * @typedef {Object} Reading what the caller has read already, and how it converts a branch
  * @property {Thread} thread
  * @property {Branch} newest
  * @property {(branch: Branch) => V} convert gives a branch the format of the list
- * @property {(version: V) => Promise<Json[]>} [edit] returns `edited`
+ * @property {(version: V) => Promise<Json[]>} [edit] returns the `edited` messages of the thread's state
  * @property {AbortSignal} [signal]
  */
 
@@ -42,6 +43,7 @@ export async function readPlan(nodes, list, rules, reading) {
   const plan = planOf(list, known, rules);
   const { runIds, interrupts } = plan.parent.branch;
   if (rules.answersCalls === "open" || list.resultsFor(plan.parent).length === 0) return plan;
+  // The list has results of tools. The tool history shows which calls were left to the frontend.
   const brief = interrupts.length === 0; // only the full form names the run of a call
   const { toolCalls } = await nodes.json(
     runPath(runIds[runIds.length - 1], `/tools?scope=branch&brief=${brief}&consistency=linearizable`),
@@ -51,7 +53,8 @@ export async function readPlan(nodes, list, rules, reading) {
 }
 
 /**
- * Finds the branches to which a list can return.
+ * Finds the branches to which a list can return: the one that the frontend has loaded (`shown`), and the one that has
+ * the end of the list (`followed`).
  * @template {Version} V
  * @param {Nodes} nodes
  * @param {List} list
@@ -71,8 +74,8 @@ async function readVersions(nodes, { said, shownRunId, endIn }, { removesTurns }
     return followsQueue ? {} : { followed: await search() };
   }
   if (!shownRunId || has(newest.logged, said.at(-1)?.id)) return {};
-  // If the shown run is deleted, a list that ends with a logged turn was cut, too. But an earlier message without a
-  // reply can be that run's own.
+  // The frontend's last run can be deleted. A list with one new message is then compared with the newest branch, so it
+  // can still cut turns. With several, an earlier message without a reply can be that of the deleted run.
   const ifDeleted = said.length === 1 ? newest.branch : undefined;
   const shown = versionOf(
     await shownBranch(nodes, thread, newest.branch, shownRunId).catch(
@@ -83,8 +86,8 @@ async function readVersions(nodes, { said, shownRunId, endIn }, { removesTurns }
 }
 
 /**
- * Returns the branch that a page has got. A run without a turn has none. If that run was an edit, the next message
- * must repeat it.
+ * Returns the branch of the last run that a frontend has got. A queued or skipped run has no branch. If such a run was
+ * an edit, this returns the newest branch, so that the next message repeats the edit.
  * @param {Nodes} nodes
  * @param {Thread} thread
  * @param {Branch} newest
@@ -101,14 +104,14 @@ async function shownBranch(nodes, thread, newest, runId) {
 
 /**
  * Cancels the queued runs that an edit replaces. First it sends the edit in a form that a busy thread rejects. So a
- * repeated key returns its run, and an invalid request fails, before anything is cancelled. Without such a run, the
- * caller begins again.
+ * repeated key returns its run, and an invalid request fails, before anything is cancelled. It resolves with the id of
+ * that run if there is one. Otherwise the caller must plan again.
  * @param {Thread} thread
  * @param {Queued[]} replaced
  * @param {{ ask: (options: AskOptions) => Promise<string>, cancel: (runId: string) => Promise<unknown> }} requests
  */
 export async function unqueue({ runs, queued = [] }, replaced, { ask, cancel }) {
-  // If the queue has run empty meanwhile, the edit begins a branch at the place of the first run.
+  // If the queue has run empty meanwhile, the edit begins a branch where the first replaced run began.
   const [first] = replaced;
   const parentRunId = first.parentRunId ?? (queued[queued.indexOf(first) - 1] ?? runs[0])?.runId;
   const place = parentRunId === first.runId ? { newBranch: true } : { parentRunId };
@@ -130,7 +133,8 @@ export async function cancelAhead(log, { runId, threadId }, signal) {
   const { activeRun, queued = [] } = await readThread(log._nodes, log._tenant.inCluster(threadId), { signal });
   const edit = queued.find((run) => run.runId === log._tenant.inCluster(runId));
   if (!edit?.parentRunId) return;
-  // The call of a child goes on in the edit only if its interrupt reopens. An older cluster can only cancel the run.
+  // The interrupt of a child must reopen, or its call cannot go on in the edit. An older cluster can only cancel the
+  // run, and not its interrupts.
   const closesInterrupts = !activeRun?.callerRunId && (await log._level.has(changesLevel, signal));
   const json = closesInterrupts ? { questions: true } : {};
   for (const run of [activeRun, ...queued.slice(0, queued.indexOf(edit))].reverse()) {

@@ -1,3 +1,4 @@
+// Implements `result`, which waits for the end of a run with long polls.
 import { runPath } from "../cluster/nodes.js";
 import { RunlogError, hasCode } from "../errors.js";
 import { pause } from "../platform/timers.js";
@@ -5,14 +6,14 @@ import { pause } from "../platform/timers.js";
 
 /** How long one request waits. Proxies often end a request after 30 s. */
 const waitMs = 5000;
-/** The least time between two requests. An older node answers at once. */
+/** The least time between two requests. An older node responds at once. */
 const againMs = 200;
 
 /**
  * Waits for the end of a run, and returns the `result` of its RUN_FINISHED.
  * @param {Client} log
  * @param {string} runId
- * @param {string | undefined} agent that the run must have
+ * @param {string | undefined} agent if it is given, the run must belong to this agent
  * @param {AbortSignal | undefined} signal
  */
 export async function resultOf({ _nodes: nodes, _tenant: tenant }, runId, agent, signal) {

@@ -1,4 +1,6 @@
-// The run for a frontend that posts its whole conversation as AG-UI messages.
+// Implements `submit`, for a frontend that posts its whole conversation as a list of AG-UI messages. It compares the
+// list with the thread, and creates the run for what is new or edited. conversation/posted-messages-plan.js has the
+// rules.
 import { placeAfter, placeFor } from "../cluster/branches.js";
 import { readBranch, readThread } from "../cluster/history.js";
 import { listOf } from "../conversation/posted-ag-ui-messages.js";
@@ -33,11 +35,17 @@ export async function submit(log, input, { shownRunId, ...options }) {
   return tenant.received({ runId: tenant.inCluster(runId), threadId: tenant.inCluster(options.threadId) });
 }
 
-/** @type {(request: Request, input: Input, options: AskOptions) => Promise<string>} */
+/**
+ * Creates a run with the input and options of a request, some of them overridden. It returns the run's id.
+ * @type {(request: Request, input: Input, options: AskOptions) => Promise<string>}
+ */
 const ask = async ({ log, ...given }, input, options) =>
   (await askAsAllowed(log, { ...given.input, ...input }, { ...given.options, ...options })).runId;
 
-/** @param {Request} request */
+/**
+ * Reads the thread and its newest branch, and plans what the list means for them.
+ * @param {Request} request
+ */
 async function read({ log: { _nodes: nodes, _tenant: tenant }, list, options: { threadId, parentRunId, signal } }) {
   const thread = await readThread(nodes, tenant.inCluster(threadId), { signal });
   const newest = await readBranch(nodes, thread, { signal, runId: tenant.inCluster(parentRunId || undefined) });
@@ -57,14 +65,14 @@ async function read({ log: { _nodes: nodes, _tenant: tenant }, list, options: { 
 }
 
 /**
- * Follows the plan of a list, and returns the id of its run.
+ * Carries out the plan of a list, and returns the id of its run.
  * @param {Request} request
  * @returns {Promise<string>}
  */
 async function send(request) {
   const { log, list, input, options } = request;
   const { threadId, signal } = options;
-  // A ticket can lack `read`.
+  // A ticket can lack `read`. A list without new user messages is then sent without a plan.
   const found = await (list.said.length > 0 ? read(request) : read(request).catch(fallback(undefined, "forbidden")));
   if (!found) return ask(request, { messages: [] }, { onBusy: input.resume?.length ? "reject" : "enqueue" });
   const { thread, newest, plan } = found;
@@ -73,7 +81,7 @@ async function send(request) {
   const runId =
     plan.repeats ?? (await (edited ? editQueued(request, thread, plan) : replace(request, thread, newest, plan)));
   if (!runId) return send(request);
-  // Also for a repeated request: the first one may have failed before that.
+  // A retried request does this, too, because the first one may have failed before it got here.
   await cancelAhead(log, { runId, threadId }, signal);
   return runId;
 }
@@ -99,14 +107,14 @@ async function append(request, thread, { parent, before, results, added }) {
   }
   if (added.length > 0 || results.length === 0 || thread.activeRun || thread.queued?.length)
     return ask(request, { messages }, { onBusy: "enqueue" });
-  // Another tab can send the same results at the same time.
+  // Another tab can send the same results at the same time. The slower one is rejected, and plans again.
   return ask(request, { messages }, { onBusy: "reject" }).catch((error) =>
     hasCode(error, "thread_busy") ? send(request) : Promise.reject(error),
   );
 }
 
 /**
- * Lets the messages that will be queued name the user message before them.
+ * If the new messages will be queued, gives each the id of the user message before it in the list (`followsKey`).
  * @param {Json[]} added
  * @param {List} list
  * @param {Thread} thread
@@ -122,6 +130,7 @@ function linked(added, { earlier, said }, { activeRun }) {
 }
 
 /**
+ * Replaces the queued runs that the last message edits. It resolves with undefined if the list needs a new plan.
  * @param {Request} request
  * @param {Thread} thread
  * @param {Plan} plan
@@ -143,7 +152,7 @@ function editQueued({ log, list: { earlier, said }, input, options }, thread, { 
 }
 
 /**
- * Creates a run on another branch than the newest.
+ * Creates a run on another branch than the newest, and cancels the interrupts of the turns that it replaces.
  * @param {Request} request
  * @param {Thread} thread
  * @param {Branch} newest
@@ -162,7 +171,8 @@ async function replace(request, thread, newest, { parent: { branch }, before, re
 }
 
 /**
- * Replaces nothing, because a decision stays with its call. Results of the frontend's tools can come with it.
+ * Creates the run that resumes interrupts. It replaces no turns, because a decision belongs to its call. Results of the
+ * frontend's tools can come with the decisions.
  * @param {Request} request
  */
 async function sendDecisions(request) {
@@ -189,7 +199,8 @@ async function sendDecisions(request) {
 }
 
 /**
- * Marks a decision with an edit. The client's credential can have `write`, but a frontend has sent it.
+ * Marks a decision that edits the arguments of a call as forwarded. The client's credential can have `write`, but the
+ * edit comes from a frontend, so it must not be trusted.
  * @param {Json} decision
  */
 function asForwarded(decision) {
@@ -198,8 +209,9 @@ function asForwarded(decision) {
 }
 
 /**
- * Throws if a stale page approves a call of a replaced branch, to which its `parentRunId` would return. An edit
- * cancels only the interrupts that it has read, and the replaced run can ask just after that.
+ * Throws if a stale frontend approves a call of a replaced branch. Its `parentRunId` would return to that branch. Such
+ * an interrupt can still be open: an edit cancels only the interrupts that it has read, and the replaced run can raise
+ * one just after that.
  * @param {Nodes} nodes
  * @param {string} threadId
  * @param {Input} input

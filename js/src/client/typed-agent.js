@@ -1,13 +1,14 @@
-// Declared agents. Their types exist only for the compiler: index.d.ts has them.
+// Implements `defineAgent`. At run time, a declared agent is only a name. The types of its input and result exist only
+// for the compiler, in index.d.ts.
 import { checkName } from "../options/value-checks.js";
 import { warnOfOptions } from "../options/option-names.js";
 /** @import { Agent, Named } from "../types.js" */
 
-/** A process can have several copies of this package, so a class would not do. */
+/** Marks a declared agent. A process can have several copies of this package, so `instanceof` would not work. */
 const mark = Symbol.for("@runlog/client/1/agent");
 
 /**
- * Returns what stands for the name of an agent, also in JSON and in a query.
+ * Returns an object that stands for the name of an agent, also in JSON and in a query.
  * @param {string} name
  * @param {unknown[]} extra
  */

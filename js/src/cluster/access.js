@@ -1,3 +1,4 @@
+// Reads and checks the client's credential and grants, so that mistakes with access control get clear errors.
 import { RunlogError, fallback, hasCode } from "../errors.js";
 import { warnOnce } from "../warnings.js";
 /** @import { Grant, Init, Nodes } from "../types.js" */
@@ -9,13 +10,13 @@ import { warnOnce } from "../warnings.js";
  * @returns {Promise<Grant[] | undefined>}
  */
 export async function grantsOf(nodes, init) {
-  // A node from before access control.
+  // A node from before access control lacks this route.
   const { open, grants = [] } = await nodes.json("/v1/access", init).catch(fallback({ open: true }, "not_found"));
   return open ? undefined : grants;
 }
 
 /**
- * Returns the error of a claim. If the credential is the cause, the error also says what it allows.
+ * Returns the error to throw for a failed claim. If the credential is the cause, the error also says what it allows.
  * @param {Nodes} nodes
  * @param {unknown} error
  * @param {string} prefix
@@ -33,7 +34,8 @@ export async function explained(nodes, error, prefix) {
 }
 
 /**
- * Refuses `undefined` in the `runs` of a grant. JSON would leave it out, and the page could then choose the value.
+ * Throws if the `runs` of a grant contain `undefined`. JSON would leave it out, and the frontend could then choose the
+ * value.
  * @param {string} name
  * @param {unknown} value
  */
@@ -44,7 +46,7 @@ export function checkFixed(name, value) {
 }
 
 /**
- * Reports a key that everybody who opens the page can read.
+ * Warns if a frontend uses an access key, because each of its users can read it.
  * @param {unknown} credential
  */
 export function warnOfKeyInPage(credential) {

@@ -1,3 +1,5 @@
+// Decides how the appends of a client travel: each as a request of its own, several in a shared request, or all in one
+// long stream. The busier the client is, the more it shares.
 import { RunlogError } from "../errors.js";
 import { AppendStream } from "./append-stream.js";
 import { lineGroups } from "./line-reader.js";
@@ -8,7 +10,8 @@ import { lookUpAppend } from "./rejections.js";
 /**
  * @typedef {{ runId: string, runEpoch: number, producerId: string, producerEpoch: number, producerSeq: number }} Head
  * @typedef {{ tail: number, cancelRequested?: boolean }} Appended
- * @typedef {{ members: string, signal: AbortSignal, settle: (answer?: Appended) => void }} Waiting
+ * @typedef {{ members: string, signal: AbortSignal, settle: (answer?: Appended) => void }} Waiting an append that waits
+ *   for a shared request. `fields` is its JSON without braces
  */
 
 /** While this many requests are in progress, further appends wait for a shared request. */
@@ -25,26 +28,28 @@ const afterFailureMs = 1000;
 const afterRejectionMs = 60_000;
 /** A client opens a stream when it makes this many appends within a second. */
 const busyAppends = 32;
-/** While this many appends with only text have no answer, further text waits. */
+/** While this many appends with only text have no response, further text waits. */
 const maxTexts = 128;
 
 /**
  * Sends the appends of many runs together (POST /v1/append). A shared request is only a first attempt. An append
- * that it does not confirm is repeated as a request of its own, with the usual retries and errors. This is safe because
+ * that it does not confirm is retried as a request of its own, with the usual retries and errors. This is safe because
  * each append has a producer number. A busy client in Node.js uses one long request for all of them, if that reaches
  * the node.
  */
 export class Appends {
   #nodes;
+  /** The number of requests in progress that are not slow yet. */
   #requests = 0;
   /** @type {Waiting[]} */
   #waiting = [];
+  /** Until this time, each append is a request of its own. */
   #aloneUntil = 0;
   /** @type {AppendStream | undefined} */
   #stream;
-  /** The appends since a time. After a stream has failed, that time is in the future. */
+  /** The number of appends since a time. After a stream has failed, that time is in the future. */
   #recent = { count: 0, since: 0 };
-  /** The time of the last append that was a request of its own. Beside a stream, it is that of the quickest one. */
+  /** How long the last single request has taken. While there is a stream, it is the shortest such time. */
   #singleMs = Infinity;
   pace = new Pace(maxTexts, slowMs);
 
@@ -74,6 +79,7 @@ export class Appends {
         isUnknown,
         lookUp: lookUpAppend(post, headers, init.onFence),
       });
+      // The stream compares its probes with this time.
       this.#singleMs = Math.min(this.#stream ? this.#singleMs : Infinity, performance.now() - began);
       return answer;
     };
@@ -81,6 +87,7 @@ export class Appends {
     const stream = this.#usableStream();
     if (!stream && this.#requests < maxRequests) return this.#count(alone());
     const { signal } = init;
+    // The fields of the append's line, without the braces.
     const members = `${JSON.stringify(head).slice(1, -1)},"events":${events}`;
     signal.throwIfAborted();
     /** @type {Appended | undefined} */
@@ -94,7 +101,7 @@ export class Appends {
     return alone(true);
   }
 
-  /** Counts an append, and opens a stream for the later ones if there are many. */
+  /** Returns the stream if it is usable. Without one, it counts the append, and opens a stream if there are many. */
   #usableStream() {
     if (this.#stream) return this.#stream.usable ? this.#stream : undefined;
     const now = performance.now();
@@ -108,7 +115,7 @@ export class Appends {
   }
 
   /**
-   * Makes other appends wait until a request is over or slow.
+   * Counts a request as in progress until it is over or slow. Then it sends the appends that have waited.
    * @template T
    * @param {Promise<T>} request
    */
@@ -134,7 +141,7 @@ export class Appends {
   }
 
   /**
-   * Settles each append as soon as its answer arrives. It does not reject.
+   * Sends a shared request, and settles each append as soon as its response arrives. It does not reject.
    * @param {Waiting[]} appends
    */
   async #sendTogether(appends) {

@@ -1,24 +1,27 @@
-/** @typedef {{ sentAt?: number, go?: () => void }} Ticket stands for one append */
+// Under load, text deltas should wait in the host, where later deltas can be merged with them. In the queues of the
+// nodes they cannot be merged. So a client limits its appends in flight that have only text.
 
-/**
- * Limits the appends of a client that have only text. Under load, text then waits in the host, where later deltas can
- * still join it, and not in the queues of the nodes, where they cannot.
- */
+/** @typedef {{ sentAt?: number, go?: () => void }} Ticket stands for one append. `go` lets it be sent */
+
+/** A semaphore for the text-only appends of one client. A slow append loses its permit. */
 export class Pace {
   #limit;
   #slowMs;
   /**
-   * The oldest is the first.
+   * The appends in flight, the oldest first.
    * @type {Set<Ticket>}
    */
   #underway = new Set();
-  /** @type {Set<Ticket>} */
+  /**
+   * The appends that wait, the oldest first.
+   * @type {Set<Ticket>}
+   */
   #line = new Set();
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer;
 
   /**
-   * @param {number} limit while this many appends have no answer, further ones wait
+   * @param {number} limit while this many appends have no response, further ones wait
    * @param {number} slowMs an older append no longer counts. So a distant or silent node does not hold text back
    */
   constructor(limit, slowMs) {
@@ -40,7 +43,7 @@ export class Pace {
   }
 
   /**
-   * Says that an append has its answer, or must not wait any longer.
+   * Removes an append that has its response, or that must not wait any longer.
    * @param {Ticket} ticket
    */
   leave(ticket) {
@@ -49,6 +52,9 @@ export class Pace {
     this.#advance();
   }
 
+  /**
+   * Lets waiting appends go while there is room. If some remain, it sets a timer for when the oldest in flight is slow.
+   */
   #advance() {
     if (this.#underway.size < this.#limit) {
       for (const ticket of this.#line) {

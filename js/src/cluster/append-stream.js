@@ -1,27 +1,29 @@
+// A busy client sends its appends as the lines of one long request, which is much cheaper than a request for each.
+// Some proxies buffer such a request. So a new stream first sends empty lines as probes, which the node echoes.
 import { turn } from "../platform/timers.js";
 import { lineGroups } from "./line-reader.js";
 /** @import { Appended } from "./append-batching.js" */
 /** @import { Answer, Upload } from "./nodejs-http.js" */
 
-/** How long a new stream may need to show that it works. A proxy that holds requests back never shows it. */
+/** How long a new stream may need to pass its probe. Through a proxy that buffers requests, it never passes. */
 const probeMs = 2000;
 /**
- * A stream works if an empty line comes back at most this much later than a single append. HAProxy can hold data back
- * for 200 ms.
+ * A stream passes if the round trip of a probe takes at most this much longer than a single append. HAProxy can hold
+ * data back for 200 ms.
  */
 const delayMs = 120;
-/**
- * For how long a client opens no stream after one that was too slow, and after one that got no answer. The first may be
- * due to load.
- */
+/** How long a client opens no stream after one that was too slow. That may only have been due to load. */
 const afterDelayMs = 5000;
+/** How long a client opens no stream after one that got no response. */
 const afterRejectionMs = 60_000;
 /** A stream without appends ends after this time. */
 const idleMs = 2000;
-/** If an append has no answer after this time, the stream counts as broken. */
+/** If an append has no response after this time, the stream counts as broken. */
 const overdueMs = 5000;
 
-/** One long request to POST /v1/append. It carries the appends of all runs of a client, and answers each at once. */
+/**
+ * One long request to POST /v1/append. It carries the appends of all runs of a client. Each gets its own response line.
+ */
 export class AppendStream {
   #nodes;
   #address;
@@ -29,7 +31,7 @@ export class AppendStream {
   /** @type {Upload | undefined} */
   #request;
   /**
-   * The appends without an answer, the oldest first.
+   * The appends without a response, the oldest first.
    * @type {Map<number, { at: number, settle: (answer?: Appended) => void }>}
    */
   #open = new Map();
@@ -37,8 +39,9 @@ export class AppendStream {
   #unsent = "";
   #usedAt = performance.now();
   #singleMs;
-  /** When the last empty line was sent. The first one waits for the connection, and does not count. */
+  /** When the last probe was sent. The first one waits for the connection, so it does not count. */
   #probedAt = -Infinity;
+  /** Whether the stream has passed its probe. */
   #works = false;
 
   /**
@@ -53,18 +56,19 @@ export class AppendStream {
     this.ended = this.#run();
   }
 
-  /** Whether the stream takes appends. It does not after other requests have left its node. */
+  /** Whether the stream accepts appends. It no longer does when other requests have moved on to another node. */
   get usable() {
     return this.#works && !this.#stop.signal.aborted && this.#address === this.#nodes.current;
   }
 
   /**
-   * Calls `settle` with the answer to an append, or with nothing if the stream does not confirm it.
-   * @param {string} members of its line
+   * Sends an append. It calls `settle` with the response, or with undefined if the stream does not confirm the append.
+   * @param {string} members the JSON fields of its line, without braces
    * @param {(answer?: Appended) => void} settle
    */
   send(members, settle) {
     if (this.#open.size === 0) this.#request?.socket?.ref();
+    // All appends of one turn of the event loop share a write.
     if (this.#unsent === "") void turn().then(() => this.#write());
     const id = this.#count++;
     this.#unsent += `{"id":${id},${members}}\n`;
@@ -76,6 +80,7 @@ export class AppendStream {
     this.#unsent = "";
   }
 
+  /** Keeps the request open until the stream ends. It resolves with the value of `ended`. */
   async #run() {
     const timer = setInterval(() => this.#check(), 500);
     /** @type {any} */ (timer).unref();
@@ -114,6 +119,7 @@ export class AppendStream {
           if (line === "") continue;
           const answer = JSON.parse(line);
           if (answer.id === undefined) return; // the node stops, or the credential has expired
+          // A line without `tail` is an error. The caller then retries the append as a request of its own.
           this.#open.get(answer.id)?.settle(answer.tail === undefined ? undefined : answer);
           if (this.#open.delete(answer.id) && this.#open.size === 0) this.#request?.socket?.unref();
         }
@@ -123,7 +129,7 @@ export class AppendStream {
     }
   }
 
-  /** Notes the answer to an empty line, and sends the next one unless the stream has passed. */
+  /** Handles the echo of a probe. It sends the next probe unless the stream has passed. */
   #probed() {
     const now = performance.now();
     this.#works = now - this.#probedAt < this.#singleMs() + delayMs;
@@ -131,6 +137,7 @@ export class AppendStream {
     if (!this.#works) this.#request?.write("\n");
   }
 
+  /** Ends a stream whose oldest append is overdue, that is idle, or that does not pass its probe in time. */
   #check() {
     const [oldest] = this.#open.values();
     const limitMs = oldest ? overdueMs : this.#works ? idleMs : probeMs;

@@ -1,13 +1,16 @@
-// The branches of a thread, and where a new one begins. All ids are those of the cluster.
+// Searches the branches of a thread, and finds where a new branch begins. An edit or a regenerated reply starts a new
+// branch. All ids are those of the cluster.
 import { fallback } from "../errors.js";
 import { readBranch } from "./history.js";
 import { threadPath } from "./nodes.js";
 /** @import { Branch, Nodes, Thread } from "../types.js" */
 
-/** @typedef {{ parentRunId: string } | { newBranch: true }} Place */
+/**
+ * @typedef {{ parentRunId: string } | { newBranch: true }} Place the options of `ask` that say where a new run attaches
+ */
 
 /**
- * Returns the place of a run that continues a branch.
+ * Returns the branch point of a run that continues a branch at its end.
  * @type {(branch: Branch) => Place}
  */
 export const placeAfter = ({ runIds }) => ({ parentRunId: runIds[runIds.length - 1] });
@@ -52,12 +55,15 @@ export async function findBranch(nodes, thread, newest, test) {
 }
 
 /**
- * Returns where a run begins that keeps only the first messages of a branch, and which of them its input must repeat.
- * It reads the older turns only if the new branch must copy some, such as those of an imported chat.
+ * Returns the branch point of a run that keeps only the first messages of a branch. A branch point is the end of a run,
+ * so it can lack some of these messages. They are returned, too, and the input of the new run must repeat them.
+ *
+ * If `branch` is only a page, this reads the older turns only if the new branch must copy some, such as those of an
+ * imported chat.
  * @param {Nodes} nodes
  * @param {Thread} thread
  * @param {Branch} branch
- * @param {any[]} kept
+ * @param {any[]} kept the messages that stay
  */
 export async function placeFor(nodes, thread, branch, kept) {
   const { runIds, nextCursor, messagesOmitted } = branch;
@@ -68,12 +74,14 @@ export async function placeFor(nodes, thread, branch, kept) {
 }
 
 /**
- * Finds the newest run whose history has only these messages. Usually it is the last but one.
+ * Finds the newest run whose history has only these messages, with a binary search. That search begins at the last run
+ * but one, which is the usual result.
  * @param {Nodes} nodes
  * @param {Thread} thread
  * @param {Branch} branch
  * @param {any[]} kept
- * @param {string} [from] the cursor at which they begin. `older` counts the run's messages before it
+ * @param {string} [from] the cursor at which the messages begin. In the result, `older` counts the run's messages
+ *   before it
  */
 async function lastRunWithin(nodes, thread, branch, kept, from) {
   const { runIds, messages: all } = branch;
@@ -89,7 +97,7 @@ async function lastRunWithin(nodes, thread, branch, kept, from) {
       page: from ? { turns: 1, from } : undefined,
     });
     if (nextCursor !== from) {
-      low = i + 1; // the run has ended before that place
+      low = i + 1; // the run has ended before that cursor
     } else if (messages.every((message) => texts.has(JSON.stringify(message)))) {
       const ids = new Set(messages.map(({ id }) => id));
       found = {

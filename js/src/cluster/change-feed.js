@@ -1,4 +1,4 @@
-// The changes of runs, alone or after a list.
+// Implements `changes` and `sync`, which follow the cluster's feed of changes to runs with long polls.
 import { fallback } from "../errors.js";
 import { wrong } from "../options/value-checks.js";
 import { pause } from "../platform/timers.js";
@@ -8,8 +8,9 @@ import { rowsOf } from "./lists.js";
 /** @import { Client, Nodes } from "../types.js" */
 /** @import { ChangesOptions, SyncItem, SyncOptions } from "../../index.js" */
 
-/** How long one request waits for a change. So it is also the time between two `progress`. */
+/** How long one request waits for a change. So it is also the time between two items of the kind `progress`. */
 const waitMs = 5000;
+/** The kinds of changes that `changes` yields only with the option `edits`. */
 const editKinds = ["deleted", "purged", "updated", "threadUpdated"];
 
 /**
@@ -30,7 +31,7 @@ const tailOf = async (nodes, signal) =>
 async function poll(nodes, filter, from, signal) {
   const query = `waitMs=${waitMs}&partial=true${filter && `&${filter}`}${from === undefined ? "" : `&from=${encodeURIComponent(from)}`}`;
   const page = await nodes.json(`/v1/changes?${query}`, { signal, patienceMs: Infinity, heldMs: waitMs, polls: true });
-  // An older node.
+  // An older node does not send `next`.
   page.next ??= page.changes.length > 0 ? page.changes.at(-1).offset + 1 : Math.max(from ?? 0, page.tail);
   if (page.next === from) await pause(50, signal); // a node that stops answers at once
   return page;
@@ -69,6 +70,7 @@ export async function* sync(log, { from, prefix, threadPrefix, signal }) {
   const filter = String(await filterQuery(log, { prefix, threadPrefix }));
   for (;;) {
     if (next === undefined) {
+      // The tail is read before the list, so that no change is lost between the two.
       next = await tailOf(nodes, signal);
       yield { change: "reset" };
       for await (const run of rowsOf(
@@ -92,7 +94,8 @@ export async function* sync(log, { from, prefix, threadPrefix, signal }) {
 }
 
 /**
- * offsetOf also takes the forms in which databases return a large integer.
+ * Returns the option `from` as a number. It also accepts a string or a BigInt, as which databases return large
+ * integers.
  * @param {SyncOptions["from"]} from
  */
 function offsetOf(from) {

@@ -1,6 +1,8 @@
-// What a client has read of a thread. A chat reads its thread several times in each turn. With a copy, the nodes send
-// only the new messages, and a mark with a digest in place of each attachment. Older nodes ignore that and send
-// everything.
+// Caches what a client has read of threads, because a chat reads its thread several times in each turn.
+//
+// With the cache, a node sends only the new messages. Instead of each attachment it sends a mark: a random text that
+// the client has chosen, followed by the attachment's digest. The client then loads only the attachments that it lacks.
+// Older nodes ignore these parameters and send everything.
 import { RunlogError, fallback } from "../errors.js";
 import { digest } from "../platform/digest.js";
 import { settlesWithin, unlessAborted } from "../platform/timers.js";
@@ -10,25 +12,30 @@ import { readRun, threadPath } from "./nodes.js";
 import { follow, tail } from "./tail.js";
 /** @import { Init, Nodes } from "../types.js" */
 
-/** @typedef {{ known: string, messages: any[], runIds?: string[] }} Lists of an answer, with their marks */
+/**
+ * @typedef {{ known: string, messages: any[], runIds?: string[] }} Lists the lists of a response, with marks instead of
+ *   attachments. With the token `known`, the next response leaves out what they have
+ */
 
-/** A client keeps the thread that it has read last, and so many characters of other threads. */
+/** A client keeps the thread that it has read last, and this many characters of other threads. */
 const othersChars = 32 << 20;
-/** A larger copy begins again, so that a reader of an endless thread does not keep all its attachments. */
+/**
+ * The cache of a thread is dropped at this size, so that a reader of an endless thread does not keep all attachments.
+ */
 const copyChars = 256 << 20;
-/** Nodes leave shorter texts in their place. */
+/** Nodes do not replace shorter texts with a mark. */
 const attachmentChars = 4096;
 const digestsInRequest = 100;
 /**
- * A reader waits so long for the attachments that another one loads. In a serverless function, that other one may never
- * end.
+ * A reader waits this long for the attachments that another reader is loading. In a serverless function, that other
+ * request may never end.
  */
 const sharedMs = 300_000;
 
-/** Returns the copies of a client. */
+/** Returns the cache of a client. */
 export const copiesOf = perObject((/** @type {Nodes} */ nodes) => new Copies(nodes));
 
-/** Has the threads that a client has read last. All ids are those of the cluster. */
+/** An LRU cache of the threads that a client has read. All ids are those of the cluster. */
 class Copies {
   #nodes;
   /**
@@ -36,10 +43,10 @@ class Copies {
    * @type {Map<string, Copy>}
    */
   #threads = new Map();
-  /** The size of all copies. */
+  /** The size of all cached threads. */
   #chars = 0;
   #mark = randomHex(10);
-  /** Asks for marks. */
+  /** The query parameter that requests marks instead of attachments. */
   query = `&attachmentMark=${this.#mark}`;
 
   /** @param {Nodes} nodes */
@@ -48,7 +55,7 @@ class Copies {
   }
 
   /**
-   * Returns the copy of a thread, and drops old ones.
+   * Returns the cache of a thread, and evicts the least recently used other threads.
    * @param {string} threadId
    * @returns {Copy}
    */
@@ -71,7 +78,7 @@ class Copies {
   }
 
   /**
-   * Notes the attachments that this client sends to a thread that it reads. So it never downloads them.
+   * Stores the attachments that this client sends to a cached thread. So it never downloads them.
    * @param {string | undefined} threadId
    * @param {string[]} attachments in base64
    */
@@ -83,7 +90,7 @@ class Copies {
   }
 
   /**
-   * tail is `tail` for a reader that also reads the thread of the run.
+   * Like `tail` of tail.js, but takes attachments from the cache. It suits a reader that also reads the run's thread.
    * @param {string} runId
    * @param {{ after?: number, live?: boolean, signal?: AbortSignal, threadId?: string }} options
    * @returns {ReturnType<typeof tail>}
@@ -100,7 +107,7 @@ class Copies {
   }
 
   /**
-   * follow is `follow` with the copy of the thread.
+   * Like `follow` of tail.js, but takes attachments from the cache.
    * @param {string} threadId
    * @param {{ after?: string, signal?: AbortSignal }} options
    * @returns {ReturnType<typeof follow>}
@@ -116,7 +123,7 @@ class Copies {
   }
 
   /**
-   * Returns a stream that puts the attachments into server-sent events.
+   * Returns a stream that replaces the marks in server-sent events with their attachments. It emits only whole lines.
    * @param {string} threadId
    * @param {AbortSignal | undefined} signal
    * @returns {TransformStream<Uint8Array, Uint8Array>}
@@ -149,7 +156,7 @@ class Copies {
   }
 }
 
-/** Has the attachments of one thread, and the lists of the last answers about it. */
+/** The cache of one thread: its attachments, and the messages of the last responses about it. */
 class Copy {
   #nodes;
   #threadId;
@@ -166,7 +173,10 @@ class Copy {
    * @type {Map<string, Promise<void>>}
    */
   #loading = new Map();
-  /** @type {Record<string, (Lists & { chars: number }) | undefined>} */
+  /**
+   * The lists of the last response for each scope.
+   * @type {Record<string, (Lists & { chars: number }) | undefined>}
+   */
   #last = {};
   /** An estimate of the size. */
   chars = 1024;
@@ -186,10 +196,11 @@ class Copy {
   }
 
   /**
-   * Returns the complete answer of a route. The caller owns it.
+   * Reads a route, and completes its response from the cache. The caller may modify the result.
    * @param {string} path with a query
    * @param {Init | undefined} init
-   * @param {"thread" | "branch" | "page" | "short" | "prompt"} [scope] of its messages, if it has any
+   * @param {"thread" | "branch" | "page" | "short" | "prompt"} [scope] selects the cached messages, if the route
+   *   returns messages
    * @param {unknown[]} [atHand] messages of the thread that the caller has. Their attachments are not loaded
    * @returns {Promise<any>}
    */
@@ -205,11 +216,13 @@ class Copy {
       this.#last[scope] = { known, messages: answer.messages, runIds: answer.runIds, chars };
     }
     if (atHand) await this.#keepFrom(atHand, answer);
+    // If an attachment cannot be loaded, the route is read again without marks.
     return (await this.whole(answer, init)) ?? this.#nodes.json(path, init);
   }
 
   /**
-   * Takes the attachments that an answer needs from messages, the newest first.
+   * Caches the attachments that a response needs and that these messages contain. It searches the newest messages
+   * first.
    * @param {unknown[]} messages
    * @param {unknown} answer
    */
@@ -228,8 +241,8 @@ class Copy {
   }
 
   /**
-   * Returns a deep copy of a value, with the attachments in place of their marks. It returns nothing if the thread
-   * lacks one.
+   * Returns a deep copy of a value, with the attachments instead of their marks. It loads those that are not cached. It
+   * returns undefined if the thread no longer has one of them.
    * @template T
    * @param {T} value
    * @param {Init} [init]
@@ -265,7 +278,7 @@ class Copy {
   }
 
   /**
-   * Gets attachments, and reports whether the thread has all of them.
+   * Loads attachments, and reports whether the thread has all of them.
    * @param {string[]} names
    * @param {Init} init
    */
@@ -297,7 +310,7 @@ class Copy {
 }
 
 /**
- * Returns the long texts in base64 that the strings of a JSON value have.
+ * Returns the long base64 texts inside the strings of a JSON value.
  * @param {any} value
  * @returns {string[]}
  */
@@ -315,7 +328,7 @@ function attachmentsIn(value) {
 export const deepCopy = (value) => withStrings(value, (text) => text);
 
 /**
- * Returns a deep copy of a JSON value with other strings.
+ * Returns a deep copy of a JSON value in which `change` has replaced each string.
  * @param {any} value
  * @param {(text: string) => string} change
  * @returns {any}

@@ -1,10 +1,11 @@
+// Finds out whether the runs of a thread were deleted. A frontend that still has the old chat must not bring it back.
 import { hasCode } from "../errors.js";
 import { copiesOf } from "./conversation-cache.js";
 import { follow } from "./tail.js";
 /** @import { Nodes, Thread } from "../types.js" */
 
 /**
- * A cursor begins with the number of its run, and deleted runs keep their numbers.
+ * Returns the ordinal of a cursor's run: its number in the thread. Deleted runs keep their numbers.
  * @param {string} cursor
  */
 export const ordinalOf = (cursor) => parseInt(cursor.replace(/^c/, ""));

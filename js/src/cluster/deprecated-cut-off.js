@@ -1,4 +1,7 @@
-// The deprecated `cutOff` of the interrupts in `run.history()`.
+// Computes the deprecated field `cutOff` of the interrupts in `run.history()`.
+//
+// A run can get the decision on an interrupt, begin its steps, and then fail, be cancelled or be lost. The cluster then
+// opens the interrupt again. `cutOff` tells the next run that the approved action may have begun already.
 import { decisionsIn } from "../conversation/interrupt-options.js";
 import { isStepRecord } from "../events.js";
 import { Cache } from "../platform/cache.js";
@@ -7,15 +10,15 @@ import { runPath, threadPath } from "./nodes.js";
 /** @import { Branch, Init, Json, Nodes, RunInfo } from "../types.js" */
 
 /**
- * What `actedOnBy` has found for ended runs. Each later turn needs it again.
+ * Caches the results of `actedOnBy` for ended runs, because each later turn needs them again.
  * @type {(nodes: object) => Cache<string[]>}
  */
 const cacheOf = perObject(() => new Cache());
+/** The estimated size of an entry of that cache. */
 const entryChars = 1000;
 
 /**
- * Returns the interrupts of a branch. It marks those whose answer an earlier run has begun to act on. That run
- * has failed, was cancelled or was lost, so the cluster has opened the interrupt again.
+ * Returns the interrupts of a branch, with `cutOff` on those whose decision an earlier run has begun to act on.
  * @param {Nodes} nodes
  * @param {string} threadId
  * @param {Branch} branch
@@ -37,10 +40,10 @@ export async function withCutOff(nodes, threadId, { interrupts, runIds }, init) 
 }
 
 /**
- * Yields some runs of a thread.
+ * Yields the runs of a thread that have these ids. It reads pages until it has found all of them.
  * @param {Nodes} nodes
  * @param {string} threadId
- * @param {Set<string>} lacking their ids
+ * @param {Set<string>} lacking the ids. Each one is removed when its run is found
  * @param {Init} init
  * @returns {AsyncGenerator<RunInfo>}
  */
@@ -67,7 +70,7 @@ async function actedOnBy(nodes, { runId, endedAt }, init) {
   const known = cacheOf(nodes).get(key);
   if (known) return known;
   /**
-   * Middleware can write some events before the first step.
+   * Middleware can write some events before the first step, so this reads a hundred.
    * @type {{ events: Json[] }}
    */
   const { events } = await nodes.json(runPath(runId, "/events?limit=100&consistency=linearizable"), init);

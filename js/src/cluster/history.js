@@ -1,4 +1,5 @@
-// The history of a branch: a run and the runs that it follows. All ids are those of the cluster.
+// Reads the history of a branch, which is a run and the runs before it: their messages and interrupts. Frontends read
+// it to show a chat, and hosts to give it to an agent. All ids are those of the cluster.
 import { asSent } from "../conversation/call-ids.js";
 import { decisionsIn, isApprovedBy } from "../conversation/interrupt-options.js";
 import { hasCode } from "../errors.js";
@@ -10,20 +11,21 @@ import { isTransient, runPath, threadPath } from "./nodes.js";
 /** @import { History, Hold, Init, Json, Nodes, RunInfo, ThreadInfo } from "../types.js" */
 
 /**
- * @typedef {ThreadInfo & { runs: RunInfo[], hasNewerRuns: boolean }} Thread `runs` has the
- *   newest run that has had its turn. Newer runs are queued, were removed from the queue, or were taken by that run
+ * @typedef {ThreadInfo & { runs: RunInfo[], hasNewerRuns: boolean }} Thread `runs` has only the newest run that has
+ *   left the queue to be executed. Newer runs are queued, were removed from the queue, or were taken by that run
  * @typedef {History & { runIds: string[], nextCursor?: string, messagesOmitted?: number }} Branch `runIds` begins with
  *   the oldest run
  * @typedef {{ turns: number, before?: string, from?: string }} Page some turns of a branch
  * @typedef {{ runId: string, at: number }} Position in the log of a run
  * @typedef {{ runId: string, messageId: string }} StoredSummary the result of a summary's step. A retry finds that of
  *   the failed run
- * @typedef {{ messages: Json[], before: string }} NextSummary what a summary must cover
+ * @typedef {{ messages: Json[], before: string }} NextSummary what the next summary must cover
  */
 
 /**
- * Returns a history without the denials that a run overrules. The run with the "no" has stored them and has
- * then failed, so the question has opened again. A denial stays if the conversation has gone on after it.
+ * Returns a history without the denials that a run overrules with an approval. This happens if an earlier run has
+ * stored a denial and then failed, so that the interrupt has opened again. A denial stays if the conversation has gone
+ * on after it.
  * @param {History} history
  * @param {string} runId
  * @returns {History}
@@ -41,13 +43,13 @@ export function withNewestAnswers({ messages, interrupts }, runId) {
 }
 
 /**
- * Returns the run that has the input, and from which the keys of steps come.
+ * Returns the run that has the input, and from which the keys of steps come. For a retry, that is the first failed run.
  * @param {Hold} hold
  */
 export const firstRunOf = ({ firstRunId, runId }) => firstRunId ?? runId;
 
 /**
- * Reports whether an event begins a retry, and so withdraws the half answer of the failed run.
+ * Reports whether an event begins a retry, and so withdraws the partial reply of the failed run.
  * @param {any} event
  */
 export const isRetry = (event) => event?.type === "RUN_STARTED" && event.metadata?.["runlog.retry"] !== undefined;
@@ -65,7 +67,7 @@ export const isTaken = (event) => event?.type === "CUSTOM" && event.name === "ru
 const lacksBranches = (error) => hasCode(error, "bad_request") && error.problem?.name === "scope";
 
 /**
- * Returns the newest run, the queue and the interrupts of a thread. It passes over queued, skipped and taken runs.
+ * Returns the newest run, the queue and the interrupts of a thread. It ignores queued, skipped and taken runs.
  * @param {Nodes} nodes
  * @param {string} threadId
  * @param {Init} [init]
@@ -115,6 +117,7 @@ export async function readBranch(nodes, thread, { runId = thread.runs[0]?.runId,
     { ...init, repeat: (failure) => isTransient(failure) || lacksBranches(failure) },
     scope,
   );
+  // A run raises its interrupts at its end, which is not before `at`.
   const interrupts = interruptsOf(thread, at === undefined ? runIds : runIds.slice(0, -1));
   return {
     messages,
@@ -136,15 +139,15 @@ function interruptsOf({ interrupts }, runIds) {
 }
 
 /**
- * Leaves out the questions about calls of other pages, because models use ids again. The newest page has all open
- * questions.
+ * Returns the interrupts that belong to a page of messages. It leaves out those about the calls of other pages, because
+ * models reuse ids. The newest page also gets all open interrupts.
  * @param {History["interrupts"]} interrupts
  * @param {History["messages"]} messages
  * @param {boolean} isNewest
  */
 function onPage(interrupts, messages, isNewest) {
   const calls = new Set(messages.flatMap(({ toolCalls }) => toolCalls ?? []).map(({ id }) => id));
-  // Only another branch has used the id before.
+  // An interrupt's id of a call has a suffix that the page lacks if only another branch has used that id before.
   const has = (/** @type {string} */ id) => calls.has(id) || (isNewest && calls.has(asSent(id)));
   return interrupts.filter(
     ({ interrupt, status }) =>
@@ -153,12 +156,12 @@ function onPage(interrupts, messages, isNewest) {
 }
 
 /**
- * Returns the history up to the question of a run, for its host.
+ * Returns the history that a host gives to its agent: the branch up to the user message of the run.
  * @param {Nodes} nodes
  * @param {Hold} hold
  * @param {object} options
  * @param {Json} [options.input] of the run. Its RUN_STARTED need not be in the log yet
- * @param {boolean} options.forAdapter an adapter needs no `cutOff`, and takes the messages with which the agent has
+ * @param {boolean} options.forAdapter an adapter needs no `cutOff`, and reuses the messages with which the agent has
  *   begun
  * @returns {Promise<History>}
  */
@@ -174,6 +177,7 @@ export async function readQuestion(nodes, hold, { input = {}, forAdapter }) {
   const { messages } = branch;
   checkBranch(thread.interrupts, [...branch.runIds, runId], run);
   if (hold.view && hasSummary(messages)) {
+    // Drop the interrupts of the summarized turns, unless this run resumes them.
     const shown = new Set(onPage(branch.interrupts, messages, true));
     branch.interrupts = branch.interrupts.filter(
       (asked) => shown.has(asked) || asked.byRunId === runId || resolutionOf(asked, run),
@@ -186,6 +190,7 @@ export async function readQuestion(nodes, hold, { input = {}, forAdapter }) {
     init,
   );
   if (tail > 0) return { messages, interrupts };
+  // The run has no events yet, so the messages and decisions of its input are added here.
   const known = new Set(messages.map(({ id }) => id));
   return {
     messages: [...messages, ...(input.messages ?? []).filter((/** @type {any} */ { id }) => !known.has(id))],
@@ -217,13 +222,13 @@ export async function readInput(nodes, hold) {
 export const branchRuns = new WeakMap();
 
 /**
- * The branch up to the question of a run, as its agent has got it.
+ * The branch up to the user message of a run, as its agent has got it.
  * @type {WeakMap<Hold, Omit<Branch, "interrupts">>}
  */
 const beginnings = new WeakMap();
 
 /**
- * Returns the messages up to the question of a run. It reads them unless its claim has brought them.
+ * Returns the conversation up to the user message of a run. It reads it unless the claim has brought it.
  * @param {Nodes} nodes
  * @param {Hold} hold
  * @param {{ messages?: Json[], runIds?: string[] }} [claimed]
@@ -236,16 +241,17 @@ export async function readMessages(nodes, hold, claimed) {
     ? claimed
     : await copiesOf(nodes).of(hold.threadId).read(path, init, "branch");
   if (!runIds) return messages;
-  beginnings.set(hold, { messages: deepCopy(messages), runIds }); // the agent may change its own
+  beginnings.set(hold, { messages: deepCopy(messages), runIds }); // the agent may modify the messages that it gets
   if (firstRunOf(hold) === hold.runId) branchRuns.set(hold, runIds);
   return messages;
 }
 
 /**
- * Returns the short conversation of a run, or else the summary that is due. Later reads end at the same place.
+ * Returns the summarized conversation of a run, or else the summary that is due. It sets the run's `view`, so that
+ * later reads end at the same offset.
  * @param {Nodes} nodes
  * @param {Hold} hold
- * @param {StoredSummary | undefined} newest of this run
+ * @param {StoredSummary | undefined} newest the newest summary that this run has stored
  * @param {{ aboveChars?: number, keepChars?: number }} limits
  * @returns {Promise<{ messages: Json[], nextSummary?: NextSummary }>}
  */

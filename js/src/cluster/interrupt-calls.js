@@ -1,4 +1,5 @@
-// The calls that approvers have seen. Later runs can change a call in the conversation, but not in the run that asked.
+// Finds the tool call that an approval is about, exactly as the approver has seen it. Later runs can change a call in
+// the conversation, so the call is read from the interrupted run.
 import { findCall } from "../conversation/call-ids.js";
 import { approves, outdatedApproval } from "../conversation/interrupt-options.js";
 import { fallback } from "../errors.js";
@@ -7,9 +8,11 @@ import { runPath } from "./nodes.js";
 /** @import { Asked } from "../conversation/interrupt-options.js" */
 
 /**
- * Returns the decision with which a run has resolved an interrupt about a call. `byRunId` does not name a retry that
- * repeats a decision, and is gone if another run has used the id again. `resume` is empty if a program has not passed
- * its input.
+ * Returns the decision with which a run has resolved an interrupt about a tool call, if there is one.
+ *
+ * It uses two sources, because each can be incomplete. The interrupt's `byRunId` does not name a retry that repeats a
+ * decision, and is gone if another run has used the interrupt's id again. The run's `resume` is empty if a program has
+ * not passed its input.
  * @param {Asked} asked
  * @param {{ runId: string, resume: Json[] }} run
  * @returns {{ payload?: any } | undefined}
@@ -21,7 +24,8 @@ export function resolutionOf({ interruptId, interrupt, status, response, byRunId
 }
 
 /**
- * Throws if a run approves a call of another branch. Somebody could approve its replacement, too.
+ * Throws if a run approves a call of another branch. Somebody could also approve the call that has replaced it, and
+ * then the tool would run twice.
  * @param {Asked[]} interrupts of the thread
  * @param {string[]} runIds of the run's branch
  * @param {Parameters<typeof resolutionOf>[1]} run
@@ -34,7 +38,7 @@ export function checkBranch(interrupts, runIds, run) {
 }
 
 /**
- * Returns interrupts of which exactly those have `toolCall` that a run has resolved.
+ * Returns the interrupts. Those that the run has resolved get the field `toolCall`, and all others lose it.
  * @param {Nodes} nodes
  * @param {Asked[]} interrupts
  * @param {Parameters<typeof resolutionOf>[1]} run
@@ -53,8 +57,8 @@ export function withAskedCalls(nodes, interrupts, run, init) {
 }
 
 /**
- * readAskedCall is for an older node, and for a decision that is not in the log yet. It searches as the list of
- * interrupts does.
+ * Reads the call of an interrupt from the transcript. That is needed with an older node, and for a decision that is not
+ * in the log yet. It searches in the same order as a node does for the list of interrupts.
  * @param {Nodes} nodes
  * @param {Asked} asked
  * @param {Init} init
@@ -70,7 +74,7 @@ async function readAskedCall(nodes, { runId, interrupt }, init) {
 }
 
 /**
- * Returns the call that an id of any transcript names.
+ * Finds a tool call in messages. The id may come from another transcript, which can have added a suffix to it.
  * @param {History["messages"]} messages
  * @param {string} id
  * @returns {Json | undefined}

@@ -1,9 +1,11 @@
+// A level is a version of the rules that all nodes of a cluster use. This module names the levels that features need,
+// and checks whether the cluster has reached them.
 import { RunlogError, fallback } from "../errors.js";
 import { pause } from "../platform/timers.js";
 
 /** The level of a cluster that has queues and claims. */
 export const claimsLevel = 8;
-/** The level of a cluster that has retries, restricted questions, and filters for metadata. */
+/** The level of a cluster that has retries, restricted interrupts, and filters for metadata. */
 export const retriesLevel = 9;
 /** The level of a cluster that has timeouts, deferred children, forced retries, and filters for interrupts. */
 export const endingsLevel = 10;
@@ -11,11 +13,11 @@ export const endingsLevel = 10;
 export const jobsLevel = 11;
 /** The level of a cluster whose changes include deletions and patches, and that has the filter `threadPrefix`. */
 export const changesLevel = 12;
-/** The level of a cluster that has questions with `expects`, and the options of a deletion. */
+/** The level of a cluster that has interrupts with `expects`, and the options of a deletion. */
 export const lifetimesLevel = 13;
 /** The level of a cluster that lists threads without children. */
 export const idleRunsLevel = 15;
-/** The level with the option `retryKept`. */
+/** The level of a cluster that has the option `retryKept`. */
 export const cancelCausesLevel = 16;
 /** The level of the nodes that this package was released with. */
 export const packageLevel = 16;
@@ -23,11 +25,12 @@ export const packageLevel = 16;
 const graceMs = 3000;
 
 /**
- * Finds out what all nodes of the cluster understand. An older node ignores the members of a request that it does not
- * know.
+ * Finds out the level of the cluster. Callers check it before they use a newer feature, because an older node ignores
+ * the fields of a request that it does not know.
  */
 export class Level {
   #nodes;
+  /** The highest level that a node has reported. */
   #reached = 0;
 
   /** @param {import("./nodes.js").Nodes} nodes */
@@ -36,14 +39,14 @@ export class Level {
   }
 
   /**
-   * Reports whether the cluster has a level. A level never goes down, so only a "no" is asked again.
+   * Reports whether the cluster has a level. A level never goes down, so a level that was reached needs no request.
    * @param {number} wanted
    * @param {AbortSignal} [signal]
-   * @param {number} [patienceMs] for a cluster that does not answer
+   * @param {number} [patienceMs] the max wait for a cluster that does not respond
    */
   async has(wanted, signal, patienceMs) {
     if (this.#reached >= wanted) return true;
-    // A node from before access control.
+    // A node from before access control lacks this route.
     const { level = 0 } = await this.#nodes.json("/v1/access", { signal, patienceMs }).catch(fallback({}, "not_found"));
     this.#reached = Math.max(this.#reached, level);
     return this.#reached >= wanted;
@@ -52,7 +55,7 @@ export class Level {
   /**
    * Rejects with `upgrade_pending` if the cluster does not have a level.
    * @param {number} wanted
-   * @param {string} what needs it
+   * @param {string} what names the feature that needs the level
    * @param {AbortSignal} [signal]
    * @param {number} [patienceMs]
    */

@@ -1,9 +1,12 @@
+// Splits a stream of bytes into lines, for server-sent events and NDJSON.
+
 /**
  * @typedef {{ getReader(): { read(): Promise<{ done: boolean, value?: Uint8Array }>, cancel(): Promise<void> } }} Bytes
  */
 
 /**
- * Yields the lines that each piece of a stream ends, which can be none. A last line without an end is dropped.
+ * For each chunk of a stream, yields the lines that end in it. These can be none. A last line without a line break is
+ * dropped.
  * @param {Bytes} body
  * @returns {AsyncGenerator<string[], void, void>}
  */
@@ -11,7 +14,7 @@ export async function* lineGroups(body) {
   const reader = body.getReader();
   const decoder = new TextDecoder();
   /**
-   * The parts of the current line. A line may have 16 MiB and come in many pieces.
+   * The parts of the current line. A line may have 16 MiB and come in many chunks.
    * @type {string[]}
    */
   const parts = [];

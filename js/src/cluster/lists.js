@@ -1,11 +1,11 @@
-// Lists that follow their cursors.
+// Reads paginated lists, such as those of runs and threads, as async iterators.
 import { filterQuery } from "./run-filter.js";
 /** @import { Client, Nodes } from "../types.js" */
 
 /**
  * Yields the rows of all pages. It reads a page when the caller needs it.
  * @param {Nodes} nodes
- * @param {string} kind
+ * @param {string} kind names the route, and the field of its response that has the rows
  * @param {URLSearchParams} query
  * @param {AbortSignal} [signal]
  * @param {number} [patienceMs]

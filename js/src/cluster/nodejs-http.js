@@ -1,4 +1,5 @@
-// Requests with node:http. In Node.js, `fetch` and web streams need several times as much CPU.
+// Sends requests with node:http instead of `fetch`. In Node.js, `fetch` and web streams need several times as much CPU.
+// It is used only if the program has neither replaced nor configured `fetch`.
 import { perObject } from "../platform/per-object-cache.js";
 
 /**
@@ -14,14 +15,13 @@ import { perObject } from "../platform/per-object-cache.js";
  */
 
 const runtime = /** @type {any} */ (globalThis);
-/** Bundlers do not see these imports. */
+/** Imports a module of Node.js in a way that bundlers do not see. */
 const builtin = (/** @type {string} */ name) => runtime.process.getBuiltinModule(`node:${name}`);
 
 /** An unused connection is closed after this time, as `fetch` does. Many proxies close it after 5 s. */
 const idleMs = 4000;
 /**
- * A reader that stops at the last event lets the answer end by itself for this time. So the connection can be used
- * again.
+ * If a reader stops at the last event, the response gets this time to end by itself. Then the connection can be reused.
  */
 const endMs = 200;
 
@@ -49,7 +49,7 @@ const isKnownAsPlain = perObject(isPlain);
 export const hasOwnDispatcher = () => dispatcherKeys.some((key) => runtime[key] && !isKnownAsPlain(runtime[key]));
 
 /**
- * Reports whether a dispatcher is the one that undici makes by itself. In doubt, it is not.
+ * Reports whether a dispatcher is the default one that undici creates. If that is not certain, it reports false.
  * @param {any} dispatcher
  */
 function isPlain(dispatcher) {
@@ -89,7 +89,7 @@ export class NodeHttp {
   }
 
   /**
-   * Resolves when the head of the answer has come.
+   * Resolves when the headers of the response have arrived.
    * @param {string} path
    * @param {Request} request `upload` writes a body that stays open
    * @param {{ onAbort?: (why: any) => void }} attempt
@@ -108,7 +108,7 @@ export class NodeHttp {
       for (const [name, value] of Object.entries(headers)) {
         if (name.toLowerCase() !== "accept-encoding") own[name] = String(value).trim(); // Body decodes only gzip
       }
-      // As `fetch` does, for example with a tenant in a stream's name.
+      // Like `fetch`, encode the characters outside printable ASCII. A tenant in a stream's name can have some.
       const target = this.#prefix + path.replace(/[^!-~]+/g, encodeURIComponent);
       const request = this.#module.request({
         agent: this.#agent,
@@ -201,7 +201,7 @@ class Body {
   }
 
   /**
-   * Reports whether this is the first end.
+   * Records how the body has ended. It reports false if the body had ended before.
    * @param {{ failed: boolean, why?: unknown }} end
    */
   #finish(end) {

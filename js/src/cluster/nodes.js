@@ -1,3 +1,6 @@
+// The transport of the package. All requests go through `Nodes.send`, which adds the credential, fails over between the
+// nodes, and retries with backoff. A proxy can stand in front of the nodes, so it also tells proxy responses from those
+// of runlog.
 import { RunlogError } from "../errors.js";
 import { pause } from "../platform/timers.js";
 import { onAbort } from "../platform/abort-signals.js";
@@ -13,30 +16,30 @@ import { ShortRequests } from "./request-slots.js";
 /** @import { Answer } from "./nodejs-http.js" */
 
 /**
- * @typedef {Object} Init
+ * @typedef {Object} Init the options of a request
  * @property {string} [method]
  * @property {Record<string, string>} [headers]
  * @property {string} [body]
  * @property {import("./nodejs-http.js").Request["upload"]} [upload] writes a body that stays open. It needs `canUpload`
- * @property {boolean} [web] the answer must be a Response
+ * @property {boolean} [web] the response must be a Response
  * @property {AbortSignal} [signal]
- * @property {number} [patienceMs] how long to try, over all nodes
- * @property {() => number} [extraMs] how much longer to try. It is asked after each failure
+ * @property {number} [patienceMs] the timeout of all attempts together
+ * @property {() => number} [extraMs] extends that timeout. It is called after each failure
  * @property {import("./rejections.js").LookUp<any>} [lookUp] finds the outcome if a proxy rejects the request
- * @property {boolean} [isUnknown] the caller has made an attempt that has no outcome
- * @property {boolean} [urgent] a lease or a cancel depends on the request, so it does not wait for a connection
+ * @property {boolean} [isUnknown] the caller has already made an attempt whose outcome is unknown
+ * @property {boolean} [urgent] a lease or a cancel depends on the request, so it does not wait for a request slot
  * @property {boolean} [sendsClock] adds the time of each attempt, so that the node can convert a time in the body to
  *   its own clock
- * @property {boolean} [once] make only one attempt, because the caller repeats the request in another form
- * @property {number} [attemptMs] how long one node may take to answer
- * @property {number} [heldMs] how long the request asks the node to wait. It is added to the default of `attemptMs`
- * @property {boolean} [polls] the node may be silent for long. So the request moves on when another one gets no answer
- *   from that node
- * @property {(failure: RunlogError) => boolean} [repeat] which rejections of runlog mean: ask again. The default is
+ * @property {boolean} [once] make only one attempt, because the caller retries the request in another form
+ * @property {number} [attemptMs] how long one node may take to respond
+ * @property {number} [heldMs] how long the node may hold a long poll. It is added to the default of `attemptMs`
+ * @property {boolean} [polls] the node may be silent for long. So the request moves to another node when a different
+ *   request gets no response from this one
+ * @property {(failure: RunlogError) => boolean} [repeat] which errors of runlog are retried. The default is
  *   `isTransient`
  */
 
-/** Answers that mean: ask again, maybe another node. */
+/** The statuses after which a request is retried, maybe at another node. */
 const transient = new Set([408, 429, 500, 502, 503, 504]);
 
 /** @param {RunlogError} failure */
@@ -45,36 +48,37 @@ export const isTransient = ({ status = 0 }) => transient.has(status);
 /** A response that is silent for longer than this is dead. In a stream of events, nodes send something every 15 s. */
 export const silentMs = 20_000;
 /**
- * If runlog has never answered a client, pages with another status mean a wrong address after this time. A deploy of a
- * proxy is shorter.
+ * If runlog has never responded to a client, proxy responses with a lasting status (see `isLasting`) mean a wrong
+ * address after this time. The deploy of a proxy takes less time.
  */
 const wrongAddressMs = 3000;
-/** No proxy has a limit for bodies below this size. Its 413 is then a fault like any other. */
+/** No proxy limits bodies to less than this size. For a smaller body, 413 is a fault like any other. */
 const smallBytes = 4096;
 /**
- * A firewall objects to the body of a request if it answers with pages for so long, while runlog answers other
- * requests.
+ * If a request gets only proxy responses for this long, while runlog serves other requests, a firewall is blocking its
+ * body.
  */
 export const blockedMs = 60_000;
 /**
- * A single address can be a proxy, which may give each request to a silent node. So the first attempts of a request
- * that is usually quick, or of a poll, get only this time. It is more than nginx needs to notice such a node.
+ * A single address can be a proxy, which may forward any request to a silent node. So the first attempts of a request
+ * that is usually quick, or of a poll, get only this short timeout. It is more than nginx needs to notice such a node.
  */
 const shortMs = 4000;
 const shortAttempts = 2;
 const quickRoutes = /^\/v1\/(access|append|runs|threads)\b/;
 
 /**
- * Sends requests to the nodes of a cluster, one node after another, until one answers. A request may reach the
- * cluster several times, so callers send only what has the same effect when it is repeated.
+ * Sends requests to the nodes of a cluster, one node after another, until one responds. A request may reach the cluster
+ * several times, so callers send only idempotent requests.
  */
 export class Nodes {
   #urls;
+  /** The index of the address that gets the next request. */
   #at = 0;
   /** @type {typeof globalThis.fetch} */
   #fetch;
   /**
-   * What is used in place of `fetch`, for each address.
+   * The node:http transport of each address, which is used instead of `fetch`. Only Node.js has it.
    * @type {NodeHttp[] | undefined}
    */
   #direct;
@@ -89,9 +93,11 @@ export class Nodes {
    */
   #attempts = new Set();
   #short = new ShortRequests();
-  /** Whether runlog has ever answered. */
+  /** Whether runlog has ever responded. */
   #reached = false;
-  /** The first and the last success of a series that has no pause of half of `blockedMs`. */
+  /**
+   * The times of the first and the last success of the current series. A pause of half of `blockedMs` ends a series.
+   */
   #served = { since: 0, last: -Infinity };
 
   /**
@@ -109,7 +115,7 @@ export class Nodes {
     this.#onRetry = onRetry;
   }
 
-  /** Whether a request can stay open while its answer is read. */
+  /** Whether a request can stay open while its response is read. */
   get canUpload() {
     return this.#direct !== undefined && !hasOwnDispatcher();
   }
@@ -120,7 +126,7 @@ export class Nodes {
   }
 
   /**
-   * Sends a request and resolves with the JSON of the answer. It throws a RunlogError if the request is rejected.
+   * Sends a request and resolves with the JSON of the response. It throws a RunlogError if the request is rejected.
    * @param {string} path
    * @param {Init & { json?: unknown }} [init]
    * @returns {Promise<any>}
@@ -133,8 +139,8 @@ export class Nodes {
   }
 
   /**
-   * Resolves with what `use` makes of the first final answer. If `use` fails, for instance because the connection
-   * breaks, the request is repeated. `use` must throw a ForeignAnswer if the answer is not from runlog.
+   * Sends a request, and resolves with what `use` makes of the first successful response. If `use` fails, for instance
+   * because the connection breaks, the request is retried. `use` must throw a ForeignAnswer for a proxy response.
    * @template T
    * @param {string} path
    * @param {Init} init
@@ -167,7 +173,7 @@ export class Nodes {
         ? shortAttempts
         : 0;
     /**
-     * The last answers, if all of them are foreign and do not say that the fault passes.
+     * The current series of proxy responses with a lasting status. Any other failure ends it.
      * @type {{ count: number, since: number } | undefined}
      */
     let pages;
@@ -252,10 +258,10 @@ export class Nodes {
   }
 
   /**
-   * Decides about a request that has got a page from each address. It returns an error if a proxy rejects the request
-   * for good, and throws if the address is wrong.
-   * @param {RunlogError} failure the last page
-   * @param {number} ms since the first one
+   * Decides about a request that has got a proxy response from each address. It returns an error if a proxy rejects the
+   * request permanently, and undefined if the request should be retried. It throws if the address is wrong.
+   * @param {RunlogError} failure the last proxy response
+   * @param {number} ms the time since the first one
    * @param {number} bytes of the request
    * @param {boolean | undefined} polls
    */
@@ -275,16 +281,16 @@ export class Nodes {
     warnOnce(`${message}. The request is repeated.`, `a page with the status ${status}`);
   }
 
-  /** For how long runlog has been answering requests. */
+  /** How long the current series of successes has lasted. */
   get #servedMs() {
     const now = Date.now();
     return now - this.#served.last < blockedMs / 2 ? now - this.#served.since : 0;
   }
 
   /**
-   * Asks the current node a cheap question. If no answer comes in time, all requests at that node are repeated
-   * elsewhere. A single address gets three questions, so that a proxy gives one to each node. It reports whether none
-   * had an answer.
+   * Sends a cheap request to the current node. If it gets no response in time, all requests at that node are retried
+   * elsewhere. A single address gets three probes, so that a proxy forwards one to each node. It reports whether all
+   * probes were without a response.
    * @param {number} ms
    * @param {AbortSignal} [signal]
    */
@@ -301,8 +307,8 @@ export class Nodes {
   }
 
   /**
-   * Sends a request to one node.
-   * @param {number} at
+   * Sends a request to one node, and follows the redirects that leave it unchanged.
+   * @param {number} at the index of its address
    * @param {string} path
    * @param {import("./nodejs-http.js").Request} request
    * @param {Attempt} attempt
@@ -334,10 +340,13 @@ export class Nodes {
       : fetch(base + path, "manual"));
     if (answer.ok) return answer;
     if (answer.type !== "opaqueredirect") return followed(answer, base + path, request, fetch);
+    // A browser hides the status and the target of a redirect.
     return (await keepsRequests(base, request, attempt.signal, this.#fetch)) ? fetch(base + path, "follow") : answer;
   }
 
-  /** Returns the credential. A function is asked for a new one only when the last one is no longer valid. */
+  /**
+   * Returns the credential. If `access` is a function, it is called again only when its last result is no longer valid.
+   */
   #authorize() {
     const access = this.#access;
     if (typeof access !== "function") return access;
@@ -352,8 +361,8 @@ export class Nodes {
   }
 
   /**
-   * Ends some attempts at an address that does not answer. Behind the address of a proxy, their repetitions can reach
-   * another node.
+   * Aborts some attempts at an address that does not respond, so that they are retried. Even behind the address of a
+   * proxy, a retry can reach another node.
    * @param {number} at
    * @param {(attempt: Attempt) => boolean | undefined} which
    */
@@ -367,9 +376,10 @@ export class Nodes {
   }
 
   /**
-   * The other nodes are asked at once. After that, the pauses grow to two seconds.
+   * Returns the pause before the next attempt. Each node is tried once without a pause. After that, the pauses grow to
+   * two seconds, with jitter.
    * @param {number} failures
-   * @param {number} asked what the node asked for
+   * @param {number} asked from the header Retry-After, or NaN. It counts only if there is no other address
    */
   #backoff(failures, asked) {
     const rounds = failures - this.#urls.length;
@@ -382,7 +392,7 @@ export class Nodes {
 const silent = new Error("another request has got no response");
 const unneeded = new Error("the stream is no longer needed");
 
-/** One request to one node. It ends when the caller's signal aborts, or when no answer comes in time. */
+/** One request to one node. It ends when the caller's signal aborts, or when no response comes in time. */
 class Attempt {
   /**
    * Only `fetch` needs one.
@@ -396,7 +406,7 @@ class Attempt {
    * @type {((why: unknown) => void) | undefined}
    */
   onAbort;
-  /** Whether the answer has not begun in time. */
+  /** Whether the response has not begun in time. */
   late = false;
   #timer;
   #unfollow;
@@ -404,7 +414,7 @@ class Attempt {
   /**
    * @param {AbortSignal | undefined} caller
    * @param {number} ms
-   * @param {number} at its node
+   * @param {number} at the index of its address
    * @param {boolean | undefined} polls
    */
   constructor(caller, ms, at, polls) {
@@ -443,6 +453,7 @@ class Attempt {
     const reader = isUsed ? undefined : response.body?.getReader?.();
     for (const chunks = []; ;) {
       clearTimeout(this.#timer);
+      // Without a stream, no progress is visible. Then the timeout depends on the size, which is 4 MB if it is unknown.
       const ms = reader ? silentMs : timeFor(Number(response.headers.get("Content-Length") ?? 4e6));
       this.#timer = setTimeout(() => this.abort(new Error(`the response has stalled for ${ms} ms`)), ms);
       if (!reader) return response.text(); // the `fetch` of React Native has no streams
@@ -452,19 +463,20 @@ class Attempt {
     }
   }
 
-  /** Lets a stream go on after `send` has returned. The caller then ends it with `abort`. */
+  /** Keeps the attempt open after `send` has returned, for a stream. The caller then ends it with `release`. */
   keep() {
     clearTimeout(this.#timer);
     this.answered = () => {};
     return this;
   }
 
-  /** Frees what a kept attempt uses. */
+  /** Ends an attempt that `keep` has kept open. */
   release() {
     this.#unfollow();
     this.abort(unneeded);
   }
 
+  /** Stops the timeout and the listener, because `send` is done with this attempt. */
   answered() {
     clearTimeout(this.#timer);
     this.#unfollow();
@@ -472,13 +484,13 @@ class Attempt {
 }
 
 /**
- * Returns how long a transfer may take whose progress is not visible. 64 kB/s are enough for large ones.
+ * Returns the timeout of a transfer whose progress is not visible. A large transfer must reach 64 kB/s.
  * @param {number} bytes
  */
 const timeFor = (bytes, isShort = false) => Math.round((isShort ? shortMs : 15_000) + bytes / 64);
 
 /**
- * Returns the text of a body. Most have one chunk, for which Node.js then needs no decoder with a state.
+ * Returns the text of a body. Most bodies have one chunk, which Node.js can decode without a streaming decoder.
  * @param {Uint8Array[]} chunks
  */
 function decodeAll(chunks) {
@@ -486,7 +498,10 @@ function decodeAll(chunks) {
   return chunks.map((chunk, at) => decoder.decode(chunk, { stream: at < chunks.length - 1 })).join("");
 }
 
-/** @param {string} address */
+/**
+ * Checks the address of a node, and returns it without a trailing slash.
+ * @param {string} address
+ */
 function baseOf(address) {
   let url;
   try {
@@ -504,8 +519,9 @@ function baseOf(address) {
 }
 
 /**
- * Repeats the path in a header, because some proxies decode the "/" of an id. A browser does that only below a path of
- * a proxy, because the header costs it another request, and older nodes may not allow it.
+ * Repeats the path in a header, because some proxies decode the "/" inside an id. A browser does this only if the
+ * address has a path, which shows that it is a proxy. The header costs a browser a CORS preflight, and older nodes may
+ * not allow it.
  * @param {Record<string, string>} headers
  * @param {string} base
  * @param {string} path
@@ -516,8 +532,8 @@ function keepSlashes(headers, base, path) {
 }
 
 /**
- * Adds the package's level to a request, and returns its path. A page on another origin uses a parameter, because a
- * header costs it another request, and older nodes and proxies may not allow it.
+ * Adds the package's level to a request, and returns the request's path. A web page on another origin uses a query
+ * parameter, because a header costs it a CORS preflight, and older nodes and proxies may not allow it.
  * @param {Record<string, string>} headers
  * @param {string} base
  * @param {string} path
@@ -531,18 +547,19 @@ function sendLevel(headers, base, path) {
 }
 
 /**
- * Reports whether the status of a foreign answer is one that a wrong address would give.
+ * Reports whether the status of a proxy response suggests a lasting fault, such as a wrong address.
  * @param {RunlogError} failure
  */
 const isLasting = (failure) => !isTransient(failure) && (failure.status ?? 0) < 500;
 
 /**
- * Only with 4xx does a proxy say that it has not passed a request on.
+ * Reports whether a failed request may have had its effect. Only a 4xx other than 408 rules that out.
  * @param {RunlogError} failure
  */
 const mayBeCarriedOut = ({ status = 0 }) => status < 400 || status === 408 || status >= 500;
 
 /**
+ * Returns the error of an attempt that has got no response from runlog.
  * @param {string} url
  * @param {unknown} cause
  */

@@ -1,4 +1,4 @@
-// The conversation up to the question of a run, which a node converts for the API of a provider.
+// Reads the prompt of a run: the conversation up to its user message, which a node converts for the API of a provider.
 import { RunlogError, hasCode } from "../errors.js";
 import { warnOnce } from "../warnings.js";
 import { copiesOf } from "./conversation-cache.js";
@@ -12,18 +12,18 @@ import { isTransient, threadPath } from "./nodes.js";
  * @typedef {{ messages: Json[], system?: string, omitted: number, pictures: string[] }} Prompt
  */
 
-/** So many answers of nodes without the route end the search for a newer node. */
+/** An old node lacks the route. After this many such responses, the search for a newer node ends. */
 const mostOldNodes = 8;
 
 export const mayNotReadSteps =
   "this host may not read the steps of earlier runs, so prompts lack their signatures and keep rejected attachments. Give it write for the whole thread";
 
 /**
- * Returns the answer of the node, with all attachments.
+ * Returns the prompt, with all attachments.
  * @param {Nodes} nodes
  * @param {Hold} hold
  * @param {PromptQuery} query
- * @param {Json[]} conversation its attachments are not downloaded
+ * @param {Json[]} conversation the messages that the caller has. Their attachments are not downloaded
  * @returns {Promise<Prompt>}
  */
 export async function readPrompt(nodes, hold, query, conversation) {
@@ -48,6 +48,7 @@ export async function readPrompt(nodes, hold, query, conversation) {
         cause: error,
       });
     if (!hasCode(error, "forbidden") || !query.model) throw error;
+    // With `model`, the node also reads step records, which needs more permissions.
     warnOnce(mayNotReadSteps);
     return readPrompt(nodes, hold, { ...query, model: undefined }, conversation);
   }

@@ -1,12 +1,12 @@
-// Tells the answers of runlog from those of a proxy, a gateway or a login page. Such an answer never says what has
-// happened to a request.
+// Tells the responses of runlog from proxy responses, which come from a proxy, a gateway or a login form. A proxy
+// response never says what has happened to the request.
 import { RunlogError } from "../errors.js";
 import { isObject, parsed } from "../json.js";
 /** @import { Answer } from "./nodejs-http.js" */
 
 /**
- * The JSON of a successful answer has one of these members, in every version of runlog. Other routes may have any
- * object.
+ * For each route, the fields of which a successful response has at least one, in every version of runlog. `*` stands
+ * for an id. Other routes may return any object.
  * @type {Record<string, string[] | undefined>}
  */
 const members = {
@@ -45,10 +45,10 @@ const members = {
   tickets: ["ticket"],
 };
 
-/** The routes that can answer a POST with 204. */
+/** The routes that can respond to a POST with 204. */
 const withoutContent = new Set(["runs/*/give-back", "runs/*/place", "runs/*/wait"]);
 
-/** ForeignAnswer is thrown for an answer that is not from runlog. `Nodes` treats it as no answer. */
+/** The error for a proxy response. `Nodes` treats it like a missing response. */
 export class ForeignAnswer extends Error {
   /**
    * @param {{ status: number, headers: { get(name: string): string | null } }} response
@@ -66,7 +66,7 @@ export class ForeignAnswer extends Error {
 }
 
 /**
- * Returns the error of a rejected request. It throws a ForeignAnswer if runlog has not rejected it.
+ * Returns the error of a rejected request. It throws a ForeignAnswer if the rejection is not from runlog.
  * @param {Answer} response
  */
 export async function problemOf(response) {
@@ -80,14 +80,15 @@ export async function problemOf(response) {
 }
 
 /**
- * Returns the JSON of a successful answer, or "" for 204. It throws a ForeignAnswer if runlog does not answer in this
- * way.
+ * Returns the JSON of a successful response, or "" for 204. It throws a ForeignAnswer if runlog would not send such a
+ * response.
  * @param {Answer} response
  * @param {string} text its body
  * @param {string} path
  * @param {string} [method]
  */
 export function jsonOf(response, text, path, method) {
+  // For example, "/v1/runs/r1/events?from=0" becomes "runs/*/events".
   const route = path
     .split("?", 1)[0]
     .slice("/v1/".length)
@@ -100,7 +101,7 @@ export function jsonOf(response, text, path, method) {
 }
 
 /**
- * Throws a ForeignAnswer unless a successful answer has server-sent events, or says that there are no more.
+ * Throws a ForeignAnswer unless a successful response has server-sent events, or says that there are no more.
  * @param {Answer} response
  */
 export async function checkEvents(response) {

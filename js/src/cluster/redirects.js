@@ -1,11 +1,11 @@
-// Follows only the redirects that leave a request as it is. `fetch` would repeat a POST as a GET, or without its
+// Follows only the redirects that leave a request unchanged. `fetch` would resend a POST as a GET, or drop its
 // credential.
 /** @import { Answer } from "./nodejs-http.js" */
 
 const maxRedirects = 5;
 
 /**
- * Returns the answer at the end of some redirects, or the first redirect that would change the request.
+ * Returns the response at the end of some redirects, or the first redirect that would change the request.
  * @param {Answer} answer the first one
  * @param {string} url
  * @param {import("./nodejs-http.js").Request} request
@@ -28,8 +28,9 @@ export async function followed(answer, url, { method = "GET", headers, upload },
 }
 
 /**
- * Reports whether a browser may follow the redirect of an address. It hides the status. So this sends the method to a
- * route that only knows GET, and sees what arrives.
+ * Reports whether a browser may follow the redirect of an address. A browser hides the status of a redirect. So this
+ * sends the request's method to a route that only accepts GET. The status 405 shows that the redirect has kept the
+ * method.
  * @param {string} base
  * @param {import("./nodejs-http.js").Request} request
  * @param {AbortSignal} signal

@@ -1,30 +1,32 @@
-// A proxy that rejects a write knows nothing about the earlier attempts of that write. Only a node can say whether one
-// was carried out.
+// Finds the outcome of a write that a proxy has rejected, for example as too large. The proxy knows nothing about
+// earlier attempts of that write. Only a node can say whether one of them was carried out.
 import { RunlogError, hasCode } from "../errors.js";
 /** @import { Child } from "../steps/child-calls.js" */
 
 /**
  * @template T
- * @typedef {(rejection: RunlogError, isUnknown: boolean) => Promise<T | undefined>} LookUp asks a node about a write
- *   without sending its
- * content. It resolves with the answer to the write if that was carried out, and with nothing if it never will be
+ * @typedef {(rejection: RunlogError, isUnknown: boolean) => Promise<T | undefined>} LookUp queries a node about a write
+ *   without sending its content. It resolves with the write's response if that was carried out, and with undefined if
+ *   it never will be
  */
 
 /** No run has this tail, so an append that expects it writes nothing. */
 const noTail = String(Number.MAX_SAFE_INTEGER);
+/** A small append that is sent instead of the rejected one. */
 const fence = '[{"type":"RAW","source":"runlog","event":{"omitted":"an append that a proxy has rejected"}}]';
 
 /**
- * Says that a rejected call can still create its child. Only the end of the run prevents that, so its step must not
- * fail.
+ * The error of a rejected `call` whose outcome is unknown: an earlier attempt can still create its child. Only the end
+ * of the run prevents that, so its step must not fail.
  */
 export class CallInDoubt extends RunlogError {}
 
 /**
- * Ends a request that a proxy has rejected for good. It throws the rejection only if the request was not carried out.
+ * Ends a request that a proxy has rejected permanently. It returns the response if an earlier attempt was carried out.
+ * It throws the rejection only if the request was certainly not carried out.
  * @template T
  * @param {RunlogError} rejection
- * @param {boolean} isUnknown whether an attempt has ended without an outcome
+ * @param {boolean} isUnknown whether an attempt has ended with an unknown outcome
  * @param {LookUp<T> | undefined} lookUp
  * @returns {Promise<T>}
  */
@@ -39,8 +41,10 @@ export async function settle(rejection, isUnknown, lookUp) {
 }
 
 /**
- * Sends another event with the producer number of an append. A node checks that number before the expected offset.
- * If an attempt can still arrive, the event is stored as a fence: it uses the number up.
+ * Returns the look-up for an append. It sends a small event with the append's producer number. A node checks that
+ * number before the expected offset, so `producer_conflict` means that the append was carried out.
+ *
+ * If an attempt can still arrive, the small event is really stored, as a fence: it uses up the producer number.
  * @param {(init: import("./nodes.js").Init) => Promise<any>} post sends a request to the events of the run
  * @param {Record<string, string>} headers of the append
  * @param {((tail: number) => void) | undefined} onFence
@@ -61,7 +65,8 @@ export const lookUpAppend = (post, headers, onFence) => async (rejection, isUnkn
 };
 
 /**
- * Sends calls with an input that a node rejects. So it creates no child, and answers with those that exist.
+ * Returns the look-up for calls of children. It sends their keys with an invalid input. So the node creates no child,
+ * and responds with those that exist.
  * @param {(init: { json: unknown }) => Promise<{ calls: Child[] }>} post sends a request to the calls of the run
  * @param {string[]} keys
  * @returns {LookUp<{ calls: Child[] }>}

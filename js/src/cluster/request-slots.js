@@ -1,27 +1,30 @@
-// Short requests take turns, because each needs a connection, and so an open file.
+// Limits how many short requests a client sends at once. Each needs a connection, and so a file descriptor.
 import { RunlogError } from "../errors.js";
 import { onAbort, shared } from "../platform/abort-signals.js";
 import { isBoundToRequests } from "../platform/edge-runtime.js";
 
 /** How many short requests of one kind a client sends at once. */
 const slotsOfAKind = 64;
-/** Writes to these routes append, or get or keep a lease. */
+/** Writes to these routes append, or get or keep a lease. They never wait for a slot. */
 const ofHosts = /^\/v1\/(append|cancels|claims|leases|locks|test|runs\/[^/]+\/events)\b/;
 
-/** Has slots for each kind, so that a host can read and a user can cancel while thousands of runs are created. */
+/**
+ * Has separate slots for each kind of request. So a host can read, and a user can cancel, while thousands of runs are
+ * created.
+ */
 export class ShortRequests {
   #reads = new Slots();
   #writes = new Slots();
   #cancels = new Slots();
 
   /**
-   * Returns nothing for a request that must not wait, or that can take long.
+   * Returns the slots for a request, or undefined if it must not wait or can take long.
    * @param {string} path
    * @param {import("./nodes.js").Init} init
    */
   slotsFor(path, { method = "GET", headers, urgent, polls }) {
-    // A Worker limits its connections itself. It also drops requests without an error, and their slots would stay
-    // taken.
+    // A Cloudflare Worker limits its connections itself. It also drops requests without an error, and their slots would
+    // never be released.
     if (isBoundToRequests()) return undefined;
     if (urgent || polls || headers?.["Run-Epoch"] || headers?.Accept === "text/event-stream") return undefined;
     if (method === "GET") return this.#reads;
@@ -30,19 +33,19 @@ export class ShortRequests {
   }
 }
 
-/** Lets attempts take turns, in the order of their arrival. */
+/** A semaphore that gives its slots to attempts in the order of their arrival. */
 class Slots {
   #free = slotsOfAKind;
   /** @type {Set<() => void>} */
   #waiting = new Set();
   #answeredAt = 0;
   /**
-   * The failure of the last attempt, if no working node has answered it.
+   * The failure of the last attempt, if no working node has responded to it.
    * @type {RunlogError | undefined}
    */
   #outage;
 
-  /** Reports whether it has got a slot at once. */
+  /** Takes a free slot without waiting. It reports whether there was one. */
   take() {
     if (this.#free === 0) return false;
     this.#free--;
@@ -50,9 +53,9 @@ class Slots {
   }
 
   /**
-   * Gets a slot after `take` has failed, and resolves with the request's new deadline. The wait counts only since the
-   * last answer to another request. So a long queue fails no request, and an outage fails all of them in about their
-   * usual time.
+   * Waits for a slot after `take` has failed, and resolves with the request's new deadline. Only the wait since the
+   * last response to another request counts for that deadline. So a long queue fails no request, and an outage fails
+   * all of them in about their usual time.
    * @param {number} deadline
    * @param {AbortSignal | undefined} signal
    */
@@ -75,7 +78,7 @@ class Slots {
 
   /**
    * Gives a slot to the next attempt.
-   * @param {RunlogError | undefined} failure of the one that had it
+   * @param {RunlogError | undefined} failure of the attempt that had the slot
    */
   release(failure) {
     this.#outage = failure?.code === "unreachable" || (failure?.status ?? 0) >= 500 ? failure : undefined;

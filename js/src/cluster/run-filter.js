@@ -1,3 +1,5 @@
+// Turns the filter of a list, a search or statistics into a query string. An older node would ignore a filter that it
+// does not know, so this also checks the level of the cluster.
 import { timeOfDate, wrong } from "../options/value-checks.js";
 import { changesLevel, lifetimesLevel, retriesLevel } from "./levels.js";
 /** @import { Client, Named, RunFilter } from "../types.js" */
@@ -8,12 +10,13 @@ import { changesLevel, lifetimesLevel, retriesLevel } from "./levels.js";
  * @param {Client} log
  * @param {RunFilter<Named> & { signal?: AbortSignal }} filter
  * @param {Record<string, string | number | boolean | undefined>} [more] other parameters
- * @param {string[]} [newer] the parameters beside `metadata` that an older node would ignore
+ * @param {string[]} [newer] the parameters that need `retriesLevel`, in addition to those for `metadata`
  */
 export async function filterQuery({ _tenant: tenant, _level: level }, filter, more = {}, newer = ["agent"]) {
   const { prefix, threadPrefix, threadId, status, tool, since, until, agent, metadata, signal } = filter;
   const parameters = {
     ...more,
+    // Without any prefix, the empty one becomes the prefix of the tenant.
     prefix: tenant.inCluster(prefix ?? (threadPrefix ? undefined : "")) || undefined,
     threadPrefix: tenant.inCluster(threadPrefix || undefined),
     threadId: tenant.inCluster(threadId),
@@ -37,7 +40,8 @@ export async function filterQuery({ _tenant: tenant, _level: level }, filter, mo
 }
 
 /**
- * labelsOf also refuses `undefined`. Without that filter, a user could get the threads of all others.
+ * Returns the parameters of a metadata filter. It also rejects `undefined` as a value. Otherwise that filter would be
+ * missing, and a user could get the threads of all others.
  * @param {object} metadata
  */
 function labelsOf(metadata) {

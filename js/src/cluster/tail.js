@@ -1,3 +1,5 @@
+// Reads the events of a run or a thread as server-sent events. If a connection breaks, the read resumes at another
+// node, without losing or repeating an event.
 import { RunlogError } from "../errors.js";
 import { pause } from "../platform/timers.js";
 import { isHidden, onVisibilityChange } from "../platform/tab-visibility.js";
@@ -7,8 +9,8 @@ import { runPath, silentMs, threadPath } from "./nodes.js";
 /** @import { Nodes } from "../types.js" */
 
 /**
- * With HTTP/1.1, all tabs of a browser share six connections to a node. So a hidden tab keeps none, and asks this
- * often.
+ * With HTTP/1.1, all tabs of a browser share six connections to a node. So a hidden tab keeps none open, and polls at
+ * this interval.
  */
 const hiddenPollMs = 2000;
 
@@ -25,7 +27,7 @@ export async function* tail(nodes, runId, { after, live = true, signal, query = 
   let next = Number(after ?? -1) + 1; // Last-Event-ID is a text
   const path = () => runPath(runId, `/events?from=${next}${query}`);
   /**
-   * The run's tail after the first response that has ended normally.
+   * Where a read that is not live ends: the run's tail after the first response that has ended normally.
    * @type {number | undefined}
    */
   let end;
@@ -57,7 +59,7 @@ async function tailOf(nodes, runId, from, signal) {
 
 /**
  * Yields the events of a thread after a cursor, one run after the other. If it is live, it does not end by itself.
- * Otherwise it ends when a node has no further event, so that suits only a look at the next few.
+ * Otherwise it ends when a node has no further event, which suits only a read of the next few events.
  * @param {Nodes} nodes
  * @param {string} threadId
  * @param {{ after?: string, live?: boolean, signal?: AbortSignal, query?: string }} options
@@ -65,8 +67,8 @@ async function tailOf(nodes, runId, from, signal) {
  */
 export async function* follow(nodes, threadId, { after: cursor = "c0.0", live = true, signal, query = "" }) {
   const path = () => threadPath(threadId, `/events?after=${encodeURIComponent(cursor)}${query}`);
-  // A node sends its first events before it looks whether it must stop. Only while it waits for a leader, it sends
-  // comments.
+  // A node sends its first events before it checks whether it must stop, and it sends comments only while it waits for
+  // a leader. So an empty response means that there are no more events.
   const isComplete = (/** @type {boolean} */ isEmpty) => isEmpty;
   for await (const { id, event } of connections(nodes, path, live ? undefined : isComplete, signal)) {
     cursor = id;
@@ -75,14 +77,13 @@ export async function* follow(nodes, threadId, { after: cursor = "c0.0", live = 
 }
 
 /**
- * Yields the events of one connection after the other. It ends if a node has no more events, or if the read is
- * complete.
+ * Yields server-sent events, and reconnects whenever a connection ends. It ends if a node says that there are no more
+ * events, or if the read is complete.
  * @param {Nodes} nodes
  * @param {() => string} path says where the next connection begins
- * @param {((isEmpty: boolean) => boolean | Promise<boolean>) | undefined} isComplete makes a read that is not live. It
- *   is asked after each
- *   response that has ended normally, because older nodes and some proxies also end one in this way when it is cut off.
- *   An empty response has neither events nor comments
+ * @param {((isEmpty: boolean) => boolean | Promise<boolean>) | undefined} isComplete is given for a read that is not
+ *   live. It is called after each response that has ended normally, because older nodes and some proxies also end a
+ *   response normally when it is cut off. An empty response has neither events nor comments
  * @param {AbortSignal | undefined} signal
  */
 async function* connections(nodes, path, isComplete, signal) {
@@ -130,12 +131,13 @@ async function* connections(nodes, path, isComplete, signal) {
       continue;
     }
     nodes.next(attempt.at);
+    // Exponential backoff with jitter, up to two seconds.
     await pause(Math.min(2000, 20 * 2 ** idle) * (0.5 + Math.random() / 2), signal);
   }
 }
 
 /**
- * Ends early if the tab is shown.
+ * Waits until the next poll of a hidden tab, or until the tab becomes visible.
  * @param {AbortSignal | undefined} signal
  */
 function untilNextPoll(signal) {
@@ -149,7 +151,7 @@ function untilNextPoll(signal) {
 }
 
 /**
- * Reads server-sent events.
+ * Parses server-sent events. It aborts a connection that is silent for too long.
  * @param {{ body: import("./line-reader.js").Bytes, attempt: { abort(why: unknown): void } }} stream
  * @param {() => void} onComment
  */

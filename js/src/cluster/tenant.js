@@ -1,10 +1,9 @@
+// Adds the prefix of a client's tenant to the ids that it sends, and removes it from those that it receives.
 import { grantsOf } from "./access.js";
 import { isTaken } from "./history.js";
 /** @import { Grant, Nodes } from "../types.js" */
 
-/**
- * The members that name a run, a thread or a schedule, and the members of a thread that have such members themselves.
- */
+/** The fields that contain the id of a run, a thread or a schedule. */
 const ids = [
   "runId",
   "threadId",
@@ -17,12 +16,13 @@ const ids = [
   "scheduleId",
   "lastRunId",
 ];
+/** The fields of a thread whose values have such ids themselves. */
 const nested = ["activeRun", "runs", "queued", "interrupts"];
-/** The members of a grant that say what it applies to. */
+/** The fields of a grant that say what it applies to. */
 const objects = ["prefix", "thread", "run", "stream"];
 
 /**
- * Returns a copy of an object with other values for some of its members.
+ * Returns a copy of an object in which `change` has replaced the values of some fields.
  * @template T
  * @param {T} object
  * @param {string[]} members
@@ -42,7 +42,7 @@ const isAboutQueue = (/** @type {any} */ event) =>
 
 /**
  * Translates between the ids of a program and those of the cluster. With the tenant `acme`, the program's `chat-1`
- * is `acme:chat-1` in the cluster. So a library or a page can choose ids, and they always belong to this tenant.
+ * is `acme:chat-1` in the cluster. So a library or a frontend can choose ids, and they always belong to this tenant.
  */
 export class Tenant {
   #nodes;
@@ -58,7 +58,7 @@ export class Tenant {
       throw new TypeError(
         `runlog: the tenant ${JSON.stringify(name)} contains ":". A tenant is the part of an id before the first ":"`,
       );
-    /** What the ids of the cluster begin with. It is empty if the program has no tenant: then nothing is translated. */
+    /** The prefix of the ids in the cluster. It is empty if the program has no tenant. Then nothing is translated. */
     this.prefix = plain && `${plain}:`;
   }
 
@@ -96,7 +96,7 @@ export class Tenant {
   }
 
   /**
-   * Returns an object with the ids of the program: a run, a thread with its runs, or a question.
+   * Returns an object with the ids of the program: a run, a thread with its runs, or an interrupt.
    * @template T
    * @param {T} object
    * @returns {T}
@@ -112,20 +112,26 @@ export class Tenant {
     );
   }
 
-  /** @param {Grant} grant */
+  /**
+   * Returns a grant with the ids of the cluster.
+   * @param {Grant} grant
+   */
   grant(grant) {
     return translate(grant, objects, (id) => this.inCluster(id));
   }
 
   /**
-   * sentEvent is `sent` for an event. Only events about runs name runs.
+   * Returns an event with the ids of the cluster. Only the RUN_* events contain such ids.
    * @param {any} event
    */
   sentEvent(event) {
     return isAboutRun(event) ? this.sent(event) : event;
   }
 
-  /** @param {any} event */
+  /**
+   * Returns an event with the ids of the program.
+   * @param {any} event
+   */
   receivedEvent(event) {
     if (isAboutQueue(event))
       return {
@@ -137,9 +143,9 @@ export class Tenant {
   }
 
   /**
-   * Returns an id for a run that the program does not name, or nothing if the cluster chooses one. A node with
-   * access control gives the run the tenant of its thread, and a ticket for a thread may not name runs. An open node
-   * gives the run no tenant.
+   * Returns an id for a run that the program does not name, or undefined if the cluster should choose one. A node with
+   * access control gives the run the tenant of its thread, and a ticket for a thread may not name runs. A node without
+   * access control gives the run no tenant, so the client must choose the id.
    * @param {string | undefined} threadId
    * @param {string} key the same key gives the same id
    * @param {AbortSignal} [signal]

@@ -1,4 +1,5 @@
-// The stream with which an AG-UI client joins a conversation. All ids are those of the cluster.
+// Implements `connect`: the stream of server-sent events with which an AG-UI client joins a conversation. All ids are
+// those of the cluster.
 import { copiesOf } from "./conversation-cache.js";
 import { checkEvents } from "./proxy-responses.js";
 import { readBranch, readThread } from "./history.js";
@@ -15,16 +16,17 @@ import { runPath, threadPath } from "./nodes.js";
  * @type {Connect}
  */
 export function connectThread(nodes, input, signal) {
+  // A node reads only the ids of the messages.
   const messages = Array.isArray(input.messages)
     ? input.messages.map((message) => ({ id: message?.id }))
-    : input.messages; // a node reads only ids
+    : input.messages;
   const path = threadPath(input.threadId, "/connect?consistency=linearizable");
   return open(nodes, input.threadId, path, { method: "POST", body: JSON.stringify({ ...input, messages }), signal });
 }
 
 /**
- * Joins the newest branch. The route of a run knows neither the client's messages nor the interrupts of other runs,
- * so both are added here.
+ * Joins the newest branch, through the events route of its last run. That route knows neither the client's messages nor
+ * the interrupts of other runs, so this function corrects its events.
  * @type {Connect}
  */
 export async function connectBranch(nodes, input, signal) {
@@ -60,7 +62,7 @@ export async function connectBranch(nodes, input, signal) {
 }
 
 /**
- * Returns server-sent events with their attachments. Each chunk has whole lines.
+ * Opens a stream of server-sent events, with their attachments from the cache. Each chunk has whole lines.
  * @param {Nodes} nodes
  * @param {string} threadId
  * @param {string} path with a query
@@ -82,10 +84,11 @@ function open(nodes, threadId, path, init) {
 }
 
 /**
- * Returns the snapshot that makes a client drop its messages, unless they are the first ones of the branch. The client
- * merges a snapshot into its own order, and keeps its reasoning and activities if the snapshot has none.
- * @param {Json[]} known a client does not send its activities
- * @param {Json[]} messages
+ * Returns a snapshot that makes a client drop its messages. It returns none if they are the first messages of the
+ * branch. The real snapshot is not enough: the client merges it into its own order, and keeps its reasoning and
+ * activities if the snapshot has none.
+ * @param {Json[]} known the messages of the client. It does not send its activities
+ * @param {Json[]} messages of the branch
  */
 function resetFor(known, messages) {
   const sent = messages.filter(({ role }) => role !== "activity");
@@ -96,8 +99,8 @@ function resetFor(known, messages) {
 }
 
 /**
- * Returns what a client gets for an event of an ended run. The client reads open interrupts only from the last
- * RUN_FINISHED, and accepts that only if no span is open.
+ * Returns the events that a client gets instead of an event of an ended run. The client reads open interrupts only from
+ * the last RUN_FINISHED. It accepts that event only if no span is open, so only the start and the snapshots precede it.
  * @param {Json} event
  * @param {{ threadId: string, runId: string }} ids
  * @param {unknown[]} interrupts
@@ -111,7 +114,7 @@ function withPending(event, ids, interrupts) {
 }
 
 /**
- * Returns a stream that replaces each event of `open`. An event that stays keeps its bytes.
+ * Returns a stream that replaces each server-sent event with a list of events. An event that stays keeps its bytes.
  * @param {(event: Json) => Json[]} replace
  * @returns {TransformStream<Uint8Array, Uint8Array>}
  */

@@ -1,11 +1,13 @@
-// Whether the edits in the decisions of a run come from somebody who may choose the arguments of a tool.
+// The decision on an interrupt can edit the arguments of a tool call. This module checks whether such edits come from
+// somebody who may choose those arguments.
 import { firstRunOf } from "./history.js";
 import { readRun, runPath } from "./nodes.js";
 /** @import { Hold, Nodes } from "../types.js" */
 
 /**
- * Reports whether a node has found that a credential with `write` has sent the edits, and has not
- * forwarded them. In a lenient run, the sender can have written the mark.
+ * Reports whether a node has marked the edits of a run as trusted. It does so if a credential with `write` has sent
+ * them, and has not only forwarded them. The mark counts only in a run with the strict grammar. In a lenient run, the
+ * sender could have written it.
  * @param {Nodes} nodes
  * @param {Hold} hold
  */

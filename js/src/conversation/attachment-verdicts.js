@@ -1,4 +1,12 @@
-// Which attachments a provider has rejected. See _attachment_verdicts.py.
+// Decides from the model calls of earlier runs which attachments a model has rejected. Providers have no common error
+// code for that, so this module guesses from the status and the text of each error. The Python package has the same
+// rules:
+//
+// 1. Each rejected prompt counts against its most likely attachments, and a reply clears the count. After one to four
+// failures, prompts leave them out. While the failures go on, the next likely ones follow.
+// 2. That is final if the error names an attachment, and no longer comes without it. Otherwise the attachment comes
+// back after two runs with replies, for a last try.
+// 3. If a prompt without any attachments fails in the same way, they come back at once.
 /** @import { Json } from "../types.js" */
 
 /**
@@ -11,18 +19,20 @@
 /** A record names only the last attachments of its prompt. */
 export const mostNames = 32;
 
+/** The statuses with which a provider rejects the content of a prompt. */
 export const refusals = [400, 413, 415, 422];
 
+/** An attachment that is unlikely to be the cause is left out only after more failures than this. */
 const mostUnlikelyFailures = 3;
 const answersBeforeLastTry = 2;
 
 /**
- * What an error blames. The first match counts.
+ * What an error blames, by its text. The first match counts. "" means that no attachment can be the cause.
  * @type {Array<[string, RegExp]>}
  */
 const blamed = [
   ["", /api.?key (not|exp)|credit balance|schema for|\btools[.[]\d|tool_result\.|_tokens is/i],
-  ["unknown", /timeout while|timed out/i],
+  ["unknown", /timeout while|timed out/i], // OpenAI and Gemini respond with 400 if a good link is slow
   [
     "attachment",
     /(?<![\w/-])(invalid_|input_)?(image|file|pdf|document|audio|video|media|mime|base64|download|vision|multimodal|provided url)(s|ing|_?(url|data|id|type))?(?![\w-])/i,
@@ -64,12 +74,13 @@ export function callOf(record) {
   };
 }
 
+/** Gets the runs of a branch in their order, and updates what is known about each attachment. */
 export class Verdicts {
   /** @type {File[]} */
   files = [];
   #messages;
   /**
-   * Why prompts without attachments fail.
+   * The reasons for which prompts fail even without attachments.
    * @type {string[]}
    */
   #unrelated = [];
@@ -80,13 +91,15 @@ export class Verdicts {
   }
 
   /**
-   * @param {Call[]} all of the next run
+   * Applies the model calls of the next run.
+   * @param {Call[]} all its calls
    * @param {Call[]} calls those that count for the model
-   * @param {number} end the place of its last message
+   * @param {number} end the index of its last message
    */
   judge(all, calls, end) {
     const turn = this.#messages.findLastIndex(({ role }, at) => at <= end && role === "user");
     const files = this.files.filter(({ at }) => at <= end);
+    // A retry of the same turn has sent the attachment again.
     const sent = files.filter(({ rejection }) => !rejection || rejection.turn === turn);
     const has = matcherOf(all, sent);
     /** @type {Array<[File, Call]>} */
@@ -126,10 +139,11 @@ export class Verdicts {
   }
 
   /**
+   * Counts a failure against an attachment, and rejects it after too many (rule 1).
    * @param {File} file
    * @param {Call} call
    * @param {number} turn
-   * @param {boolean} hasWorked
+   * @param {boolean} hasWorked whether the model has replied with this attachment before
    */
   #blame(file, call, turn, hasWorked) {
     const { blames, reason } = call;
@@ -141,6 +155,7 @@ export class Verdicts {
   }
 
   /**
+   * Brings back attachments that a run has left out (rules 2 and 3).
    * @param {Call[]} calls
    * @param {File[]} leftOut
    * @param {Array<[File, Call]>} suspects
@@ -163,6 +178,7 @@ export class Verdicts {
   }
 
   /**
+   * Reports whether there is an assistant message after the index `at`, up to and including `end`.
    * @param {number} at
    * @param {number} end
    */
@@ -172,11 +188,15 @@ export class Verdicts {
   }
 }
 
-/** @param {File} file */
+/**
+ * Returns the URL of an attachment, or its id at the provider. It is empty for inline data.
+ * @param {File} file
+ */
 const linkOf = ({ part: { source } }) =>
   String((source?.type !== "data" && source?.value) || "").replace(/^.*\bfiles\/(?=\w{10})/, "");
 
 /**
+ * Reports whether the error of a call contains the link of an attachment, and not only a longer link.
  * @param {File} file
  * @param {Call} call
  */
@@ -188,7 +208,8 @@ const isQuoted = (file, { text }) =>
     .some((rest) => !/^\w/.test(rest));
 
 /**
- * Tells whether a call had an attachment. Unknown names stand for the last missing ones.
+ * Returns a function that tells whether the prompt of a call had an attachment. A library can download or convert a
+ * file, which changes its name. So unknown names stand for the last attachments that no call names.
  * @param {Call[]} calls
  * @param {File[]} files
  */

@@ -1,19 +1,24 @@
+// The ids of tool calls. Models can reuse an id, or send one that is too long for an event. A transcript makes reused
+// ids unique with a suffix, so the same call can have two ids.
 import { digest } from "../platform/digest.js";
 
 /**
- * An id inside an event has at most 1,024 bytes. Those of results and questions add something to the id of their call.
+ * An id inside an event has at most 1,024 bytes. The ids of results and interrupts add something to the id of their
+ * call.
  */
 const mostBytes = 1000;
 
 /**
- * Returns an id as its event has it. A transcript adds `--2` or `--r5` to an id that was used before.
+ * Returns an id as the model has sent it. A transcript adds a suffix such as `--2` or `--r5` to an id that was used
+ * before.
  * @param {string} id
  */
 export const asSent = (id) => id.replace(/(--r?\d+)+$/, "");
 
 /**
- * Returns what the log and the framework get for an id that is too long, or else nothing. LiteLLM puts the thought
- * signature of Gemini into an id, so the call must keep the original for later prompts.
+ * Returns a promise of a short id for an id that is too long, or else undefined. The log and the framework get the
+ * short one. LiteLLM puts the thought signature of Gemini into an id, so the call must keep the original for later
+ * prompts.
  * @param {unknown} id
  */
 export const shortIdOf = (id) =>
@@ -25,7 +30,7 @@ export const shortIdOf = (id) =>
  * Returns the ids of the calls without a result, also as their events have them. A new call with such an id would
  * replace the earlier one in the transcript.
  * @param {import("../types.js").History["messages"]} messages
- * @param {string[]} [settled] the calls that get their results before the model is asked
+ * @param {string[]} [settled] the calls that get their results before the model is called
  * @returns {string[]}
  */
 export function openCallIds(messages, settled = []) {
@@ -41,19 +46,25 @@ export function openCallIds(messages, settled = []) {
  * So the ids must depend on nothing but the prompt so far, or a later prompt would not begin with the earlier one.
  */
 export function numberedCalls() {
-  /** @type {Map<string, number>} */
+  /**
+   * How often each id has occurred, without its suffix.
+   * @type {Map<string, number>}
+   */
   const uses = new Map();
-  /** @type {Map<string, string>} */
+  /**
+   * For each id, the id that its newest call has in the prompt.
+   * @type {Map<string, string>}
+   */
   const newest = new Map();
   /**
-   * One answer can have an id twice.
+   * The calls that have no result yet. One reply can have an id twice, and both then get the same number.
    * @type {Set<string>}
    */
   const unanswered = new Set();
   return {
     /**
      * @param {string} id
-     * @param {unknown} [original] if `id` begins with a short one
+     * @param {unknown} [original] the long id, if `id` begins with the short one that `shortIdOf` has made for it
      */
     ofCall(id, original) {
       if (unanswered.has(id)) return newest.get(id);

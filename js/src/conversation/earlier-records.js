@@ -1,4 +1,5 @@
-// The step records of the earlier runs of a branch. They have what the conversation does not show.
+// Reads the step records of the earlier runs of a branch. They have what the conversation does not show, such as the
+// errors of model calls.
 import { branchRuns } from "../cluster/history.js";
 import { runPath } from "../cluster/nodes.js";
 import { mayNotReadSteps } from "../cluster/prompt.js";
@@ -9,13 +10,14 @@ import { warnOnce } from "../warnings.js";
 /** @import { Hold, Json, Nodes } from "../types.js" */
 
 /**
- * What a client has read. Each later turn needs it again.
+ * Caches what a client has computed from ended runs, as JSON, because each later turn needs it again.
  * @type {(nodes: object) => Cache<string>}
  */
 const cacheOf = perObject(() => new Cache());
+/** The estimated size of an entry of that cache, without its text. */
 const entryChars = 200;
 
-/** Reads for the host of one run. */
+/** Reads the earlier runs for the host of one run. */
 export class EarlierRecords {
   #nodes;
   #hold;
@@ -43,7 +45,7 @@ export class EarlierRecords {
   }
 
   /**
-   * Yields the contents of a run's records.
+   * Yields the contents of a run's step records.
    * @param {string} runId
    * @returns {AsyncGenerator<Json>}
    */
@@ -55,7 +57,7 @@ export class EarlierRecords {
   }
 
   /**
-   * Returns a copy of what a function has found out about an ended run.
+   * Calls a function that computes something about an ended run, unless its result is cached. It returns a copy.
    * @template T
    * @param {string} key
    * @param {() => Promise<T>} find
@@ -69,7 +71,7 @@ export class EarlierRecords {
   }
 
   /**
-   * Returns an empty answer if this host may not read it, or if the run is gone.
+   * Reads a route of a run. It returns `{}` if this host may not read it, or if the run is gone.
    * @param {string} runId
    * @param {string} path with a query
    */
@@ -84,7 +86,8 @@ export class EarlierRecords {
 }
 
 /**
- * Returns the run whose step has said a message. The id of such a message contains `RUN-EPOCH-NUMBER`.
+ * Returns the run whose step has written a message. The id of such a message contains `RUN-EPOCH-NUMBER`. The id of a
+ * run can have hyphens, too, so this tries each possible start and end.
  * @param {string} id
  * @param {Set<unknown>} runIds
  */

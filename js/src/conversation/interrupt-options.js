@@ -1,16 +1,20 @@
-// Who may answer a question, in which form, and what an answer means.
+// The options of an interrupt, which say who may decide on it and in which form. Also the rules that say what a
+// decision means: whether it approves or denies a call, and for which run.
 import { RunlogError } from "../errors.js";
 import { isObject } from "../json.js";
 import { wrong } from "../options/value-checks.js";
 import { openCallIds } from "./call-ids.js";
 
-/** @typedef {import("../../index.js").History["interrupts"][number]} Asked */
+/**
+ * @typedef {import("../../index.js").History["interrupts"][number]} Asked an interrupt with its run, status and
+ *   decision
+ */
 
 const needsKey = "runlog.needs";
 const expectsKey = "runlog.expects";
 
 /**
- * Checks an option that says who may answer.
+ * Checks an option that says who may decide on an interrupt.
  * @param {string} option
  * @param {unknown} needs
  * @returns {"write" | undefined}
@@ -21,7 +25,7 @@ export function needsOf(option, needs) {
 }
 
 /**
- * Returns an interrupt that needs a permission.
+ * Returns an interrupt on which only a credential with this permission may decide.
  * @template {{ id: string, metadata?: object }} T
  * @param {T} interrupt
  * @param {"write" | undefined} needs
@@ -49,7 +53,7 @@ export function expecting(interrupt, expects) {
 export const expectsApproval = (interrupt) => interrupt?.metadata?.[expectsKey] !== undefined;
 
 /**
- * Returns the metadata with which an answer counts only for the interrupt of one run.
+ * Returns the metadata with which a decision counts only for the interrupt of one run.
  * @param {string} runId
  */
 export const askedBy = (runId) => ({ "runlog.askedBy": runId });
@@ -62,20 +66,20 @@ export const askedBy = (runId) => ({ "runlog.askedBy": runId });
 export const decisionsIn = (input) => (Array.isArray(input?.resume) ? input.resume.filter(isObject) : []);
 
 /**
- * Reports whether the payload of an answer is a clear yes.
+ * Reports whether the payload of a decision is a clear yes.
  * @param {any} payload
  */
 export const approves = (payload) => payload === true || payload?.approved === true;
 
 /**
- * Reports whether no tool may run after an answer. Forms and databases turn `false` into the other values.
+ * Reports whether no tool may run after a decision. Forms and databases turn `false` into the other values.
  * @param {any} payload
  */
 export const refuses = (payload) => payload === false || [false, null, 0, "", "false"].includes(payload?.approved);
 
 /**
  * Reports whether the `resume` of a run says yes. The cluster has checked who sent that. An approval that another
- * run has got does not count, or a page could use it again on a new branch.
+ * run has got does not count, or a frontend could use it again on a new branch.
  * @param {Asked} asked
  * @param {string} runId
  */

@@ -1,11 +1,12 @@
-// A posted list of AG-UI messages. Libraries split and join the messages of a reply in their own ways, so it is
-// compared with the log by turns: a user message and all messages up to the next one.
+// Reads the list of AG-UI messages that a frontend has posted, for the rules in posted-messages-plan.js. Libraries
+// split and join the messages of a reply in their own ways. So the list is compared with the log by turns: a turn is a
+// user message and all messages up to the next one.
 import { parsed } from "../json.js";
 import { asSent } from "./call-ids.js";
 import { has, isUser, lastTurnOf, turnIn } from "./posted-messages-plan.js";
 /** @import { Json } from "../types.js" */
 
-/** A frontend writes no instructions, and no activities such as a summary. */
+/** The roles that a frontend may write. It may not write instructions, or activities such as a summary. */
 const roles = ["user", "assistant", "reasoning", "tool"];
 
 /** TanStack AI adds such a message when a request fails. */
@@ -16,7 +17,7 @@ const isResult = (/** @type {Json} */ { role, toolCallId, content }) =>
   role === "tool" && typeof toolCallId === "string" && !parsed(content)?.pendingExecution;
 
 /**
- * Reads the input of `submit`. It sends the user messages at its end.
+ * Reads the input of `submit`. The user messages at its end are those that the user is sending now.
  * @param {{ messages: readonly Json[], resume?: Json[] }} input
  * @param {string} [shownRunId]
  * @returns {import("./posted-messages-plan.js").List}
@@ -48,7 +49,7 @@ export function listOf({ messages, resume }, shownRunId) {
 function endIn(logged, [question, ...reply]) {
   if (!question) return 0;
   const turn = turnIn(logged, question);
-  // Models repeat the ids of calls.
+  // Results are not compared, because their ids can follow from those of their calls, which models reuse.
   const ids = new Set(reply.filter(({ role }) => role !== "tool").map(({ id }) => asSent(id)));
   return turn?.reply.some(({ id }) => ids.has(asSent(id))) ? turn.end : undefined;
 }
@@ -64,7 +65,7 @@ function resultsFor(logged, posted) {
     (caller.toolCalls ?? []).flatMap((/** @type {Json} */ { id: toolCallId }) => {
       const result = !answered.has(toolCallId) && resultOf(toolCallId, logged.slice(0, at + 1), posted);
       if (!result) return [];
-      // The node ignores a message whose id it has.
+      // The node ignores a message whose id it already has, so such a result gets a new id.
       const id = has(logged, result.id) ? `${toolCallId}-result` : result.id;
       return { caller, result: plain({ ...result, id, toolCallId }) };
     }),
@@ -102,8 +103,8 @@ function resultOf(callId, logged, posted) {
 }
 
 /**
- * Returns messages in which each call has one result. A host could run a call without one, and providers reject a
- * result without its call.
+ * Returns the messages that an empty thread imports from a list. Only calls with a result stay, and only results with a
+ * call. A host could run a call without a result, and providers reject a result without its call.
  * @param {Json[]} posted
  */
 function oldChatOf(posted) {

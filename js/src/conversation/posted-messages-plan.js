@@ -1,5 +1,8 @@
-// What the list of a frontend means for its thread. `submit` and the adapter of the AI SDK both follow this rule. It
-// reads and writes nothing: client/posted-messages.js does that. All ids are those of the cluster.
+// Many frontends post their whole list of messages with each request. This module compares such a list with the thread,
+// and plans the next run: is it a new message, an edit, a regenerated reply, a tool result or a retry?
+//
+// `submit` and the adapter of the AI SDK both follow these rules. The module reads and writes nothing:
+// client/posted-messages.js does that. All ids are those of the cluster.
 import { asSent, findCall } from "./call-ids.js";
 /** @import { Branch, Json, Thread } from "../types.js" */
 
@@ -10,7 +13,7 @@ import { asSent, findCall } from "./call-ids.js";
 
 /**
  * @typedef {Object} List what a frontend has posted. The functions hide its format
- * @property {Json[]} said the messages that it sends
+ * @property {Json[]} said the messages at its end, which the user is sending now
  * @property {Json[]} earlier the messages before them
  * @property {Json[]} [resume]
  * @property {string} [shownRunId] the last run that the frontend has got
@@ -27,8 +30,8 @@ import { asSent, findCall } from "./call-ids.js";
  * @typedef {Object} Rules the intended differences between frontends
  * @property {"never" | "always" | "ifShown"} removesTurns whether logged turns after the end of the list are removed. A
  *   tab can also be behind others
- * @property {"open" | "pending"} answersCalls whether results count for all open calls of an ended reply, or only for
- *   those left to the frontend
+ * @property {"open" | "pending"} answersCalls whether the frontend may send results for all open calls of an ended
+ *   reply, or only for those left to it
  * @property {boolean} dismissesInterrupts whether a message cancels the interrupts of the turns that stay, too
  */
 
@@ -48,18 +51,18 @@ import { asSent, findCall } from "./call-ids.js";
 /**
  * @template {Version} [V=Version]
  * @typedef {Object} Plan
- * @property {string} [repeats] the run that already has what the list sends. No other run starts
+ * @property {string} [repeats] the run that already has what the list sends. Then no other run starts
  * @property {Queued[]} unqueued the queued runs to cancel, oldest first. After that, the list needs a new plan
  * @property {V} parent the branch that the run continues or changes
  * @property {Json[]} before the conversation before the new messages. Those that stay are the objects of
  *   `parent.logged`
- * @property {Json[]} results
- * @property {Json[]} added
+ * @property {Json[]} results the results of the frontend's tools that the run brings
+ * @property {Json[]} added the new messages
  * @property {boolean} replaces whether the newest branch loses turns. Their runs and interrupts are cancelled
  * @property {Branch["interrupts"]} dismissed the interrupts to cancel even if their turns stay
  */
 
-/** In the metadata of a queued message: the id of the user message before it in its list. */
+/** The metadata key under which a queued message has the id of the user message before it in its list. */
 export const followsKey = "runlog.follows";
 
 export const isUser = (/** @type {Json} */ { role }) => role === "user";
@@ -82,7 +85,7 @@ const textOf = (/** @type {Json} */ { content }) =>
 export function planOf(list, known, rules) {
   const { thread, newest } = known;
   const queued = queuedIn(thread);
-  // A run can take it between two reads.
+  // A message can be in both, because a run can take it from the queue between two reads.
   const waits = (/** @type {Json} */ { id }) => has(queued, id) && !has(newest.branch.messages, id);
   const { parent, kept } = list.said.some(({ id }) => has(queued, id))
     ? { parent: newest, kept: newest.logged }
@@ -129,8 +132,9 @@ function inQueue(list, known) {
 }
 
 /**
- * firstTakenBack is for a frontend whose last run is queued. It returns the id of the oldest user message that the list
- * has lost since then. Other queued messages that it lacks come from other tabs.
+ * Returns the id of the oldest user message that a frontend has sent and then removed from its list. It applies only if
+ * the frontend's last run is queued. It follows the chain of `followsKey` back from that run, because other queued
+ * messages that the list lacks come from other tabs.
  * @param {List} list
  * @param {Known} known
  * @returns {string | undefined}
@@ -253,14 +257,14 @@ function mayAnswer({ toolCallId }, parent, { thread, newest, calls = [] }, { ans
   )
     return false;
   if (call.status === "pending") return true;
-  // A run that ends with interrupts names no other pending calls. TanStack AI has none: it holds its own tools back for
-  // an approval.
+  // A run that ends with interrupts does not mark its other calls as pending, so they count, too. The exception is an
+  // approval of TanStack AI, which holds its own tools back until the decision.
   return beside.length > 0 && beside.every(({ interrupt }) => interrupt?.metadata?.kind !== "approval");
 }
 
 /**
- * Returns the run that goes on after the result at the end of a list, if the frontend has not got that run. Each
- * open tab runs the frontend's tool.
+ * Each open tab runs the frontend's tool, and posts its result. If another tab was faster, this returns the run that
+ * already continues after the result at the end of the list.
  * @param {List} list
  * @param {Known} known
  */

@@ -1,4 +1,6 @@
-// Notes for rejected attachments. See _rejected_attachments.py.
+// A provider can reject an attachment, such as a damaged image. The conversation keeps it, so all later runs would
+// fail, too. This module finds such attachments in the step records of earlier runs, and replaces them in prompts with
+// a short text, the note. attachment-verdicts.js has the rules. The Python package does the same.
 //
 // After an unclear error, such as "Bad request", the model gets the file once more when it has replied to two turns
 // without it. The error of an agent's own step counts for all models. It must name an attachment, and have the status
@@ -10,6 +12,7 @@ import { Verdicts, callOf, mostNames, refusals } from "./attachment-verdicts.js"
 /** @import { Json, Steps } from "../types.js" */
 /** @import { EarlierRecords } from "./earlier-records.js" */
 
+/** The note that a model gets instead of a rejected attachment. */
 export const leftOut = { type: "text", text: "[left out: an attachment that could not be read]" };
 
 const contentMembers =
@@ -17,10 +20,11 @@ const contentMembers =
     " ",
   );
 
-/** The export has a text file as this line and its text. */
+/** A node exports a text file to a prompt as this line, followed by the file's text. */
 const textFileHead = /^\[\w+ (text\/|application\/json).{0,999}\]\n(?!\[left out)/gm;
 
 /**
+ * Returns the parts of a user message, and none for other roles. Gemini calls the content `parts`.
  * @param {Json} message
  * @returns {any[]}
  */
@@ -31,13 +35,17 @@ const isAttachment = (part) =>
   part?.type ? !/text$|^tool_/.test(part.type) : typeof part === "object" && contentOf(part);
 
 /**
+ * Returns the text of a part in the format of any library, or "".
  * @param {any} part
  * @returns {string}
  */
 const textOf = (part) =>
   [part, part?.text, part?.type === "text" && part.content].find((text) => typeof text === "string") ?? "";
 
-/** @param {Json} message */
+/**
+ * Returns the attachments of a user message, and the first line of each exported text file.
+ * @param {Json} message
+ */
 export const filesOf = (message) =>
   partsOf(message).flatMap((part) => (isAttachment(part) ? [part] : (textOf(part).match(textFileHead) ?? [])));
 
@@ -48,6 +56,7 @@ export const filesOf = (message) =>
 export const attachmentsOf = (message) => partsOf(message).filter(isAttachment);
 
 /**
+ * Returns the data, the URL or the id of an attachment.
  * @param {any} part
  * @returns {string | undefined}
  */
@@ -60,29 +69,33 @@ function contentOf(part) {
 }
 
 /**
- * The same for all spellings of base64.
+ * Returns a fingerprint of an attachment: its URL, or samples of its data. It is the same for all spellings of base64.
+ * Stored names depend on it, so it must not change.
  * @param {Json} part
  */
 function sampleOf(part) {
   let text = String(contentOf(part)).replace(/^data:[^,]*,/, "");
   if (/^(\w{2,5}:|file)/.test(text)) return URL.canParse(text) ? new URL(text).href : text;
   if (text.includes("\n") || text.includes(" ")) text = text.replace(/\s/g, "");
-  text = text.split("=", 1)[0];
-  if (text.length % 4) text = text.slice(0, -1); // the export clears its unused bits
+  text = text.split("=", 1)[0]; // without the padding
+  if (text.length % 4) text = text.slice(0, -1); // the export clears the unused bits of the last character
   let sample = text.length + text.slice(0, 1024) + text.slice(-1024);
   for (let at = 0; at < text.length; at += (text.length >> 10) + 1) sample += text[at];
   return sample.replace(/[-_+/]/g, "/");
 }
 
-/** @param {Json} part */
+/**
+ * Returns the short name under which step records list an attachment.
+ * @param {Json} part
+ */
 const nameOf = async (part) => (await digest(sampleOf(part))).slice(0, 8);
 
 /**
- * Names the attachments of a prompt for its record.
+ * Returns the fields of a model step's record that name the attachments of its prompt.
  * @param {unknown} prompt
- * @param {string | undefined} model that gets it
- * @param {Set<string>} [expected] the models that the run has made histories for. If it asks another one, that gets
- *   their notes
+ * @param {string | undefined} model that gets the prompt
+ * @param {Set<string>} [expected] the models for which the run has read histories. If it calls another model, that one
+ *   gets their notes, so the call counts for them, too
  */
 export async function markOf(prompt, model, expected = new Set()) {
   const parts = [prompt]
@@ -96,7 +109,7 @@ export async function markOf(prompt, model, expected = new Set()) {
 /**
  * Returns the attachments of earlier messages that a model has rejected.
  * @param {Steps} steps
- * @param {Json[]} messages up to the question of the run
+ * @param {Json[]} messages up to the user message of the run
  * @param {string} [model] without it, the calls of all models count
  */
 export async function readRejected({ earlierRecords, runId }, messages, model) {
@@ -113,9 +126,9 @@ export async function readRejected({ earlierRecords, runId }, messages, model) {
 }
 
 /**
- * Reads the last run before this one. Usually `readRejected` then needs no request.
+ * Prefetches the model calls of the previous run. Usually `readRejected` then needs no request.
  * @param {Steps} steps
- * @param {Json[]} messages up to the question of the run
+ * @param {Json[]} messages up to the user message of the run
  */
 export async function readAhead({ earlierRecords }, messages) {
   if (!messages.slice(0, -1).some((message) => attachmentsOf(message).length > 0)) return;
@@ -123,10 +136,12 @@ export async function readAhead({ earlierRecords }, messages) {
 }
 
 /**
- * Reads the earlier runs, back to one that got answers with all attachments.
+ * Reads the earlier runs, back to one in which the model replied with all attachments. Then it gives them to
+ * `verdicts`, the oldest first. The status of a run is not enough, because an agent can catch the error of a model
+ * call.
  * @param {EarlierRecords} earlier
  * @param {Json[]} messages
- * @param {number} newest
+ * @param {number} newest the index of the last user message
  * @param {Verdicts} verdicts
  * @param {string} [model]
  */
@@ -134,12 +149,14 @@ async function follow(earlier, messages, newest, verdicts, model) {
   const runIds = await earlier.runIds();
   const all = new Set(runIds);
   const runs = [];
+  // For each run, the index of its last assistant message.
   const spoken = new Map(messages.map(({ id, role }, at) => [role === "assistant" && writerOf(String(id), all), at]));
   for (const runId of runIds.reverse()) {
     const made = await callsOf(earlier, runId);
     const calls = made.filter(({ models }) => !model || models.length === 0 || models.includes(model));
     const works = calls.every(({ isAnswered }) => isAnswered);
     let end = spoken.get(runId) ?? -1;
+    // An attachment can have come from the inbox after the last reply. So find the run's very last message.
     if (end < 0 || !works) {
       const lastId = await earlier.once(
         `last ${runId}`,
@@ -150,8 +167,8 @@ async function follow(earlier, messages, newest, verdicts, model) {
         messages.findLastIndex(({ id }) => id === lastId),
       );
     }
-    if (end < 0 && hasSummary(messages)) break; // it covers this run and the older ones
-    if (end < 0 || end >= newest) continue;
+    if (end < 0 && hasSummary(messages)) break; // the summary covers this run and the older ones
+    if (end < 0 || end >= newest) continue; // a retry gets the prompt of the run that has failed
     runs.unshift({ made, calls, end });
     const names = verdicts.files
       .filter(({ at }) => at <= end)
@@ -163,17 +180,20 @@ async function follow(earlier, messages, newest, verdicts, model) {
 }
 
 /**
+ * Returns the model calls of an ended run, from the cache if possible.
  * @param {EarlierRecords} earlier
  * @param {string} runId
  */
 const callsOf = (earlier, runId) => earlier.once(`calls ${runId}`, () => readCalls(earlier, runId));
 
 /**
+ * Returns the model calls of a run that have got a reply, or an error that an attachment may have caused.
  * @param {EarlierRecords} earlier
  * @param {string} runId
  */
 async function readCalls(earlier, runId) {
   const calls = [];
+  /** The failures of other steps and of the agent, whose code may have called a model. */
   const others = [];
   let hasFailed = false;
   for await (const record of earlier.of(runId)) {
@@ -182,7 +202,7 @@ async function readCalls(earlier, runId) {
     else if (record.failure ?? record.cause)
       others.push({ ...callOf({ error: "", cause: record.failure ?? record.cause }), isOther: true });
   }
-  // A model that has answered keeps its attachments, unless another one has failed the run with them.
+  // A model that has replied keeps its attachments, unless another one has failed the run with them.
   const served = calls.filter(({ isAnswered }) => isAnswered && !hasFailed).map(({ models }) => models[0]);
   for (const call of calls) call.models = call.models.filter((model, at) => at === 0 || !served.includes(model));
   if (calls.every(({ isAnswered }) => isAnswered))
@@ -191,7 +211,7 @@ async function readCalls(earlier, runId) {
 }
 
 /**
- * Returns a prompt with notes in the place of rejected attachments.
+ * Returns a prompt with notes instead of the rejected attachments.
  * @param {any[]} prompt
  * @param {Json[]} messages the conversation
  * @param {Set<Json>} rejected
@@ -224,9 +244,11 @@ export function withNotes(prompt, messages, rejected) {
 }
 
 /**
- * Finds a message in a host's prompt by its text, or else by its place.
+ * Finds a user message of the conversation in a host's prompt by its text, or else by its position. It never returns
+ * the prompt's last user message, and it returns `{}` if it finds none.
  * @param {Json} message
- * @param {...Json[]} lists
+ * @param {Json[]} conversation
+ * @param {Json[]} prompt
  */
 function copyOf(message, ...lists) {
   const [known, asked] = lists.map((list) => list.filter(({ role }) => role === "user"));

@@ -1,10 +1,15 @@
+// After a takeover, an agent that returns events sends its run again from the first event. This module aligns that
+// replay with the log: it skips the events that are stored, finds the new ones, and throws if the two differ.
+//
+// The two sides need not be identical. A text can be divided into other deltas, deltas of different texts can be
+// interleaved differently, and CUSTOM and RAW events can be missing on either side.
 import { RunlogError } from "../errors.js";
 import { ChunkStreams, closesAll } from "./chunk-streams.js";
 import { differenceOf, hintOf, noticeOf } from "./event-comparison.js";
 
 /** How many characters one side may be ahead of the other one. */
 const mostAhead = 8 << 20;
-/** How many CUSTOM and RAW events of the log are remembered, because the new host may still send them. */
+/** How many CUSTOM and RAW events of the log are kept, because the new host may still send them. */
 const mostNotices = 4096;
 /** How far the log is searched for a CUSTOM or RAW event. */
 const searchEvents = 1024;
@@ -16,34 +21,35 @@ const idOf = (/** @type {unknown} */ id) => (typeof id === "string" ? id : "");
 /** An event, prepared for the comparison. */
 export class Item {
   /**
-   * - `strict`: has a fixed place among all strict events.
+   * - `strict`: has a fixed position among all strict events.
    * - `delta`: a piece of a text. Pieces can be divided differently, and move among events of other ids.
    * - `notice`: CUSTOM or RAW. Either side may lack it.
    * @type {"strict" | "delta" | "notice"}
    */
   kind = "strict";
-  /** The text that the delta belongs to. */
+  /** Identifies the text that the delta belongs to: "m" (message), "r" (reasoning) or "t" (tool call), and the id. */
   key = "";
   /**
-   * Texts whose deltas cannot pass this event.
+   * The keys of the texts whose deltas cannot move past this event.
    * @type {string[]}
    */
   bounds = [];
   /**
-   * Texts whose stream of chunks this event ends.
+   * The keys of the texts whose stream of chunks this event ends.
    * @type {string[]}
    */
   closes = [];
-  /** A chunk that opens its stream: it is a strict event with a delta. */
+  /** Whether this is a chunk that opens its stream. That is a strict event with a delta. */
   opens = false;
-  /** A chunk without a stream. */
+  /** Whether this is a chunk that belongs to no stream. */
   odd = false;
-  /** Whether only the delta is still to be compared. */
+  /** Whether the strict part has matched, so that only the delta is still to be compared. */
   met = false;
-  /** How much of the delta the log has. */
+  /** How many characters of the delta the log already has. */
   done = 0;
+  /** The offset of a stored event. */
   offset = 0;
-  /** The number of a stored strict event. */
+  /** The number of a stored strict event among all strict events. */
   sequence = 0;
 
   /**
@@ -54,6 +60,7 @@ export class Item {
   constructor(event, streams, json = "") {
     this.event = event;
     this.json = json;
+    /** The subagent of the event, or "" for the run's own agent. */
     this.lane = idOf(event.subagentRunId);
     const { type } = event;
     const message = "m" + idOf(event.messageId);
@@ -70,6 +77,7 @@ export class Item {
     else if (/^(TOOL_CALL_RESULT|ACTIVITY_(SNAPSHOT|DELTA))$/.test(type)) this.bounds.push(message, reasoning);
     else if (/^TOOL_CALL_(START|END)$/.test(type)) this.bounds.push(call);
     else if (/^THINKING_TEXT_MESSAGE_(START|END)$/.test(type)) this.bounds.push("thinking");
+    /** Whether no delta at all can move past this event. */
     this.wall = closesAll.has(type);
     streams.take(this);
     /** The delta. It is empty for other events. */
@@ -90,7 +98,8 @@ export class Item {
 }
 
 /**
- * Stored text that was not sent again yet. Without `text` it is a bound: only the strict event `item` can pass it.
+ * A piece of stored text that the replay has not sent yet. Without `text` it is a bound: the replay must send the event
+ * `item` before any later text.
  * @typedef {{ item: Item, text?: string }} Segment
  */
 
@@ -109,7 +118,7 @@ export class Alignment {
   #stored = new ChunkStreams();
   #sent = new ChunkStreams();
   /**
-   * Stored strict events that were not sent again yet. Only the last one can be a wall.
+   * Stored strict events that the replay has not sent yet. Only the last one can be a barrier.
    * @type {Item[]}
    */
   #strict = [];
@@ -135,7 +144,7 @@ export class Alignment {
     this.#end = tail;
   }
 
-  /** Whether everything that was read has been sent again. */
+  /** Whether the replay has matched all stored events that were read so far, apart from notices. */
   get #clear() {
     return this.#strict.length === 0 && this.#pieces === 0;
   }
@@ -145,7 +154,7 @@ export class Alignment {
     return this.covered === this.#end && this.#notices.length === 0 && this.#missing.length === 0;
   }
 
-  /** The number of stored events that were sent again. */
+  /** The number of stored events that the replay has matched, from the start on. */
   get covered() {
     return this.#first()?.offset ?? this.#next;
   }
@@ -177,11 +186,15 @@ export class Alignment {
     const items = this.#missing;
     this.#missing = [];
     this.#missingSize = 0;
+    // These events will be stored. Creating an item updates the chunk streams of the log's side.
     for (const { event } of items) new Item(event, this.#stored);
     return items.map(({ rest }) => rest);
   }
 
-  /** @param {Item} item */
+  /**
+   * Queues an event that the log lacks.
+   * @param {Item} item
+   */
   #add(item) {
     if (!this.#clear) {
       if (this.#missingSize > mostAhead) throw this.#lost(item);
@@ -192,8 +205,8 @@ export class Alignment {
   }
 
   /**
-   * Reports whether an event that waits would end a stream of chunks that the log has, and that was not sent again
-   * yet. The stream could then not continue.
+   * Reports whether appending an event would end a stored stream of chunks that the replay has not reached yet. That
+   * stream could then not continue.
    * @param {Item} item
    */
   #breaks(item) {
@@ -202,7 +215,10 @@ export class Alignment {
     return new Item(item.event, streams).closes.some((key) => !item.closes.includes(key));
   }
 
-  /** @param {Item} item */
+  /**
+   * Matches a strict event with the next stored one, or queues it at the end of the log.
+   * @param {Item} item
+   */
   async #placeStrict(item) {
     while (this.#strict.length === 0) {
       if (await this.#pull(item)) continue;
@@ -252,7 +268,10 @@ export class Alignment {
     }
   }
 
-  /** @param {Item} item */
+  /**
+   * Matches a delta with stored text, and queues what is left at the end of the log.
+   * @param {Item} item
+   */
   async #placeDelta(item) {
     while (item.done < item.text.length) {
       const segment = this.#texts.get(item.key)?.[0];
@@ -283,7 +302,7 @@ export class Alignment {
   }
 
   /**
-   * An empty delta says nothing. It is appended only at the end of the log.
+   * Handles an empty delta. It has no content, so it is appended only at the end of the log.
    * @param {Item} item
    */
   async #placeEmpty(item) {
@@ -318,8 +337,8 @@ export class Alignment {
   }
 
   /**
-   * Reads a stored event, and puts it where it will be looked for. It returns nothing at the end of the log.
-   * @param {Item} sent
+   * Reads the next stored event, and indexes it for the comparison. It returns undefined at the end of the log.
+   * @param {Item} sent the event of the replay, for an error
    */
   async #pull(sent) {
     if (this.#next === this.#end || this.#missing.length > 0) return undefined;
@@ -331,7 +350,10 @@ export class Alignment {
     return item;
   }
 
-  /** @param {Item} item */
+  /**
+   * Adds a stored event to the unmatched notices, strict events or texts.
+   * @param {Item} item
+   */
   #file(item) {
     if (item.kind === "notice") {
       if (this.#notices.length === mostNotices) this.#notices.shift();
@@ -344,7 +366,7 @@ export class Alignment {
       this.#ahead += item.size;
       for (const key of item.bounds) this.#put(key, { item });
     } else {
-      // A stream that was passed already would never reach the bound.
+      // If the replay has passed a stream already, it would never reach this bound. So that stream gets none.
       for (const key of item.closes) if (this.#sent.has(key) || this.#texts.has(key)) this.#put(key, { item });
     }
     if (item.text === "") return;
@@ -377,7 +399,7 @@ export class Alignment {
     if (segments.length === 0) this.#texts.delete(key);
   }
 
-  /** Returns the first stored event that was not sent again. */
+  /** Returns the first stored event that the replay has not matched. */
   #first() {
     const text = this.#firstText();
     const strict = this.#strict[0];
@@ -405,7 +427,7 @@ export class Alignment {
   }
 
   /**
-   * Finds a notice before the next strict event.
+   * Removes an equal stored notice before the next strict event, and reports whether there was one.
    * @param {string | undefined} notice
    */
   #takeNotice(notice) {
@@ -415,7 +437,10 @@ export class Alignment {
     return at >= 0;
   }
 
-  /** @param {Item} item */
+  /**
+   * Returns the error for a replay that is too far ahead of the log, or behind it.
+   * @param {Item} item
+   */
   #lost(item) {
     return diverged(
       this.#first() ?? item,

@@ -1,6 +1,8 @@
+// AG-UI's *_CHUNK events have no START and END. The first chunk with an id opens a stream, later chunks may omit the
+// id, and most other events close the stream. This module tracks those streams, for the alignment of a replay.
 /** @import { Item } from "./alignment.js" */
 
-/** Types that leave the chunk streams of their lane open. */
+/** The types that leave the chunk stream of their agent open. */
 const closesNothing = new Set([
   "RAW",
   "CUSTOM",
@@ -9,23 +11,25 @@ const closesNothing = new Set([
   "REASONING_ENCRYPTED_VALUE",
   "SUBAGENT_STARTED",
 ]);
+/** The types that close the chunk streams of all agents. */
 export const closesAll = new Set(["RUN_STARTED", "RUN_FINISHED", "RUN_ERROR", "MESSAGES_SNAPSHOT"]);
+/** The types that close the chunk stream of their agent. Unknown types close nothing. */
 const known =
   /^(TEXT_MESSAGE|TOOL_CALL|REASONING(_MESSAGE)?|THINKING(_TEXT_MESSAGE)?|STATE|STEP|SUBAGENT)_(START|CONTENT|ARGS|END|RESULT|SNAPSHOT|DELTA|STARTED|FINISHED|ERROR)$/;
 
-/** The server keeps at most this many. */
+/** The server keeps at most this many streams open. */
 const mostOpen = 1024;
 
 /**
- * Knows which streams of *_CHUNK events are open. Each lane, that is each subagent, has at most one. So a
- * chunk without an id finds its stream.
+ * Tracks the open streams of *_CHUNK events. The run's own agent and each subagent have at most one. So a chunk without
+ * an id finds its stream.
  */
 export class ChunkStreams {
   /** @type {{ type: string, lane: string, key: string }[]} */
   open = [];
 
   /**
-   * Says which text an event belongs to, and which texts it ends.
+   * Updates the streams for the next event. It also sets in the item which text it belongs to, and which texts it ends.
    * @param {Item} item
    */
   take(item) {
@@ -38,6 +42,7 @@ export class ChunkStreams {
   }
 
   /**
+   * Adds a chunk to its stream, or opens a new one.
    * @param {Item} item
    * @param {string} prefix
    * @param {unknown} id
@@ -63,6 +68,7 @@ export class ChunkStreams {
   }
 
   /**
+   * Finds the open stream of a chunk: by its id, or else by its agent.
    * @param {Item} item
    * @param {string} key
    * @param {boolean} named
@@ -75,7 +81,10 @@ export class ChunkStreams {
     );
   }
 
-  /** @param {Item} item */
+  /**
+   * Closes the stream of an event's agent.
+   * @param {Item} item
+   */
   #close(item) {
     const at = this.open.findIndex(({ lane }) => lane === item.lane);
     if (at < 0) return;

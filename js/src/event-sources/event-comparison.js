@@ -1,12 +1,12 @@
-// Which events are the same when a run is sent again. runlog itself has the same table, in
+// Decides whether an event of a replay equals a stored event. The server has the same table, in
 // event/alignment/event_comparison.go.
 import { canonical } from "../json.js";
 
 /**
- * @typedef {Object} Field
- * @property {unknown} [absent] what an absent member stands for
- * @property {boolean} [may] the member may be missing in the run that is sent again
- * @property {boolean} [null] null is a value, and does not mean that the member is absent
+ * @typedef {Object} Field how one field is compared
+ * @property {unknown} [absent] the default, which an absent field stands for
+ * @property {boolean} [may] the field may be missing in the replay
+ * @property {boolean} [null] null is a value, and does not mean that the field is absent
  * @property {boolean} [id] an id that a program may create anew each time it runs
  */
 
@@ -22,7 +22,7 @@ const metadata = { metadata: equal };
 const success = { absent: { type: "success" } };
 
 /**
- * The members that must be equal, by type. Others, such as `timestamp`, are ignored.
+ * The fields that must be equal, by type. Others, such as `timestamp`, are ignored.
  * @type {Record<string, Record<string, Field>>}
  */
 const compared = {
@@ -84,17 +84,18 @@ const compared = {
 const ignored = new Set(["timestamp", "rawEvent"]);
 
 /**
- * Returns the first member in which two events differ, and whether only ids differ.
+ * Returns the first field in which two events differ, and whether only ids differ.
  * @param {any} stored
  * @param {any} sent
  * @param {Record<string, string>} ids `runId` and `threadId` of the run. Events may omit them
- * @param {boolean} whole compares all members
+ * @param {boolean} whole compares all fields
  * @returns {{ field: string, onlyIds: boolean } | undefined}
  */
 export function differenceOf(stored, sent, ids, whole) {
   if (stored.type !== sent.type) return { field: "type", onlyIds: false };
   const fields = whole ? undefined : compared[stored.type];
   if (!fields) {
+    // Without a rule, all fields must be equal.
     const field = Object.keys({ ...stored, ...sent }).find(
       (name) => !ignored.has(name) && canonical(stored[name]) !== canonical(sent[name]),
     );
@@ -112,7 +113,7 @@ export function differenceOf(stored, sent, ids, whole) {
  * @param {Field} field
  * @param {unknown} stored
  * @param {unknown} sent
- * @param {string | undefined} own
+ * @param {string | undefined} own the run's own id for this field, if it has one
  */
 function isSame({ absent, may, null: isValue, id }, stored, sent, own) {
   if (stored === sent) return true;
@@ -132,13 +133,14 @@ function valueOf(event, path) {
 }
 
 /**
- * Identifies a CUSTOM or RAW event.
+ * Returns a text that is the same for equal CUSTOM or RAW events.
  * @param {any} event
  */
 export const noticeOf = (event) =>
   canonical([event.type, ...Object.keys(compared[event.type]).map((name) => event[name])]);
 
 /**
+ * Returns the advice for a replay in which only ids differ.
  * @param {{ onlyIds: boolean, field: string }} difference
  * @param {string} type
  */

@@ -1,3 +1,5 @@
+// Instead of using steps, an agent can return a source of AG-UI events: an iterable, an async iterable or a web stream.
+// This module recognizes such sources, and reads one as a single run.
 import { withAllUsage } from "./token-usage.js";
 
 /**
@@ -25,8 +27,8 @@ export function isSource(value) {
 }
 
 /**
- * Reports whether an agent has returned something that cannot be read as events. A collection of events can, also an
- * empty one, and one with types that AG-UI does not have.
+ * Reports whether an agent has returned something that cannot be read as events. Any collection whose items all have a
+ * `type` can be read as events, even an empty one, or one with types that AG-UI does not have.
  * @param {any} value
  */
 export function isResult(value) {
@@ -53,13 +55,12 @@ function readerOf(stream) {
 }
 
 /**
- * Makes one run of what an agent sends. An agent may send a RUN_STARTED and a RUN_FINISHED for each turn of its
- * model. Only the first RUN_STARTED and the last RUN_FINISHED count, and they get the ids of the run.
+ * Yields the events of a source as exactly one run. An agent may send a RUN_STARTED and a RUN_FINISHED for each call of
+ * its model. Only the first RUN_STARTED and the last RUN_FINISHED count, and they get the ids of the run.
  * @param {AsyncIterator<any> | Iterator<any>} events
  * @param {{ runId: string, threadId: string }} ids
  * @param {{ tenant: import("../cluster/tenant.js").Tenant, begun: boolean, input?: Record<string, unknown> }} options
- *   `begun`:
- * RUN_STARTED is in the log
+ *   `begun` says that RUN_STARTED is in the log
  * @returns {AsyncGenerator<any, void, void>}
  */
 export async function* oneRun(events, { runId, threadId }, { tenant, begun, input }) {

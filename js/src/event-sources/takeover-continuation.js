@@ -1,5 +1,5 @@
-// What a source with `onTakeover: "continue"` cannot know: the ids that earlier hosts have used, and what they left
-// open.
+// With `onTakeover: "continue"`, a source sends only new events after a takeover. It cannot know which ids earlier
+// hosts have used, and what they have left open. This module corrects its events for that.
 import { tail } from "../cluster/tail.js";
 import { hasCode } from "../errors.js";
 import { withdrawal } from "../events.js";
@@ -8,9 +8,9 @@ import { withdrawal } from "../events.js";
 /**
  * Fits the events of a source to those that the run has already.
  *
- * `agentEvents` numbers its messages from 1 on each host. A number that an earlier host has used gets the epoch as an
- * addition, so that new text does not become part of an old message. What the earlier hosts left open, and the source
- * does not continue, is ended: a half text stays, and a half tool call is withdrawn.
+ * `agentEvents` numbers its messages from 1 on each host. A number that an earlier host has used gets the epoch as a
+ * suffix, so that new text does not become part of an old message. What earlier hosts have left open is ended, unless
+ * the source continues it. A partial text stays, and a partial tool call is withdrawn.
  * @param {AsyncIterable<any>} events
  * @param {Nodes} nodes
  * @param {Hold} hold
@@ -61,7 +61,10 @@ async function earlierEvents(nodes, { runId, signal }) {
   return { used, open };
 }
 
-/** @param {any} event */
+/**
+ * Tells whether an event is the START or END of a message or tool call. `key` is the same for both.
+ * @param {any} event
+ */
 function edgeOf(event) {
   const [, kind, edge] = /^(TEXT_MESSAGE|REASONING_MESSAGE|TOOL_CALL)_(START|END)$/.exec(event?.type) ?? [];
   return { kind, edge, key: `${kind} ${kind === "TOOL_CALL" ? event.toolCallId : event?.messageId}` };

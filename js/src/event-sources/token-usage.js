@@ -1,4 +1,4 @@
-// The tokens that a run has used, as AG-UI counts them.
+// Adds up the token usage of an agent that returns events, in the format of AG-UI.
 import { sums } from "../records/terminal-event.js";
 
 /**
@@ -23,8 +23,8 @@ export function countsOf(usage) {
 const isTanstack = (usage) => typeof usage?.promptTokens === "number";
 
 /**
- * Returns the RUN_FINISHED or RUN_ERROR of a turn of the model, with the usage of the turns before it.
- * @param {any} before what this function has returned for the last turn
+ * Returns the RUN_FINISHED or RUN_ERROR that ends one model call, with the usage of the earlier calls added.
+ * @param {any} before what this function has returned for the previous call
  * @param {any} end
  */
 export function withAllUsage(before, end) {

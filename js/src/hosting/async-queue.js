@@ -1,5 +1,6 @@
 /**
- * Holds what one part of the program has produced and another one has not yet taken.
+ * A bounded queue for one producer and one consumer. The producer waits while it is full, and the consumer takes all
+ * items at once.
  * @template T
  */
 export class Queue {
@@ -18,7 +19,7 @@ export class Queue {
   }
 
   /**
-   * Resolves when there is room for the next item, with false if nobody will take it.
+   * Adds an item, and resolves when there is room for the next one. It resolves with false if the queue is closed.
    * @param {T} item
    */
   async put(item) {
@@ -46,7 +47,7 @@ export class Queue {
     this.#room();
   }
 
-  /** Waits for items and returns all that there are. At the end it returns none. */
+  /** Waits for items, and returns all of them. After the end, it returns an empty list. */
   async take() {
     while (!this.#failure && !this.#closed && this.#items.length === 0) {
       await new Promise((wake) => (this.#wake = () => wake(undefined)));

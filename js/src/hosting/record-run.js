@@ -1,3 +1,5 @@
+// Executes an agent for a held run, and ends the run. An agent either uses steps, which write their own events, or
+// returns a source of events, which this module appends. If the work stops early, it finds out what became of the run.
 import { readRun } from "../cluster/nodes.js";
 import { CallInDoubt } from "../cluster/rejections.js";
 import { RunlogError, hasCode } from "../errors.js";
@@ -19,11 +21,11 @@ import { Queue } from "./async-queue.js";
  *   maxCutOffs?: number }} Options
  */
 
-/** How many events wait for the append in progress, which has at most as many. */
+/** How many events of a source may wait while an append is in progress. */
 const ahead = 1000;
 
 /**
- * Calls an agent and writes its run, until one of them ends. It does not reject.
+ * Calls an agent and writes its run, until the agent or the run ends. It does not reject.
  * @param {Nodes} nodes
  * @param {Hold} hold
  * @param {Steps} steps
@@ -36,6 +38,7 @@ export async function recordRun(nodes, hold, steps, agent, options) {
   const settled = unlessAborted(called, steps.halted); // an agent that catches all errors may never end
   const wantsResult = Boolean(hold.claim?.callerRunId || options.result);
   try {
+    // Whether the agent has returned a result instead of events.
     const isValue = await settled.then(
       (result) => (wantsResult ? !isSource(result) : steps.hasAgent && isResult(result)),
       () => false,
@@ -106,7 +109,7 @@ async function awaitFunctions(hold, steps, status) {
 }
 
 /**
- * Writes what a source sends into a run.
+ * Appends the events of a source to a run. One loop reads the source into a queue, and another one appends them.
  * @param {Nodes} nodes
  * @param {Hold} hold
  * @param {() => any} source
@@ -148,7 +151,7 @@ async function recordSource(nodes, hold, source, { tenant, input, onTakeover = "
       }
     } catch (error) {
       thrown = { error };
-      // If an earlier host has begun an answer, the run stays open for a host that can repeat it.
+      // If an earlier host has begun a reply, the run stays open for a host that can repeat it.
       if (last === undefined && onTakeover === "replay" && !hold.served && hold.tail > 1) hold.replay();
     }
     queue.end();
@@ -218,7 +221,7 @@ async function fail(hold, error, end, withCause = hold.served) {
 }
 
 /**
- * Reports whether the log has taken the events.
+ * Appends events, and reports false if they are rejected because of their content.
  * @param {Hold} hold
  * @param {object[]} events
  */
@@ -229,7 +232,7 @@ const appendUnlessRefused = (hold, events) =>
   );
 
 /**
- * Stops the work on a run that did not end as its source did.
+ * Ends the work on a run after a cancel, a lost lease or an error, and returns the outcome.
  * @param {Nodes} nodes
  * @param {Hold} hold
  * @param {unknown} error
@@ -238,7 +241,7 @@ const appendUnlessRefused = (hold, events) =>
  */
 async function leave(nodes, hold, error, returned) {
   if (hasCode(error, "cancelled")) {
-    await hold.awaitFunctions?.(returned); // the hold can be from an older copy of this package
+    await hold.awaitFunctions?.(returned); // it can be from an older copy of this package
     await hold.release(0).catch(() => {}); // the cluster closes what is open
     const run = await ended(nodes, hold);
     const { status, tail } = run; // the agent's own end may have been on its way
@@ -256,7 +259,8 @@ async function leave(nodes, hold, error, returned) {
     return timeoutIn(run) ?? (status === "cancelled" ? { status, tail } : { status: "ended", tail, error });
   }
   if (error instanceof CallInDoubt) {
-    // another host would repeat the steps that are in progress
+    // Only the end of the run keeps the call from creating its child. After a release, another host would repeat the
+    // steps that are in progress.
     await hold.awaitFunctionsBefore?.("failed", returned);
     const end = write({ type: "RUN_ERROR", message: error.message, code: error.code });
     if (
@@ -282,8 +286,9 @@ const timeoutIn = ({ error, tail }) =>
     : undefined;
 
 /**
- * Gives up a run of `serve` after an error. A release would bring the run and the error back at once, without an end.
- * So the lease expires, and the cluster counts that. Nobody can continue a run whose replay differs, so that one ends.
+ * Gives up a run of `serve` after an error. After a release, the run and its error would come back at once, endlessly.
+ * So this lets the lease expire, which the cluster counts as a takeover. No host can continue a run whose replay has
+ * diverged, so such a run ends.
  * @param {Hold} hold
  * @param {unknown} error
  */
@@ -296,7 +301,7 @@ async function abandon(hold, error) {
 }
 
 /**
- * Returns where a released run stands. The answer to the last append may have got lost.
+ * Returns the tail of a released run. It reads the run, because the response to the last append may have got lost.
  * @param {Nodes} nodes
  * @param {Hold} hold
  * @returns {Promise<number>}
@@ -307,7 +312,7 @@ async function tailOf(nodes, hold) {
 }
 
 /**
- * Returns a run after the end of the work, if the cluster gives it.
+ * Reads a run after the end of the work. It returns undefined if that fails.
  * @param {Nodes} nodes
  * @param {Hold} hold
  */
@@ -317,7 +322,8 @@ const lastLook = (nodes, hold) =>
   );
 
 /**
- * Waits for the end that the cluster writes.
+ * Waits for the terminal event that the cluster writes, and returns the run. If that fails, it returns only the known
+ * tail.
  * @param {Nodes} nodes
  * @param {Hold} hold
  * @returns {Promise<{ status?: string, tail: number, error?: { code?: string, message: string } }>}

@@ -1,4 +1,5 @@
-// New code replays the records of open runs as their next host would, but with a hold that writes nothing.
+// Implements `check`, which tests before a deploy whether new code can continue the open runs. It replays their step
+// records as their next host would, but writes nothing.
 import { Appends } from "../cluster/append-batching.js";
 import { filterQuery } from "../cluster/run-filter.js";
 import { readInput, readMessages } from "../cluster/history.js";
@@ -18,14 +19,20 @@ import { inputsOf } from "./run-inputs.js";
 import { checkSummarize, summarizing } from "./summarize-option.js";
 /** @import { CheckOptions, Checked, Client, Nodes, RunInfo, Steps, Timer } from "../types.js" */
 
-/** @typedef {Partial<Record<"diverged" | "reordered", Checked["diverged"][number]>>} Verdict */
+/**
+ * @typedef {Partial<Record<"diverged" | "reordered", Checked["diverged"][number]>>} Verdict what the replay of one run
+ *   has found
+ */
 
-/** So many runs are read and replayed at the same time. */
+/** This many workers read and replay runs at the same time. */
 const lanes = 16;
-/** An agent that needs longer probably waits for a missing call. Its lane goes on, so that these waits overlap. */
+/**
+ * An agent that needs longer probably waits for a missing call. Its worker takes the next run, so these waits overlap.
+ */
 const laneMs = 100;
 /**
- * The time of the earlier hosts includes the sleeps that they have kept. So only this much of it delays the verdict.
+ * A replay gives the agent as long to call a step as earlier hosts have needed. That time includes their sleeps, so it
+ * is limited to this.
  */
 const earlierMs = 10_000;
 /** How long an agent may stay in code outside steps before the end of the records. */
@@ -117,13 +124,13 @@ async function* openRuns(log, { agent, prefix, max, signal }, onLeftOut) {
 }
 
 /**
- * Returns why an agent must not continue a run, or undefined if it skips the run. It rejects if the cluster does not
- * give the run.
+ * Replays one run, and returns what keeps the agent from continuing it. It returns undefined if it skips the run, and
+ * rejects if it cannot read the run.
  * @param {Client} log
  * @param {(context: any) => unknown} agent
  * @param {RunInfo} run
  * @param {{ signal: AbortSignal, declared: boolean }} options
- * @param {() => void} onCall is called when the run is read
+ * @param {() => void} onCall is called when the run has been read, just before the agent
  * @returns {Promise<Verdict | undefined>}
  */
 async function replay(log, agent, run, { signal, declared }, onCall) {
@@ -181,7 +188,7 @@ function messageOf(step, error) {
   return `The agent throws before it calls the step ${step}: ${textOf(error)}`;
 }
 
-/** Stands for the hold of a run's next host. It has no lease, and drops what it should write. */
+/** Stands for the held run of the next host. It has no lease, and discards all writes. */
 class Reading extends Hold {
   /**
    * @param {Nodes} nodes

@@ -1,4 +1,5 @@
-// The members `input` and `firstInput` of an agent's context.
+// Computes `input` and `firstInput` of an agent's context. They differ if the run resumes an interrupt. Then its input
+// has the decision, and the first input is that of the run that began the work.
 import { runPath } from "../cluster/nodes.js";
 import { RunlogError, fallback } from "../errors.js";
 /** @import { Hold, Json, Nodes } from "../types.js" */
@@ -6,11 +7,11 @@ import { RunlogError, fallback } from "../errors.js";
 const whyUnknown = "the run that began this work is deleted, this credential may not read it, or the node is too old";
 
 /**
- * Returns both members. If the first input is not known, only an agent that reads it fails.
+ * Returns both properties. If the first input is not known, only an agent that reads it fails.
  * @param {Nodes} nodes
  * @param {Hold} hold
  * @param {Json} input what the run was created with
- * @param {boolean} [declared] whether the type of the agent's input promises the members of the first one
+ * @param {boolean} [declared] whether the type of the agent's input promises the fields of the first one
  * @returns {Promise<object>}
  */
 export async function inputsOf(nodes, { runId, signal }, input, declared) {
@@ -20,8 +21,8 @@ export async function inputsOf(nodes, { runId, signal }, input, declared) {
     .catch(fallback({}, "not_found", "forbidden"));
   if (firstInput) return { input: declared ? completed(input, firstInput) : input, firstInput };
   if (declared) console.warn(`runlog: the input of run ${runId} has only the fields of the decision: ${whyUnknown}.`);
+  // The getter is not enumerable, so that the context can be copied.
   return Object.defineProperty({ input }, "firstInput", {
-    // not enumerable, so that the context can be copied
     get() {
       throw new RunlogError("no_first_input", whyUnknown);
     },
@@ -29,7 +30,8 @@ export async function inputsOf(nodes, { runId, signal }, input, declared) {
 }
 
 /**
- * Returns an answer with the members of the first input that it lacks. The conversation already has the messages.
+ * Returns the input of a resuming run, with the fields of the first input that it lacks. It leaves out `messages`,
+ * which the conversation already has.
  * @param {Json} answer
  * @param {Json} first
  */

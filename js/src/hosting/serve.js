@@ -1,3 +1,4 @@
+// Implements `serve`: the loop in which a host claims ready runs and calls the agent for each, up to its `concurrency`.
 import { readInput, readMessages } from "../cluster/history.js";
 import { readRun } from "../cluster/nodes.js";
 import { hasCode } from "../errors.js";
@@ -20,7 +21,10 @@ import { summarizing } from "./summarize-option.js";
 const waitMs = 5000;
 /** The least time between two claims that get nothing. */
 const emptyMs = 50;
-/** For this time a full host only waits for a free place. So short runs cost no claim that must be aborted. */
+/**
+ * A full host first waits this long for a free slot, without a request. So short runs cost no claim that must be
+ * aborted.
+ */
 const fullMs = 250;
 
 /** One call of `serve`: a loop of claims, and the runs that they have given. */
@@ -32,14 +36,14 @@ export class Serving {
   #seats;
   #upkeep;
   /**
-   * The runs in work, each with the end of that work.
+   * The runs in progress, each with a promise for the end of its work.
    * @type {Map<Hold, Promise<void>>}
    */
   #runs = new Map();
   /** Aborts when no more runs are wanted. */
   #stop = new AbortController();
   /**
-   * While the host is full, it aborts when that ends.
+   * Set while all slots are taken. It aborts when one becomes free.
    * @type {AbortController | undefined}
    */
   #full;
@@ -60,7 +64,7 @@ export class Serving {
     this.#seats = new Seats(options.concurrency, { onFree: () => this.#full?.abort(), onLack: () => claims.hurry?.() });
   }
 
-  /** Claims and answers runs. It settles when it claims no more, and all its runs have ended or were given up. */
+  /** Claims and executes runs. It settles when it claims no more, and all its runs have ended or were given up. */
   async run() {
     const unfollow = onAbort(shared(this.#options.signal), (cause) => {
       this.stop();
@@ -90,7 +94,8 @@ export class Serving {
   }
 
   /**
-   * Fills the free places. Only an answer of the cluster can show that there is no work, so it also ends an idle host.
+   * Claims runs for the free slots. It also stops an idle host, because only a response of the cluster can show that
+   * there is no work.
    */
   async #claim() {
     const { idleMs } = this.#options;
@@ -113,7 +118,7 @@ export class Serving {
     if (this.#seats.free > 0) await pause(Math.max(began + emptyMs - performance.now(), 0), signal);
   }
 
-  /** Tells the cluster that this host is alive, until a place is free. */
+  /** Sends claims for no runs until a slot is free. They tell the cluster that this host is alive. */
   async #whileFull() {
     const { signal } = (this.#full = new AbortController());
     for (await pause(fullMs, signal); !signal.aborted; await pause(emptyMs, signal))
@@ -122,12 +127,12 @@ export class Serving {
   }
 
   /**
-   * Starts the work on a run, or gives back a run that has come too late.
+   * Starts the work on a run, or releases a run that has arrived after the stop.
    * @param {Claimed} run
    */
   async #begin(run) {
     const seat = this.#seats.seat();
-    // A run that stays would keep this host from ending.
+    // A run that stays here while it waits for children would keep this host from becoming idle.
     const stayMs = this.#options.idleMs === Infinity ? run.stayMs : 0;
     const hold = this.#log._leases.adopt({ ...run, stayMs }, seat, this.#upkeep);
     if (this.#stop.signal.aborted) {
@@ -148,7 +153,7 @@ export class Serving {
   }
 
   /**
-   * Records the answer to a run, and reports its outcome.
+   * Executes a run, and reports its outcome.
    * @param {Hold} hold
    * @param {Claimed} run
    */
@@ -166,7 +171,7 @@ export class Serving {
       const inputs = await inputsOf(nodes, hold, input, declared);
       hold.signal.throwIfAborted();
       return Object.assign(inputs, {
-        takenOver: tail > 1,
+        takenOver: tail > 1, // the first event is RUN_STARTED, which `ask` has written
         messages,
         metadata,
         agent: run.agent,

@@ -1,4 +1,4 @@
-// The option `summarize`.
+// The option `summarize` of `serve`, with which an agent gets a summary instead of the older messages of a long chat.
 import { checkCount, wrong } from "../options/value-checks.js";
 import { checkOptions } from "../options/option-names.js";
 import { isSource } from "../event-sources/iteration.js";
@@ -20,10 +20,10 @@ export function checkSummarize(options) {
 }
 
 /**
- * Returns an agent that gets the short conversation, if the option is set.
+ * Wraps an agent so that it gets the summarized conversation, if the option is set.
  * @param {(run: any) => any} agent
  * @param {Summarize | undefined} options
- * @param {Json[]} [claimed] the messages of a claim with these options
+ * @param {Json[]} [claimed] the summarized messages, if the claim has brought them
  * @returns {typeof agent}
  */
 export function summarizing(agent, options, claimed) {

@@ -1,3 +1,5 @@
+// A wake is the signed webhook with which the cluster starts a serverless host when runs are ready. This module
+// verifies wakes for `handler`, and builds their responses.
 import { jobsLevel } from "../cluster/levels.js";
 import { RunlogError } from "../errors.js";
 import { fromBase64 } from "../value-codec.js";
@@ -10,7 +12,7 @@ const maxBytes = 16_384;
 /** Requests with an unknown key make the client read the cluster's keys only once in this time. */
 const rereadMs = 1000;
 
-/** The answer to a request that starts no work. The cluster logs its status, and sends the wake again. */
+/** The error for a request that starts no work. The cluster logs its status, and sends the wake again. */
 export class Refusal extends Error {
   /**
    * @param {number} status
@@ -22,11 +24,11 @@ export class Refusal extends Error {
   }
 }
 
-/** Returns the answer of an invocation that has not learnt whether there is work. */
+/** Returns the error of an invocation whose time was over before the cluster said whether there is work. */
 export const tooLate = () => new Refusal(503, "the cluster has not responded within workMs");
 
 /**
- * Returns the answer to a webhook.
+ * Does the work of a wake, and returns its response.
  * @param {() => Promise<number>} work returns the number of runs that it has worked on
  */
 export async function respond(work) {
@@ -45,7 +47,7 @@ export async function respond(work) {
   }
 }
 
-/** Checks the webhooks with which the cluster starts a host. */
+/** Verifies wakes: their signature, their age, their runs, and that they are not replayed. */
 export class Wakes {
   #nodes;
   #level;
@@ -56,7 +58,7 @@ export class Wakes {
   #keys = [];
   #readAt = -Infinity;
   /**
-   * The wakes that this process has taken, each with the time at which its signature expires.
+   * The wakes that this process has accepted, each with the time at which its signature expires.
    * @type {Map<string, number>}
    */
   #taken = new Map();
@@ -71,7 +73,7 @@ export class Wakes {
   }
 
   /**
-   * Resolves if a request is a new wake of the cluster for these runs.
+   * Resolves if a request is a new wake of the cluster for these runs. Otherwise it rejects with a Refusal.
    * @param {Request} request
    * @param {{ agent?: string, prefix: string }} served
    * @param {AbortSignal} signal
@@ -105,6 +107,7 @@ export class Wakes {
   }
 
   /**
+   * Returns the public key with this id. If it is unknown, the keys of the cluster are read again.
    * @param {string} kid
    * @param {AbortSignal} signal
    */
@@ -123,7 +126,7 @@ export class Wakes {
 }
 
 /**
- * Refuses the wake of a subscription whose runs the handler would never get.
+ * Rejects the wake of a subscription whose runs the handler would never get.
  * @param {{ agent?: string, prefix?: string } | undefined} ready
  * @param {{ agent?: string, prefix: string }} served
  */
@@ -137,7 +140,10 @@ function checkRuns(ready, { agent, prefix }) {
   );
 }
 
-/** @param {Request} request */
+/**
+ * Reads the body of a wake, up to `maxBytes`.
+ * @param {Request} request
+ */
 async function textOf(request) {
   if (request.bodyUsed)
     throw new Refusal(400, "the body was read before. Give the handler the request as it has arrived, or a clone");

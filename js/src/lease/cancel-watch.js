@@ -1,18 +1,21 @@
+// A host learns of a cancel from the responses to its appends and renewals. An agent that writes nothing would get it
+// late. So the host also keeps one long poll open for the cancels of all its runs.
 import { cancelled, isRepeated } from "./held-run.js";
 /** @import { Hold, Nodes, Timer } from "../types.js" */
 
-/** A run that ends within this time costs no request. */
+/** The poll begins when a run has lasted this long. So a shorter run costs no request. */
 const delayMs = 50;
+/** How long one poll waits for a cancel. */
 const waitMs = 5000;
-/** How long a cancel is remembered for a run whose lease may still be on its way. */
+/** How long a cancel is stored for a run whose lease may still be on its way. */
 const knownMs = 20_000;
 /**
- * For how long renewals and appends are the only source of cancels after a node has rejected the request. An old node
- * does.
+ * The pause after a node has rejected the poll, as an old node does. Meanwhile, only renewals and appends report
+ * cancels.
  */
 const afterRejectionMs = 60_000;
 
-/** Keeps one request open while a client works on runs, so that a cancel also reaches an agent that writes nothing. */
+/** Polls for cancels while a client works on runs, and stops the cancelled runs. */
 export class Cancels {
   #nodes;
   #holder;
@@ -22,7 +25,8 @@ export class Cancels {
    */
   #holds = new Map();
   /**
-   * The runs that the cluster has named. It would name them again at once.
+   * The cancelled runs that the cluster has reported. A poll lists them, or the cluster would report them again at
+   * once.
    * @type {Map<string, { epoch: number, until: number }>}
    */
   #known = new Map();
@@ -44,13 +48,13 @@ export class Cancels {
   watch(hold) {
     if (this.#holds.has(hold)) return;
     this.#holds.set(hold, performance.now());
-    // The cancel can be faster than the answer that gives the run to this process.
+    // The cancel can be faster than the response that gives the run to this process.
     if (this.#known.get(hold.runId)?.epoch === hold.epoch) hold.stop(cancelled(hold.runId));
     this.#plan(delayMs);
   }
 
   /**
-   * Ends the request with the last run, so that the process can exit.
+   * Stops watching a run. The poll ends with the last run, so that the process can exit.
    * @param {Hold} hold
    */
   forget(hold) {

@@ -1,3 +1,5 @@
+// A host gets its runs with claims: long polls that return ready runs with their leases. Each claim has an idempotency
+// key. A retry with that key ends the claim's wait and returns the same runs, so none is lost with a response.
 import { explained } from "../cluster/access.js";
 import { claimsLevel, lifetimesLevel } from "../cluster/levels.js";
 import { runPath } from "../cluster/nodes.js";
@@ -8,39 +10,38 @@ import { Clock } from "./clock.js";
 
 /**
  * @typedef {Pick<RunDetails, "runId" | "threadId" | "epoch" | "tail" | "takeoverMs"> & Partial<RunDetails> & Granted}
- *   Claimed a run whose
- * lease a claim has given to this process
+ *   Claimed a run whose lease a claim has given to this process
  * @typedef {Object} Granted
  * @property {Clock} clock
  * @property {string} instance names the call of `serve`
  * @property {number} askedAt the lease has not begun before this time of `performance.now`
  * @property {number} [stayMs] how long the host may keep the run while it only waits for children
- * @property {unknown[]} [records] empty, if the host has nothing to read
- * @property {unknown[]} [earlier] the same
- * @property {Json} [input] absent if the answer would have been too large or too slow
- * @property {Json[]} [messages] the same, and if they are long
- * @property {Json} [metadata] the same. An older node never sends it
+ * @property {unknown[]} [records] is empty if the run has no step records to read
+ * @property {unknown[]} [earlier] is empty if the run continues no steps of earlier runs
+ * @property {Json} [input] is absent if the response would have been too large or too slow
+ * @property {Json[]} [messages] is absent in the same cases, and if the conversation is long
+ * @property {Json} [metadata] is absent in the same cases. An older node never sends it
  * @property {string[]} [runIds] of the branch of `messages`, if the node names them
  * @typedef {{ holder: string, agent?: string, prefix: string, leaseMs: number, takeoverMs: number, maxTakeovers: number
  *   }} Wanted
  * @typedef {{ runId: string, epoch: number }} Lease
  */
 
-/** The most runs that one claim can ask for. */
+/** The most runs that one claim can request. */
 const maxRuns = 1000;
 /**
- * A claim asks for this many runs, or for half more than the last one has got. So the fastest host does not take a
+ * A claim requests this many runs, or 1.5 times as many as the last one has got. So the fastest host does not take a
  * whole burst.
  */
 const fewRuns = 4;
-/** How long a host tries to say that it leaves. */
+/** The timeout of the request with which a host says that it leaves. */
 const leaveMs = 1000;
-/** A longer conversation does not come with its claim. The host reads what its copy of the thread lacks. */
+/** A longer conversation does not come with its claim. The host reads what its cache of the thread lacks. */
 const messageBytes = 128 << 10;
-/** Makes a node ask before each takeover. */
+/** With this value of `confirmed`, a node wants a confirmation before each takeover. */
 const nothingConfirmed = "none";
 
-/** Asks the cluster for the runs of one `serve`. */
+/** Sends the claims of one call of `serve`. */
 export class Claims {
   #nodes;
   #level;
@@ -49,7 +50,7 @@ export class Claims {
   #aboveChars;
   /** By this name the cluster knows which runs this host has given back. */
   #instance = crypto.randomUUID();
-  /** The most runs that the next claim asks for. */
+  /** The most runs that the next claim requests. */
   portion = fewRuns;
   #hasClaimed = false;
   /** Ends the requests that follow the last claim. */
@@ -76,7 +77,8 @@ export class Claims {
   }
 
   /**
-   * Resolves when the cluster has claims, or the signal aborts. It does not wait for a cluster that lacks summaries.
+   * Resolves when the cluster supports claims, or the signal aborts. With `summarize`, it does not wait for an upgrade,
+   * but throws.
    * @param {AbortSignal} signal
    */
   async possible(signal) {
@@ -118,13 +120,14 @@ export class Claims {
     } catch (error) {
       if (!signal.aborted) throw await explained(this.#nodes, error, this.#wanted.prefix);
       if (max === 0) return [];
-      // The answer may be on its way. A repetition ends the claim, and gets its runs. If it fails, their leases expire.
+      // The response may be on its way. A retry ends the claim, and gets its runs. If it fails, their leases expire.
       return this.#repeat(key);
     }
   }
 
   /**
-   * Says that this host is gone, so that the next ready run wakes another one at once. If it fails, that takes a lease.
+   * Tells the cluster that this host is gone, so that the next ready run wakes another one at once. If this request
+   * fails, the cluster notices only after the time of a lease.
    */
   async leave() {
     if (!this.#hasClaimed) return;
@@ -144,8 +147,8 @@ export class Claims {
   }
 
   /**
-   * Lets `hurry` end a claim with repetitions. It does not abort the claim, because a repetition can overtake it,
-   * and then nobody would get its runs.
+   * Waits for a claim, and lets `hurry` end it early with retries. It does not abort the claim: a retry can overtake
+   * it, and then nobody would get its runs.
    * @param {string} key
    * @param {number} max
    * @param {Promise<Claimed[]>} claim
@@ -165,14 +168,17 @@ export class Claims {
     return [...new Map(runs.map((run) => [run.runId, run])).values()];
   }
 
-  /** @param {string} key */
+  /**
+   * Retries a claim, which ends its wait. It returns the claim's runs, or none if it fails.
+   * @param {string} key
+   */
   #repeat(key) {
     return this.#send(key, 0, 0, { signal: this.#abandon.signal, patienceMs: 2000, attemptMs: 5000 }).catch(() => []);
   }
 
   /**
-   * Makes a claim. Before a takeover, the node names the expired leases. This host renews its own, and confirms the
-   * others.
+   * Sends a claim. Before a takeover, the node responds with the expired leases instead of runs. This host may still
+   * work under some of them. It renews those, and confirms that the others may be taken over.
    * @param {string} key
    * @param {number} max
    * @param {number} waitMs
@@ -203,12 +209,12 @@ export class Claims {
       return this.#send(key, max, 0, init, own.length > 0 ? nothingConfirmed : confirmation);
     }
     const clock = new Clock(reading, performance.now() - sentAt - waitedMs);
-    const askedAt = max === 0 ? -Infinity : sentAt + waitedMs; // a repetition gets the leases of an earlier request
+    const askedAt = max === 0 ? -Infinity : sentAt + waitedMs; // a retry gets the leases of an earlier request
     return runs.map((/** @type {Claimed} */ run) => ({ ...run, clock, askedAt, stayMs, instance: this.#instance }));
   }
 
   /**
-   * Reports whether it has renewed all of these leases.
+   * Renews leases, and reports whether all renewals have succeeded.
    * @param {Lease[]} leases
    * @param {AbortSignal | undefined} signal
    */

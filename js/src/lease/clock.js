@@ -1,24 +1,29 @@
+// The clock for the sleeps and timeouts of a run. A wait can begin on one host and end on another, and their clocks can
+// differ from each other and from the time of the log. This module converts between these times. In tests, it also
+// follows the cluster's test clock.
+
 /**
- * @typedef {Object} Reading what the answer to a claim says about time. An older node sends only `now`
+ * @typedef {Object} Reading what the response to a claim says about time. An older node sends only `now`
  * @property {number} [now] the time of the log
  * @property {number} [clock] the time that a majority of the nodes has reached
  * @property {number} [leaps] how far `now` has moved while no leader measured it
  * @property {number} [skippedMs] how far tests have moved `now`. Only a temporary node sends it
- * @typedef {{ skew: number, leaps: number }} Stamp the member `clock` of a record. It relates `until` to the time of
- *   the log
+ * @typedef {{ skew: number, leaps: number }} Stamp the field `clock` of a step record. It relates the record's `until`,
+ *   which is a time of its host, to the time of the log
  */
 
 /** A larger difference between the wall clock and the monotonic one means that somebody has set the wall clock. */
 const toleranceMs = 1000;
-/** A test can freeze `Date`. A wait must still end directly after a skip of its length. */
+/** A test can freeze `Date`. A wait must still end as soon as the test clock has advanced by its length. */
 const toleranceInTestsMs = 2;
-/** Up to this, a difference between two machines may only be the time that an answer has taken. */
+/** Up to this, a difference between the clocks of two machines may only be the latency of a response. */
 const latencyMs = 2000;
 
 /**
  * The time of the waits of a run on this host, in milliseconds since 1970. Setting the host's clock does not move it.
  */
 export class Clock {
+  /** The wall time at which the monotonic clock began. */
   #origin = Date.now() - performance.now();
   /** How far the log is ahead of this clock, at least. */
   #skew;
@@ -28,11 +33,11 @@ export class Clock {
    */
   #ahead;
   /**
-   * The skips that the reading includes.
+   * How far tests had advanced the cluster's clock at the time of the reading.
    * @type {number | undefined}
    */
   #skippedBefore;
-  /** How far later skips have moved this clock. */
+  /** How far tests have advanced this clock since then. */
   #skipped = 0;
   /**
    * What goes into each record with `until`.
@@ -42,7 +47,7 @@ export class Clock {
 
   /**
    * @param {Reading} [reading]
-   * @param {number} [ageMs] how old the reading can be
+   * @param {number} [ageMs] how old the reading can be at most
    */
   constructor({ now, clock, leaps, skippedMs } = {}, ageMs = 0) {
     this.#skippedBefore = skippedMs;
@@ -58,7 +63,7 @@ export class Clock {
 
   /**
    * Moves this clock as far as the cluster's.
-   * @param {number} skippedMs the sum of all skips
+   * @param {number} skippedMs how far tests have advanced the cluster's clock in total
    */
   skipTo(skippedMs) {
     this.#skipped = Math.max(this.#skipped, skippedMs - (this.#skippedBefore ?? 0));
@@ -82,25 +87,32 @@ export class Clock {
   }
 
   /**
-   * Returns the time at which a duration from now has surely passed. `now` rounds down.
+   * Returns the time at which a duration from now has surely passed. It adds a millisecond, because `now` rounds down.
    * @param {number} ms
    */
   after(ms) {
     return Math.min(this.now() + (ms > 0 ? Math.ceil(ms) + 1 : 0), Number.MAX_SAFE_INTEGER);
   }
 
-  /** @param {number} time */
+  /**
+   * Converts a time of this clock to the time of the log.
+   * @param {number} time
+   */
   toLog(time) {
     return time + this.#skew;
   }
 
-  /** @param {number} time */
+  /**
+   * Converts a time of the log to this clock.
+   * @param {number} time
+   */
   fromLog(time) {
     return time - this.#skew;
   }
 
   /**
-   * Converts the `until` that any host has stored. If the log's time may have jumped since, it believes the hosts.
+   * Converts the `until` that any host has stored to this clock. The time of the log may have jumped forward since
+   * then, which would end the wait too early. So up to the size of such leaps, it trusts the clocks of the hosts.
    * @param {number} until
    * @param {Stamp | undefined} stamp
    */
@@ -111,8 +123,8 @@ export class Clock {
   }
 
   /**
-   * Converts the end of a question to the clock of the nodes. It never makes it earlier, because that clock may be the
-   * wrong one.
+   * Converts the expiry of an interrupt to the clock of the nodes. It never makes the expiry earlier, because that
+   * clock may be the wrong one.
    * @param {string | undefined} expiresAt in ISO 8601
    */
   expiry(expiresAt) {

@@ -1,19 +1,20 @@
+// Enforces the option `concurrency` of `serve`. Each run occupies a slot. It can leave the slot while it only waits,
+// and must then get one again before it continues.
 import { unlessAborted } from "../platform/timers.js";
 
-/**
- * Counts the runs of one `serve` against its `concurrency`. A run that has left its seat gets one before any new run.
- */
+/** The slots of one call of `serve`. A run that has left its slot gets the next free one, before any new run. */
 export class Seats {
   #events;
   /**
-   * The runs that wait for a seat.
+   * For each run that waits to get a slot again, the function that gives it one.
    * @type {Set<() => void>}
    */
   #returning = new Set();
 
   /**
    * @param {number} count
-   * @param {{ onFree: () => void, onLack: () => void }} events
+   * @param {{ onFree: () => void, onLack: () => void }} events `onFree` is called when a slot is free for a new run,
+   *   and `onLack` when a run must wait for one
    */
   constructor(count, events) {
     this.free = count;
@@ -21,14 +22,17 @@ export class Seats {
   }
 
   /**
-   * Takes free seats for a claim.
+   * Reserves free slots for the runs that a claim may bring.
    * @param {number} count
    */
   reserve(count) {
     this.free -= count;
   }
 
-  /** @param {number} count */
+  /**
+   * Frees slots. The runs that wait get them first.
+   * @param {number} count
+   */
   giveBack(count) {
     this.free += count;
     for (const admit of this.#returning) {
@@ -39,7 +43,7 @@ export class Seats {
     if (this.free > 0) this.#events.onFree();
   }
 
-  /** Turns a reserved seat into that of a run. */
+  /** Assigns a reserved slot to a run. The run frees it with `leave`, and waits for a slot again with `take`. */
   seat() {
     let seated = true;
     let admit = () => {};

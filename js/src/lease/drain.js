@@ -1,16 +1,18 @@
-// What lets a drain end on time, although nodes are silent.
+// A drain must end on time, even if nodes do not respond. This module moves requests away from such nodes, and limits
+// the wait for the last requests.
 import { pause, settlesWithin } from "../platform/timers.js";
 
 /**
- * After the time of a drain, the last requests end when no run has been released for this time. The leases then expire.
+ * When the time of a drain is over, it still waits while runs are being released. It gives up when none was released
+ * for this long. The remaining leases then expire.
  */
 const lastRequestsMs = 2000;
 const betweenProbesMs = 250;
-/** The time for the answer to a probe. It grows with each failure, so that a slow cluster still gets the requests. */
+/** The first timeout of a probe. It grows with each slow probe, so that a slow cluster still gets the requests. */
 const firstProbeMs = 500;
 
 /**
- * Moves all requests away from a node that does not answer, until the signal aborts.
+ * Moves all requests away from a node that does not respond, until the signal aborts.
  * @param {import("../cluster/nodes.js").Nodes} nodes
  * @param {AbortSignal} signal
  */
@@ -24,10 +26,11 @@ export async function avoidSilentNodes(nodes, signal) {
 }
 
 /**
- * Reports whether the last requests of a client end before they are overdue.
+ * Waits for the last requests of a client, and reports whether they have ended. After the time of the drain, it waits
+ * only while they make progress.
  * @param {Promise<void>} requests
- * @param {number} leftMs of the time of the drain
- * @param {() => number} unreleased counts runs
+ * @param {number} leftMs what is left of the time of the drain
+ * @param {() => number} unreleased counts the runs that are not released yet
  */
 export async function endsInTime(requests, leftMs, unreleased) {
   if (await settlesWithin(requests, leftMs)) return true;

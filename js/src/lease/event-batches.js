@@ -1,4 +1,4 @@
-// Events in the form in which they are sent.
+// Turns events into JSON, and divides them into appends that stay within the limits of nodes and proxies.
 import { RunlogError } from "../errors.js";
 
 /** Limits of one append: a node takes 1,000 events, and proxies often take at most 1 MB. */
@@ -9,7 +9,7 @@ const eventBytes = (16 << 20) + (3 << 10);
 const besideBytes = 1 << 20;
 
 /**
- * Returns an event as JSON. It is written at once, because agents may change an event after they have sent it.
+ * Returns an event as JSON. Callers do this at once, because an agent may modify an event after it has sent it.
  * @param {any} event
  * @returns {string}
  */
@@ -38,14 +38,14 @@ export function* batches(events) {
       bytes = 0;
     }
     batch.push(event);
-    bytes += size + 1;
+    bytes += size + 1; // with the comma
   }
   if (batch.length > 0) yield batch;
 }
 
 /**
- * Returns events that must not be divided. It throws if no node would take them: a node may close the
- * connection before it has read so much, and then its answer is lost.
+ * Checks that events fit into one append, and returns them. It throws if no node would accept them. A node may close
+ * the connection before it has read so much, and then its response would be lost.
  * @param {string[]} events
  */
 export function checkOneAppend(events) {
@@ -61,5 +61,8 @@ export function checkOneAppend(events) {
   return events;
 }
 
-/** @param {string} text */
+/**
+ * Returns the size of a text in UTF-8. For a short text, a cheap upper bound is enough.
+ * @param {string} text
+ */
 const bytesOf = (text) => (text.length < 1000 ? 3 * text.length : new TextEncoder().encode(text).length);

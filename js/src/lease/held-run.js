@@ -1,3 +1,5 @@
+// A held run is a run whose lease this process has. All writes of a host go through it, and its signal tells the agent
+// when to stop. Other copies of this package use these objects, so their properties keep their names.
 import { headersOf } from "../cluster/append-batching.js";
 import { blockedMs, isTransient, readRun, runPath } from "../cluster/nodes.js";
 import { CallInDoubt } from "../cluster/rejections.js";
@@ -10,53 +12,57 @@ import { batches } from "./event-batches.js";
 /** @import { Init, Nodes, RunInfo } from "../types.js" */
 
 /**
- * @typedef {Object} Claim what a host knows about a run that a claim has given
- * @property {import("./concurrency-slots.js").Seat} seat
+ * @typedef {Object} Claim what a host knows about a run that a claim has assigned to it
+ * @property {import("./concurrency-slots.js").Seat} seat the run's concurrency slot
  * @property {boolean} limited whether the run has a `limit`
  * @property {string} [callerRunId]
  * @property {boolean} blank whether the run has no step records, and continues no steps of other runs
  * @property {Clock} clock
  * @property {number} [stayMs] how long the host may keep the run while it only waits for children
  * @property {string} [instance] the name under which this host gives the run back
- * @typedef {Object} Test
+ * @typedef {Object} Test the settings of a replay that only checks the agent's code
  * @property {number} earlierMs the most time that an earlier host has needed to call a step
  * @property {boolean} [onlyReads] the host stops before its first new work
- * @typedef {{ until?: number, message?: boolean, calls?: string[] }} Wake the first of these things makes a released
- *   run ready
+ * @typedef {{ until?: number, message?: boolean, calls?: string[] }} Wake what a released run waits for: a time, a
+ *   message or children. The first of these makes it ready
  */
 
 /** Each epoch has one writer, so all hosts can use the same producer name. */
 const producer = "runlog-js";
-/** The time between two reads of a cancelled run that waits for its functions. */
+/** The time between two polls of a cancelled run that waits for the functions of its steps. */
 const lookMs = 500;
-/** How long an end waits for functions. A cancel has the same default. */
+/** How long the end of a run waits for the functions of its steps. A cancel has the same default. */
 const endWithinMs = 10_000;
 
-/**
- * A run whose lease this process has. It appends events in order and each of them once, also if answers get
- * lost.
- */
+/** A run whose lease this process has. It appends events in order and exactly once, even if responses get lost. */
 export class Hold {
   #nodes;
   #appends;
   #stop = sharedController();
+  /** Aborts the requests that follow the end of the work. */
   #abandon = sharedController();
   /** Aborts when nothing is left to wait for after a cancel. */
   #mayEnd = new AbortController();
-  /** Whether the run still needs its lease, although its work has stopped. */
+  /** Whether the run still needs its lease after its work has stopped, because functions of steps still run. */
   awaitsFunctions = false;
-  /** @type {Promise<unknown>} */
+  /**
+   * Settles after the last queued write. The writes of a run follow one another.
+   * @type {Promise<unknown>}
+   */
   #last = Promise.resolve(); // the requests of a hold follow one another
   #requests = 0; // that wait or run
   #sequence = 0;
-  /** When the newest request was sent whose answer has confirmed the lease. */
+  /** When the newest request was sent whose response has confirmed the lease. */
   #confirmedAt;
   /**
-   * Set while the run is sent again.
+   * Set during a replay of events, while they are compared with the log.
    * @type {Alignment | undefined}
    */
   #alignment;
-  /** @type {Promise<unknown> | undefined} */
+  /**
+   * The append of the events of `onRelease`, which happens only once.
+   * @type {Promise<unknown> | undefined}
+   */
   #farewell;
   /**
    * What the run waits for after its release.
@@ -69,7 +75,7 @@ export class Hold {
    */
   use = "idle";
   /**
-   * The client that renews the lease.
+   * The `Leases` of the client that renews the lease.
    * @type {unknown}
    */
   keeper;
@@ -95,12 +101,12 @@ export class Hold {
    */
   waits;
   /**
-   * Set if the agent gets the short conversation. It says where that ends.
+   * Set if the agent gets a summarized conversation. It says where that conversation ends.
    * @type {{ summarized: true, runId?: string, at?: number } | undefined}
    */
   view;
   /**
-   * Set if this host only tries its code.
+   * Set if this host only checks the agent's code against the run.
    * @type {Test | undefined}
    */
   test;
@@ -141,8 +147,8 @@ export class Hold {
     this.leaseMs = run.leaseMs;
     this.takeoverMs = run.takeoverMs;
     /**
-     * Whether a claim has given the run. The cluster then counts its takeovers, and gives it to a host again after a
-     * release.
+     * Whether a claim has assigned the run. The cluster then counts its takeovers, and assigns it to a host again after
+     * a release.
      */
     this.served = run.claim !== undefined;
     this.claim = run.claim;
@@ -161,7 +167,7 @@ export class Hold {
     return { signal: this.#abandon.signal, patienceMs: 5000, attemptMs: 5000, urgent: true };
   }
 
-  /** Ends those requests. */
+  /** Aborts the requests that follow the end of the work, because the time of a drain is over. */
   abandon() {
     this.#abandon.abort(new RunlogError("unreachable", "the cluster has not responded within the time of the drain"));
   }
@@ -171,12 +177,12 @@ export class Hold {
     return this.#requests > 0;
   }
 
-  /** Whether an answer has confirmed the lease so recently that no other host can be expected to have the run. */
+  /** Whether a response has confirmed the lease so recently that no other host can be expected to have the run. */
   get isConfirmed() {
     return performance.now() - this.#confirmedAt < this.leaseMs / 3;
   }
 
-  /** @param {number} sentAt the time of a request whose answer has confirmed the lease */
+  /** @param {number} sentAt the time of a request whose response has confirmed the lease */
   confirm(sentAt) {
     this.#confirmedAt = Math.max(this.#confirmedAt, sentAt);
   }
@@ -186,16 +192,20 @@ export class Hold {
     return this.#alignment !== undefined;
   }
 
-  /** @param {RunlogError} why */
+  /**
+   * Stops the work on the run.
+   * @param {RunlogError} why
+   */
   stop(why) {
     this.#stop.abort(why);
     if (hasCode(why, "released")) this.#mayEnd.abort(why);
   }
 
   /**
-   * Keeps a cancelled run while its functions run, if its end would let other work begin. The cluster ends the run
-   * when the time of the cancel is over. A host that gives the run up does not wait. One that cannot read the run does.
-   * @param {Promise<unknown>} returned
+   * Keeps the lease of a cancelled run while the functions of its steps still run, if the run's end would let other
+   * work begin. The cluster ends the run when the time of the cancel is over. A host that releases the run stops
+   * waiting. A host that cannot reach the cluster keeps waiting.
+   * @param {Promise<unknown>} returned settles when the functions have returned
    */
   async awaitFunctions(returned) {
     const { signal } = this.#mayEnd;
@@ -212,12 +222,14 @@ export class Hold {
   }
 
   /**
-   * Delays an end that starts a deferred child, because the function of a step that has timed out can still run.
+   * Delays the end of the run if it would start a deferred child, because the function of a timed-out step can still
+   * run.
    * @param {string} status of that end
-   * @param {Promise<unknown>} returned
+   * @param {Promise<unknown>} returned settles when the functions have returned
    */
   async awaitFunctionsBefore(status, returned) {
     const over = new AbortController();
+    // This resolves at once if no child waits for this status, and otherwise with `returned`.
     const waited = readRun(this.#nodes, this.runId, { signal: over.signal, patienceMs: Infinity, urgent: true }).then(
       (run) => run.endWaits?.includes(status) && returned,
     );
@@ -229,7 +241,7 @@ export class Hold {
     over.abort();
   }
 
-  /** Says that the next events are the run from its first event on. */
+  /** Starts a replay: the next events repeat the run from its first event on, and are compared with the log. */
   replay() {
     if (this.tail > 0) this.#alignment = new Alignment((from) => this.#read(from), this);
   }
@@ -252,7 +264,7 @@ export class Hold {
     return this.#inOrder(() => this.#send(events));
   }
 
-  /** Says that the run will not be sent any further. It resolves when everything is in the log. */
+  /** Ends a replay, if there is one. It resolves when all events are in the log. */
   flush() {
     return this.#inOrder(async () => {
       this.#alignment?.end();
@@ -261,7 +273,7 @@ export class Hold {
   }
 
   /**
-   * Gives the run up. With a takeover window of 0 the cluster ends it at once.
+   * Releases the lease. With a takeover window of 0, the cluster ends the run at once.
    * @param {number} [takeoverMs]
    * @returns {Promise<void>}
    */
@@ -280,12 +292,14 @@ export class Hold {
     await this.#nodes.json(runPath(this.runId, `/lease?takeoverMs=${takeoverMs}`), { ...init, method: "DELETE" });
   }
 
+  /** Appends the events of `onRelease`, once. It ignores a failure, because the release matters more. */
   #storeLast() {
     return (this.#farewell ??= this.appendLast(this.onRelease?.() ?? []).catch(() => {})); // the release matters more
   }
 
   /**
-   * Releases the run for the other hosts. It reports whether the cluster can do that.
+   * Releases the run for the other hosts, because this one cannot continue it. It reports false if the cluster is too
+   * old for that.
    * @param {string} message of the run's error, if no host can continue it
    */
   async giveBack(message) {
@@ -298,8 +312,8 @@ export class Hold {
   }
 
   /**
-   * Sends a request that only the holder of the run may send. Unless the caller can handle its failure, it stops the
-   * work.
+   * Sends a request that only the holder of the run may send. A failure stops the work, unless the caller can handle
+   * it.
    * @param {string} below the path below the run
    * @param {Init & { json?: unknown }} [init]
    */
@@ -326,8 +340,8 @@ export class Hold {
   }
 
   /**
-   * Stores events after the work has stopped. It has its own producer, because the outcome of the last append may
-   * be unknown. So a hold can call it only once.
+   * Stores events after the work has stopped. It uses another producer, because the outcome of the last append may be
+   * unknown. That producer has only one number, so this can be called only once.
    * @param {string[]} events
    */
   async appendLast(events) {
@@ -349,6 +363,7 @@ export class Hold {
   }
 
   /**
+   * Runs a write after all earlier ones have settled.
    * @template T
    * @param {() => Promise<T>} work
    * @returns {Promise<T>}
@@ -394,7 +409,10 @@ export class Hold {
     return events.map((/** @type {{ event: any }} */ { event }) => event);
   }
 
-  /** @param {string[]} events */
+  /**
+   * Appends events in batches. If one event is invalid, the events before it are still stored.
+   * @param {string[]} events
+   */
   async #write(events) {
     for (const batch of batches(events)) {
       try {
@@ -407,17 +425,20 @@ export class Hold {
     }
   }
 
-  /** @param {string[]} batch */
+  /**
+   * Sends one append.
+   * @param {string[]} batch
+   */
   async #send(batch) {
     if (this.over) throw new RunlogError("released", `this process has given up run ${this.runId}`);
     const { runId, epoch, signal } = this;
     const head = { runId, runEpoch: epoch, producerId: producer, producerEpoch: epoch, producerSeq: this.#sequence };
-    // An outage does not count for the lease, so only the cluster knows whether the run is over. But a caller waits for
-    // `record`.
+    // An outage does not count for the lease, so only the cluster knows whether the run is over. A claimed run
+    // therefore retries forever. A run of `record` has a timeout, because its caller waits.
     const patienceMs = this.served ? Infinity : this.leaseMs + this.takeoverMs + 10_000;
     const sentAt = performance.now();
-    // While renewals keep the run, the append waits for the verdict about a firewall. Another host would only repeat
-    // the step.
+    // While renewals succeed, the append is retried long enough to tell whether a firewall blocks it. Another host
+    // would only repeat the step.
     const extraMs = () => Math.min(Math.max(this.#confirmedAt - sentAt, 0), 2 * blockedMs);
     const advance = (/** @type {number} */ tail) => {
       this.#sequence++;
@@ -440,11 +461,14 @@ export class Hold {
   }
 }
 
-/** @param {RunlogError} failure */
+/**
+ * Reports whether a host retries a request after this error.
+ * @param {RunlogError} failure
+ */
 export const isRepeated = (failure) => isTransient(failure) && failure.code !== "upgrade_pending";
 
 /**
- * Reports whether the log refuses an event for what it says. The run itself can continue.
+ * Reports whether an event was rejected because of its content. The run itself can continue.
  * @param {unknown} error
  * @returns {error is RunlogError}
  */
@@ -459,7 +483,7 @@ export const cancelled = (runId) =>
 export const givenUp = (cause) => new RunlogError("released", "the caller gave the run up", { cause });
 
 /**
- * Returns the error of a run that one serverless invocation after the other has cut off.
+ * Returns the error of a run that several serverless invocations in a row have cut off.
  * @param {string} what
  * @param {number} times
  */

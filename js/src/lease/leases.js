@@ -1,3 +1,4 @@
+// Acquires the leases of runs for a client, and keeps track of all runs that this process holds.
 import { runPath } from "../cluster/nodes.js";
 import { RunlogError, hasCode } from "../errors.js";
 import { pause, settlesWithin } from "../platform/timers.js";
@@ -10,21 +11,23 @@ import { Upkeep, needsLease } from "./renewal.js";
 const processWide = /** @type {any} */ (globalThis);
 
 /**
- * All runs that this process has. A process may contain several clients, and even several copies of this package, as
- * bundlers make them. They must know of each other, or one of them waits forever for a run that another one has.
+ * All runs that this process holds. A process may contain several clients, and a bundler can even create several copies
+ * of this package. They must know of each other, or one of them waits forever for a run that another one holds.
  * @type {Set<Hold>}
  */
 const held = (processWide[Symbol.for("@runlog/client/1/held")] ??= new Set());
 
 /**
- * @typedef {RecordOptions & { retries?: boolean }} Wanted `retries`: the caller can continue a failed run
- * @typedef {"idle" | "claimed" | "written"} Use
+ * @typedef {RecordOptions & { retries?: boolean }} Wanted the run to acquire. `retries`: the caller can continue a
+ *   failed run
+ * @typedef {"idle" | "claimed" | "written"} Use what the process does with a run: nothing, hold it as a lock, or write
+ *   to it
  */
 
 /** An acquisition takes no longer than this and its `waitMs`, unless the platform has ended its request. */
 const acquiringMs = 90_000;
 
-/** May a run that this process has be used for something else as well? */
+/** Reports whether a run that this process holds is available for another use. The owner of a lock may also write. */
 const free = (/** @type {Hold} */ hold, /** @type {Use} */ use) =>
   hold.use === "idle" || (hold.use === "claimed" && use === "written");
 
@@ -33,10 +36,13 @@ export class Leases {
   #nodes;
   #defaults;
   #holder;
-  /** @type {Map<string, { over: Promise<unknown>, until: number }>} */
+  /**
+   * The acquisitions in progress, by run. Those of the same run wait for each other.
+   * @type {Map<string, { over: Promise<unknown>, until: number }>}
+   */
   #acquiring = new Map();
   /**
-   * That of all runs, where they can share one.
+   * The renewer of all runs. It is not set in runtimes where runs cannot share timers.
    * @type {Upkeep | undefined}
    */
   #shared;
@@ -54,24 +60,24 @@ export class Leases {
   }
 
   /**
-   * The name of this process. It is made at its first use: Cloudflare Workers have no random values while a module
-   * loads, and all copies of a snapshot would get the same name.
+   * The name under which this process holds leases. It is created at its first use. Cloudflare Workers have no random
+   * values while a module loads, and all copies of a snapshot would get the same name.
    */
   get holder() {
     return (this.#holder ??= `js-${crypto.randomUUID()}`);
   }
 
-  /** The runs that this client has. */
+  /** The runs that this client holds. */
   get all() {
     return this.kept.filter((hold) => !hold.over);
   }
 
-  /** The runs that this client has, or still releases. */
+  /** The runs that this client holds, or is still releasing. */
   get kept() {
     return [...held].filter((hold) => hold.keeper === this);
   }
 
-  /** Returns the upkeep for the runs that the caller gets. */
+  /** Returns the renewer for the runs that the caller will acquire. In a Cloudflare Worker, each call creates one. */
   upkeep() {
     if (this.#shared) return this.#shared;
     for (const hold of this.kept) dropIfOrphan(hold);
@@ -86,7 +92,7 @@ export class Leases {
   }
 
   /**
-   * Reports whether the platform has ended the request that has worked on a run of this client.
+   * Reports whether a run is an orphan: a serverless platform has ended the incoming request that worked on it.
    * @param {Hold} hold
    */
   isOrphan(hold) {
@@ -104,8 +110,8 @@ export class Leases {
   }
 
   /**
-   * Keeps a run that a claim has given. If another host had it meanwhile, this process may still work with an older
-   * epoch.
+   * Starts to hold a run that a claim has assigned. If another host had the run meanwhile, this process may still work
+   * on it with an older epoch. That work is stopped.
    * @param {import("./claims.js").Claimed} run
    * @param {import("./concurrency-slots.js").Seat} seat
    * @param {Upkeep} upkeep
@@ -146,7 +152,7 @@ export class Leases {
   }
 
   /**
-   * Says that a run of this client is over.
+   * Stops watching a run that this client no longer holds.
    * @param {Hold} hold
    */
   dropped(hold) {
@@ -162,7 +168,7 @@ export class Leases {
   async acquire(wanted, use = "written") {
     const { runId } = wanted;
     const upkeep = this.upkeep();
-    // The cluster chooses the id.
+    // Without an id, the cluster creates a new run, so nobody else can hold it.
     if (runId === undefined) return this.#keep(await this.#create(wanted, upkeep), use, upkeep);
     for (let other; (other = this.#acquiring.get(runId)) && Date.now() < other.until;)
       await settlesWithin(other.over, other.until - Date.now());
@@ -173,6 +179,7 @@ export class Leases {
   }
 
   /**
+   * Acquires a run by its id. If somebody holds it, this retries for up to `waitMs`.
    * @param {Wanted & { runId: string }} wanted
    * @param {Use} use
    * @param {Upkeep} upkeep
@@ -187,6 +194,7 @@ export class Leases {
         return this.#keep(await this.#create(wanted, upkeep), use, upkeep);
       } catch (error) {
         if (!hasCode(error, "lease_held")) throw error;
+        // The holder can be another client of this process.
         const other = holdOf(wanted.runId, error.problem?.holder);
         if (other && free(other, use)) return this.#keep(other, use, upkeep);
         const left = until - Date.now();
@@ -197,6 +205,7 @@ export class Leases {
   }
 
   /**
+   * Requests the lease from the cluster, which creates the run if it does not exist.
    * @param {Wanted} wanted
    * @param {Upkeep} upkeep
    * @returns {Promise<Hold>}
@@ -219,8 +228,8 @@ export class Leases {
         ? await this.#nodes.json(runPath(run.firstRunId), { signal, urgent: true })
         : run;
       const hold = new Hold(this.#nodes, upkeep.appends, { ...run, createdBy, holder, leaseMs, takeoverMs, askedAt });
-      // Without a claim, records do not relate their times to the log. So the clock of each such host includes all
-      // skips.
+      // Without a claim, step records do not relate their times to the log. So the clock of each such host includes all
+      // the time by which tests have advanced the cluster's.
       if (run.skippedMs !== undefined) (hold.clock = new Clock({ skippedMs: 0 })).skipTo(run.skippedMs);
       return hold;
     } catch (error) {
@@ -231,10 +240,10 @@ export class Leases {
   }
 
   /**
-   * Returns when the run may be free.
+   * Waits until a run may be free, but at most `ms`.
    * @param {string} runId
    * @param {number} ms
-   * @param {Hold | undefined} here the run, if this process has it
+   * @param {Hold | undefined} here the run, if this process holds it
    * @param {Use} use
    * @param {AbortSignal | undefined} signal
    */
@@ -252,6 +261,7 @@ export class Leases {
   }
 
   /**
+   * Makes this client the one that renews a run's lease. Another client of this process may have done so until now.
    * @param {Hold} hold
    * @param {Use} use
    * @param {Upkeep} upkeep
@@ -279,7 +289,7 @@ export function drop(hold) {
 }
 
 /**
- * Forgets a run on which nothing works any more, so that this process can take it over. It reports whether it has.
+ * Forgets a run on which nothing works any more, so that this process can take it over. It reports whether it did.
  * @param {Hold} hold
  */
 function dropIfOrphan(hold) {
@@ -289,13 +299,13 @@ function dropIfOrphan(hold) {
 }
 
 /**
- * The keeper can be from an older copy of this package.
+ * Returns the leases of the client that renews a run. They can be from an older copy of this package, and lack methods.
  * @param {Hold} hold
  */
 const keeperOf = (hold) => /** @type {Partial<Leases> | undefined} */ (hold.keeper);
 
 /**
- * Returns the run with this id that this process has.
+ * Returns the run with this id that this process holds.
  * @param {string} runId
  * @param {string} [holder]
  */

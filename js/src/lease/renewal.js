@@ -1,3 +1,4 @@
+// Renews the leases of a client's runs in the background, all with one request, four times in each lease time.
 import { Appends } from "../cluster/append-batching.js";
 import { RunlogError } from "../errors.js";
 import { isBoundToRequests } from "../platform/edge-runtime.js";
@@ -8,7 +9,7 @@ import { Skips } from "./test-clock.js";
 /** @import { Hold, Nodes, Timer } from "../types.js" */
 
 /**
- * Whether work on a run goes on.
+ * Reports whether work on a run goes on, so that its lease must be renewed.
  * @param {Hold} hold
  */
 export const needsLease = (hold) => !hold.signal.aborted || hold.awaitsFunctions;
@@ -26,8 +27,8 @@ function warnOfDelay(lateMs, leaseMs) {
 }
 
 /**
- * Has the timers and requests that runs share: for their renewals, their appends, their cancels and the clock of a
- * test.
+ * Renews the leases of some runs. It also owns what else these runs share: the batcher of their appends, and the polls
+ * for cancels and for the test clock.
  */
 export class Upkeep {
   #nodes;
@@ -40,8 +41,8 @@ export class Upkeep {
 
   /**
    * @param {Nodes} nodes
-   * @param {{ holder: string, holds(): Hold[], drop(hold: Hold): void }} keeper `holds` returns the runs that are kept
-   *   up here
+   * @param {{ holder: string, holds(): Hold[], drop(hold: Hold): void }} keeper the client. `heldRuns` returns the runs
+   *   to renew
    */
   constructor(nodes, keeper) {
     this.#nodes = nodes;
@@ -54,7 +55,7 @@ export class Upkeep {
   /** @param {Hold} hold */
   watch(hold) {
     if (hold.use === "written") this.#cancels.watch(hold);
-    if (hold.clock?.canSkip) this.#skips.watch(hold); // the hold can be from an older copy of this package
+    if (hold.clock?.canSkip) this.#skips.watch(hold); // it can be from an older copy of this package
     if (!this.#timer || this.#due > Date.now() + hold.leaseMs / 4) this.#plan();
   }
 
@@ -65,8 +66,8 @@ export class Upkeep {
   }
 
   /**
-   * Reports whether the platform has ended the request in which a run was kept up. Nothing says so, but the timer
-   * fires no more. A renewal takes at most a lease and a quarter.
+   * Reports whether a serverless platform has ended the incoming request in which a run was renewed. The only sign is
+   * that the timer no longer fires. A renewal takes at most 1.25 times the lease time.
    * @param {Hold} hold
    */
   hasEnded(hold) {
@@ -106,9 +107,9 @@ export class Upkeep {
   }
 
   /**
-   * Renews all runs with one request. It never concludes from the time that a lease is lost: a run belongs to this
-   * process until another one takes it.
-   * @param {number} ms
+   * Renews all runs with one request. It never concludes from the time that a lease is lost, because a run belongs to
+   * this process until another one takes it.
+   * @param {number} ms a quarter of the lease
    */
   async #renew(ms) {
     const holds = this.#keeper.holds().filter(needsLease);

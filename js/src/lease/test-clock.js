@@ -1,11 +1,14 @@
+// A test can advance the clock of a temporary node, so that it need not wait for a long sleep. This module lets the
+// clocks of a host follow.
 import { pause } from "../platform/timers.js";
 /** @import { Hold, Nodes } from "../types.js" */
 
+/** How long one poll waits for the clock to advance. */
 const waitMs = 20_000;
 
 /**
- * Keeps one request open at a temporary node while a client has runs there. It tells the node which runs only wait, and
- * moves their clocks when a test skips time.
+ * Keeps a long poll open at a temporary node while a client has runs there. It tells the node which runs only wait, and
+ * advances their clocks when a test advances the node's.
  */
 export class Skips {
   #nodes;
@@ -28,7 +31,7 @@ export class Skips {
   }
 
   /**
-   * Ends the request with the last run, so that the process can exit.
+   * Stops watching a run. The poll ends with the last run, so that the process can exit.
    * @param {Hold} hold
    */
   forget(hold) {
@@ -45,7 +48,7 @@ export class Skips {
         .filter(({ waits }) => waits?.rests)
         .map(({ runId, epoch }) => ({ runId, epoch }));
       try {
-        // A repetition must not name the runs of this moment.
+        // The request is sent only once, because the list of waiting runs could be outdated in a retry.
         const init = {
           method: "POST",
           json: { round, waiting, waitMs },

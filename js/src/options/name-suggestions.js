@@ -1,5 +1,6 @@
-// Finds the name that somebody has meant.
+// Finds the option that a programmer has probably meant by a misspelled name.
 
+/** Matches a unit or "id" at the end of a name. */
 const unit =
   /(?<=[a-z])(?:Ms|MS|Millis|Milliseconds|S|Secs?|Seconds|Minutes|Id|ID|[_-](?:ms|millis|milliseconds|s|secs?|seconds|minutes|id))$/;
 
@@ -16,7 +17,7 @@ const plain = (name) => name.toLowerCase().replace(/[_-]/g, "");
 export const stem = (name) => plain(name.replace(unit, ""));
 
 /**
- * Returns the one of `names` from which `given` differs only by its style, a unit or a slip of the finger.
+ * Returns the one of `names` from which `given` differs only by its style, a unit or a typo.
  * @param {string} given
  * @param {readonly string[]} names
  */
@@ -31,13 +32,13 @@ export function nearMiss(given, names) {
 }
 
 /**
- * Allows one slip for four letters, so that the name stays recognizable.
+ * Like `isWithin`, but allows only one typo for every four letters, so that the name stays recognizable.
  * @type {(slips: number, name: string, typed: string) => boolean}
  */
 const isSlip = (slips, name, typed) => name.length >= 4 * slips && isWithin(slips, name, typed);
 
 /**
- * Reports whether two texts are equal after at most so many slips: a letter is missing, added, wrong, or swapped with
+ * Reports whether two texts are equal after at most so many typos: a letter is missing, added, wrong, or swapped with
  * the next.
  * @param {number} slips
  * @param {string} a

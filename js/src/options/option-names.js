@@ -1,5 +1,5 @@
-// The names of all options. No other name is ignored in silence: a mistake that is certain is refused, and the rest
-// gets a warning.
+// Lists the names of all options, and checks the options that a program passes. No other name is silently ignored: a
+// certain mistake is rejected, and any other unknown name gets a warning.
 import { warnOnce } from "../warnings.js";
 import { warnOfValues } from "./value-warnings.js";
 import { nearMiss, stem } from "./name-suggestions.js";
@@ -159,7 +159,7 @@ export const optionNames = /** @type {const} */ ({
   historyFor: ["maxChars", "thinking", "model"],
 });
 
-/** @typedef {keyof typeof optionNames} Taker a function with options, or an option with members */
+/** @typedef {keyof typeof optionNames} Taker a function with options, or an option with fields */
 
 /**
  * Further names that are no mistakes. The cluster reads those of `ask`, and `connect` gets the second argument of
@@ -169,7 +169,8 @@ export const optionNames = /** @type {const} */ ({
 const tolerated = { ask: ["grammar"], connect: ["method", "headers", "body", "credentials", "cache", "mode"] };
 
 /**
- * What other systems and our other packages call an option. A key begins with the option. Case and units do not count.
+ * What other systems and our other packages call an option. Each key is the advice, which begins with our option. Each
+ * value lists the other names. Case and units do not count.
  */
 const foreignNames = {
   key: "idempotencyKey dedupeKey deduplicationKey deduplicationId requestId",
@@ -219,7 +220,8 @@ const stepMistakes = {
 const invokeMistakes = { "noRepeat: [names of tools]": "repeat", "toolTimeoutMs for the tools": "timeoutMs" };
 
 /**
- * What is done in another way, or has another meaning in other functions.
+ * The mistakes that are specific to one function: it does the thing in another way, or the name has another meaning
+ * there. Keys and values are as in `foreignNames`.
  * @type {Partial<Record<Taker, Record<string, string>>>}
  */
 const ownMistakes = {
@@ -234,7 +236,7 @@ const ownMistakes = {
 };
 
 /**
- * Refuses an option that was certainly meant as another one, and warns once about other unknown options.
+ * Throws for an option that was certainly meant as another one, and warns once about other unknown options.
  * @template T
  * @param {Taker} taker
  * @param {T} options
@@ -253,7 +255,7 @@ export function checkOptions(taker, options) {
 }
 
 /**
- * warnOfOptions is for a function without options. It leaves alone what `map` or an event emitter passes to a callback.
+ * Warns if a function without options gets some. It ignores what `map` or an event emitter passes to a callback.
  * @param {string} name
  * @param {unknown[]} extra the arguments after the last parameter
  * @param {string} [advice]
@@ -263,21 +265,22 @@ export function warnOfOptions(name, [options], advice = "It ignores them") {
 }
 
 /**
- * Leaves the other unknown options alone. It is for functions that pass them on to a framework.
+ * Throws for an option that was certainly meant as another one. It ignores other unknown options, so it also suits
+ * functions that pass them on to a framework.
  * @param {Taker} taker
  * @param {object} options
  */
 export function refuseMistakes(taker, options) {
   for (const name of unknownIn(taker, options)) {
     const advice = adviceFor(taker, name);
-    // A program that also gives the right option has passed an object with further members.
+    // A program that also gives the right option has passed an object with further fields.
     if (advice && /** @type {any} */ (options)[optionIn(advice)] === undefined)
       throw new TypeError(`runlog: ${complaint(taker, name)}`);
   }
 }
 
 /**
- * Refuses every option that is not known.
+ * Throws for every unknown option.
  * @param {Taker} taker
  * @param {object} options
  */
@@ -287,7 +290,7 @@ export function refuseUnknown(taker, options) {
 }
 
 /**
- * warnOfUnknown never throws. It is for functions that are called after an effect.
+ * Warns about unknown options. It never throws, so it suits functions that are called after an effect.
  * @param {Taker} taker
  * @param {object} options
  */
@@ -316,7 +319,7 @@ function complaint(taker, name) {
 }
 
 /**
- * Returns what to write in place of an unknown option, if that is certain.
+ * Returns what to write instead of an unknown option, if that is certain.
  * @param {Taker} taker
  * @param {string} name
  */
@@ -330,11 +333,14 @@ function adviceFor(taker, name) {
   return (own ?? foreign)?.[0] ?? nearMiss(name, names);
 }
 
-/** @param {string} advice */
+/**
+ * Returns the option with which an advice begins.
+ * @param {string} advice
+ */
 const optionIn = (advice) => advice.split(/[ :]/)[0];
 
 /**
- * Returns names as a part of a sentence.
+ * Joins names for a sentence, as in "a, b and c".
  * @param {readonly string[]} names
  */
 export const listOf = (names, last = "and") => names.join(", ").replace(/, (?=\w+$)/, ` ${last} `);

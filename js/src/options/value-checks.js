@@ -1,4 +1,5 @@
-// Checks of options. JSON turns NaN and an invalid Date into null, so the cluster would not see these mistakes.
+// Checks the values of options before they are sent. JSON turns NaN and an invalid Date into null, so the cluster would
+// not see these mistakes.
 import { checkOptions } from "./option-names.js";
 /** @import { AskOptions, Priority } from "../types.js" */
 
@@ -47,7 +48,7 @@ export function timeoutOf(option, value) {
 }
 
 /**
- * Returns `retainMs` as the cluster takes it, with -1 for ever. JSON would turn a number that is not finite into
+ * Returns `retainMs` as the cluster expects it, with -1 for "forever". JSON would turn a number that is not finite into
  * `null`.
  * @param {number | null | undefined} value
  */
@@ -58,12 +59,12 @@ export function retentionOf(value) {
   return value;
 }
 
-/** The cluster takes a smaller number for a duration or for seconds. It is in 1985. */
+/** The cluster rejects a smaller time, because it is probably a duration or in seconds. This one is in 1985. */
 const earliestMs = 5e11;
 
 /**
- * Returns milliseconds since 1970. A Date is no such mistake, so one from long ago becomes 0, which the cluster
- * accepts.
+ * Returns the milliseconds since 1970. A Date cannot be such a mistake, so one from long ago becomes 0, which the
+ * cluster accepts.
  * @param {Date} date
  */
 export const timeOfDate = (date) => (date.getTime() < earliestMs ? 0 : date.getTime());
@@ -108,7 +109,7 @@ export function priorityOf(priority) {
 }
 
 /**
- * Returns the error for an option.
+ * Returns the error for an option with an invalid value.
  * @param {string} option
  * @param {string} expected
  * @param {unknown} value

@@ -1,13 +1,13 @@
-// Finds the values of options that JSON or JavaScript would turn into another value, or into none. Programs that work
-// can have them, so they get a warning.
+// Warns about the values of options that JSON or JavaScript would turn into another value, or drop. Working programs
+// can have such values, so they are not rejected.
 import { warnOnce } from "../warnings.js";
 
 /** @type {(value: any) => boolean} */
 const hasMembers = (value) => typeof value === "object" && !(Symbol.iterator in value) && !(value instanceof Date);
 
 /**
- * What the options with these names must be. The first row that matches counts.
- * @type {Array<[RegExp, string, (value: any) => boolean]>}
+ * For a pattern of names: what such an option must be, and the test for that. The first row that matches counts.
+ * @type {Array<[names: RegExp, expected: string, fits: (value: any) => boolean]>}
  */
 const kinds = [
   [/^(?:lease|takeover|expiresIn)Ms$/, "a finite number", Number.isFinite],
@@ -29,8 +29,8 @@ const kinds = [
 ];
 
 /**
- * Takes `null` as absent.
- * @param {string} taker
+ * Warns about the options whose values have the wrong type. `null` means absent.
+ * @param {string} taker the function that gets the options
  * @param {readonly string[]} names the options that it has
  * @param {Record<string, any>} options
  */

@@ -1,3 +1,4 @@
+// Helpers for abort signals with many listeners, which must cause neither warnings nor leaks.
 import { perObject } from "./per-object-cache.js";
 
 // Node.js warns of a leak when a signal has more than ten listeners. Each parallel tool and request of a run adds one.
@@ -23,12 +24,13 @@ export function onAbort(signal, react) {
 }
 
 /**
- * abortWith is `onAbort` for a controller.
+ * Aborts a controller when a signal aborts. It returns the function that stops listening.
  * @param {AbortSignal | undefined} signal
  * @param {AbortController} controller
  */
 export const abortWith = (signal, controller) => onAbort(signal, (reason) => controller.abort(reason));
 
+/** Returns the list of the controllers that abort with a signal. They share one listener. */
 const childrenOf = perObject((/** @type {AbortSignal} */ parent) => {
   /** @type {AbortController[]} */
   const children = [];

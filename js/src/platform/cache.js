@@ -1,8 +1,10 @@
-/** A cache keeps about so many characters. */
+// A cache with a size limit.
+
+/** A cache keeps about this many characters. */
 const maxChars = 32 << 20;
 
 /**
- * Keeps the values that were set last.
+ * Keeps the values that were set last. When it is full, it evicts the oldest ones.
  * @template T
  */
 export class Cache {

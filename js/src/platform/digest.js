@@ -1,3 +1,4 @@
+// Hashes a text with the fastest SHA-256 that the runtime has.
 import { hexOf } from "./hex.js";
 import { sha256 } from "./sha256.js";
 

@@ -9,7 +9,8 @@ export const hasSecureRandom = () => typeof globalThis.crypto?.getRandomValues =
 let drawn = 0;
 
 /**
- * Has the time and a counter, because two starts of an app can give `Math.random` the same seed.
+ * Returns bytes from `Math.random`. They include the time and a counter, because two starts of an app can have the same
+ * seed.
  * @param {number} length at least 10
  */
 function weakBytes(length) {

@@ -1,5 +1,5 @@
-// SHA-256 (FIPS 180-4) for runtimes without `crypto.subtle`. The package has no dependencies, because nodes serve it as
-// it is.
+// SHA-256 (FIPS 180-4) for runtimes without `crypto.subtle`. No library is used: the package has no dependencies,
+// because nodes serve its files as they are.
 
 const initialState = [0x6a09e667, 0xbb67ae85, 0x3c6ef372, 0xa54ff53a, 0x510e527f, 0x9b05688c, 0x1f83d9ab, 0x5be0cd19];
 const roundConstants = Int32Array.of(

@@ -1,4 +1,4 @@
-// Whether a browser shows this page. Other runtimes have no document.
+// Tells whether the browser tab is hidden. Other runtimes have no document, so they never count as hidden.
 const scope = /** @type {any} */ (globalThis);
 
 export const isHidden = () => scope.document?.visibilityState === "hidden";

@@ -1,3 +1,5 @@
+// Timeouts, and ways to wait for the next turn of the event loop. A turn ends when all pending promise callbacks
+// (microtasks) have run.
 import { onAbort } from "./abort-signals.js";
 
 /**
@@ -32,7 +34,7 @@ export function unlessAborted(promise, signal) {
   });
 }
 
-/** A timer with a longer time fires at once. */
+/** The longest delay of `setTimeout`. A timer with a longer one fires at once. */
 export const longestTimerMs = 2 ** 31 - 1;
 
 /**
@@ -54,7 +56,7 @@ const { setImmediate, MessageChannel } = /** @type {any} */ (globalThis);
 let waiting = 0;
 
 /**
- * Calls a function when all reactions to promises have run. It avoids `setTimeout`, which waits 1 to 4 ms.
+ * Calls a function when all pending promise callbacks have run. It avoids `setTimeout`, which waits 1 to 4 ms.
  * @param {() => void} callback
  */
 export function afterTurn(callback) {
@@ -69,20 +71,22 @@ export function afterTurn(callback) {
 }
 
 /**
- * turn is `afterTurn` as a promise.
+ * Resolves when all pending promise callbacks have run.
  * @returns {Promise<void>}
  */
 export const turn = () => new Promise(afterTurn);
 
-/** So many turns share one round of the event loop. Then timers and the network have theirs. */
+/** This many turns share one iteration of the event loop. After that, timers and the network get their time. */
 const turnsInRound = 32;
 
 /**
- * Returns `afterTurn` for one callback that needs many turns, one after the other. A round of the event loop costs more
- * than a stored result. Node runs all reactions between two immediates of a round, so this asks for several in advance.
+ * Returns a faster `afterTurn` for one callback that needs many turns in a row, as in a replay. An iteration of the
+ * event loop costs more than the replay of a step. Node.js also runs all promise callbacks between two immediates of
+ * the same iteration. So this schedules several immediates in advance.
  * @param {() => void} callback
  */
 export function quickTurns(callback) {
+  /** The immediates that are scheduled and have not fired yet. */
   let spare = 0;
   let isDue = false;
   const fire = () => {

@@ -1,5 +1,7 @@
-// Connects the package with OpenTelemetry, if the program has registered a context manager. All copies of @opentelemetry/api
-// 1.x find each other by these two symbols, so the package needs no import.
+// Connects the package with OpenTelemetry, if the program has registered a context manager. The cluster exports a span
+// for each run and step. This module makes them the parents of the program's own spans.
+
+// All copies of @opentelemetry/api 1.x find each other by these two symbols, so the package needs no import.
 const apiKey = Symbol.for("opentelemetry.js.api.1");
 const spanKey = Symbol.for("OpenTelemetry Context Key SPAN");
 
@@ -7,6 +9,7 @@ const spanKey = Symbol.for("OpenTelemetry Context Key SPAN");
 
 const contextManager = () => /** @type {any} */ (globalThis)[apiKey]?.context;
 
+/** A valid W3C `traceparent`. The groups are the trace id and the flags. */
 const form = /^00-(?!0{32})([0-9a-f]{32})-(?!0{16})[0-9a-f]{16}-([0-9a-f]{2})$/;
 
 /**
@@ -21,7 +24,7 @@ export function traceHeader(given) {
   return form.test(traceparent) ? { traceparent } : undefined;
 }
 
-/** Names the spans that the cluster will export for a run, so that the program's own spans get them as parents. */
+/** Computes the ids of the spans that the cluster will export for a run, and runs the program's code inside them. */
 export class Spans {
   #run;
   /**
@@ -53,7 +56,7 @@ export class Spans {
       this.#trace = { traceId, traceFlags: parseInt(flags, 16) & 1 };
       const result = this.#inside(this.#run.runId, () => agent(run));
       if (result?.[Symbol.toStringTag] === "AsyncGenerator") {
-        // its code runs in the context of its reader
+        // The code of a generator runs in the context of the caller of `next`.
         const next = result.next.bind(result);
         result.next = () => this.#inside(this.#run.runId, next);
       }
@@ -87,7 +90,7 @@ export class Spans {
 }
 
 /**
- * spanId is FNV-1a, as in the Go package internal/traceparent.
+ * Returns the id of a span: the 64-bit FNV-1a hash of its name, as in the Go package internal/traceparent.
  * @param {string} name
  */
 function spanId(name) {
