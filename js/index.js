@@ -37,6 +37,10 @@ const mostTakeovers = 1_000_000;
 const defaultWithinMs = 25_000;
 /** The cluster waits this long for the response to a wake, which is the webhook that starts a serverless host. */
 const longestInvocationMs = 3_600_000;
+/** An invocation of `handler` ends when it has had no run for this time, unless `idleMs` is given. */
+const defaultHandlerIdleMs = 1000;
+/** The time between two checks of a drain. */
+const drainPollMs = 10;
 
 /**
  * Returns a client of a cluster.
@@ -127,11 +131,9 @@ export class Runlog extends PageClient {
     try {
       const runId = options.runId ?? (await this._tenant.newRun(threadId, crypto.randomUUID(), signal));
       signal?.throwIfAborted();
-      return this._start(
-        await this._leases.acquire(this._tenant.sent({ ...options, runId, retries: true })),
-        source,
-        options,
-      );
+      const wanted = this._tenant.sent({ ...options, runId, retries: true });
+      const hold = await this._leases.acquire(wanted);
+      return this._start(hold, source, options);
     } finally {
       this.#acquiring--;
     }
@@ -187,16 +189,17 @@ export class Runlog extends PageClient {
       history,
       ...steps.context(),
     };
-    const complete = async () =>
-      // A getter may throw.
-      Object.defineProperties(context, Object.getOwnPropertyDescriptors((await more?.(steps)) ?? {}));
+    const complete = async () => {
+      const moreProperties = (await more?.(steps)) ?? {};
+      // A getter may throw, so this copies the descriptors and reads no values.
+      return Object.defineProperties(context, Object.getOwnPropertyDescriptors(moreProperties));
+    };
     const start = () => (typeof source === "function" ? steps.call(steps.spans.around(source), complete) : source);
-    const done = recordRun(this._nodes, hold, steps, start, { ...options, maxCutOffs, tenant: this._tenant }).finally(
-      () => {
-        unfollow();
-        drop(hold);
-      },
-    );
+    const recordOptions = { ...options, maxCutOffs, tenant: this._tenant };
+    const done = recordRun(this._nodes, hold, steps, start, recordOptions).finally(() => {
+      unfollow();
+      drop(hold);
+    });
     return { runId, threadId, epoch, takenOver, signal: hold.signal, done };
   }
 
@@ -235,7 +238,7 @@ export class Runlog extends PageClient {
         const invocation = new Runlog(this, this.#settings);
         this.#invocations.add(invocation);
         return invocation
-          .#work(answer, { ...options, idleMs: given.idleMs ?? 1000 }, times)
+          .#work(answer, { ...options, idleMs: given.idleMs ?? defaultHandlerIdleMs }, times)
           .finally(() => this.#invocations.delete(invocation));
       });
     };
@@ -310,18 +313,36 @@ export class Runlog extends PageClient {
    * @param {{ arrivedAt: number, workMs: number, withinMs: number }} times `arrivedAt` is from `performance.now`
    */
   async #work(answer, { onEnd, ...options }, { arrivedAt, workMs, withinMs }) {
-    const end = arrivedAt + workMs;
-    let runs = 0;
-    /** @type {unknown[]} */
-    const reports = [];
+    const workEnd = arrivedAt + workMs;
+    const drainEnd = workEnd + withinMs;
+    let runCount = 0;
+    /** @type {Answer} */
+    const countingAgent = (context) => {
+      runCount++;
+      return answer(context);
+    };
+    /**
+     * What `onEnd` has returned. These can be promises, which must settle before the process is frozen.
+     * @type {unknown[]}
+     */
+    const onEndResults = [];
     /** @type {typeof onEnd} */
-    const report = onEnd && ((run) => (reports.push(onEnd(run)), reports.at(-1)));
-    const served = this.#serve((context) => (runs++, answer(context)), { ...options, onEnd: report });
-    const isIdle = await settlesWithin(served, end - performance.now());
-    await (isIdle ? served : this.drain({ withinMs: Math.max(end + withinMs - performance.now(), 0) }));
-    if (!isIdle && runs === 0 && options.idleMs < workMs) throw tooLate();
-    await settlesWithin(Promise.allSettled(reports), end + withinMs - performance.now());
-    return runs;
+    const trackedOnEnd =
+      onEnd &&
+      ((run) => {
+        const result = onEnd(run);
+        onEndResults.push(result);
+        return result;
+      });
+
+    const served = this.#serve(countingAgent, { ...options, onEnd: trackedOnEnd });
+    const isIdle = await settlesWithin(served, workEnd - performance.now());
+    if (isIdle) await served;
+    else await this.drain({ withinMs: Math.max(drainEnd - performance.now(), 0) });
+    // Without runs, this invocation would have become idle if the cluster had responded to its claims.
+    if (!isIdle && runCount === 0 && options.idleMs < workMs) throw tooLate();
+    await settlesWithin(Promise.allSettled(onEndResults), drainEnd - performance.now());
+    return runCount;
   }
 
   /**
@@ -344,11 +365,10 @@ export class Runlog extends PageClient {
     const withinMs = checkOptions("drain", options).withinMs ?? defaultWithinMs;
     checkDuration("withinMs", withinMs);
     this.#drained = true;
-    const over = new AbortController();
-    void avoidSilentNodes(this._nodes, over.signal);
-    await Promise.all([this, ...this.#invocations].map((client) => client.#drain(withinMs))).finally(() =>
-      over.abort(),
-    );
+    const drainOver = new AbortController();
+    void avoidSilentNodes(this._nodes, drainOver.signal);
+    const drains = [this, ...this.#invocations].map((client) => client.#drain(withinMs));
+    await Promise.all(drains).finally(() => drainOver.abort());
   }
 
   /**
@@ -361,14 +381,15 @@ export class Runlog extends PageClient {
     for (const hold of this._leases.all) hold.onDrain?.();
     for (const serving of this.#servings.keys()) serving.stop();
     const end = performance.now() + withinMs;
-    while (
-      draining === this.#draining &&
-      (this._leases.kept.length > 0 || this.#acquiring > 0) &&
-      performance.now() < end
-    )
-      await pause(10);
-    if (this.#isInvocation) for (const hold of this._leases.all) hold.isCutOff = !hold.signal.aborted;
-    const closed = draining === this.#draining ? this.#close() : this.#closed;
+    // A call of `close` replaces `#draining`, and ends the wait.
+    const wasClosed = () => draining !== this.#draining;
+    const hasRuns = () => this._leases.kept.length > 0 || this.#acquiring > 0;
+    while (!wasClosed() && hasRuns() && performance.now() < end) await pause(drainPollMs);
+
+    if (this.#isInvocation) {
+      for (const hold of this._leases.all) hold.isCutOff = !hold.signal.aborted;
+    }
+    const closed = wasClosed() ? this.#closed : this.#close();
     if (await endsInTime(closed, end - performance.now(), () => this._leases.kept.length)) return;
     for (const hold of this._leases.kept) hold.abandon?.(); // it can be from an older copy of this package
     for (const serving of this.#servings.keys()) serving.abandon();
@@ -388,6 +409,8 @@ export class Runlog extends PageClient {
       await hold.release().catch(() => {}); // the lease expires by itself
       drop(hold);
     });
-    await (this.#closed = Promise.allSettled([this.#closed, ...releases, ...this.#servings.values()]).then(() => {}));
+    const endings = [this.#closed, ...releases, ...this.#servings.values()];
+    this.#closed = Promise.allSettled(endings).then(() => {});
+    await this.#closed;
   }
 }

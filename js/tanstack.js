@@ -19,11 +19,15 @@ export { invoke } from "./src/tanstack/invoke.js";
  */
 export function runlogPersistence(urls, given) {
   const { prefix: name = "", ...options } = checkOptions("runlogPersistence", given);
-  if (urls instanceof Runlog && options.tenant !== undefined)
-    throw new TypeError("runlog: give the tenant to the client, as in runlog(urls, { tenant })");
-  const [unused] = Object.entries(options).find(([, value]) => value !== undefined) ?? [];
-  if (urls instanceof Runlog && unused)
-    warnOnce(`runlogPersistence has got a client, so it ignores ${unused}. Give that option to runlog(urls, options)`);
+  if (urls instanceof Runlog) {
+    if (options.tenant !== undefined)
+      throw new TypeError("runlog: give the tenant to the client, as in runlog(urls, { tenant })");
+    const [unused] = Object.entries(options).find(([, value]) => value !== undefined) ?? [];
+    if (unused)
+      warnOnce(
+        `runlogPersistence has got a client, so it ignores ${unused}. Give that option to runlog(urls, options)`,
+      );
+  }
   const log = /** @type {any} */ (urls instanceof Runlog ? urls : runlog(/** @type {string[]} */ (urls), options));
   const prefix = log._tenant.inCluster(name);
   return {

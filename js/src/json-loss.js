@@ -39,11 +39,10 @@ export function lossWatcher(what) {
  */
 function emptiedTypeOf(value) {
   if (value.constructor === Object) return undefined;
-  const type = Object.prototype.toString.call(value).slice(8, -1);
-  const isKept =
-    ["Object", "Number", "String", "Boolean"].includes(type) ||
-    (Object.keys(value).length > 0 && !(value instanceof Error));
-  return isKept ? undefined : type;
+  const type = Object.prototype.toString.call(value).slice("[object ".length, -1);
+  if (["Object", "Number", "String", "Boolean"].includes(type)) return undefined;
+  const keepsContent = Object.keys(value).length > 0 && !(value instanceof Error);
+  return keepsContent ? undefined : type;
 }
 
 /**

@@ -22,11 +22,14 @@ export function parsed(text) {
  * Returns JSON with sorted fields, so equal values have the same text.
  * @param {unknown} value
  */
-export const canonical = (value) =>
-  JSON.stringify(value, (_, member) =>
-    typeof member === "bigint"
-      ? String(member)
-      : isObject(member)
-        ? Object.fromEntries(Object.entries(member).sort(([a], [b]) => (a < b ? -1 : 1)))
-        : member,
-  ) ?? "";
+export const canonical = (value) => JSON.stringify(value, canonicalReplacer) ?? "";
+
+/**
+ * @param {string} _key
+ * @param {unknown} value
+ */
+function canonicalReplacer(_key, value) {
+  if (typeof value === "bigint") return String(value);
+  if (!isObject(value)) return value;
+  return Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)));
+}

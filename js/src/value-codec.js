@@ -10,12 +10,17 @@ export const typesKey = "runlog.types";
 
 const { Buffer } = /** @type {any} */ (globalThis);
 
+/** `String.fromCharCode` gets this many bytes at once, because the number of arguments is limited. */
+const chunkBytes = 8192;
+
 /** @param {ArrayBufferView} view */
 export function toBase64({ buffer, byteOffset, byteLength }) {
   if (Buffer) return Buffer.from(buffer, byteOffset, byteLength).toString("base64");
   const bytes = new Uint8Array(buffer, byteOffset, byteLength);
   let text = "";
-  for (let at = 0; at < bytes.length; at += 8192) text += String.fromCharCode(...bytes.subarray(at, at + 8192));
+  for (let start = 0; start < bytes.length; start += chunkBytes) {
+    text += String.fromCharCode(...bytes.subarray(start, start + chunkBytes));
+  }
   return btoa(text);
 }
 
@@ -23,67 +28,80 @@ export function toBase64({ buffer, byteOffset, byteLength }) {
 export const fromBase64 = (text) =>
   Buffer ? new Uint8Array(Buffer.from(text, "base64")) : Uint8Array.from(atob(text), (char) => char.charCodeAt(0));
 
-/** @typedef {{ is: (value: any) => boolean, json: (value: any) => unknown, value: (json: any) => unknown }} Type */
+/**
+ * @typedef {Object} Codec converts the values of one type
+ * @property {(value: any) => boolean} matches
+ * @property {(value: any) => unknown} toJson
+ * @property {(json: any) => unknown} fromJson
+ */
 
 /**
- * Every step keeps these types. The names are stored.
- * @type {Record<string, Type>}
+ * Every step preserves these types. Their names are stored in the log.
+ * @type {Record<string, Codec>}
  */
-const basic = {
-  bigint: { is: (value) => typeof value === "bigint", json: String, value: BigInt },
+const basicCodecs = {
+  bigint: { matches: (value) => typeof value === "bigint", toJson: String, fromJson: BigInt },
   Buffer: {
-    is: (value) => Buffer?.isBuffer(value),
-    json: toBase64,
-    value: (json) => Buffer?.from(json, "base64") ?? fromBase64(json),
+    matches: (value) => Buffer?.isBuffer(value),
+    toJson: toBase64,
+    fromJson: (json) => Buffer?.from(json, "base64") ?? fromBase64(json),
   },
-  Uint8Array: { is: (value) => value instanceof Uint8Array, json: toBase64, value: fromBase64 },
+  Uint8Array: { matches: (value) => value instanceof Uint8Array, toJson: toBase64, fromJson: fromBase64 },
   ArrayBuffer: {
-    is: (value) => value instanceof ArrayBuffer,
-    json: (value) => toBase64(new Uint8Array(value)),
-    value: (json) => fromBase64(json).buffer,
+    matches: (value) => value instanceof ArrayBuffer,
+    toJson: (value) => toBase64(new Uint8Array(value)),
+    fromJson: (json) => fromBase64(json).buffer,
   },
 };
+
+/** These typed arrays are stored as lists of numbers. */
+const typedArrays = [
+  Int8Array,
+  Uint8ClampedArray,
+  Int16Array,
+  Uint16Array,
+  Int32Array,
+  Uint32Array,
+  Float32Array,
+  Float64Array,
+  BigInt64Array,
+  BigUint64Array,
+];
 
 /**
- * The tools of a framework also keep these, because its code uses their results before they become JSON.
- * @type {Record<string, Type>}
+ * @param {(typeof typedArrays)[number]} TypedArray
+ * @returns {Codec}
  */
-const all = {
-  ...basic,
+const typedArrayCodec = (TypedArray) => ({
+  matches: (value) => value instanceof TypedArray,
+  toJson: (value) => Array.from(value),
+  fromJson: (json) => new TypedArray(json),
+});
+
+/**
+ * The tools of a framework preserve more types, because the framework uses their results before they become JSON.
+ * @type {Record<string, Codec>}
+ */
+const allCodecs = {
+  ...basicCodecs,
   Date: {
-    is: (value) => value instanceof Date,
-    json: (value) => value.toJSON(),
-    value: (json) => new Date(json ?? NaN),
+    matches: (value) => value instanceof Date,
+    toJson: (value) => value.toJSON(),
+    fromJson: (json) => new Date(json ?? NaN), // an invalid Date is stored as null
   },
-  URL: { is: (value) => value instanceof URL, json: String, value: (json) => new URL(json) },
-  Map: { is: (value) => value instanceof Map, json: (value) => [...value], value: (json) => new Map(json) },
-  Set: { is: (value) => value instanceof Set, json: (value) => [...value], value: (json) => new Set(json) },
-  number: { is: (value) => typeof value === "number" && !Number.isFinite(value), json: String, value: Number },
-  ...Object.fromEntries(
-    [
-      Int8Array,
-      Uint8ClampedArray,
-      Int16Array,
-      Uint16Array,
-      Int32Array,
-      Uint32Array,
-      Float32Array,
-      Float64Array,
-      BigInt64Array,
-      BigUint64Array,
-    ].map((type) => [
-      type.name,
-      /** @type {Type} */ ({
-        is: (value) => value instanceof type,
-        json: (value) => Array.from(value),
-        value: (json) => new type(json),
-      }),
-    ]),
-  ),
+  URL: { matches: (value) => value instanceof URL, toJson: String, fromJson: (json) => new URL(json) },
+  Map: { matches: (value) => value instanceof Map, toJson: (value) => [...value], fromJson: (json) => new Map(json) },
+  Set: { matches: (value) => value instanceof Set, toJson: (value) => [...value], fromJson: (json) => new Set(json) },
+  number: {
+    matches: (value) => typeof value === "number" && !Number.isFinite(value),
+    toJson: String,
+    fromJson: Number,
+  },
+  ...Object.fromEntries(typedArrays.map((type) => [type.name, typedArrayCodec(type)])),
 };
 
-const basicEntries = Object.entries(basic);
-const allEntries = Object.entries(all);
+const basicEntries = Object.entries(basicCodecs);
+const allEntries = Object.entries(allCodecs);
 
 /**
  * Returns the JSON of a value. Bytes become base64, and a BigInt a string with its digits.
@@ -94,28 +112,46 @@ const allEntries = Object.entries(all);
  */
 export function encode(value, exact, what) {
   if (typeof value === "string") return { json: JSON.stringify(value) };
-  const known = exact ? allEntries : basicEntries;
-  const watch = what ? lossWatcher(what) : undefined;
+  const codecs = exact ? allEntries : basicEntries;
+  const warnOfLoss = what ? lossWatcher(what) : undefined;
   /** @type {Types} */
   const types = [];
   /**
-   * The objects that are being written, the outermost first.
-   * @type {Array<{ key: string, written: unknown, own: unknown }>}
+   * The stack of the values that are being written, the outermost first. Their keys are the current path.
+   * @type {Array<{ key: string, written: unknown, original: unknown }>}
    */
-  const open = [];
-  const json =
-    JSON.stringify(value, function (key, /** @type {any} */ member) {
-      const own = this[key]; // `member` is the result of its toJSON
-      if (typeof own === "string" || Number.isFinite(own)) return member;
-      while (open.length > 0 && open.at(-1)?.written !== this) open.pop();
-      const [name, type] = known.find(([, { is }]) => is(own) || is(member)) ?? [];
-      if (type && open.some((outer) => outer.own === own)) throw new TypeError("Converting circular structure to JSON");
-      const written = type ? type.json(type.is(own) ? own : member) : member;
-      if (!type) watch?.(key, member);
-      open.push({ key, written, own });
-      if (name) types.push([name, ...open.slice(1).map((outer) => outer.key)]);
-      return written;
-    }) ?? "null";
+  const stack = [];
+
+  /**
+   * @this {any} the object that has the key
+   * @param {string} key
+   * @param {unknown} converted the result of the value's `toJSON`, or else the value
+   */
+  function replacer(key, converted) {
+    const original = this[key];
+    if (typeof original === "string" || Number.isFinite(original)) return converted;
+    // A replacer is not called at the end of an object. So the finished objects leave the stack here.
+    while (stack.length > 0 && stack.at(-1)?.written !== this) stack.pop();
+
+    const entry = codecs.find(([, { matches }]) => matches(original) || matches(converted));
+    if (!entry) {
+      warnOfLoss?.(key, converted);
+      stack.push({ key, written: converted, original });
+      return converted;
+    }
+
+    // A codec returns a new value each time, so `JSON.stringify` would not notice a cycle.
+    if (stack.some((outer) => outer.original === original))
+      throw new TypeError("Converting circular structure to JSON");
+    const [typeName, codec] = entry;
+    const written = codec.toJson(codec.matches(original) ? original : converted);
+    stack.push({ key, written, original });
+    const path = stack.slice(1).map((outer) => outer.key); // the root has no key
+    types.push([typeName, ...path]);
+    return written;
+  }
+
+  const json = JSON.stringify(value, replacer) ?? "null";
   return types.length > 0 ? { json, types } : { json };
 }
 
@@ -128,18 +164,21 @@ export function encode(value, exact, what) {
  */
 export function decode(parsed, types) {
   const root = { value: parsed };
-  for (const entry of Array.isArray(types) ? [...types].reverse() : []) {
+  if (!Array.isArray(types)) return parsed;
+  // The list has outer values first. Inner values must be restored before them, while their paths are still valid.
+  for (const entry of [...types].reverse()) {
     try {
-      const [name, ...path] = entry;
+      const [typeName, ...path] = entry;
       const keys = ["value", ...path];
-      const last = keys.pop();
-      const holder = keys.reduce(
-        (/** @type {any} */ outer, key) => (Object.hasOwn(outer, key) ? outer[key] : undefined),
-        root,
-      );
-      if (Object.hasOwn(all, name) && Object.hasOwn(holder, last)) holder[last] = all[name].value(holder[last]);
+      const lastKey = keys.pop();
+      /** @type {any} */
+      let parent = root;
+      for (const key of keys) parent = Object.hasOwn(parent, key) ? parent[key] : undefined;
+      if (Object.hasOwn(allCodecs, typeName) && Object.hasOwn(parent, lastKey)) {
+        parent[lastKey] = allCodecs[typeName].fromJson(parent[lastKey]);
+      }
     } catch {
-      continue;
+      continue; // the entry does not fit the JSON
     }
   }
   return root.value;
@@ -153,20 +192,19 @@ export function decode(parsed, types) {
  * @returns {unknown}
  */
 export function plainJson(what, value) {
-  const watch = lossWatcher(what);
-  return JSON.parse(
-    JSON.stringify(value, function (key, member) {
-      const isLost =
-        Buffer?.isBuffer(this[key]) ||
-        ArrayBuffer.isView(member) ||
-        [ArrayBuffer, Map, Set, Promise].some((type) => member instanceof type);
-      if (isLost)
-        throw new TypeError(
-          `runlog: ${what} must be JSON, but ${key ? `its field ${JSON.stringify(key)}` : "it"} has the type ${this[key].constructor.name}`,
-        );
-      return watch(key, member);
-    }) ?? "null",
-  );
+  const warnOfLoss = lossWatcher(what);
+  const json = JSON.stringify(value, function (key, converted) {
+    const isLost =
+      Buffer?.isBuffer(this[key]) ||
+      ArrayBuffer.isView(converted) ||
+      [ArrayBuffer, Map, Set, Promise].some((type) => converted instanceof type);
+    if (isLost) {
+      const part = key ? `its field ${JSON.stringify(key)}` : "it";
+      throw new TypeError(`runlog: ${what} must be JSON, but ${part} has the type ${this[key].constructor.name}`);
+    }
+    return warnOfLoss(key, converted);
+  });
+  return JSON.parse(json ?? "null");
 }
 
 /**

@@ -17,6 +17,8 @@ import { attachmentsOf, checkAttachments, naming } from "./input-attachments.js"
 
 /** The values of `onBusy` that put a run into the queue of its thread. */
 const queueing = ["enqueue", "interrupt"];
+/** A smaller `startAt` is a delay or a time in seconds by mistake. As milliseconds, this is in 1973. */
+const earliestStartMs = 1e11;
 
 /**
  * Creates a run without a host.
@@ -24,11 +26,8 @@ const queueing = ["enqueue", "interrupt"];
  * @param {object} input
  * @param {AskOptions} options
  */
-export async function ask(
-  { _nodes: nodes, _tenant: tenant, _level: level },
-  input,
-  { key: given, signal, ...options },
-) {
+export async function ask(log, input, { key: given, signal, ...options }) {
+  const { _nodes: nodes, _tenant: tenant, _level: level } = log;
   const chosenKey = keyOf(given);
   if (isDeclared(input)) throw new TypeError("runlog: give the agent as an option, as in ask(input, { agent })");
   warnOfEmptied("the input of ask", input);
@@ -39,20 +38,23 @@ export async function ask(
   const retainMs = retentionOf(options.retainMs);
   const keepWaiting = flagOf("keepWaiting", options.keepWaiting);
   const priority = priorityOf(options.priority);
+
   if (keepWaiting || priority)
     await level.need(jobsLevel, `the option ${keepWaiting ? "keepWaiting" : "priority"}`, signal);
   if (timeoutMs !== undefined) await level.need(endingsLevel, "the option timeoutMs", signal);
-  const needs = Object.entries(waiting).flatMap(([name, value]) => (value === undefined ? [] : [name]));
-  if (queueing.includes(options.onBusy ?? "")) needs.push(`onBusy: "${options.onBusy}"`);
-  if (needs.length > 0) await level.need(claimsLevel, `the option ${needs[0]}`, signal);
+  const queueOptions = Object.entries(waiting)
+    .filter(([, value]) => value !== undefined)
+    .map(([name]) => name);
+  if (queueing.includes(options.onBusy ?? "")) queueOptions.push(`onBusy: "${options.onBusy}"`);
+  if (queueOptions.length > 0) await level.need(claimsLevel, `the option ${queueOptions[0]}`, signal);
+
   const named = tenant.sent({ ...options, ...waiting, timeoutMs, retainMs, keepWaiting, priority });
   const key = chosenKey ?? (hasSecureRandom() ? randomUUID() : await weakKey(named.threadId ?? input));
   named.runId ??= await tenant.newRun(options.threadId, key, signal);
-  if (attachments.length > 0)
-    await copiesOf(nodes).sends(
-      named.threadId,
-      attachments.map(({ base64 }) => base64),
-    );
+  if (attachments.length > 0) {
+    const contents = attachments.map(({ base64 }) => base64);
+    await copiesOf(nodes).sends(named.threadId, contents);
+  }
   const { runId, threadId } = await nodes
     .json("/v1/runs", {
       method: "POST",
@@ -115,7 +117,7 @@ function timeOf(startAt) {
   if (startAt === undefined) return undefined;
   const ms = startAt instanceof Date ? timeOfDate(startAt) : startAt;
   if (!Number.isFinite(ms) || ms < 0) throw wrong("startAt", "a Date, or a number of milliseconds since 1970", startAt);
-  // A delay, or seconds.
-  if (ms > 1 && ms < 1e11) throw wrong("startAt", "a time in milliseconds such as Date.now() + delay", startAt);
+  if (ms > 1 && ms < earliestStartMs)
+    throw wrong("startAt", "a time in milliseconds such as Date.now() + delay", startAt);
   return Math.ceil(ms);
 }

@@ -76,7 +76,8 @@ export class PageClient {
     const retryKept = flagOf("retryKept", keptGiven) || undefined;
     if (retryKept) await this._level.need(cancelCausesLevel, "the option retryKept", signal);
     if (from) await this._level.need(lifetimesLevel, "a retry from a step", signal);
-    await this._level.need(force ? endingsLevel : retriesLevel, force ? "the option force" : "retry", signal);
+    if (force) await this._level.need(endingsLevel, "the option force", signal);
+    else await this._level.need(retriesLevel, "retry", signal);
     const path = runPath(this._tenant.inCluster(failed), "/retry");
     const request = { method: "POST", json: { force, from, retryKept }, signal };
     const { runId, threadId, passedRunIds, keptFailures } = await this._nodes.json(path, request);
@@ -137,11 +138,8 @@ export class PageClient {
 
   /** @type {Client["tail"]} */
   async *tail(runId, options = {}) {
-    for await (const { offset, event } of tail(
-      this._nodes,
-      this._tenant.inCluster(runId),
-      checkOptions("tail", options),
-    )) {
+    const events = tail(this._nodes, this._tenant.inCluster(runId), checkOptions("tail", options));
+    for await (const { offset, event } of events) {
       yield { offset, event: this._tenant.receivedEvent(event) };
     }
   }
@@ -157,10 +155,8 @@ export class PageClient {
 
   /** @type {Client["follow"]} */
   async *follow(threadId, options = {}) {
-    for await (const { cursor, event } of copiesOf(this._nodes).follow(
-      this._tenant.inCluster(threadId),
-      checkOptions("follow", options),
-    )) {
+    const events = copiesOf(this._nodes).follow(this._tenant.inCluster(threadId), checkOptions("follow", options));
+    for await (const { cursor, event } of events) {
       yield { cursor, event: this._tenant.receivedEvent(event) };
     }
   }
@@ -183,9 +179,9 @@ export class PageClient {
   /** @type {Client["run"]} */
   async run(runId, options) {
     const { signal } = checkOptions("run", options);
-    return this._tenant.received(
-      await readRun(this._nodes, this._tenant.inCluster(runId), { signal }).catch(fallback(null, "run_not_found")),
-    );
+    const id = this._tenant.inCluster(runId);
+    const run = await readRun(this._nodes, id, { signal }).catch(fallback(null, "run_not_found"));
+    return this._tenant.received(run);
   }
 
   /** @type {Client["transcript"]} */
@@ -193,18 +189,16 @@ export class PageClient {
     const { scope, signal } = checkOptions("transcript", options);
     checkName("the run of transcript", runId ?? null);
     const query = new URLSearchParams({ scope: scope ?? "run", consistency: "linearizable" });
-    return this._tenant.received(
-      await this._nodes.json(runPath(this._tenant.inCluster(runId), `/transcript?${query}`), { signal }),
-    );
+    const path = runPath(this._tenant.inCluster(runId), `/transcript?${query}`);
+    return this._tenant.received(await this._nodes.json(path, { signal }));
   }
 
   /** @type {Client["thread"]} */
   async thread(threadId, options) {
     const { signal } = checkOptions("thread", options);
     const id = this._tenant.inCluster(threadId);
-    return this._tenant.received(
-      await copiesOf(this._nodes).of(id).read(threadPath(id, "?consistency=linearizable"), { signal }, "thread"),
-    );
+    const path = threadPath(id, "?consistency=linearizable");
+    return this._tenant.received(await copiesOf(this._nodes).of(id).read(path, { signal }, "thread"));
   }
 
   /** @type {Client["history"]} */
@@ -221,18 +215,15 @@ export class PageClient {
   /** @type {Client["search"]} */
   async search(words, options) {
     const { limit, cursor, ...filter } = checkOptions("search", options);
-    const page = await this._nodes.json(
-      `/v1/search?${await filterQuery(this.#client, filter, { q: words, limit, cursor })}`,
-      { signal: filter.signal },
-    );
+    const query = await filterQuery(this.#client, filter, { q: words, limit, cursor });
+    const page = await this._nodes.json(`/v1/search?${query}`, { signal: filter.signal });
     return { ...page, hits: page.hits.map((/** @type {Hit} */ hit) => this._tenant.received(hit)) };
   }
 
   /** @type {Client["stats"]} */
   async stats(options = {}) {
-    return this._nodes.json(`/v1/stats?${await filterQuery(this.#client, checkOptions("stats", options))}`, {
-      signal: options.signal,
-    });
+    const query = await filterQuery(this.#client, checkOptions("stats", options));
+    return this._nodes.json(`/v1/stats?${query}`, { signal: options.signal });
   }
 
   /** @type {Client["threads"]} */
@@ -252,11 +243,8 @@ export class PageClient {
   async *interrupts(options = {}) {
     checkOptions("interrupts", options);
     const isFiltered = (options.threadId ?? options.agent ?? undefined) !== undefined;
-    await this._level.need(
-      isFiltered ? endingsLevel : retriesLevel,
-      isFiltered ? "interrupts with threadId or agent" : "interrupts",
-      options.signal,
-    );
+    if (isFiltered) await this._level.need(endingsLevel, "interrupts with threadId or agent", options.signal);
+    else await this._level.need(retriesLevel, "interrupts", options.signal);
     yield* list(this.#client, "interrupts", options);
   }
 
@@ -275,9 +263,8 @@ export class PageClient {
     const { metadata, retainMs, signal } = checkOptions("patchRun", patch);
     checkName("the run of patchRun", runId ?? null);
     const json = { metadata: metadata ?? undefined, retainMs: retentionOf(retainMs) };
-    return this._tenant.received(
-      await this._nodes.json(runPath(this._tenant.inCluster(runId)), { method: "PATCH", json, signal }),
-    );
+    const path = runPath(this._tenant.inCluster(runId));
+    return this._tenant.received(await this._nodes.json(path, { method: "PATCH", json, signal }));
   }
 
   /** @type {Client["patchThread"]} */
@@ -286,13 +273,8 @@ export class PageClient {
     checkName("the thread of patchThread", threadId ?? null);
     if (typeof metadata !== "object") throw wrong("metadata", "an object", metadata);
     await this._level.need(retriesLevel, "patchThread", signal);
-    return this._tenant.received(
-      await this._nodes.json(threadPath(this._tenant.inCluster(threadId)), {
-        method: "PATCH",
-        json: { metadata },
-        signal,
-      }),
-    );
+    const path = threadPath(this._tenant.inCluster(threadId));
+    return this._tenant.received(await this._nodes.json(path, { method: "PATCH", json: { metadata }, signal }));
   }
 
   /** @type {Client["deleteThread"]} */
@@ -304,10 +286,8 @@ export class PageClient {
       .map(([name]) => name);
     if (chosen.length > 0) await this._level.need(lifetimesLevel, `the option ${chosen[0]} of deleteThread`, signal);
     const query = chosen.map((name) => `${name}=true`).join("&");
-    await this._nodes.json(threadPath(this._tenant.inCluster(threadId)) + (query && `?${query}`), {
-      method: "DELETE",
-      signal,
-    });
+    const path = threadPath(this._tenant.inCluster(threadId), query && `?${query}`);
+    await this._nodes.json(path, { method: "DELETE", signal });
   }
 
   /** @type {Client["cancel"]} */

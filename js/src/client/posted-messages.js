@@ -32,12 +32,9 @@ export async function readPlan(nodes, list, rules, reading) {
   const { thread, convert, edit, signal } = reading;
   const newest = convert(reading.newest);
   if (has(queuedIn(thread), list.said.at(-1)?.id)) return planOf(list, { thread, newest }, rules);
+  const versions = list.said.length > 0 ? await readVersions(nodes, list, rules, reading, newest) : {};
   /** @type {Known<V>} */
-  const known = {
-    thread,
-    newest,
-    ...(list.said.length > 0 && (await readVersions(nodes, list, rules, reading, newest))),
-  };
+  const known = { thread, newest, ...versions };
   known.edited = await edit?.(known.followed ?? newest);
   known.isDeleted = list.oldChat && newest.logged.length === 0 && (await wasDeleted(nodes, thread, signal));
   const plan = planOf(list, known, rules);
@@ -64,8 +61,10 @@ export async function readPlan(nodes, list, rules, reading) {
  * @returns {Promise<{ shown?: V, followed?: V }>}
  */
 async function readVersions(nodes, { said, shownRunId, endIn }, { removesTurns }, { thread, convert }, newest) {
-  const versionOf = (/** @type {Branch | undefined} */ branch) =>
-    branch === newest.branch ? newest : branch && convert(branch);
+  const versionOf = (/** @type {Branch | undefined} */ branch) => {
+    if (branch === newest.branch) return newest;
+    return branch && convert(branch);
+  };
   const hasEnd = (/** @type {V | undefined} */ version) => version !== undefined && endIn(version.logged) !== undefined;
   const search = async () =>
     versionOf(await findBranch(nodes, thread, newest.branch, (branch) => hasEnd(versionOf(branch))));
@@ -77,11 +76,10 @@ async function readVersions(nodes, { said, shownRunId, endIn }, { removesTurns }
   // The frontend's last run can be deleted. A list with one new message is then compared with the newest branch, so it
   // can still cut turns. With several, an earlier message without a reply can be that of the deleted run.
   const ifDeleted = said.length === 1 ? newest.branch : undefined;
-  const shown = versionOf(
-    await shownBranch(nodes, thread, newest.branch, shownRunId).catch(
-      fallback(ifDeleted, "run_not_found", "run_deleted"),
-    ),
+  const branch = await shownBranch(nodes, thread, newest.branch, shownRunId).catch(
+    fallback(ifDeleted, "run_not_found", "run_deleted"),
   );
+  const shown = versionOf(branch);
   return { shown, followed: shown && !hasEnd(shown) ? await search() : undefined };
 }
 
@@ -115,10 +113,11 @@ export async function unqueue({ runs, queued = [] }, replaced, { ask, cancel }) 
   const [first] = replaced;
   const parentRunId = first.parentRunId ?? (queued[queued.indexOf(first) - 1] ?? runs[0])?.runId;
   const place = parentRunId === first.runId ? { newBranch: true } : { parentRunId };
-  const asked = await ask({ ...place, onBusy: "reject" }).catch(fallback(undefined, "thread_busy"));
-  // So that none of them gets its turn meanwhile.
-  if (!asked) for (const { runId } of [...replaced].reverse()) await cancel(runId);
-  return asked;
+  const createdRunId = await ask({ ...place, onBusy: "reject" }).catch(fallback(undefined, "thread_busy"));
+  if (createdRunId) return createdRunId;
+  // The newest run is cancelled first, so that none of them can start meanwhile.
+  for (const { runId } of [...replaced].reverse()) await cancel(runId);
+  return undefined;
 }
 
 /**

@@ -30,10 +30,10 @@ export async function resultOf({ _nodes: nodes, _tenant: tenant }, runId, agent,
     const run = await read().catch((error) =>
       hasCode(error, "run_not_found") ? read("&consistency=linearizable") : Promise.reject(error),
     );
-    if (agent !== undefined && run.agent !== agent)
-      throw new TypeError(
-        `runlog: run ${runId} belongs to ${run.agent ? `the agent ${run.agent}` : "no agent"}, not to ${agent}`,
-      );
+    if (agent !== undefined && run.agent !== agent) {
+      const owner = run.agent ? `the agent ${run.agent}` : "no agent";
+      throw new TypeError(`runlog: run ${runId} belongs to ${owner}, not to ${agent}`);
+    }
     if (run.status === "completed") return run.result;
     if (run.ended) throw notCompleted(tenant.received(run));
     await pause(Math.max(began + againMs - performance.now(), 0), signal);
@@ -41,9 +41,8 @@ export async function resultOf({ _nodes: nodes, _tenant: tenant }, runId, agent,
 }
 
 /** @param {RunInfo} run */
-const notCompleted = (run) =>
-  new RunlogError(
-    "not_completed",
-    `run ${run.runId} has ended with the status ${run.status}${run.error?.message ? `: ${run.error.message}` : ""}`,
-    { problem: { run } },
-  );
+function notCompleted(run) {
+  const reason = run.error?.message ? `: ${run.error.message}` : "";
+  const message = `run ${run.runId} has ended with the status ${run.status}${reason}`;
+  return new RunlogError("not_completed", message, { problem: { run } });
+}

@@ -30,8 +30,8 @@ const rules = { removesTurns: "ifShown", answersCalls: "pending", dismissesInter
 export async function submit(log, input, { shownRunId, ...options }) {
   const { _tenant: tenant } = log;
   const request = { log, input, options, list: listOf(input, tenant.inCluster(shownRunId)) };
-  const decides = options.parentRunId || input.resume?.some(({ status }) => status !== "cancelled");
-  const runId = await (decides ? sendDecisions(request) : send(request));
+  const hasDecisions = options.parentRunId || input.resume?.some(({ status }) => status !== "cancelled");
+  const runId = await (hasDecisions ? sendDecisions(request) : send(request));
   return tenant.received({ runId: tenant.inCluster(runId), threadId: tenant.inCluster(options.threadId) });
 }
 
@@ -39,29 +39,26 @@ export async function submit(log, input, { shownRunId, ...options }) {
  * Creates a run with the input and options of a request, some of them overridden. It returns the run's id.
  * @type {(request: Request, input: Input, options: AskOptions) => Promise<string>}
  */
-const ask = async ({ log, ...given }, input, options) =>
-  (await askAsAllowed(log, { ...given.input, ...input }, { ...given.options, ...options })).runId;
+const ask = async (request, input, options) => {
+  const { runId } = await askAsAllowed(request.log, { ...request.input, ...input }, { ...request.options, ...options });
+  return runId;
+};
 
 /**
  * Reads the thread and its newest branch, and plans what the list means for them.
  * @param {Request} request
  */
-async function read({ log: { _nodes: nodes, _tenant: tenant }, list, options: { threadId, parentRunId, signal } }) {
+async function read({ log, list, options }) {
+  const { _nodes: nodes, _tenant: tenant } = log;
+  const { threadId, parentRunId, signal } = options;
   const thread = await readThread(nodes, tenant.inCluster(threadId), { signal });
   const newest = await readBranch(nodes, thread, { signal, runId: tenant.inCluster(parentRunId || undefined) });
   if (newest.messages.some((message) => !isUser(message) && has(list.said, message.id))) {
     throw new TypeError("runlog: a user message of submit has the id of a message with another role");
   }
-  return {
-    thread,
-    newest,
-    plan: await readPlan(nodes, list, rules, {
-      thread,
-      newest,
-      signal,
-      convert: (branch) => ({ branch, logged: branch.messages }),
-    }),
-  };
+  const convert = (/** @type {Branch} */ branch) => ({ branch, logged: branch.messages });
+  const plan = await readPlan(nodes, list, rules, { thread, newest, signal, convert });
+  return { thread, newest, plan };
 }
 
 /**
@@ -76,10 +73,13 @@ async function send(request) {
   const found = await (list.said.length > 0 ? read(request) : read(request).catch(fallback(undefined, "forbidden")));
   if (!found) return ask(request, { messages: [] }, { onBusy: input.resume?.length ? "reject" : "enqueue" });
   const { thread, newest, plan } = found;
-  const [edited] = plan.unqueued;
-  if (!plan.repeats && !edited && !plan.replaces) return append(request, thread, plan);
-  const runId =
-    plan.repeats ?? (await (edited ? editQueued(request, thread, plan) : replace(request, thread, newest, plan)));
+  let runId = plan.repeats;
+  if (!runId) {
+    const editsQueuedRun = plan.unqueued.length > 0;
+    if (!editsQueuedRun && !plan.replaces) return append(request, thread, plan);
+    runId = await (editsQueuedRun ? editQueued(request, thread, plan) : replace(request, thread, newest, plan));
+  }
+  // The edited runs have left the queue, so the list needs a new plan.
   if (!runId) return send(request);
   // A retried request does this, too, because the first one may have failed before it got here.
   await cancelAhead(log, { runId, threadId }, signal);
@@ -97,16 +97,12 @@ async function append(request, thread, { parent, before, results, added }) {
   const messages = [...before.slice(parent.logged.length), ...results, ...linked(added, list, thread)];
   if (list.resume?.length) return ask(request, { messages }, { onBusy: "reject" });
   const isInLastTurn = (/** @type {{ caller: Json }} */ { caller }) => lastTurnOf(parent.logged).includes(caller);
-  if (
-    messages.length === 0 &&
-    thread.activeRun &&
-    !thread.queued?.length &&
-    list.resultsFor(parent).some(isInLastTurn)
-  ) {
+  const hasQueue = Boolean(thread.queued?.length);
+  if (messages.length === 0 && thread.activeRun && !hasQueue && list.resultsFor(parent).some(isInLastTurn)) {
     throw new RunlogError("thread_busy", "Send the result of a tool after the run that has called it has ended.");
   }
-  if (added.length > 0 || results.length === 0 || thread.activeRun || thread.queued?.length)
-    return ask(request, { messages }, { onBusy: "enqueue" });
+  const hasOnlyResults = added.length === 0 && results.length > 0;
+  if (!hasOnlyResults || thread.activeRun || hasQueue) return ask(request, { messages }, { onBusy: "enqueue" });
   // Another tab can send the same results at the same time. The slower one is rejected, and plans again.
   return ask(request, { messages }, { onBusy: "reject" }).catch((error) =>
     hasCode(error, "thread_busy") ? send(request) : Promise.reject(error),
@@ -138,15 +134,16 @@ function linked(added, { earlier, said }, { activeRun }) {
 function editQueued({ log, list: { earlier, said }, input, options }, thread, { unqueued }) {
   const [{ messages }] = unqueued;
   const posted = [...earlier, ...said.slice(0, -1)];
-  const own = messages.findIndex(({ id }) => id === said.at(-1)?.id);
-  const kept = messages.slice(
-    0,
-    own < 0 ? messages.findIndex((message) => isUser(message) && !has(posted, message.id)) : own,
-  );
+  // The messages of the first run stay up to the edited one, or else up to the first one that the list has dropped.
+  let cutAt = messages.findIndex(({ id }) => id === said.at(-1)?.id);
+  if (cutAt < 0) cutAt = messages.findIndex((message) => isUser(message) && !has(posted, message.id));
+  const kept = messages.slice(0, cutAt);
   return unqueue(thread, unqueued, {
-    ask: async (place) =>
-      (await log.ask({ ...input, messages: [...kept, said.at(-1)], resume: undefined }, { ...options, ...place }))
-        .runId,
+    async ask(place) {
+      const editedInput = { ...input, messages: [...kept, said.at(-1)], resume: undefined };
+      const { runId } = await log.ask(editedInput, { ...options, ...place });
+      return runId;
+    },
     cancel: (runId) => log.cancel(runId, { signal: options.signal }),
   });
 }
@@ -176,24 +173,19 @@ async function replace(request, thread, newest, { parent: { branch }, before, re
  * @param {Request} request
  */
 async function sendDecisions(request) {
-  const {
-    log,
-    list,
-    input,
-    options: { threadId, parentRunId, signal },
-  } = request;
-  const hasResults = list.earlier.slice(list.earlier.findLastIndex(isUser) + 1).some(({ role }) => role === "tool");
-  const [found] = await Promise.all([
-    hasResults
-      ? read({ ...request, list: { ...list, said: [] } }).catch(
-          fallback(undefined, "forbidden", "run_not_found", "run_deleted"),
-        )
-      : undefined,
+  const { log, list, input, options } = request;
+  const { threadId, parentRunId, signal } = options;
+  const afterLastUserMessage = list.earlier.slice(list.earlier.findLastIndex(isUser) + 1);
+  const hasResults = afterLastUserMessage.some(({ role }) => role === "tool");
+  const readingResults = hasResults
+    ? read({ ...request, list: { ...list, said: [] } }).catch(
+        fallback(undefined, "forbidden", "run_not_found", "run_deleted"),
+      )
+    : undefined;
+  const checkingApprovals =
     parentRunId &&
-      checkApprovals(log._nodes, log._tenant.inCluster(threadId), input, signal).catch(
-        fallback(undefined, "forbidden"),
-      ),
-  ]);
+    checkApprovals(log._nodes, log._tenant.inCluster(threadId), input, signal).catch(fallback(undefined, "forbidden"));
+  const [found] = await Promise.all([readingResults, checkingApprovals]);
   const resume = input.resume?.map(asForwarded);
   return ask(request, { messages: [...(found?.plan.results ?? []), ...list.said], resume }, { onBusy: "reject" });
 }

@@ -23,6 +23,8 @@ const largeChars = 16_000;
 /** Limits of a shared request. A node reads 256 KiB at once, and a character has up to three bytes. */
 const maxLines = 500;
 const maxChars = 80_000;
+/** What a line needs beside the fields of its append: the braces, the id and the line break. */
+const lineOverheadChars = 12;
 /** For how long each append is a request of its own after a shared request has failed, or was rejected. */
 const afterFailureMs = 1000;
 const afterRejectionMs = 60_000;
@@ -106,7 +108,9 @@ export class Appends {
     if (this.#stream) return this.#stream.usable ? this.#stream : undefined;
     const now = performance.now();
     if (now > this.#recent.since + 1000) this.#recent = { count: 0, since: now };
-    if (now < this.#recent.since || ++this.#recent.count < busyAppends || !this.#nodes.canUpload) return undefined;
+    if (now < this.#recent.since) return undefined;
+    this.#recent.count++;
+    if (this.#recent.count < busyAppends || !this.#nodes.canUpload) return undefined;
     this.#stream = new AppendStream(this.#nodes, () => this.#singleMs);
     void this.#stream.ended.then((pauseMs) => {
       this.#stream = undefined;
@@ -121,12 +125,17 @@ export class Appends {
    */
   #count(request) {
     this.#requests++;
-    void new Promise((done) => {
-      const timer = setTimeout(done, slowMs);
-      const over = () => done(clearTimeout(timer));
-      request.then(over, over);
-    }).then(() => {
-      if (--this.#requests < maxRequests) this.#sendWaiting();
+    const overOrSlow = new Promise((resolve) => {
+      const timer = setTimeout(resolve, slowMs);
+      const onSettled = () => {
+        clearTimeout(timer);
+        resolve(undefined);
+      };
+      request.then(onSettled, onSettled);
+    });
+    void overOrSlow.then(() => {
+      this.#requests--;
+      if (this.#requests < maxRequests) this.#sendWaiting();
     });
     return request;
   }
@@ -134,9 +143,8 @@ export class Appends {
   #sendWaiting() {
     const waiting = this.#waiting.splice(0).filter(({ signal }) => !signal.aborted);
     while (waiting.length > 0) {
-      let chars = 0;
-      const end = waiting.findIndex(({ members }, i) => (chars += members.length + 12) > maxChars || i === maxLines);
-      void this.#count(this.#sendTogether(waiting.splice(0, end < 0 ? waiting.length : Math.max(end, 1))));
+      const batch = waiting.splice(0, batchLength(waiting));
+      void this.#count(this.#sendTogether(batch));
     }
   }
 
@@ -156,13 +164,26 @@ export class Appends {
         }
       });
     } catch (error) {
+      // For example, an old node rejects the route.
       const rejected =
-        // For example by an old node.
         error instanceof RunlogError && error.status !== undefined && error.status < 500 && !isTransient(error);
       this.#aloneUntil = performance.now() + (rejected ? afterRejectionMs : afterFailureMs);
     }
     for (const { settle } of appends) settle();
   }
+}
+
+/**
+ * Returns how many of the first appends fit into one shared request. That is at least one.
+ * @param {Waiting[]} appends
+ */
+function batchLength(appends) {
+  let chars = 0;
+  for (const [index, { members }] of appends.entries()) {
+    chars += members.length + lineOverheadChars;
+    if (chars > maxChars || index === maxLines) return Math.max(index, 1);
+  }
+  return appends.length;
 }
 
 /**

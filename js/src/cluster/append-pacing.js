@@ -61,16 +61,15 @@ export class Pace {
         this.#line.delete(ticket);
         ticket.sentAt = performance.now();
         ticket.go?.();
-        if (this.#underway.add(ticket).size === this.#limit) break;
+        this.#underway.add(ticket);
+        if (this.#underway.size === this.#limit) break;
       }
     }
     if (this.#line.size === 0) return this.#stopTimer();
     if (this.#timer !== undefined) return;
     const [{ sentAt = 0 }] = this.#underway;
-    this.#timer = setTimeout(
-      () => this.#forgetSlow(),
-      Math.max(Math.ceil(sentAt + this.#slowMs - performance.now()), 1),
-    );
+    const untilSlowMs = Math.ceil(sentAt + this.#slowMs - performance.now());
+    this.#timer = setTimeout(() => this.#forgetSlow(), Math.max(untilSlowMs, 1));
   }
 
   #stopTimer() {

@@ -20,6 +20,7 @@ const afterRejectionMs = 60_000;
 const idleMs = 2000;
 /** If an append has no response after this time, the stream counts as broken. */
 const overdueMs = 5000;
+const timeoutCheckMs = 500;
 
 /**
  * One long request to POST /v1/append. It carries the appends of all runs of a client. Each gets its own response line.
@@ -72,7 +73,8 @@ export class AppendStream {
     if (this.#unsent === "") void turn().then(() => this.#write());
     const id = this.#count++;
     this.#unsent += `{"id":${id},${members}}\n`;
-    this.#open.set(id, { at: (this.#usedAt = performance.now()), settle });
+    this.#usedAt = performance.now();
+    this.#open.set(id, { at: this.#usedAt, settle });
   }
 
   #write() {
@@ -82,12 +84,13 @@ export class AppendStream {
 
   /** Keeps the request open until the stream ends. It resolves with the value of `ended`. */
   async #run() {
-    const timer = setInterval(() => this.#check(), 500);
+    const timer = setInterval(() => this.#check(), timeoutCheckMs);
     /** @type {any} */ (timer).unref();
     const upload = (/** @type {Upload} */ request) => {
-      this.#request?.destroy(); // its credential had expired
-      (this.#request = request).once("socket", (socket) => socket.unref()); // only an append keeps the process alive
-      request.write("\n"); // the node answers with an empty line
+      this.#request?.destroy(); // there is an earlier request only if its credential had expired
+      this.#request = request;
+      request.once("socket", (socket) => socket.unref()); // only an append keeps the process alive
+      request.write("\n"); // the first probe
     };
     const init = {
       method: "POST",
@@ -104,7 +107,9 @@ export class AppendStream {
     this.#stop.abort();
     this.#request?.destroy();
     for (const { settle } of this.#open.values()) settle();
-    return this.#works ? 0 : this.#probedAt === -Infinity ? afterRejectionMs : afterDelayMs;
+    if (this.#works) return 0;
+    const hasResponded = this.#probedAt !== -Infinity;
+    return hasResponded ? afterDelayMs : afterRejectionMs;
   }
 
   /**
@@ -115,8 +120,10 @@ export class AppendStream {
     try {
       for await (const lines of body ? lineGroups(body) : []) {
         for (const line of lines) {
-          if (line === "" && !this.#works) this.#probed();
-          if (line === "") continue;
+          if (line === "") {
+            if (!this.#works) this.#probed();
+            continue;
+          }
           const answer = JSON.parse(line);
           if (answer.id === undefined) return; // the node stops, or the credential has expired
           // A line without `tail` is an error. The caller then retries the append as a request of its own.
@@ -140,7 +147,8 @@ export class AppendStream {
   /** Ends a stream whose oldest append is overdue, that is idle, or that does not pass its probe in time. */
   #check() {
     const [oldest] = this.#open.values();
-    const limitMs = oldest ? overdueMs : this.#works ? idleMs : probeMs;
+    const unusedLimitMs = this.#works ? idleMs : probeMs;
+    const limitMs = oldest ? overdueMs : unusedLimitMs;
     if (performance.now() - (oldest?.at ?? this.#usedAt) > limitMs) this.#stop.abort();
   }
 }

@@ -23,7 +23,8 @@ export const placeAfter = ({ runIds }) => ({ parentRunId: runIds[runIds.length -
  */
 export async function* otherBranches(nodes, thread, branch) {
   const seen = new Set(branch.runIds);
-  for (let before = ""; ;) {
+  let before = "";
+  for (;;) {
     const { runs, nextCursor } = await nodes.json(
       threadPath(thread.threadId, `?messages=false&consistency=linearizable&limit=1000${before}`),
     );
@@ -87,11 +88,14 @@ async function lastRunWithin(nodes, thread, branch, kept, from) {
   const { runIds, messages: all } = branch;
   // After a purge, a branch can begin with results whose calls are gone. A copy without them would lose the run's
   // summary.
-  const orphans = all.slice(0, Math.max(0, all.indexOf(kept[0]))).filter(({ role }) => role === "tool");
+  const beforeKept = all.slice(0, Math.max(0, all.indexOf(kept[0])));
+  const orphans = beforeKept.filter(({ role }) => role === "tool");
   const texts = new Set([...orphans, ...kept].map((message) => JSON.stringify(message)));
   /** @type {{ place: Place, lacking: any[], older?: number }} */
   let found = { place: { newBranch: true }, lacking: kept };
-  for (let low = 0, high = runIds.length - 2, i = high; low <= high; i = (low + high) >> 1) {
+  let low = 0;
+  let high = runIds.length - 2;
+  for (let i = high; low <= high; i = (low + high) >> 1) {
     const { messages, nextCursor, messagesOmitted } = await readBranch(nodes, thread, {
       runId: runIds[i],
       page: from ? { turns: 1, from } : undefined,

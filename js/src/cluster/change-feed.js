@@ -29,11 +29,13 @@ const tailOf = async (nodes, signal) =>
  * @returns {Promise<{ changes: any[], next: number }>}
  */
 async function poll(nodes, filter, from, signal) {
-  const query = `waitMs=${waitMs}&partial=true${filter && `&${filter}`}${from === undefined ? "" : `&from=${encodeURIComponent(from)}`}`;
+  let query = `waitMs=${waitMs}&partial=true`;
+  if (filter) query += `&${filter}`;
+  if (from !== undefined) query += `&from=${encodeURIComponent(from)}`;
   const page = await nodes.json(`/v1/changes?${query}`, { signal, patienceMs: Infinity, heldMs: waitMs, polls: true });
   // An older node does not send `next`.
   page.next ??= page.changes.length > 0 ? page.changes.at(-1).offset + 1 : Math.max(from ?? 0, page.tail);
-  if (page.next === from) await pause(50, signal); // a node that stops answers at once
+  if (page.next === from) await pause(50, signal); // a node that is stopping responds at once
   return page;
 }
 
@@ -47,11 +49,12 @@ export async function* changes(log, { from, prefix, threadPrefix, edits, signal 
   if (prefix || threadPrefix || edits)
     await log._level.need(changesLevel, "changes with a prefix or with edits", signal, Infinity);
   const filter = prefix || threadPrefix ? String(await filterQuery(log, { prefix, threadPrefix })) : "";
-  for (let next = from === "tail" ? await tailOf(nodes, signal) : from; ;) {
+  let next = from === "tail" ? await tailOf(nodes, signal) : from;
+  for (;;) {
     const page = await poll(nodes, filter, next, signal);
     for (const change of page.changes) {
-      if (change.threadId.startsWith(tenant.prefix) && (edits || !editKinds.includes(change.change)))
-        yield tenant.received(change);
+      const isWanted = change.threadId.startsWith(tenant.prefix) && (edits || !editKinds.includes(change.change));
+      if (isWanted) yield tenant.received(change);
     }
     next = page.next;
   }
@@ -73,13 +76,8 @@ export async function* sync(log, { from, prefix, threadPrefix, signal }) {
       // The tail is read before the list, so that no change is lost between the two.
       next = await tailOf(nodes, signal);
       yield { change: "reset" };
-      for await (const run of rowsOf(
-        nodes,
-        "runs",
-        new URLSearchParams(`${filter}&order=asc&limit=1000`),
-        signal,
-        Infinity,
-      )) {
+      const query = new URLSearchParams(`${filter}&order=asc&limit=1000`);
+      for await (const run of rowsOf(nodes, "runs", query, signal, Infinity)) {
         yield { ...tenant.received(run), change: "listed" };
       }
       yield { change: "synced", next };
@@ -87,9 +85,17 @@ export async function* sync(log, { from, prefix, threadPrefix, signal }) {
     const page = await poll(nodes, filter, next, signal).catch(
       fallback(undefined, "changes_gone", "offset_out_of_range"),
     );
-    if (!page) next = undefined;
-    else if (page.changes.length === 0 && page.next > next) yield { change: "progress", next: (next = page.next) };
-    else for (const change of page.changes) yield { ...tenant.received(change), next: (next = change.offset + 1) };
+    if (!page) {
+      next = undefined;
+    } else if (page.changes.length === 0 && page.next > next) {
+      next = page.next;
+      yield { change: "progress", next };
+    } else {
+      for (const change of page.changes) {
+        next = /** @type {number} */ (change.offset + 1);
+        yield { ...tenant.received(change), next };
+      }
+    }
   }
 }
 

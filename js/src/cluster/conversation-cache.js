@@ -61,13 +61,18 @@ class Copies {
    */
   of(threadId) {
     const chars = this.#threads.get(threadId)?.chars ?? 0;
-    if (chars > copyChars && this.#threads.delete(threadId)) this.#chars -= chars;
+    if (chars > copyChars) {
+      this.#threads.delete(threadId);
+      this.#chars -= chars;
+    }
     const copy =
       this.#threads.get(threadId) ??
       new Copy(this.#nodes, threadId, this.#mark, (more) => {
         if (this.#threads.get(threadId) === copy) this.#chars += more;
       });
-    if (!this.#threads.delete(threadId)) this.#chars += copy.chars;
+    // The thread leaves the map during the eviction, and returns as its newest entry.
+    const wasCached = this.#threads.delete(threadId);
+    if (!wasCached) this.#chars += copy.chars;
     for (const [id, oldest] of this.#threads) {
       if (this.#chars - copy.chars <= othersChars) break;
       this.#chars -= oldest.chars;
@@ -98,11 +103,14 @@ class Copies {
   async *tail(runId, { threadId, ...options }) {
     const init = { signal: options.signal, patienceMs: Infinity };
     for await (const { offset, event } of tail(this.#nodes, runId, { ...options, query: this.query })) {
-      const whole = this.#hasMark(event)
-        ? await this.of((threadId ??= (await readRun(this.#nodes, runId, init)).threadId)).whole(event, init)
-        : event;
-      if (!whole) return yield* tail(this.#nodes, runId, { ...options, after: offset - 1 });
-      yield { offset, event: whole };
+      let complete = event;
+      if (this.#hasMark(event)) {
+        threadId ??= (await readRun(this.#nodes, runId, init)).threadId;
+        complete = await this.of(/** @type {string} */ (threadId)).whole(event, init);
+      }
+      // If an attachment cannot be loaded, the read continues from this event without marks.
+      if (!complete) return yield* tail(this.#nodes, runId, { ...options, after: offset - 1 });
+      yield { offset, event: complete };
     }
   }
 
@@ -118,7 +126,8 @@ class Copies {
         ? await this.of(threadId).whole(event, { signal, patienceMs: Infinity })
         : event;
       if (!whole) return yield* follow(this.#nodes, threadId, { after, signal });
-      yield { cursor: (after = cursor), event: whole };
+      after = cursor;
+      yield { cursor, event: whole };
     }
   }
 
@@ -136,7 +145,10 @@ class Copies {
       transform: async (bytes, out) => {
         const text = decoder.decode(bytes, { stream: true });
         const end = text.lastIndexOf("\n") + 1;
-        if (end === 0) return void (begun += text);
+        if (end === 0) {
+          begun += text;
+          return;
+        }
         const lines = begun + text.slice(0, end);
         begun = text.slice(end);
         const whole = lines.includes(this.#mark) ? await this.of(threadId).whole(lines, { signal }) : lines;
@@ -206,7 +218,8 @@ class Copy {
    */
   async read(path, init, scope, atHand) {
     const had = scope && this.#last[scope];
-    const query = `&attachmentMark=${this.#mark}${scope ? `&known=${had?.known ?? ""}` : ""}`;
+    const knownQuery = scope ? `&known=${had?.known ?? ""}` : "";
+    const query = `&attachmentMark=${this.#mark}${knownQuery}`;
     const { known, messagesKept, runIdsKept, ...answer } = await this.#nodes.json(path + query, init);
     if (scope && known !== undefined) {
       answer.messages = [...(had?.messages.slice(0, messagesKept) ?? []), ...answer.messages];
@@ -227,11 +240,8 @@ class Copy {
    * @param {unknown} answer
    */
   async #keepFrom(messages, answer) {
-    const lacking = new Set(
-      Array.from(JSON.stringify(answer).matchAll(this.#marks), ([, name]) => name).filter(
-        (name) => !this.#attachments.has(name),
-      ),
-    );
+    const digests = Array.from(JSON.stringify(answer).matchAll(this.#marks), ([, name]) => name);
+    const lacking = new Set(digests.filter((name) => !this.#attachments.has(name)));
     for (let at = messages.length - 1; at >= 0 && lacking.size > 0; at--) {
       for (const text of attachmentsIn(messages[at])) {
         const name = await digest(text);
@@ -251,8 +261,13 @@ class Copy {
   async whole(value, init = {}) {
     /** @type {Set<string>} */
     const lacking = new Set();
-    const attachmentOf = (/** @type {string} */ name) => this.#attachments.get(name) ?? (lacking.add(name), "");
-    // `replace` would copy each attachment. Joined strings share their characters.
+    const attachmentOf = (/** @type {string} */ name) => {
+      const attachment = this.#attachments.get(name);
+      if (attachment === undefined) lacking.add(name);
+      return attachment ?? "";
+    };
+    // `replace` would copy each attachment, but concatenated strings share their characters. After `split`, the pieces
+    // at odd indexes are the digests.
     const complete = (/** @type {string} */ text) =>
       text.split(this.#marks).reduce((before, piece, i) => before + (i % 2 === 1 ? attachmentOf(piece) : piece));
     const fill = () => withStrings(value, (text) => (text.includes(this.#mark) ? complete(text) : text));
@@ -283,19 +298,25 @@ class Copy {
    * @param {Init} init
    */
   async #load(names, { signal, patienceMs }) {
-    while ((names = names.filter((name) => !this.#attachments.has(name))).length > 0) {
-      const shared = this.#loading.get(names[0]);
-      const settled = shared && settlesWithin(shared, sharedMs);
-      if (settled && (await (signal ? unlessAborted(settled, signal) : settled))) continue;
-      const wanted = names.filter((name) => shared || !this.#loading.has(name)).slice(0, digestsInRequest);
+    for (;;) {
+      names = names.filter((name) => !this.#attachments.has(name));
+      if (names.length === 0) return true;
+      const otherRequest = this.#loading.get(names[0]);
+      if (otherRequest) {
+        const wait = settlesWithin(otherRequest, sharedMs);
+        const hasSettled = await (signal ? unlessAborted(wait, signal) : wait);
+        if (hasSettled) continue;
+      }
+      // If the other request hangs, this one also loads what other requests are loading.
+      const wanted = names.filter((name) => otherRequest || !this.#loading.has(name)).slice(0, digestsInRequest);
       const loading = this.#request(wanted, { signal, patienceMs }).finally(() =>
         wanted.forEach((name) => this.#loading.delete(name)),
       );
       for (const name of wanted) this.#loading.set(name, loading);
       await loading;
-      if (!wanted.some((name) => this.#attachments.has(name))) return false; // a large answer has only some
+      // A large response has only some of the attachments. So only a response with none is a failure.
+      if (!wanted.some((name) => this.#attachments.has(name))) return false;
     }
-    return true;
   }
 
   /**
@@ -348,10 +369,7 @@ function withStrings(value, change) {
  * @returns {number}
  */
 function charsOf(value) {
-  return (
-    32 +
-    (typeof value === "string"
-      ? value.length
-      : Object.values(value ?? {}).reduce((sum, member) => sum + charsOf(member), 0))
-  );
+  const overhead = 32;
+  if (typeof value === "string") return overhead + value.length;
+  return Object.values(value ?? {}).reduce((sum, inner) => sum + charsOf(inner), overhead);
 }

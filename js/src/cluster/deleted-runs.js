@@ -19,7 +19,9 @@ export const ordinalOf = (cursor) => parseInt(cursor.replace(/^c/, ""));
  */
 export async function wasDeleted(nodes, { threadId, cursor, runs }, signal) {
   if (ordinalOf(cursor) === 0) return false;
-  for (let ordinal = runs.length > 0 ? 0 : ordinalOf(cursor) - 1; ;) {
+  // Read the first event after the start of the thread, or of its last run if no run is left.
+  let ordinal = runs.length > 0 ? 0 : ordinalOf(cursor) - 1;
+  for (;;) {
     const events = follow(nodes, threadId, {
       after: `c${ordinal}.1`,
       live: false,
@@ -28,7 +30,8 @@ export async function wasDeleted(nodes, { threadId, cursor, runs }, signal) {
     });
     try {
       const { value } = await events.next();
-      return value ? ordinalOf(value.cursor) > ordinal : runs.length === 0; // a reader passes over deleted runs
+      if (!value) return runs.length === 0;
+      return ordinalOf(value.cursor) > ordinal; // the node skips deleted runs
     } catch (error) {
       if (!hasCode(error, "thread_purged")) throw error;
       const lastGone = ordinalOf(error.problem?.next) - 1; // a deletion can have followed the purge

@@ -25,18 +25,32 @@ const entryChars = 1000;
  * @param {Init} init
  */
 export async function withCutOff(nodes, threadId, { interrupts, runIds }, init) {
-  const between = interrupts.map((asked) =>
-    runIds.slice(runIds.indexOf(asked.runId) + 1, runIds.indexOf(asked.byRunId ?? "")),
-  ); // -1 leaves out this run
-  /** @type {Map<string, string[]>} */
+  const candidates = interrupts.map((interrupt) => runsWhileOpen(interrupt, runIds));
+  /**
+   * For each run that has not finished, the ids of the interrupts that it has acted on.
+   * @type {Map<string, string[]>}
+   */
   const actedOn = new Map();
-  for await (const run of runsOf(nodes, threadId, new Set(between.flat()), init)) {
-    if (run.status !== "completed" && run.status !== "waiting")
-      actedOn.set(run.runId, await actedOnBy(nodes, run, init));
+  for await (const run of runsOf(nodes, threadId, new Set(candidates.flat()), init)) {
+    const hasFinished = run.status === "completed" || run.status === "waiting";
+    if (!hasFinished) actedOn.set(run.runId, await actedOnBy(nodes, run, init));
   }
-  return interrupts.map((asked, at) =>
-    between[at].some((runId) => actedOn.get(runId)?.includes(asked.interruptId)) ? { ...asked, cutOff: true } : asked,
-  );
+  return interrupts.map((interrupt, index) => {
+    const wasCutOff = candidates[index].some((runId) => actedOn.get(runId)?.includes(interrupt.interruptId));
+    return wasCutOff ? { ...interrupt, cutOff: true } : interrupt;
+  });
+}
+
+/**
+ * Returns the runs between the one that raised an interrupt and the one that resolved it.
+ * @param {Branch["interrupts"][number]} interrupt
+ * @param {string[]} runIds of the branch. The last one is the current run
+ */
+function runsWhileOpen({ runId, byRunId }, runIds) {
+  const raisedAt = runIds.indexOf(runId);
+  // If no run of the branch has resolved it, the index is -1. Then `slice` ends before the current run.
+  const resolvedAt = runIds.indexOf(byRunId ?? "");
+  return runIds.slice(raisedAt + 1, resolvedAt);
 }
 
 /**
@@ -48,12 +62,15 @@ export async function withCutOff(nodes, threadId, { interrupts, runIds }, init) 
  * @returns {AsyncGenerator<RunInfo>}
  */
 async function* runsOf(nodes, threadId, lacking, init) {
-  for (let before = ""; lacking.size > 0;) {
+  let before = "";
+  while (lacking.size > 0) {
     const { runs, nextCursor } = await nodes.json(
       threadPath(threadId, `?messages=false&consistency=linearizable&limit=1000${before}`),
       init,
     );
-    for (const run of runs) if (lacking.delete(run.runId)) yield run;
+    for (const run of runs) {
+      if (lacking.delete(run.runId)) yield run;
+    }
     if (!nextCursor) return;
     before = `&before=${encodeURIComponent(nextCursor)}`;
   }
@@ -66,16 +83,18 @@ async function* runsOf(nodes, threadId, lacking, init) {
  * @param {Init} init
  */
 async function actedOnBy(nodes, { runId, endedAt }, init) {
+  // The id of a deleted run can be used again, so the key also has the time of the end.
   const key = `${endedAt} ${runId}`;
-  const known = cacheOf(nodes).get(key);
-  if (known) return known;
+  const cached = cacheOf(nodes).get(key);
+  if (cached) return cached;
   /**
    * Middleware can write some events before the first step, so this reads a hundred.
    * @type {{ events: Json[] }}
    */
   const { events } = await nodes.json(runPath(runId, "/events?limit=100&consistency=linearizable"), init);
-  const decisions = events.some(({ event }) => isStepRecord(event)) ? decisionsIn(events[0].event.input) : [];
-  const ids = decisions.flatMap(({ interruptId, status }) => (status === "resolved" ? [interruptId] : []));
+  const hasBegunStep = events.some(({ event }) => isStepRecord(event));
+  const decisions = hasBegunStep ? decisionsIn(events[0].event.input) : [];
+  const ids = decisions.filter(({ status }) => status === "resolved").map(({ interruptId }) => interruptId);
   if (endedAt) cacheOf(nodes).set(key, ids, entryChars);
   return ids;
 }

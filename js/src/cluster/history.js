@@ -33,13 +33,12 @@ import { isTransient, runPath, threadPath } from "./nodes.js";
 export function withNewestAnswers({ messages, interrupts }, runId) {
   const approved = interrupts.filter((asked) => isApprovedBy(asked, runId));
   const ids = new Set(approved.map(({ interrupt }) => asSent(interrupt.toolCallId ?? "")));
-  const last = messages.findLastIndex(({ role }) => role !== "tool");
-  return {
-    messages: messages.filter(
-      ({ toolCallId, metadata }, at) => !(at > last && metadata?.denied && ids.has(asSent(toolCallId))),
-    ),
-    interrupts,
-  };
+  const lastNonResult = messages.findLastIndex(({ role }) => role !== "tool");
+  const remaining = messages.filter(({ toolCallId, metadata }, index) => {
+    const isOverruled = index > lastNonResult && metadata?.denied && ids.has(asSent(toolCallId));
+    return !isOverruled;
+  });
+  return { messages: remaining, interrupts };
 }
 
 /**
@@ -79,12 +78,13 @@ export async function readThread(nodes, threadId, init) {
       .of(threadId)
       .read(threadPath(threadId, `?messages=false&consistency=linearizable&${query}`), init);
   const thread = await read("limit=1");
-  for (let page = thread; ; page = await read(`limit=100&before=${encodeURIComponent(page.nextCursor)}`)) {
-    const run =
-      page.runs.find((/** @type {RunInfo} */ { skipped, wait }) => !skipped && wait?.for !== "thread") ??
-      thread.activeRun;
+  let page = thread;
+  for (;;) {
+    const started = page.runs.find((/** @type {RunInfo} */ { skipped, wait }) => !skipped && wait?.for !== "thread");
+    const run = started ?? thread.activeRun;
     if (run || !page.nextCursor)
       return { ...thread, runs: run ? [run] : [], hasNewerRuns: thread.runs[0]?.runId !== run?.runId };
+    page = await read(`limit=100&before=${encodeURIComponent(page.nextCursor)}`);
   }
 }
 
@@ -111,7 +111,9 @@ export async function readBranch(nodes, thread, { runId = thread.runs[0]?.runId,
   if (runId === undefined) return { messages: [], interrupts: [], runIds: [] };
   const path = branchPath(runId, { at, summarized, ...page });
   const copy = copiesOf(nodes).of(thread.threadId);
-  const scope = page ? "page" : summarized ? "short" : "branch"; // one client can read all three in each turn
+  // One client can read all three forms in each turn, so each has its own entry in the cache.
+  const unpagedScope = summarized ? "short" : "branch";
+  const scope = page ? "page" : unpagedScope;
   const { messages, runIds, nextCursor, messagesOmitted } = await copy.read(
     path,
     { ...init, repeat: (failure) => isTransient(failure) || lacksBranches(failure) },
@@ -183,12 +185,8 @@ export async function readQuestion(nodes, hold, { input = {}, forAdapter }) {
       (asked) => shown.has(asked) || asked.byRunId === runId || resolutionOf(asked, run),
     );
   }
-  const interrupts = await withAskedCalls(
-    nodes,
-    forAdapter ? branch.interrupts : await withCutOff(nodes, threadId, branch, init),
-    run,
-    init,
-  );
+  const branchInterrupts = forAdapter ? branch.interrupts : await withCutOff(nodes, threadId, branch, init);
+  const interrupts = await withAskedCalls(nodes, branchInterrupts, run, init);
   if (tail > 0) return { messages, interrupts };
   // The run has no events yet, so the messages and decisions of its input are added here.
   const known = new Set(messages.map(({ id }) => id));

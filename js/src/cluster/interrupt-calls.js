@@ -48,10 +48,10 @@ export function checkBranch(interrupts, runIds, run) {
 export function withAskedCalls(nodes, interrupts, run, init) {
   return Promise.all(
     interrupts.map(async ({ toolCall, ...asked }) => {
-      const call = resolutionOf(asked, run) && (toolCall ?? (await readAskedCall(nodes, asked, init)));
-      return call
-        ? { ...asked, toolCall: { name: call.name, arguments: call.arguments?.trim() ? call.arguments : "{}" } }
-        : asked;
+      if (!resolutionOf(asked, run)) return asked;
+      const call = toolCall ?? (await readAskedCall(nodes, asked, init));
+      if (!call) return asked;
+      return { ...asked, toolCall: { name: call.name, arguments: call.arguments?.trim() ? call.arguments : "{}" } };
     }),
   );
 }
@@ -81,9 +81,7 @@ async function readAskedCall(nodes, { runId, interrupt }, init) {
  */
 export function callIn(messages, id) {
   const calls = messages.flatMap(({ toolCalls }) => toolCalls ?? []);
-  const found = findCall(
-    calls.map((call) => call.id),
-    id,
-  );
+  const callIds = calls.map((call) => call.id);
+  const found = findCall(callIds, id);
   return calls.findLast((call) => call.id === found);
 }

@@ -23,6 +23,7 @@ export const cancelCausesLevel = 16;
 export const packageLevel = 16;
 /** A new cluster, or one whose last node was just upgraded, needs a moment to raise its level. */
 const graceMs = 3000;
+const pollMs = 200;
 
 /**
  * Finds out the level of the cluster. Callers check it before they use a newer feature, because an older node ignores
@@ -60,13 +61,15 @@ export class Level {
    * @param {number} [patienceMs]
    */
   async need(wanted, what, signal, patienceMs) {
-    for (const end = Date.now() + graceMs; !(await this.has(wanted, signal, patienceMs)); await pause(200, signal)) {
-      if (Date.now() >= end)
+    const deadline = Date.now() + graceMs;
+    while (!(await this.has(wanted, signal, patienceMs))) {
+      if (Date.now() >= deadline)
         throw new RunlogError(
           "upgrade_pending",
           `${what} needs a cluster with level ${wanted}. Upgrade all nodes of runlog, and run them without --hold-level`,
         );
       this.#nodes.next();
+      await pause(pollMs, signal);
     }
   }
 }

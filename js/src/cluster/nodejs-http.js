@@ -24,6 +24,8 @@ const idleMs = 4000;
  * If a reader stops at the last event, the response gets this time to end by itself. Then the connection can be reused.
  */
 const endMs = 200;
+/** Above this many unread bytes, a response is paused. */
+const highWaterBytes = 1 << 16;
 
 /**
  * All clients of a process share their connections.
@@ -82,7 +84,8 @@ export class NodeHttp {
     const url = new URL(base);
     const scheme = url.protocol.slice(0, -1);
     this.#module = /** @type {typeof import("node:http")} */ (builtin(scheme));
-    this.#agent = agents[scheme] ??= new this.#module.Agent({ keepAlive: true, timeout: idleMs, maxFreeSockets: 1024 });
+    agents[scheme] ??= new this.#module.Agent({ keepAlive: true, timeout: idleMs, maxFreeSockets: 1024 });
+    this.#agent = agents[scheme];
     this.#hostname = url.hostname.replace(/^\[|\]$/g, "");
     this.#port = url.port;
     this.#prefix = url.pathname.replace(/\/$/, "");
@@ -97,17 +100,7 @@ export class NodeHttp {
    */
   send(path, { method = "GET", headers, body, upload }, attempt) {
     return new Promise((resolve, reject) => {
-      /** @type {Record<string, string | number>} */
-      const own = method === "GET" ? { "User-Agent": "node", "Accept-Encoding": "gzip" } : { "User-Agent": "node" };
-      if (body !== undefined)
-        Object.assign(own, {
-          "Content-Type": "text/plain;charset=UTF-8",
-          "Content-Length": runtime.Buffer.byteLength(body),
-        });
-      // `fetch` also takes other types, and a key from a file with its line break.
-      for (const [name, value] of Object.entries(headers)) {
-        if (name.toLowerCase() !== "accept-encoding") own[name] = String(value).trim(); // Body decodes only gzip
-      }
+      const requestHeaders = headersFor(method, headers, body);
       // Like `fetch`, encode the characters outside printable ASCII. A tenant in a stream's name can have some.
       const target = this.#prefix + path.replace(/[^!-~]+/g, encodeURIComponent);
       const request = this.#module.request({
@@ -116,15 +109,23 @@ export class NodeHttp {
         port: this.#port,
         method,
         path: target,
-        headers: own,
+        headers: requestHeaders,
       });
       /** @type {Body | undefined} */
       let received;
-      const fail = (/** @type {unknown} */ why) => (received ? received.fail(why) : (reject(why), request.destroy()));
+      const fail = (/** @type {unknown} */ why) => {
+        if (received) {
+          received.fail(why);
+        } else {
+          reject(why);
+          request.destroy();
+        }
+      };
       attempt.onAbort = fail;
       request.on("error", fail).on("response", (message) => {
         const { statusCode: status = 0 } = message;
-        const stream = (received = new Body(message));
+        const stream = new Body(message);
+        received = stream;
         const get = (/** @type {string} */ name) => message.headers[name.toLowerCase()]?.toString() ?? null;
         resolve({
           ok: status >= 200 && status < 300,
@@ -140,7 +141,29 @@ export class NodeHttp {
   }
 }
 
-/** Reads an answer as the reader of a web stream does. It takes no more from the connection than its caller reads. */
+/**
+ * Returns the headers that `fetch` would send.
+ * @param {string} method
+ * @param {Record<string, string>} given
+ * @param {string | undefined} body
+ */
+function headersFor(method, given, body) {
+  /** @type {Record<string, string | number>} */
+  const headers = { "User-Agent": "node" };
+  if (method === "GET") headers["Accept-Encoding"] = "gzip";
+  if (body !== undefined) {
+    headers["Content-Type"] = "text/plain;charset=UTF-8";
+    headers["Content-Length"] = runtime.Buffer.byteLength(body);
+  }
+  for (const [name, value] of Object.entries(given)) {
+    if (name.toLowerCase() === "accept-encoding") continue; // Body decodes only gzip
+    // `fetch` also accepts values of other types, and a key from a file with its line break.
+    headers[name] = String(value).trim();
+  }
+  return headers;
+}
+
+/** Reads a response as the reader of a web stream does, with backpressure. */
 class Body {
   #message;
   /** @type {import("node:stream").Readable} */
@@ -165,15 +188,19 @@ class Body {
       .on("data", (chunk) => {
         if (this.#end) return;
         this.#chunks.push(chunk);
-        if ((this.#bytes += chunk.length) > 1 << 16) this.#source.pause();
+        this.#bytes += chunk.length;
+        if (this.#bytes > highWaterBytes) this.#source.pause();
         this.#wake();
       });
   }
 
   /** @returns {Promise<{ done: boolean, value?: Uint8Array }>} */
   async read() {
-    while (this.#chunks.length === 0 && !this.#end)
-      await new Promise((resolve) => (this.#wake = () => resolve(undefined)));
+    while (this.#chunks.length === 0 && !this.#end) {
+      await new Promise((resolve) => {
+        this.#wake = () => resolve(undefined);
+      });
+    }
     if (this.#end?.failed) throw this.#end.why;
     const chunks = this.#chunks.splice(0);
     this.#bytes = 0;
@@ -183,7 +210,11 @@ class Body {
 
   async text() {
     const chunks = [];
-    for (let next; !(next = await this.read()).done;) chunks.push(next.value);
+    for (;;) {
+      const { done, value } = await this.read();
+      if (done) break;
+      chunks.push(value);
+    }
     return /** @type {string} */ ((chunks.length === 1 ? chunks[0] : runtime.Buffer.concat(chunks)).toString());
   }
 

@@ -148,40 +148,27 @@ export class Nodes {
    * @returns {Promise<T>}
    */
   async send(path, init, use) {
-    const {
-      body,
-      patienceMs = 60_000,
-      attemptMs,
-      heldMs = 0,
-      repeat = isTransient,
-      extraMs,
-      lookUp,
-      once,
-      polls,
-      signal,
-      headers,
-      method,
-      upload,
-      web,
-    } = init;
+    const { body, patienceMs = 60_000, attemptMs, heldMs = 0, repeat = isTransient, extraMs } = init;
+    const { lookUp, once, polls, signal, headers, method, upload, web } = init;
+    const bodySize = body?.length ?? 0;
     const slots = this.#short.slotsFor(path, init);
     let { isUnknown = false } = init;
     let deadline = Date.now() + patienceMs;
-    let renewed = false;
-    let short =
-      attemptMs === undefined && (heldMs > 0 || (this.#urls.length === 1 && quickRoutes.test(path)))
-        ? shortAttempts
-        : 0;
+    let hasRenewedCredential = false;
+    const startsShort = attemptMs === undefined && (heldMs > 0 || (this.#urls.length === 1 && quickRoutes.test(path)));
+    let shortAttemptsLeft = startsShort ? shortAttempts : 0;
     /**
      * The current series of proxy responses with a lasting status. Any other failure ends it.
      * @type {{ count: number, since: number } | undefined}
      */
     let pages;
-    for (let failures = 0; ;) {
+    let failures = 0;
+    for (;;) {
       signal?.throwIfAborted();
       if (slots && !slots.take()) deadline = await slots.wait(deadline, signal);
       const at = this.#at;
-      const attempt = new Attempt(signal, attemptMs ?? heldMs + timeFor(body?.length ?? 0, short > 0), at, polls);
+      const timeoutMs = attemptMs ?? heldMs + timeFor(bodySize, shortAttemptsLeft > 0);
+      const attempt = new Attempt(signal, timeoutMs, at, polls);
       this.#attempts.add(attempt);
       const access = this.#authorize();
       let failure;
@@ -209,8 +196,10 @@ export class Nodes {
         waitMs = 1000 * Number(response.headers.get("Retry-After"));
         if (response.ok) {
           const result = await use(response, attempt);
-          this.#reached ||= !once;
-          if (!once) this.#served = { since: Date.now() - this.#servedMs, last: Date.now() };
+          if (!once) {
+            this.#reached = true;
+            this.#served = { since: Date.now() - this.#servedMs, last: Date.now() };
+          }
           return result;
         }
         failure = await problemOf(response);
@@ -220,36 +209,43 @@ export class Nodes {
         if (error instanceof RunlogError) throw error;
         failure = unreachable(this.#urls[at], error);
         foreign = error instanceof ForeignAnswer;
-        // Behind a single address, the polls can be at other nodes. So only a silence makes them move.
-        const isSilent = failure.status === 504 || attempt.late;
-        if (isSilent || (!foreign && error !== silent && this.#urls.length > 1)) this.#move(at, ({ polls }) => polls);
+        // The polls at this address would notice a dead node only late, so this failure moves them, too. Behind a
+        // single address, they can be at other nodes. Then only a timeout moves them.
+        const isTimeout = failure.status === 504 || attempt.late;
+        const isConnectionFailure = !foreign && error !== silent;
+        if (isTimeout || (isConnectionFailure && this.#urls.length > 1)) this.#move(at, ({ polls }) => polls);
       } finally {
         this.#attempts.delete(attempt);
         attempt.answered();
         slots?.release(failure);
       }
-      if (failure.status === 401 && typeof this.#access === "function" && !renewed) {
-        renewed = true;
+
+      if (failure.status === 401 && typeof this.#access === "function" && !hasRenewedCredential) {
+        hasRenewedCredential = true;
         this.#forget(access);
         continue;
       }
       if (failure.code !== "unreachable" && !repeat(failure)) throw failure;
       // Another node may still have its copy of the run, but waiting does not help.
       if (failure.code === "archive_damaged" && failures + 1 >= this.#urls.length) throw failure;
-      pages =
-        foreign && isLasting(failure)
-          ? { count: (pages?.count ?? 0) + 1, since: pages?.since ?? Date.now() }
-          : undefined;
       isUnknown ||= mayBeCarriedOut(failure);
-      const rejection =
-        pages &&
-        pages.count >= this.#urls.length &&
-        this.#judge(failure, Date.now() - pages.since, body?.length ?? 0, polls);
-      if (rejection) return settle(rejection, isUnknown, lookUp);
+      if (foreign && isLasting(failure)) {
+        pages ??= { count: 0, since: Date.now() };
+        pages.count++;
+      } else {
+        pages = undefined;
+      }
+      if (pages && pages.count >= this.#urls.length) {
+        const rejection = this.#judge(failure, Date.now() - pages.since, bodySize, polls);
+        if (rejection) return settle(rejection, isUnknown, lookUp);
+      }
+
       this.next(at);
       failures++;
       const wait = this.#backoff(failures, waitMs);
-      const wasShort = attempt.late && short-- > 0;
+      // A short attempt that has timed out is retried even after the deadline.
+      const wasShort = attempt.late && shortAttemptsLeft > 0;
+      if (wasShort) shortAttemptsLeft--;
       if (!wasShort && Date.now() + wait > deadline + (extraMs?.() ?? 0)) throw failure;
       this.#onRetry?.(failure);
       if (once) throw failure;
@@ -269,7 +265,8 @@ export class Nodes {
     const { status = 0, problem, message } = failure;
     if (status === 413 && bytes > smallBytes)
       return new RunlogError("too_large", "a proxy rejected the request as too large", { problem });
-    if (bytes > "{}".length && !polls && Math.min(ms, this.#servedMs) >= blockedMs) {
+    const hasContent = bytes > "{}".length;
+    if (hasContent && !polls && Math.min(ms, this.#servedMs) >= blockedMs) {
       return new RunlogError(
         "too_large",
         `a proxy keeps rejecting this request with the status ${status}, although it passes others on`,
@@ -301,7 +298,8 @@ export class Nodes {
         () => false,
         (error) => !signal?.aborted && error.code === "unreachable" && error.status === undefined,
       );
-    const silences = await Promise.all(Array.from({ length: this.#urls.length > 1 ? 1 : 3 }, isSilent));
+    const probeCount = this.#urls.length > 1 ? 1 : 3;
+    const silences = await Promise.all(Array.from({ length: probeCount }, isSilent));
     if (silences.includes(true)) this.#move(at, () => true);
     return !silences.includes(false);
   }
@@ -350,7 +348,8 @@ export class Nodes {
   #authorize() {
     const access = this.#access;
     if (typeof access !== "function") return access;
-    const credential = (this.#credential ??= Promise.resolve().then(access));
+    this.#credential ??= Promise.resolve().then(access);
+    const credential = this.#credential;
     credential.catch(() => this.#forget(credential));
     return credential;
   }
@@ -429,7 +428,8 @@ class Attempt {
 
   get signal() {
     this.throwIfAborted();
-    return (this.#controller ??= new AbortController()).signal;
+    this.#controller ??= new AbortController();
+    return this.#controller.signal;
   }
 
   throwIfAborted() {
@@ -451,7 +451,8 @@ class Attempt {
     // A program's own `fetch` can read the body, and replace `text`.
     const isUsed = "bodyUsed" in response && response.bodyUsed;
     const reader = isUsed ? undefined : response.body?.getReader?.();
-    for (const chunks = []; ;) {
+    const chunks = [];
+    for (;;) {
       clearTimeout(this.#timer);
       // Without a stream, no progress is visible. Then the timeout depends on the size, which is 4 MB if it is unknown.
       const ms = reader ? silentMs : timeFor(Number(response.headers.get("Content-Length") ?? 4e6));

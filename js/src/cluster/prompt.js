@@ -28,16 +28,19 @@ export const mayNotReadSteps =
  */
 export async function readPrompt(nodes, hold, query, conversation) {
   const { runId: head = firstRunOf(hold), ...view } = hold.view ?? {};
-  const given = Object.entries({ head, allFiles: true, ...view, ...query, consistency: "linearizable" }).filter(
-    ([, value]) => value !== undefined,
-  );
-  const path = threadPath(
-    hold.threadId,
-    `/prompt?${given.map(([name, value]) => `${name}=${encodeURIComponent(value)}`).join("&")}`,
-  );
+  const parameters = { head, allFiles: true, ...view, ...query, consistency: "linearizable" };
+  const queryString = Object.entries(parameters)
+    .filter(([, value]) => value !== undefined)
+    .map(([name, value]) => `${name}=${encodeURIComponent(value)}`)
+    .join("&");
+  const path = threadPath(hold.threadId, `/prompt?${queryString}`);
   let oldNodes = 0;
-  const repeat = (/** @type {RunlogError} */ failure) =>
-    isTransient(failure) || (failure.code === "not_found" && ++oldNodes < mostOldNodes);
+  const repeat = (/** @type {RunlogError} */ failure) => {
+    if (isTransient(failure)) return true;
+    if (failure.code !== "not_found") return false;
+    oldNodes++;
+    return oldNodes < mostOldNodes;
+  };
   try {
     return await copiesOf(nodes)
       .of(hold.threadId)

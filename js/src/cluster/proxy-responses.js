@@ -55,12 +55,12 @@ export class ForeignAnswer extends Error {
    * @param {string} [text] its body
    */
   constructor({ status, headers }, text = "") {
-    const location = status >= 300 && status < 400 && headers.get("Location")?.split("?")[0];
-    super(
-      status === 0
-        ? "a redirect"
-        : `${status} ${location ? `redirect to ${location}` : text.slice(0, 2000).replace(/\s+/g, " ").trim().slice(0, 200)}`.trim(),
-    );
+    const isRedirect = status >= 300 && status < 400;
+    const location = isRedirect && headers.get("Location")?.split("?")[0];
+    const excerpt = text.slice(0, 2000).replace(/\s+/g, " ").trim().slice(0, 200);
+    const detail = location ? `redirect to ${location}` : excerpt;
+    // A browser gives the status 0 to a redirect that it has not followed.
+    super(status === 0 ? "a redirect" : `${status} ${detail}`.trim());
     this.status = status;
   }
 }

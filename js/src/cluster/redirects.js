@@ -13,18 +13,32 @@ const maxRedirects = 5;
  * @returns {Promise<Answer>}
  */
 export async function followed(answer, url, { method = "GET", headers, upload }, send) {
-  const statuses = method === "GET" ? [301, 302, 303, 307, 308] : upload ? [] : [307, 308];
-  for (let from = new URL(url), left = maxRedirects; left > 0 && statuses.includes(answer.status); left--) {
+  const statuses = followedStatuses(method, upload !== undefined);
+  let from = new URL(url);
+  for (let count = 0; count < maxRedirects && statuses.includes(answer.status); count++) {
     const location = answer.headers.get("Location");
-    const to = location === null ? undefined : new URL(location, from);
-    if (!to || !/^https?:$/.test(to.protocol) || (hasCredential(headers) && to.origin !== from.origin)) break;
+    if (location === null) break;
+    const to = new URL(location, from);
+    const losesCredential = hasCredential(headers) && to.origin !== from.origin;
+    if (!/^https?:$/.test(to.protocol) || losesCredential) break;
     answer.body
       ?.getReader()
       .cancel()
       .catch(() => {});
-    answer = await send((from = to).href, "manual");
+    from = to;
+    answer = await send(to.href, "manual");
   }
   return answer;
+}
+
+/**
+ * Returns the statuses of the redirects that keep the method and the body. An upload cannot be sent again.
+ * @param {string} method
+ * @param {boolean} isUpload
+ */
+function followedStatuses(method, isUpload) {
+  if (method === "GET") return [301, 302, 303, 307, 308];
+  return isUpload ? [] : [307, 308];
 }
 
 /**

@@ -33,9 +33,10 @@ export class CallInDoubt extends RunlogError {}
 export async function settle(rejection, isUnknown, lookUp) {
   const withoutNode = isUnknown ? unknown(rejection) : rejection;
   if (!lookUp) throw withoutNode;
-  const answer = await lookUp(rejection, isUnknown).catch((error) =>
-    Promise.reject(!(error instanceof CallInDoubt) && hasCode(error, "too_large") ? withoutNode : error),
-  );
+  const answer = await lookUp(rejection, isUnknown).catch((error) => {
+    const isLookUpRejected = !(error instanceof CallInDoubt) && hasCode(error, "too_large");
+    return Promise.reject(isLookUpRejected ? withoutNode : error);
+  });
   if (!answer) throw rejection;
   return answer;
 }
@@ -51,16 +52,21 @@ export async function settle(rejection, isUnknown, lookUp) {
  * @returns {LookUp<{ tail: number }>}
  */
 export const lookUpAppend = (post, headers, onFence) => async (rejection, isUnknown) => {
-  /** @param {Record<string, string>} headers */
-  const ask = (headers, writes = false) =>
+  /**
+   * Resolves with the response, or with the problem of an expected conflict.
+   * @param {Record<string, string>} headers
+   */
+  const sendFence = (headers, writes = false) =>
     post({ body: fence, headers: writes ? headers : { ...headers, "Expected-Offset": noTail } }).catch((error) => {
       if (hasCode(error, "producer_conflict", "offset_conflict", "run_ended")) return error.problem;
       throw hasCode(error, "invalid_event") ? unknown(rejection) : error; // nothing can come before RUN_STARTED
     });
-  const answer = await ask(headers, isUnknown);
-  if (!answer.code) onFence?.(answer.tail);
-  if (answer.code !== "producer_conflict") return undefined;
-  const { tail, terminalOffset } = await ask({ "Run-Epoch": headers["Run-Epoch"] });
+  const response = await sendFence(headers, isUnknown);
+  const isFenceStored = !response.code;
+  if (isFenceStored) onFence?.(response.tail);
+  if (response.code !== "producer_conflict") return undefined;
+  // The append was carried out. Without a producer, the next conflict reveals the tail.
+  const { tail, terminalOffset } = await sendFence({ "Run-Epoch": headers["Run-Epoch"] });
   return { tail: tail ?? terminalOffset + 1 };
 };
 
@@ -80,9 +86,8 @@ export const lookUpCalls =
     );
     const exists = (/** @type {typeof calls[0]} */ { ended, endedAt }) => !ended || endedAt !== undefined;
     if (isUnknown && !calls.every(exists)) throw doubt;
-    return calls.some(exists)
-      ? { calls: calls.map((call) => (exists(call) ? call : { ...call, error: `${code}: ${message}` })) }
-      : undefined;
+    if (!calls.some(exists)) return undefined;
+    return { calls: calls.map((call) => (exists(call) ? call : { ...call, error: `${code}: ${message}` })) };
   };
 
 /** @param {RunlogError} rejection */

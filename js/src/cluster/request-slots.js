@@ -62,7 +62,10 @@ class Slots {
   async wait(deadline, signal) {
     const since = Date.now();
     await new Promise((resolve, reject) => {
-      const begin = () => resolve(unfollow());
+      const begin = () => {
+        unfollow();
+        resolve(undefined);
+      };
       this.#waiting.add(begin);
       const unfollow = onAbort(shared(signal), (why) => {
         this.#waiting.delete(begin);
@@ -81,7 +84,8 @@ class Slots {
    * @param {RunlogError | undefined} failure of the attempt that had the slot
    */
   release(failure) {
-    this.#outage = failure?.code === "unreachable" || (failure?.status ?? 0) >= 500 ? failure : undefined;
+    const isOutage = failure?.code === "unreachable" || (failure?.status ?? 0) >= 500;
+    this.#outage = isOutage ? failure : undefined;
     if (!this.#outage) this.#answeredAt = Date.now();
     const [next] = this.#waiting;
     if (this.#waiting.delete(next)) next();

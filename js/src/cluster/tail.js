@@ -31,7 +31,10 @@ export async function* tail(nodes, runId, { after, live = true, signal, query = 
    * @type {number | undefined}
    */
   let end;
-  const isComplete = async () => next >= (end ??= await tailOf(nodes, runId, next, signal));
+  const isComplete = async () => {
+    end ??= await tailOf(nodes, runId, next, signal);
+    return next >= end;
+  };
   for await (const { id, event } of connections(nodes, path, live ? undefined : isComplete, signal)) {
     const offset = Number(id);
     if (offset < next) continue;
@@ -106,13 +109,18 @@ async function* connections(nodes, path, isComplete, signal) {
         "the response of this fetch has no body that streams. Give runlog another one with the option fetch",
       );
     }
-    const leaveIfHidden = () => live && !polls && isHidden() && attempt.abort(new Error("the tab is hidden"));
+    const leaveIfHidden = () => {
+      if (live && !polls && isHidden()) attempt.abort(new Error("the tab is hidden"));
+    };
     const unlisten = onVisibilityChange(leaveIfHidden);
     let isEmpty = true;
     let hasEnded = false;
+    const onComment = () => {
+      isEmpty = false;
+    };
     try {
       leaveIfHidden();
-      for await (const received of events({ body, attempt }, () => (isEmpty = false))) {
+      for await (const received of events({ body, attempt }, onComment)) {
         idle = 0;
         isEmpty = false;
         yield received;
@@ -141,13 +149,13 @@ async function* connections(nodes, path, isComplete, signal) {
  * @param {AbortSignal | undefined} signal
  */
 function untilNextPoll(signal) {
+  if (!isHidden()) return undefined;
   let unlisten = () => {};
-  return (
-    isHidden() &&
-    Promise.race([pause(hiddenPollMs, signal), new Promise((shown) => (unlisten = onVisibilityChange(shown)))]).finally(
-      unlisten,
-    )
-  );
+  const timeout = pause(hiddenPollMs, signal);
+  const becameVisible = new Promise((resolve) => {
+    unlisten = onVisibilityChange(resolve);
+  });
+  return Promise.race([timeout, becameVisible]).finally(unlisten);
 }
 
 /**
@@ -163,8 +171,8 @@ async function* events({ body, attempt }, onComment) {
     for await (const lines of lineGroups(body)) {
       clearTimeout(timer);
       for (const line of lines) {
-        if (line.startsWith("id:")) id = line.slice(3).trim();
-        else if (line.startsWith("data:")) yield { id, event: JSON.parse(line.slice(5)) };
+        if (line.startsWith("id:")) id = line.slice("id:".length).trim();
+        else if (line.startsWith("data:")) yield { id, event: JSON.parse(line.slice("data:".length)) };
         else if (line.startsWith(":")) onComment();
       }
       timer = setTimeout(silent, silentMs);

@@ -81,8 +81,10 @@ export class Tenant {
    */
   inProgram(id) {
     if (typeof id !== "string" || !id.startsWith(this.prefix)) return id;
-    const plain = id.slice(this.prefix.length);
-    return plain === "" || plain.startsWith(this.prefix) ? id : /** @type {any} */ (plain);
+    const unprefixed = id.slice(this.prefix.length);
+    // The prefix stays if `inCluster` could not restore the id without it.
+    if (unprefixed === "" || unprefixed.startsWith(this.prefix)) return id;
+    return /** @type {any} */ (unprefixed);
   }
 
   /**
@@ -103,13 +105,10 @@ export class Tenant {
    */
   received(object) {
     if (!this.prefix) return object;
-    const inner = (/** @type {any} */ value) =>
+    const translateNested = (/** @type {any} */ value) =>
       Array.isArray(value) ? value.map((item) => this.received(item)) : this.received(value);
-    return translate(
-      translate(object, ids, (id) => this.inProgram(id)),
-      nested,
-      inner,
-    );
+    const withProgramIds = translate(object, ids, (id) => this.inProgram(id));
+    return translate(withProgramIds, nested, translateNested);
   }
 
   /**

@@ -52,12 +52,8 @@ export async function connectBranch(nodes, input, signal) {
     return ended ? withPending(event, { threadId, runId }, pending) : [event];
   }
 
-  const response = await open(
-    nodes,
-    threadId,
-    runPath(runId, "/events?join=snapshot&scope=branch&consistency=linearizable"),
-    { signal },
-  );
+  const path = runPath(runId, "/events?join=snapshot&scope=branch&consistency=linearizable");
+  const response = await open(nodes, threadId, path, { signal });
   return new Response(response.body?.pipeThrough(replacing(corrected)), response);
 }
 
@@ -130,6 +126,9 @@ function replacing(replace) {
       .join("\n\n");
   }
   return new TransformStream({
-    transform: (bytes, out) => out.enqueue(encoder.encode(decoder.decode(bytes).split("\n").map(replaced).join("\n"))),
+    transform(bytes, out) {
+      const lines = decoder.decode(bytes).split("\n");
+      out.enqueue(encoder.encode(lines.map(replaced).join("\n")));
+    },
   });
 }

@@ -10,11 +10,39 @@
 /** @import { Json } from "../types.js" */
 
 /**
- * @typedef {ReturnType<typeof callOf> & { isOther?: boolean }} Call
- * @typedef {{ at: number, part: Json, name: string, failures: number, isReadable?: boolean, isAnswered?: boolean,
- *   isAccepted?: boolean, isLastTry?: boolean,
- *   rejection?: { reason: string, turn: number, isFinal: boolean, answers: number } }} File
+ * @typedef {Object} Call how a model call has ended. Copies of the package share these objects through a cache
+ * @property {string[] | undefined} names of the attachments of its prompt. Records of earlier versions have none
+ * @property {string[]} models for which it counts, first the one that was called. Without any, it counts for all
+ * @property {number} status of its error, if that has one
+ * @property {string} blames what its error blames: a name from `blamed`, or "" if no attachment can be the cause
+ * @property {string} text of its error
+ * @property {string} reason that text without numbers and ids
+ * @property {boolean} isAnswered whether the model has replied
+ * @property {boolean} [isOther] it is the failure of another step or of the agent, which may have called a model
  */
+
+/**
+ * @typedef {Object} File an attachment of the conversation, and what is known about it
+ * @property {number} at the index of its message
+ * @property {Json} part
+ * @property {string} name
+ * @property {number} failures how many runs have failed with it as a suspect since it was last accepted
+ * @property {boolean} [isReadable] any model has replied to a prompt with it
+ * @property {boolean} [isAnswered] this model has replied to a prompt with it
+ * @property {boolean} [isAccepted] a whole run of this model has worked with it
+ * @property {boolean} [isLastTry] it has come back by rule 2
+ * @property {Rejection} [rejection] is set while prompts leave it out
+ */
+
+/**
+ * @typedef {Object} Rejection
+ * @property {string} reason of the failed call
+ * @property {number} turn the index of the user message of the failed run
+ * @property {boolean} isFinal
+ * @property {number} answers the number of runs with a reply since then
+ */
+
+/** @typedef {{ file: File, call: Call }} Suspect an attachment, and a failed call that it may have caused */
 
 /** A record names only the last attachments of its prompt. */
 export const mostNames = 32;
@@ -44,34 +72,52 @@ const blamed = [
   ],
 ];
 
-/** @param {Json} record */
+/**
+ * Reads the record of a model step.
+ * @param {Json} record
+ * @returns {Call}
+ */
 export function callOf(record) {
   const { name, message, members, status = members?.statusCode } = record.cause ?? {};
   const text = String(message).slice(0, 2000);
+  // The AI SDK has failed to download a file. That record has the mark of the call before, so it does not count.
   const isDownload = name === "AI_DownloadError";
+  // The mark is what `markOf` has returned. If the value is a list of TanStack AI's chunks, it is in the first one.
   const mark = isDownload ? {} : [record.value ?? record].flat()[0];
-  let blames = blamed.find(([, words]) => words.test(text))?.[0] ?? (status === 413 ? "size" : "unknown");
-  if (isDownload)
-    blames = [400, 401, 403, 404, 410].includes(status) || /not allowed|exceed/.test(text) ? "attachment" : "setting";
-  else if (
-    !(status
-      ? refusals.includes(status) || ([403, 404].includes(status) && blames === "attachment")
-      : /unsupported|not support|only .{1,80} supported/i.test(text))
-  )
-    blames = "";
-  const names = /** @type {string[] | undefined} */ (
-    mark?.textOnly ? [] : Array.isArray(mark?.attachments) ? mark.attachments : undefined
-  );
-  const models = /** @type {string[]} */ (mark?.promptFor ?? []);
+  const names = Array.isArray(mark?.attachments) ? mark.attachments : undefined;
   return {
-    names,
-    models,
+    names: mark?.textOnly ? [] : names,
+    models: mark?.promptFor ?? [],
     status,
-    blames,
+    blames: isDownload ? blameOfDownload(status, text) : blameOf(status, text),
     text,
     reason: text.replace(/\b\w*\d\w*/g, ""),
     isAnswered: record.error === undefined && !record.interrupted,
   };
+}
+
+/**
+ * Returns what the error of a model call blames.
+ * @param {number} status
+ * @param {string} text
+ */
+function blameOf(status, text) {
+  const byStatus = status === 413 ? "size" : "unknown";
+  const [blames] = blamed.find(([, words]) => words.test(text)) ?? [byStatus];
+  // If a library cannot send an attachment, it makes no request, so there is no status.
+  if (!status) return /unsupported|not support|only .{1,80} supported/i.test(text) ? blames : "";
+  const rejectsPrompt = refusals.includes(status) || ([403, 404].includes(status) && blames === "attachment");
+  return rejectsPrompt ? blames : "";
+}
+
+/**
+ * Returns what a failed download blames.
+ * @param {number} status
+ * @param {string} text
+ */
+function blameOfDownload(status, text) {
+  const isPermanent = [400, 401, 403, 404, 410].includes(status) || /not allowed|exceed/.test(text);
+  return isPermanent ? "attachment" : "setting";
 }
 
 /** Gets the runs of a branch in their order, and updates what is known about each attachment. */
@@ -102,40 +148,63 @@ export class Verdicts {
     // A retry of the same turn has sent the attachment again.
     const sent = files.filter(({ rejection }) => !rejection || rejection.turn === turn);
     const has = matcherOf(all, sent);
-    /** @type {Array<[File, Call]>} */
+    /** @type {Suspect[]} */
     const failed = [];
     for (const file of sent) {
       const hasReply = this.#hasReply(file.at, end);
-      const own = calls.filter((call) => has(call, file) && !(call.isOther && hasReply));
-      const refusal = own.slice(hasReply ? -1 : 0).findLast(({ blames }) => blames);
-      const isAnswered = own.some((call) => call.isAnswered);
+      const callsWithFile = calls.filter((call) => has(call, file) && !(call.isOther && hasReply));
+      // If the conversation has a reply after the file, only the last call can count against it.
+      const candidates = hasReply ? callsWithFile.slice(-1) : callsWithFile;
+      const failure = candidates.findLast(({ blames }) => blames);
+      const isAnswered = callsWithFile.some((call) => call.isAnswered);
       file.isReadable ||= all.some((call) => call.isAnswered && has(call, file));
       file.isAnswered ||= isAnswered;
-      if (refusal && !(isAnswered && file.isAccepted && refusal.blames !== "attachment")) failed.push([file, refusal]);
-      else if (isAnswered)
+      // A file that keeps working is a suspect only if the error names an attachment.
+      const keepsWorking = isAnswered && file.isAccepted;
+      if (failure && (!keepsWorking || failure.blames === "attachment")) {
+        failed.push({ file, call: failure });
+      } else if (isAnswered) {
         Object.assign(file, { isAccepted: true, isLastTry: false, rejection: undefined, failures: 0 });
+      }
     }
     const suspects = this.#suspects(failed);
-    this.#review(
-      calls,
-      files.filter((file) => !sent.includes(file)),
-      suspects,
-    );
-    for (const [file, call] of suspects)
-      this.#blame(file, call, turn, Boolean(file.isAnswered) && this.#hasReply(file.at, end));
+    const leftOut = files.filter((file) => !sent.includes(file));
+    this.#review(calls, leftOut, suspects);
+    for (const { file, call } of suspects) {
+      const hasWorked = Boolean(file.isAnswered) && this.#hasReply(file.at, end);
+      this.#blame(file, call, turn, hasWorked);
+    }
   }
 
-  /** @param {Array<[File, Call]>} failed */
+  /**
+   * Narrows the attachments of failed calls down to the most likely causes. Each sign, the strongest first, keeps only
+   * the suspects that show it, unless none does.
+   * @param {Suspect[]} failed
+   */
   #suspects(failed) {
-    /** @type {Array<(entry: [File, Call]) => unknown>} */
+    /** @type {Array<(suspect: Suspect) => unknown>} */
     const signs = [
-      ([file, call]) => isQuoted(file, call),
-      ([file, { text }]) => linkOf(file) && /download|fetch|expired|not (exist|found)/i.test(text),
-      ([file]) => !file.isAccepted,
-      ([file]) => !file.isReadable,
-      ([{ at, part }, { text }]) => this.#messages[at].content[/content[.[](\d+)/.exec(text)?.[1] ?? -1] === part,
+      ({ file, call }) => isQuoted(file, call),
+      ({ file, call }) => linkOf(file) && /download|fetch|expired|not (exist|found)/i.test(call.text),
+      ({ file }) => !file.isAccepted,
+      ({ file }) => !file.isReadable,
+      ({ file, call }) => this.#isAtNamedIndex(file, call),
     ];
-    return signs.reduce((left, sign) => (left.some(sign) ? left.filter(sign) : left), failed);
+    let suspects = failed;
+    for (const sign of signs) {
+      if (suspects.some(sign)) suspects = suspects.filter(sign);
+    }
+    return suspects;
+  }
+
+  /**
+   * Reports whether an error names the index of an attachment in its message, as in `content[2]`.
+   * @param {File} file
+   * @param {Call} call
+   */
+  #isAtNamedIndex({ at, part }, { text }) {
+    const index = /content[.[](\d+)/.exec(text)?.[1] ?? -1;
+    return this.#messages[at].content[index] === part;
   }
 
   /**
@@ -150,15 +219,20 @@ export class Verdicts {
     const isUnrelated = this.#unrelated.includes(reason);
     const isSure = !isUnrelated && (blames === "attachment" || (blames === "size" && !hasWorked));
     const isUnlikely = !isSure && (isUnrelated || blames === "setting" || file.isAccepted);
-    const allowed = isUnlikely ? mostUnlikelyFailures : hasWorked && !isQuoted(file, call) ? 1 : 0;
-    if (++file.failures > allowed) file.rejection = { reason, turn, isFinal: file.isLastTry || isSure, answers: 0 };
+    let allowedFailures = 0;
+    if (isUnlikely) allowedFailures = mostUnlikelyFailures;
+    // After a reply, the result of a tool is the more likely cause.
+    else if (hasWorked && !isQuoted(file, call)) allowedFailures = 1;
+    file.failures++;
+    if (file.failures > allowedFailures)
+      file.rejection = { reason, turn, isFinal: file.isLastTry || isSure, answers: 0 };
   }
 
   /**
    * Brings back attachments that a run has left out (rules 2 and 3).
    * @param {Call[]} calls
    * @param {File[]} leftOut
-   * @param {Array<[File, Call]>} suspects
+   * @param {Suspect[]} suspects
    */
   #review(calls, leftOut, suspects) {
     const hasAnswer = calls.some(({ isAnswered }) => isAnswered);
@@ -166,13 +240,20 @@ export class Verdicts {
     if (calls.length > 0 && suspects.length === 0) this.#unrelated = hasAnswer ? [] : reasons;
     for (const file of leftOut) {
       const { rejection } = file;
-      if (rejection && !reasons.includes(rejection.reason)) {
-        if (hasAnswer && ++rejection.answers === answersBeforeLastTry && !rejection.isFinal)
+      if (!rejection) continue;
+      const errorPersists = reasons.includes(rejection.reason);
+      if (!errorPersists) {
+        if (!hasAnswer) continue;
+        rejection.answers++;
+        if (rejection.answers === answersBeforeLastTry && !rejection.isFinal) {
           Object.assign(file, { rejection: undefined, isLastTry: true });
-      } else if (rejection?.answers === 0) {
-        if (this.#unrelated.length > 0 && suspects.length === 0)
+        }
+      } else if (rejection.answers === 0) {
+        if (this.#unrelated.length > 0 && suspects.length === 0) {
           Object.assign(file, { rejection: undefined, isLastTry: false, failures: 0 });
-        else if (suspects.every(([file, call]) => file.isAnswered && !isQuoted(file, call))) rejection.isFinal = false;
+        } else if (suspects.every((other) => other.file.isAnswered && !isQuoted(other.file, other.call))) {
+          rejection.isFinal = false; // no new attachment explains the error
+        }
       }
     }
   }
@@ -183,7 +264,9 @@ export class Verdicts {
    * @param {number} end
    */
   #hasReply(at, end) {
-    while (++at <= end) if (this.#messages[at].role === "assistant") return true;
+    for (let index = at + 1; index <= end; index++) {
+      if (this.#messages[index].role === "assistant") return true;
+    }
     return false;
   }
 }
@@ -192,20 +275,22 @@ export class Verdicts {
  * Returns the URL of an attachment, or its id at the provider. It is empty for inline data.
  * @param {File} file
  */
-const linkOf = ({ part: { source } }) =>
-  String((source?.type !== "data" && source?.value) || "").replace(/^.*\bfiles\/(?=\w{10})/, "");
+function linkOf({ part: { source } }) {
+  if (source?.type === "data") return "";
+  return String(source?.value || "").replace(/^.*\bfiles\/(?=\w{10})/, ""); // Gemini quotes only the id
+}
 
 /**
  * Reports whether the error of a call contains the link of an attachment, and not only a longer link.
  * @param {File} file
  * @param {Call} call
  */
-const isQuoted = (file, { text }) =>
-  linkOf(file) &&
-  text
-    .split(linkOf(file))
-    .slice(1)
-    .some((rest) => !/^\w/.test(rest));
+function isQuoted(file, { text }) {
+  const link = linkOf(file);
+  if (!link) return false;
+  const textsAfterLink = text.split(link).slice(1);
+  return textsAfterLink.some((rest) => !/^\w/.test(rest));
+}
 
 /**
  * Returns a function that tells whether the prompt of a call had an attachment. A library can download or convert a
@@ -218,11 +303,18 @@ function matcherOf(calls, files) {
   const named = new Set(lists.flat());
   const longest = lists.reduce((a, b) => (b.length > a.length ? b : a), []);
   const unknown = longest.filter((name) => !files.some((file) => file.name === name));
-  const found = new Map(files.toReversed().map((file) => [file, named.has(file.name) ? file.name : unknown.pop()]));
-  return (/** @type {Call} */ { names, isAnswered }, /** @type {File} */ file) =>
-    !names
-      ? !isAnswered || named.size === 0
-      : found.get(file)
-        ? names.includes(String(found.get(file)))
-        : names.length >= mostNames;
+  /**
+   * The name under which each file was sent.
+   * @type {Map<File, string | undefined>}
+   */
+  const sentNames = new Map();
+  for (const file of files.toReversed()) sentNames.set(file, named.has(file.name) ? file.name : unknown.pop());
+
+  return (/** @type {Call} */ { names, isAnswered }, /** @type {File} */ file) => {
+    // The record is from an earlier version, or from a call before the first attachment came from the inbox.
+    if (!names) return !isAnswered || named.size === 0;
+    const sentName = sentNames.get(file);
+    // A full list may have had no room for the file.
+    return sentName ? names.includes(sentName) : names.length >= mostNames;
+  };
 }

@@ -50,9 +50,13 @@ export class EarlierRecords {
    * @returns {AsyncGenerator<Json>}
    */
   async *of(runId) {
-    for (let page = { next: 0, tail: 1, records: /** @type {Json[]} */ ([]) }; page.next < page.tail;) {
-      page = await this.read(runId, `/records?from=${page.next}`);
-      for (const { event } of page.records ?? []) yield event.event ?? {};
+    let from = 0;
+    for (;;) {
+      const { records, next, tail } = await this.read(runId, `/records?from=${from}`);
+      for (const { event } of records ?? []) yield event.event ?? {};
+      const hasMore = next < tail; // an empty response has neither
+      if (!hasMore) return;
+      from = next;
     }
   }
 
@@ -92,8 +96,14 @@ export class EarlierRecords {
  * @param {Set<unknown>} runIds
  */
 export function writerOf(id, runIds) {
-  const starts = [0, ...[...id.matchAll(/-/g)].map(({ index }) => index + 1)];
-  const ends = [...id.matchAll(/(?=-\d+-\d+)/g)].reverse();
-  for (const start of starts)
-    for (const { index } of ends) if (runIds.has(id.slice(start, index))) return id.slice(start, index);
+  const hyphens = [...id.matchAll(/-/g)].map(({ index }) => index);
+  const starts = [0, ...hyphens.map((index) => index + 1)];
+  const ends = [...id.matchAll(/(?=-\d+-\d+)/g)].map(({ index }) => index).reverse();
+  for (const start of starts) {
+    for (const end of ends) {
+      const candidate = id.slice(start, end);
+      if (runIds.has(candidate)) return candidate;
+    }
+  }
+  return undefined;
 }

@@ -114,13 +114,12 @@ export const closesOtherBranch = (interrupts, { interruptId, status, payload }) 
  */
 export function onlyClosesOlder({ messages, interrupts }, runId, resume) {
   const newest = interrupts.at(-1);
-  const answered = interrupts.filter(({ byRunId }) => byRunId === runId);
+  const resumedByRun = interrupts.filter(({ byRunId }) => byRunId === runId);
   const closesOlder = (/** @type {Asked} */ asked) =>
     asked.runId !== newest?.runId && (asked.status === "cancelled" || refuses(asked.response));
   const lastTurn = messages.slice(messages.findLastIndex(({ role }) => role === "user") + 1);
-  const decides =
-    answered.length > 0 || (resume.length > 0 && resume.every((decision) => closesOtherBranch(interrupts, decision)));
-  return (
-    decides && answered.every(closesOlder) && openCallIds(lastTurn).some((id) => id === newest?.interrupt.toolCallId)
-  );
+  const closesOnlyOtherBranches = () =>
+    resume.length > 0 && resume.every((decision) => closesOtherBranch(interrupts, decision));
+  if (resumedByRun.length === 0 && !closesOnlyOtherBranches()) return false;
+  return resumedByRun.every(closesOlder) && openCallIds(lastTurn).some((id) => id === newest?.interrupt.toolCallId);
 }

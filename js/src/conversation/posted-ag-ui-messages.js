@@ -96,10 +96,10 @@ function resultOf(callId, logged, posted) {
   const next = posted.findIndex((message, i) => i >= from && isUser(message));
   const end = posted.findIndex((message, i) => next >= 0 && i > next && callsIn([message]).length > 0);
   const results = resultsIn(posted.slice(from, end < 0 ? undefined : end));
-  return (
-    results.find(({ toolCallId }) => toolCallId === callId && callId !== asSent(callId)) ??
-    results[callsIn(logged.slice(start)).indexOf(callId)]
-  );
+  const hasUniqueId = callId !== asSent(callId);
+  const exactMatch = results.find(({ toolCallId }) => hasUniqueId && toolCallId === callId);
+  const position = callsIn(logged.slice(start)).indexOf(callId);
+  return exactMatch ?? results[position];
 }
 
 /**
@@ -108,9 +108,10 @@ function resultOf(callId, logged, posted) {
  * @param {Json[]} posted
  */
 function oldChatOf(posted) {
+  // The set drops exact duplicates, as the node does.
   const texts = new Set(
     posted.filter(({ role }) => roles.includes(role)).map((message) => JSON.stringify(plain(message))),
-  ); // the node drops exact repeats, too
+  );
   /** @type {Json[]} */
   const messages = [...texts].map((text) => JSON.parse(text));
   const open = new Map();

@@ -66,9 +66,14 @@ import { asSent, findCall } from "./call-ids.js";
 export const followsKey = "runlog.follows";
 
 export const isUser = (/** @type {Json} */ { role }) => role === "user";
+
+/** Returns the last user message and all messages after it. */
 export const lastTurnOf = (/** @type {Json[]} */ messages) =>
   messages.some(isUser) ? messages.slice(messages.findLastIndex(isUser)) : [];
+
+/** Returns the messages of all queued runs. */
 export const queuedIn = (/** @type {Thread} */ { queued = [] }) => queued.flatMap(({ messages }) => messages);
+
 export const has = (/** @type {Json[]} */ messages, /** @type {unknown} */ id) =>
   messages.some((message) => message.id === id);
 const textOf = (/** @type {Json} */ { content }) =>
@@ -94,9 +99,8 @@ export function planOf(list, known, rules) {
   const added = list.said.filter((message) => !waits(message) && !has(before, message.id));
   const results = list
     .resultsFor(parent)
-    .flatMap(({ caller, result }) =>
-      before.includes(caller) && mayAnswer(result, parent, known, rules) ? [result] : [],
-    );
+    .filter(({ caller, result }) => before.includes(caller) && mayAnswer(result, parent, known, rules))
+    .map(({ result }) => result);
   const isDismissed = (/** @type {Json} */ asked) =>
     rules.dismissesInterrupts || list.resume?.some(({ interruptId }) => interruptId === asked.interruptId);
   return {
@@ -126,9 +130,8 @@ function inQueue(list, known) {
   const at = queued.findIndex(({ messages }) => has(messages, editedId));
   if (lastId === undefined || editedId === undefined || at < 0) return { unqueued: [] };
   if (change === "same") return { repeats: queued[at].runId, unqueued: [] };
-  return {
-    unqueued: change === "resent" ? [queued[at]] : queued.slice(at).filter(({ messages }) => messages.length > 0),
-  };
+  if (change === "resent") return { unqueued: [queued[at]] };
+  return { unqueued: queued.slice(at).filter(({ messages }) => messages.length > 0) };
 }
 
 /**
@@ -145,7 +148,10 @@ function firstTakenBack({ earlier, said, shownRunId }, { thread, newest }) {
   let first;
   let sought = thread.queued?.find(({ runId }) => runId === shownRunId)?.messages.findLast(isUser)?.id;
   for (const { id, metadata } of messages.reverse()) {
-    if (sought !== undefined && id === sought && !has(posted, id)) [first, sought] = [id, metadata?.[followsKey]];
+    if (sought !== undefined && id === sought && !has(posted, id)) {
+      first = id;
+      sought = metadata?.[followsKey];
+    }
   }
   return first;
 }
@@ -159,9 +165,11 @@ function firstTakenBack({ earlier, said, shownRunId }, { thread, newest }) {
  */
 function cutOf(list, known, rules) {
   const { newest, edited = newest.logged, isDeleted } = known;
-  const { parent = newest, end } = (list.said.length > 0 && returnOf(list, known, rules)) || {};
-  const oldChat = () => (newest.logged.length === 0 && !isDeleted ? list.oldChat?.() : undefined);
-  const messages = end === undefined ? (oldChat() ?? edited) : parent.logged.slice(0, end);
+  const returnPoint = list.said.length > 0 ? returnOf(list, known, rules) : undefined;
+  const { parent = newest, end } = returnPoint ?? {};
+  let messages = edited;
+  if (end !== undefined) messages = parent.logged.slice(0, end);
+  else if (newest.logged.length === 0 && !isDeleted) messages = list.oldChat?.() ?? edited;
   return { parent, kept: messages.slice(0, editIn(messages, list)) };
 }
 
@@ -196,13 +204,15 @@ function returnOf(list, known, { removesTurns }) {
   if (removesTurns === "never") return undefined;
   if (removesTurns === "always") return followed && { parent: followed, end: list.endIn(followed.logged) };
 
+  // With "ifShown", the list removes only turns that this frontend has loaded.
   const shown = known.shown ?? (has(newest.logged, firstTakenBack(list, known)) ? newest : undefined);
   const isPlacedById = has(newest.logged, said.at(-1)?.id) || editIn(newest.logged, list) !== undefined;
   if (!shown?.logged.some(isUser) || isPlacedById || hasMissedReply(list, shown, known)) return undefined;
-  const question = earlier.findLast(isUser);
-  if (!question) return { end: Math.max(0, newest.logged.findIndex(isUser)) };
+  const lastUserMessage = earlier.findLast(isUser);
+  // Without an earlier user message, the user has gone back to the start.
+  if (!lastUserMessage) return { end: Math.max(0, newest.logged.findIndex(isUser)) };
   const parent = followed && list.endIn(shown.logged) === undefined ? followed : shown;
-  const end = turnIn(parent.logged, question)?.end;
+  const end = turnIn(parent.logged, lastUserMessage)?.end;
   const continues = end === parent.logged.length && (parent === shown || parent === newest);
   return end === undefined || continues ? undefined : { parent, end };
 }
@@ -216,7 +226,10 @@ function returnOf(list, known, { removesTurns }) {
  */
 function hasMissedReply({ said }, shown, { thread, newest }) {
   const [question, ...reply] = lastTurnOf(shown.logged);
-  if (!has(said.slice(0, -1), question.id) && newest.logged.findLast(isUser)?.id !== said.at(-2)?.id) return false;
+  const resendsUserMessage = has(said.slice(0, -1), question.id);
+  const followsNewestUserMessage = newest.logged.findLast(isUser)?.id === said.at(-2)?.id;
+  if (!resendsUserMessage && !followsNewestUserMessage) return false;
+  // If the frontend has loaded a finished reply with text, the user has removed it on purpose.
   const isRemoved =
     shown === newest && !thread.activeRun && reply.some(({ role, content }) => role === "assistant" && content);
   return !isRemoved || reply.some(({ toolCalls }) => toolCalls?.length);
@@ -246,20 +259,20 @@ function mayAnswer({ toolCallId }, parent, { thread, newest, calls = [] }, { ans
   if (answersCalls === "open") return parent !== newest || thread.runs[0].ended;
   const call = calls.find((logged) => logged.toolCallId === toolCallId);
   if (!call || queuedIn(thread).some((message) => message.toolCallId === toolCallId)) return false;
-  const beside = parent.branch.interrupts.filter(({ runId }) => runId === call.runId);
-  const ids = calls.filter(({ runId }) => runId === call.runId).map((logged) => logged.toolCallId);
-  // A later run can ask about the call, too.
-  const open = parent.branch.interrupts.filter(({ status }) => status === "pending");
-  if (
-    [...beside, ...open].some(
-      ({ interrupt }) => interrupt?.toolCallId && findCall(ids, interrupt.toolCallId) === toolCallId,
-    )
-  )
-    return false;
+  const interruptsOfRun = parent.branch.interrupts.filter(({ runId }) => runId === call.runId);
+  const callIdsOfRun = calls.filter(({ runId }) => runId === call.runId).map((logged) => logged.toolCallId);
+  // A later run can raise an interrupt about the call, too.
+  const openInterrupts = parent.branch.interrupts.filter(({ status }) => status === "pending");
+  const hasInterrupt = [...interruptsOfRun, ...openInterrupts].some(
+    ({ interrupt }) => interrupt?.toolCallId && findCall(callIdsOfRun, interrupt.toolCallId) === toolCallId,
+  );
+  if (hasInterrupt) return false;
   if (call.status === "pending") return true;
   // A run that ends with interrupts does not mark its other calls as pending, so they count, too. The exception is an
   // approval of TanStack AI, which holds its own tools back until the decision.
-  return beside.length > 0 && beside.every(({ interrupt }) => interrupt?.metadata?.kind !== "approval");
+  return (
+    interruptsOfRun.length > 0 && interruptsOfRun.every(({ interrupt }) => interrupt?.metadata?.kind !== "approval")
+  );
 }
 
 /**
@@ -268,18 +281,12 @@ function mayAnswer({ toolCallId }, parent, { thread, newest, calls = [] }, { ans
  * @param {List} list
  * @param {Known} known
  */
-function runWithResult(
-  { said, earlier, resume, shownRunId },
-  {
-    thread: {
-      runs: [run],
-    },
-    newest,
-  },
-) {
+function runWithResult({ said, earlier, resume, shownRunId }, { thread, newest }) {
+  const [run] = thread.runs;
   const { toolCallId } = earlier.at(-1) ?? {};
-  if (said.length > 0 || resume?.length || !toolCallId || !shownRunId || !run || run.runId === shownRunId)
-    return undefined;
+  const sendsOnlyResult = said.length === 0 && !resume?.length && toolCallId;
+  const hasMissedRun = shownRunId && run && run.runId !== shownRunId;
+  if (!sendsOnlyResult || !hasMissedRun) return undefined;
   const turn = lastTurnOf(newest.logged);
   const isLogged =
     has(earlier, turn[0]?.id) && turn.some((message) => asSent(message.toolCallId ?? "") === asSent(toolCallId));

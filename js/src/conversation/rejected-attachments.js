@@ -15,10 +15,14 @@ import { Verdicts, callOf, mostNames, refusals } from "./attachment-verdicts.js"
 /** The note that a model gets instead of a rejected attachment. */
 export const leftOut = { type: "text", text: "[left out: an attachment that could not be read]" };
 
+/** The fields that lead to the data, the URL or the id of an attachment, in the formats of all libraries. */
 const contentMembers =
   "source image_url image file input_audio inlineData inline_data fileData file_data value data base64 url file_url fileUri file_uri file_id reference".split(
     " ",
   );
+
+/** Matches the names of the steps that call a model. */
+const modelStep = /(^|\/)model[#:][^/]*$/;
 
 /** A node exports a text file to a prompt as this line, followed by the file's text. */
 const textFileHead = /^\[\w+ (text\/|application\/json).{0,999}\]\n(?!\[left out)/gm;
@@ -31,8 +35,10 @@ const textFileHead = /^\[\w+ (text\/|application\/json).{0,999}\]\n(?!\[left out
 const partsOf = ({ role = "user", parts, content = parts }) => (role === "user" ? [content ?? []].flat() : []);
 
 /** @param {any} part */
-const isAttachment = (part) =>
-  part?.type ? !/text$|^tool_/.test(part.type) : typeof part === "object" && contentOf(part);
+function isAttachment(part) {
+  if (part?.type) return !/text$|^tool_/.test(part.type);
+  return typeof part === "object" && contentOf(part); // the parts of Gemini have no type
+}
 
 /**
  * Returns the text of a part in the format of any library, or "".
@@ -75,13 +81,16 @@ function contentOf(part) {
  */
 function sampleOf(part) {
   let text = String(contentOf(part)).replace(/^data:[^,]*,/, "");
-  if (/^(\w{2,5}:|file)/.test(text)) return URL.canParse(text) ? new URL(text).href : text;
+  const isLink = /^(\w{2,5}:|file)/.test(text);
+  if (isLink) return URL.canParse(text) ? new URL(text).href : text;
   if (text.includes("\n") || text.includes(" ")) text = text.replace(/\s/g, "");
   text = text.split("=", 1)[0]; // without the padding
   if (text.length % 4) text = text.slice(0, -1); // the export clears the unused bits of the last character
+  // The length, both ends, and about 1,024 characters at equal distances.
   let sample = text.length + text.slice(0, 1024) + text.slice(-1024);
-  for (let at = 0; at < text.length; at += (text.length >> 10) + 1) sample += text[at];
-  return sample.replace(/[-_+/]/g, "/");
+  const stride = (text.length >> 10) + 1;
+  for (let index = 0; index < text.length; index += stride) sample += text[index];
+  return sample.replace(/[-_+/]/g, "/"); // base64url becomes the same as base64
 }
 
 /**
@@ -102,8 +111,10 @@ export async function markOf(prompt, model, expected = new Set()) {
     .flat()
     .flatMap((message) => filesOf(message ?? {}))
     .slice(-mostNames);
-  const promptFor = model ? [model, ...(expected.has(model) ? [] : expected)] : [];
-  return parts.length > 0 ? { attachments: await Promise.all(parts.map(nameOf)), promptFor } : { textOnly: true };
+  if (parts.length === 0) return { textOnly: true };
+  const otherModels = model && !expected.has(model) ? [...expected] : [];
+  const promptFor = model ? [model, ...otherModels] : [];
+  return { attachments: await Promise.all(parts.map(nameOf)), promptFor };
 }
 
 /**
@@ -115,9 +126,11 @@ export async function markOf(prompt, model, expected = new Set()) {
 export async function readRejected({ earlierRecords, runId }, messages, model) {
   const newest = messages.findLastIndex(({ role }) => role === "user");
   const verdicts = new Verdicts(messages);
-  for (let at = 0; at < newest; at++)
-    for (const part of attachmentsOf(messages[at]))
+  for (let at = 0; at < newest; at++) {
+    for (const part of attachmentsOf(messages[at])) {
       verdicts.files.push({ at, part, name: await nameOf(part), failures: 0 });
+    }
+  }
   if (verdicts.files.length > 0) await follow(earlierRecords, messages, newest, verdicts, model);
   const rejected = verdicts.files.filter(({ rejection }) => rejection);
   if (rejected.some(({ rejection }) => rejection?.answers === 0))
@@ -162,10 +175,8 @@ async function follow(earlier, messages, newest, verdicts, model) {
         `last ${runId}`,
         async () => (await earlier.read(runId, "/transcript?scope=branch&messages=1")).messages?.at(-1)?.id,
       );
-      end = Math.max(
-        end,
-        messages.findLastIndex(({ id }) => id === lastId),
-      );
+      const lastIndex = messages.findLastIndex(({ id }) => id === lastId);
+      end = Math.max(end, lastIndex);
     }
     if (end < 0 && hasSummary(messages)) break; // the summary covers this run and the older ones
     if (end < 0 || end >= newest) continue; // a retry gets the prompt of the run that has failed
@@ -198,9 +209,9 @@ async function readCalls(earlier, runId) {
   let hasFailed = false;
   for await (const record of earlier.of(runId)) {
     hasFailed ||= "failure" in record;
-    if (/(^|\/)model[#:][^/]*$/.test(record.step)) calls.push(callOf(record));
-    else if (record.failure ?? record.cause)
-      others.push({ ...callOf({ error: "", cause: record.failure ?? record.cause }), isOther: true });
+    const cause = record.failure ?? record.cause;
+    if (modelStep.test(record.step)) calls.push(callOf(record));
+    else if (cause) others.push({ ...callOf({ error: "", cause }), isOther: true });
   }
   // A model that has replied keeps its attachments, unless another one has failed the run with them.
   const served = calls.filter(({ isAnswered }) => isAnswered && !hasFailed).map(({ models }) => models[0]);
@@ -218,23 +229,7 @@ async function readCalls(earlier, runId) {
  */
 export function withNotes(prompt, messages, rejected) {
   if (rejected.size === 0) return prompt;
-  const known = messages.flatMap(attachmentsOf);
-  const samples = known.map(sampleOf);
-  /** @type {Map<Json, Json | undefined>} */
-  const originals = new Map();
-  for (const part of prompt.flatMap(attachmentsOf).reverse()) {
-    const at = samples.lastIndexOf(sampleOf(part));
-    samples[at] = "";
-    originals.set(part, known[at]);
-  }
-  for (const message of messages) {
-    const missing = attachmentsOf(message).filter((part) => samples[known.indexOf(part)]);
-    const bad = missing.find((part) => rejected.has(part));
-    const converted = bad
-      ? attachmentsOf(copyOf(message, messages, prompt)).filter((part) => !originals.get(part))
-      : [];
-    converted.forEach((part, at) => originals.set(part, converted.length === missing.length ? missing[at] : bad));
-  }
+  const originals = findOriginals(prompt, messages, rejected);
   const noted = (/** @type {Json} */ part) => (rejected.has(originals.get(part) ?? {}) ? { ...leftOut } : part);
   return prompt.map((message) =>
     message.role === "user" && Array.isArray(message.content)
@@ -244,19 +239,52 @@ export function withNotes(prompt, messages, rejected) {
 }
 
 /**
+ * Maps the attachments of a host's prompt to those of the conversation.
+ * @param {any[]} prompt
+ * @param {Json[]} messages the conversation
+ * @param {Set<Json>} rejected
+ */
+function findOriginals(prompt, messages, rejected) {
+  const attachments = messages.flatMap(attachmentsOf);
+  // First match by content, and equal files by their order. The sample of a matched attachment is cleared.
+  const unmatchedSamples = attachments.map(sampleOf);
+  /** @type {Map<Json, Json | undefined>} */
+  const originals = new Map();
+  for (const part of prompt.flatMap(attachmentsOf).reverse()) {
+    const index = unmatchedSamples.lastIndexOf(sampleOf(part));
+    unmatchedSamples[index] = "";
+    originals.set(part, attachments[index]);
+  }
+  // A host can have resized or uploaded a file. Then it is among the unmatched parts of the same message.
+  for (const message of messages) {
+    const missing = attachmentsOf(message).filter((part) => unmatchedSamples[attachments.indexOf(part)]);
+    const firstRejected = missing.find((part) => rejected.has(part));
+    if (!firstRejected) continue;
+    const converted = attachmentsOf(copyOf(message, messages, prompt)).filter((part) => !originals.get(part));
+    // If the numbers differ, the parts cannot be paired, and all of them count as rejected.
+    const canPair = converted.length === missing.length;
+    converted.forEach((part, index) => originals.set(part, canPair ? missing[index] : firstRejected));
+  }
+  return originals;
+}
+
+/**
  * Finds a user message of the conversation in a host's prompt by its text, or else by its position. It never returns
  * the prompt's last user message, and it returns `{}` if it finds none.
  * @param {Json} message
  * @param {Json[]} conversation
  * @param {Json[]} prompt
  */
-function copyOf(message, ...lists) {
-  const [known, asked] = lists.map((list) => list.filter(({ role }) => role === "user"));
-  const [alike, copies] = [known, asked].map((list) =>
-    list.filter((one) => partsOf(one).map(textOf).join("") === partsOf(message).map(textOf).join("")),
-  );
-  const copy =
-    copies.at(alike.indexOf(message) - alike.length) ??
-    (asked.length === known.length && asked[known.indexOf(message)]);
-  return copy && copy !== asked.at(-1) ? copy : {};
+function copyOf(message, conversation, prompt) {
+  const isUser = (/** @type {Json} */ { role }) => role === "user";
+  const wholeTextOf = (/** @type {Json} */ other) => partsOf(other).map(textOf).join("");
+  const hasSameText = (/** @type {Json} */ other) => wholeTextOf(other) === wholeTextOf(message);
+  const inConversation = conversation.filter(isUser);
+  const inPrompt = prompt.filter(isUser);
+
+  // Messages with equal texts are paired from the end, because a host can have dropped older ones.
+  const namesakes = inConversation.filter(hasSameText);
+  let copy = inPrompt.filter(hasSameText).at(namesakes.indexOf(message) - namesakes.length);
+  if (!copy && inPrompt.length === inConversation.length) copy = inPrompt[inConversation.indexOf(message)];
+  return copy && copy !== inPrompt.at(-1) ? copy : {};
 }

@@ -82,6 +82,7 @@ export class Item {
     streams.take(this);
     /** The delta. It is empty for other events. */
     this.text = this.kind === "delta" || this.opens ? idOf(event.delta) : "";
+    /** An estimate of the memory that the event needs, in characters. */
     this.size = json.length || (this.kind === "strict" ? JSON.stringify(event).length : this.text.length + 100);
   }
 
@@ -111,9 +112,14 @@ export class Item {
 export class Alignment {
   #read;
   #ids;
+  /** The tail of the log. */
   #end;
-  #next = 0; // the offset of the next stored event
-  /** @type {any[]} */
+  /** The offset of the next stored event to read. */
+  #next = 0;
+  /**
+   * The rest of the last page of stored events, in reverse order.
+   * @type {any[]}
+   */
   #page = [];
   #stored = new ChunkStreams();
   #sent = new ChunkStreams();
@@ -122,14 +128,26 @@ export class Alignment {
    * @type {Item[]}
    */
   #strict = [];
-  /** @type {Map<string, Segment[]>} */
+  /**
+   * The unmatched segments of each stored text, by its key.
+   * @type {Map<string, Segment[]>}
+   */
   #texts = new Map();
-  #pieces = 0; // segments with text
-  /** @type {{ notice: string | undefined, sequence: number }[]} */
+  /** The number of those segments that have text. */
+  #pieces = 0;
+  /**
+   * The unmatched stored notices, each with the number of the strict event before it.
+   * @type {{ notice: string | undefined, sequence: number }[]}
+   */
   #notices = [];
+  /** The number of strict events that were read. */
   #sequence = 0;
+  /** The size of the stored events that were read and are not matched yet. */
   #ahead = 0;
-  /** @type {Item[]} */
+  /**
+   * The events of the replay that the log lacks.
+   * @type {Item[]}
+   */
   #missing = [];
   #missingSize = 0;
   #ended = false;
@@ -230,15 +248,25 @@ export class Alignment {
     const difference = differenceOf(stored.event, item.event, this.#ids, stored.odd || item.odd);
     if (difference) throw diverged(stored, item, difference.field, hintOf(difference, stored.event.type));
     this.#checkBefore(stored, item);
-    for (const key of stored.bounds) {
-      for (let own = false; !own && this.#texts.has(key); this.#shift(key))
-        own = this.#texts.get(key)?.[0].item === stored;
-    }
+    for (const key of stored.bounds) this.#removeThrough(key, stored);
     this.#strict.shift();
     this.#ahead -= stored.size;
     this.#passNotices(stored.sequence);
     item.met = true;
     if (item.text !== "") await this.#placeDelta(item);
+  }
+
+  /**
+   * Removes the segments of a text up to and including the bound of a stored event.
+   * @param {string} key
+   * @param {Item} stored
+   */
+  #removeThrough(key, stored) {
+    while (this.#texts.has(key)) {
+      const isBound = this.#texts.get(key)?.[0].item === stored;
+      this.#shift(key);
+      if (isBound) return;
+    }
   }
 
   /**
@@ -325,7 +353,8 @@ export class Alignment {
     const notice = noticeOf(item.event);
     if (this.#takeNotice(notice)) return;
     if (this.#missing.length > 0) return this.#add(item);
-    const [from, ahead] = [this.#next, this.#ahead];
+    const from = this.#next;
+    const ahead = this.#ahead;
     while (this.#strict.length === 0 && this.#next - from < searchEvents && this.#ahead - ahead < searchSize) {
       const read = await this.#pull(item);
       if (!read) {

@@ -76,9 +76,10 @@ export class ChunkStreams {
   #find({ event: { type }, lane }, key, named) {
     const streams = this.open.filter((stream) => stream.type === type);
     if (named) return streams.find((stream) => stream.key === key);
-    return (
-      streams.find((stream) => stream.lane === lane) ?? (lane === "" && streams.length === 1 ? streams[0] : undefined)
-    );
+    const ofSameAgent = streams.find((stream) => stream.lane === lane);
+    if (ofSameAgent) return ofSameAgent;
+    // A chunk that names no subagent continues the only open stream of its type.
+    return lane === "" && streams.length === 1 ? streams[0] : undefined;
   }
 
   /**

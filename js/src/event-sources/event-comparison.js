@@ -117,7 +117,10 @@ export function differenceOf(stored, sent, ids, whole) {
  */
 function isSame({ absent, may, null: isValue, id }, stored, sent, own) {
   if (stored === sent) return true;
-  if (!isValue) [stored, sent] = [stored ?? undefined, sent ?? undefined];
+  if (!isValue) {
+    stored ??= undefined; // null counts as absent
+    sent ??= undefined;
+  }
   if (sent === undefined && may) return true;
   if (stored === undefined && may && id) return own === undefined || sent === own;
   return canonical(stored === undefined ? absent : stored) === canonical(sent === undefined ? absent : sent);

@@ -33,9 +33,8 @@ export function isSource(value) {
  */
 export function isResult(value) {
   if (isSource(value)) return false;
-  return (
-    typeof value !== "object" || !value?.[Symbol.iterator] || [...value].some((item) => typeof item?.type !== "string")
-  );
+  const isCollection = typeof value === "object" && value?.[Symbol.iterator];
+  return !isCollection || [...value].some((item) => typeof item?.type !== "string");
 }
 
 /**

@@ -26,7 +26,8 @@ export async function* afterEarlierHosts(events, nodes, hold, runId) {
     const { edge, key } = edgeOf(event);
     if (edge === "START" && isNumbered(event.messageId))
       renamed.set(event.messageId, `${event.messageId}-${hold.epoch}`);
-    if (event?.type === "RUN_FINISHED" || (edge === "START" && (renamed.has(event.messageId) || open.has(key)))) {
+    const startsAnew = edge === "START" && (renamed.has(event.messageId) || open.has(key));
+    if (event?.type === "RUN_FINISHED" || startsAnew) {
       yield* open.values();
       open.clear();
     }

@@ -10,8 +10,8 @@ export class Queue {
   #closed = false;
   /** @type {{ error: unknown } | undefined} */
   #failure;
-  #wake = () => {}; // of the taker
-  #room = () => {}; // of the producer
+  #wake = () => {};
+  #room = () => {};
 
   /** @param {number} limit */
   constructor(limit) {
@@ -25,8 +25,11 @@ export class Queue {
   async put(item) {
     this.#items.push(item);
     this.#wake();
-    if (this.#items.length >= this.#limit && !this.#closed)
-      await new Promise((room) => (this.#room = () => room(undefined)));
+    if (this.#items.length >= this.#limit && !this.#closed) {
+      await new Promise((resolve) => {
+        this.#room = () => resolve(undefined);
+      });
+    }
     return !this.#closed;
   }
 
@@ -50,7 +53,9 @@ export class Queue {
   /** Waits for items, and returns all of them. After the end, it returns an empty list. */
   async take() {
     while (!this.#failure && !this.#closed && this.#items.length === 0) {
-      await new Promise((wake) => (this.#wake = () => wake(undefined)));
+      await new Promise((resolve) => {
+        this.#wake = () => resolve(undefined);
+      });
     }
     if (this.#failure) throw this.#failure.error;
     const items = this.#items;

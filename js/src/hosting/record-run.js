@@ -23,6 +23,9 @@ import { Queue } from "./async-queue.js";
 
 /** How many events of a source may wait while an append is in progress. */
 const ahead = 1000;
+/** How long a host waits for the terminal event that the cluster writes, and how often it polls for it. */
+const endWaitMs = 5000;
+const endPollMs = 20;
 
 /**
  * Calls an agent and writes its run, until the agent or the run ends. It does not reject.
@@ -51,9 +54,13 @@ export async function recordRun(nodes, hold, steps, agent, options) {
     called.then((source) => iterate(source).return?.()).catch(() => {});
     return leave(nodes, hold, error, steps.used ? steps.functionsReturned() : called);
   }
+
+  // The agent has used no steps, so it returns events.
   steps.forbid();
   settled.then(
-    () => (steps.remains.returnsEvents = true),
+    () => {
+      steps.remains.returnsEvents = true;
+    },
     () => {},
   );
   return recordSource(nodes, hold, () => called, options);
@@ -69,26 +76,25 @@ export async function recordRun(nodes, hold, steps, agent, options) {
  */
 async function endSteps(hold, steps, called, showsResult) {
   try {
-    const finished = await unlessAborted(
-      steps.finish(
-        await called.then(
-          () => true,
-          () => false,
-        ),
-      ),
-      hold.signal,
+    const hasReturned = await called.then(
+      () => true,
+      () => false,
     );
+    const finished = await unlessAborted(steps.finish(hasReturned), hold.signal);
     const result = await called;
     if (isSource(result)) throw new TypeError("an agent that uses steps cannot return events. Use `step.emit`");
     const isChild = Boolean(hold.claim?.callerRunId);
-    const answer =
-      (isChild || showsResult) && statusOf(finished) === "completed" ? await steps.answerOf(result) : undefined;
-    // A caller also finds `result`.
-    const returned = isChild && !showsResult && answer !== undefined ? [stepRecord({ returned: answer })] : [];
-    const events = checkOneAppend([...returned, showsResult ? { ...finished, result: answer } : finished].map(write));
-    if (steps.hasFunctions) await awaitFunctions(hold, steps, statusOf(finished));
+    const status = statusOf(finished);
+    const storesResult = (isChild || showsResult) && status === "completed";
+    const storedResult = storesResult ? await steps.answerOf(result) : undefined;
+    // A caller reads the result of its child from RUN_FINISHED, or else from a step record.
+    const needsRecord = isChild && !showsResult && storedResult !== undefined;
+    const records = needsRecord ? [stepRecord({ returned: storedResult })] : [];
+    const terminalEvent = showsResult ? { ...finished, result: storedResult } : finished;
+    const events = checkOneAppend([...records, terminalEvent].map(write));
+    if (steps.hasFunctions) await awaitFunctions(hold, steps, status);
     await hold.appendWhole(events);
-    return { status: statusOf(finished), tail: hold.tail, ...(result !== undefined && { result }) };
+    return { status, tail: hold.tail, ...(result !== undefined && { result }) };
   } catch (error) {
     hold.signal.throwIfAborted();
     if (await steps.giveBack()) return { status: "released", tail: hold.tail, error };
@@ -130,10 +136,11 @@ async function recordSource(nodes, hold, source, { tenant, input, onTakeover = "
   const read = async () => {
     try {
       iterator = iterate(await source());
-      if (onTakeover === "replay" && hold.leases - 1 > maxCutOffs) {
-        // each invocation starts the agent again
+      // Each serverless invocation starts the agent again, so an agent that needs longer would never finish.
+      const takeovers = hold.leases - 1;
+      if (onTakeover === "replay" && takeovers > maxCutOffs) {
         Promise.resolve(iterator.return?.()).catch(() => {});
-        throw outlasted("The agent", hold.leases - 1);
+        throw outlasted("The agent", takeovers);
       }
       const begun = hold.takenOver && onTakeover === "continue";
       let events = oneRun(iterator, hold, { tenant, input, begun });
@@ -159,7 +166,11 @@ async function recordSource(nodes, hold, source, { tenant, input, onTakeover = "
   const reading = read(); // an agent that does not listen to the signal may never end
 
   try {
-    for (let events; (events = await queue.take()).length > 0;) await hold.append(events);
+    for (;;) {
+      const events = await queue.take();
+      if (events.length === 0) break;
+      await hold.append(events);
+    }
     await hold.flush();
     if (thrown && hold.served && last === undefined) {
       // The cluster was the cause, so another host tries.
@@ -187,7 +198,8 @@ async function recordSource(nodes, hold, source, { tenant, input, onTakeover = "
 function statusOf(end) {
   if (end.type === "RUN_ERROR") return "failed";
   const outcome = end.outcome?.type;
-  return outcome === "interrupt" ? "waiting" : outcome === "cancelled" ? "cancelled" : "completed";
+  if (outcome === "interrupt") return "waiting";
+  return outcome === "cancelled" ? "cancelled" : "completed";
 }
 
 /**
@@ -209,11 +221,10 @@ async function fail(hold, error, end, withCause = hold.served) {
     },
   ];
   if (hold.tail === 0) events.unshift({ type: "RUN_STARTED", threadId, runId });
-  if (
-    !withCause ||
-    hold.replays ||
-    !(await appendUnlessRefused(hold, events.toSpliced(-1, 0, stepRecord(agentFailureOf(error)))))
-  ) {
+  const storesCause = withCause && !hold.replays;
+  const isStored =
+    storesCause && (await appendUnlessRefused(hold, events.toSpliced(-1, 0, stepRecord(agentFailureOf(error)))));
+  if (!isStored) {
     await hold.append(events.map(write));
     await hold.flush();
   }
@@ -244,13 +255,10 @@ async function leave(nodes, hold, error, returned) {
     await hold.awaitFunctions?.(returned); // it can be from an older copy of this package
     await hold.release(0).catch(() => {}); // the cluster closes what is open
     const run = await ended(nodes, hold);
-    const { status, tail } = run; // the agent's own end may have been on its way
-    return (
-      timeoutIn(run) ?? {
-        status: status === "completed" || status === "waiting" || status === "failed" ? status : "cancelled",
-        tail,
-      }
-    );
+    const { status, tail } = run;
+    // The agent's own terminal event may have arrived before the cancel took effect.
+    const hasEndedByItself = status === "completed" || status === "waiting" || status === "failed";
+    return timeoutIn(run) ?? { status: hasEndedByItself ? status : "cancelled", tail };
   }
   if (hasCode(error, "fenced", "epoch_required")) return { status: "fenced", tail: hold.tail, error };
   if (hasCode(error, "run_ended", "run_deleted")) {
@@ -263,16 +271,16 @@ async function leave(nodes, hold, error, returned) {
     // steps that are in progress.
     await hold.awaitFunctionsBefore?.("failed", returned);
     const end = write({ type: "RUN_ERROR", message: error.message, code: error.code });
-    if (
-      await hold.appendLast([end]).then(
-        () => true,
-        () => false,
-      )
-    )
-      return { status: "failed", tail: await tailOf(nodes, hold), error };
+    const isStored = await hold.appendLast([end]).then(
+      () => true,
+      () => false,
+    );
+    if (isStored) return { status: "failed", tail: await tailOf(nodes, hold), error };
   }
-  await (hold.served && !hasCode(error, "released") ? abandon(hold, error) : hold.release()).catch(() => {});
-  return { status: "released", tail: await tailOf(nodes, hold), ...(!hasCode(error, "released") && { error }) };
+  const isReleased = hasCode(error, "released");
+  const givingUp = hold.served && !isReleased ? abandon(hold, error) : hold.release();
+  await givingUp.catch(() => {});
+  return { status: "released", tail: await tailOf(nodes, hold), ...(!isReleased && { error }) };
 }
 
 /**
@@ -329,10 +337,12 @@ const lastLook = (nodes, hold) =>
  * @returns {Promise<{ status?: string, tail: number, error?: { code?: string, message: string } }>}
  */
 async function ended(nodes, hold) {
-  for (const end = Date.now() + 5000; Date.now() < end; await pause(20)) {
+  const deadline = Date.now() + endWaitMs;
+  while (Date.now() < deadline) {
     const run = await lastLook(nodes, hold);
     if (!run) break;
     if (run.ended) return run;
+    await pause(endPollMs);
   }
   return hold;
 }

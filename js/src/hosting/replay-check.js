@@ -59,24 +59,22 @@ export async function check(log, agent, options) {
   let leftOut = 0;
   /** @type {RunInfo | undefined} */
   let example;
-  const runs = openRuns(log, { ...options, max, signal: stop.signal }, (run) => (leftOut++, (example ??= run)));
+  const runs = openRuns(log, { ...options, max, signal: stop.signal }, (run) => {
+    leftOut++;
+    example ??= run;
+  });
   /** @type {Array<Promise<Verdict | undefined | void>>} */
   const verdicts = [];
   const lane = async () => {
     for await (const run of runs) {
       stop.signal.throwIfAborted();
+      // The worker goes on when the replay has ended, or shortly after the agent was called.
       await new Promise((goOn) => {
-        verdicts.push(
-          replay(
-            log,
-            summarizing(agent, summarize),
-            run,
-            { signal: stop.signal, declared },
-            () => void pause(laneMs).then(goOn),
-          )
-            .catch((error) => stop.abort(error))
-            .finally(() => goOn(undefined)),
-        );
+        const onCall = () => {
+          void pause(laneMs).then(goOn);
+        };
+        const replaying = replay(log, summarizing(agent, summarize), run, { signal: stop.signal, declared }, onCall);
+        verdicts.push(replaying.catch((error) => stop.abort(error)).finally(() => goOn(undefined)));
       });
     }
   };
@@ -118,8 +116,12 @@ async function* openRuns(log, { agent, prefix, max, signal }, onLeftOut) {
     const matches =
       (run.agent || undefined) === (agent ?? undefined) &&
       (run.runId.startsWith(start) || run.threadId.startsWith(start));
-    if (matches && count++ < max) yield run;
-    else onLeftOut(run);
+    if (matches && count < max) {
+      count++;
+      yield run;
+    } else {
+      onLeftOut(run);
+    }
   }
 }
 
@@ -157,19 +159,19 @@ async function replay(log, agent, run, { signal, declared }, onCall) {
       callerStatus: run.callerStatus,
     };
     const end = performance.now() + patienceMs;
-    timer = setInterval(
-      () =>
-        (steps.missing === undefined || performance.now() > end) &&
-        hold.stop(new RunlogError("released", "the check is over")),
-      laneMs,
-    );
+    timer = setInterval(() => {
+      const hasCalledAllSteps = steps.missing === undefined;
+      if (hasCalledAllSteps || performance.now() > end) hold.stop(new RunlogError("released", "the check is over"));
+    }, laneMs);
     called = steps;
     onCall();
     return Object.assign(inputs, context);
   });
   const { error } = await done.finally(() => clearInterval(timer));
-  if (!called)
-    return error && !hasCode(error, "released", "run_not_found", "run_deleted") ? Promise.reject(error) : undefined;
+  if (!called) {
+    const isFailure = error && !hasCode(error, "released", "run_not_found", "run_deleted");
+    return isFailure ? Promise.reject(error) : undefined;
+  }
   const { missing, reordered } = called;
   const toolStillRuns = hasCode(error, "context_lost") && run.lease?.state === "held"; // it only seems cut off
   return {

@@ -73,7 +73,10 @@ export class Serving {
     try {
       await this.#claims.possible(this.#stop.signal);
       this.#lastWork = performance.now();
-      while (!this.#stop.signal.aborted) await (this.#seats.free > 0 ? this.#claim() : this.#whileFull());
+      while (!this.#stop.signal.aborted) {
+        if (this.#seats.free > 0) await this.#claim();
+        else await this.#whileFull();
+      }
     } finally {
       await Promise.all(this.#runs.values());
       await this.#claims.leave();
@@ -102,13 +105,15 @@ export class Serving {
     const { signal } = this.#stop;
     const began = performance.now();
     const idleAt = this.#runs.size === 0 ? this.#lastWork + idleMs : Infinity;
-    const ms = Math.min(waitMs, Math.max(idleAt - began, 0), Math.max(idleMs, fullMs));
+    const untilIdleMs = Math.max(idleAt - began, 0);
+    // The runs in progress can end during the claim, and the host can then become idle. So `idleMs` limits it, too.
+    const claimMs = Math.min(waitMs, untilIdleMs, Math.max(idleMs, fullMs));
     const max = Math.min(this.#seats.free, this.#claims.portion);
     /** @type {Claimed[]} */
     let runs = [];
     this.#seats.reserve(max);
     try {
-      runs = await this.#claims.next(max, Math.ceil(ms), signal);
+      runs = await this.#claims.next(max, Math.ceil(claimMs), signal);
     } finally {
       this.#seats.giveBack(max - runs.length);
     }
@@ -120,9 +125,13 @@ export class Serving {
 
   /** Sends claims for no runs until a slot is free. They tell the cluster that this host is alive. */
   async #whileFull() {
-    const { signal } = (this.#full = new AbortController());
-    for (await pause(fullMs, signal); !signal.aborted; await pause(emptyMs, signal))
+    this.#full = new AbortController();
+    const { signal } = this.#full;
+    await pause(fullMs, signal);
+    while (!signal.aborted) {
       await this.#claims.next(0, waitMs, signal);
+      await pause(emptyMs, signal);
+    }
     this.#full = undefined;
   }
 
@@ -138,18 +147,17 @@ export class Serving {
     if (this.#stop.signal.aborted) {
       await hold.release().catch(() => {}); // the lease expires by itself
       seat.leave();
-      return drop(hold);
+      drop(hold);
+      return;
     }
-    this.#runs.set(
-      hold,
-      this.#answer(hold, run)
-        .catch((error) => console.error(`runlog: run ${run.runId} failed:`, error))
-        .finally(() => {
-          this.#runs.delete(hold);
-          this.#lastWork = performance.now();
-          seat.leave();
-        }),
-    );
+    const work = this.#answer(hold, run)
+      .catch((error) => console.error(`runlog: run ${run.runId} failed:`, error))
+      .finally(() => {
+        this.#runs.delete(hold);
+        this.#lastWork = performance.now();
+        seat.leave();
+      });
+    this.#runs.set(hold, work);
   }
 
   /**
@@ -180,15 +188,13 @@ export class Serving {
       });
     });
     const outcome = await done;
-    (async () => onEnd?.({ runId, threadId, ...outcome }))().catch((error) =>
-      console.error("runlog: onEnd failed:", error),
-    );
+    const callOnEnd = async () => onEnd?.({ runId, threadId, ...outcome });
+    callOnEnd().catch((error) => console.error("runlog: onEnd failed:", error));
     // The log may not have the text of this error, so nobody would see it.
     if (!onEnd && outcome.error && (outcome.status === "released" || outcome.status === "failed")) {
-      console.error(
-        `runlog: ${hasCode(outcome.error, "steps_diverged") && outcome.status === "released" ? `this host gives run ${runId} back` : `run ${runId} failed`}:`,
-        outcome.error,
-      );
+      const wasGivenBack = hasCode(outcome.error, "steps_diverged") && outcome.status === "released";
+      const what = wasGivenBack ? `this host gives run ${runId} back` : `run ${runId} failed`;
+      console.error(`runlog: ${what}:`, outcome.error);
     }
   }
 }

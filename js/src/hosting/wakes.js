@@ -35,15 +35,12 @@ export async function respond(work) {
   try {
     return Response.json({ runs: await work() });
   } catch (error) {
-    const { status, message } =
-      error instanceof Refusal
-        ? error
-        : {
-            status: 503,
-            message: `the host cannot work: ${error instanceof RunlogError ? error.code : "see its log"}`,
-          };
-    if (status !== 405) console.error("runlog: a wake is refused:", error instanceof Refusal ? message : error);
-    return Response.json({ error: message }, { status, headers: status === 405 ? { Allow: "POST" } : {} });
+    const isRejection = error instanceof Refusal;
+    const cause = error instanceof RunlogError ? error.code : "see its log";
+    const { status, message } = isRejection ? error : { status: 503, message: `the host cannot work: ${cause}` };
+    if (status === 405) return Response.json({ error: message }, { status, headers: { Allow: "POST" } });
+    console.error("runlog: a wake is refused:", isRejection ? message : error);
+    return Response.json({ error: message }, { status });
   }
 }
 
@@ -80,22 +77,14 @@ export class Wakes {
    */
   async take(request, served, signal) {
     if (request.method !== "POST") throw new Refusal(405, "a wake is a POST request");
-    const {
-      t = "",
-      kid,
-      ed25519,
-    } = Object.fromEntries(
-      (request.headers.get("Webhook-Signature") ?? "").split(",").map((part) => part.trim().split("=")),
-    );
-    if (!/^\d{1,12}$/.test(t) || !kid || !/^[\w-]{86}$/.test(ed25519))
-      throw new Refusal(401, "the request has no valid header Webhook-Signature");
-    if (Math.abs(Date.now() - t * 1000) > toleranceMs)
+    const { timestamp, kid, ed25519 } = signatureOf(request);
+    const signedAt = timestamp * 1000;
+    if (Math.abs(Date.now() - signedAt) > toleranceMs)
       throw new Refusal(401, "the signature is more than five minutes from the time of this host");
     const body = await textOf(request);
-    const signed = `${t}.${body}`;
-    const key = await crypto.subtle.importKey("raw", bytesOf(await this.#keyOf(kid, signal)), "Ed25519", false, [
-      "verify",
-    ]);
+    const signed = `${timestamp}.${body}`;
+    const publicKey = bytesOf(await this.#keyOf(kid, signal));
+    const key = await crypto.subtle.importKey("raw", publicKey, "Ed25519", false, ["verify"]);
     if (!(await crypto.subtle.verify("Ed25519", key, bytesOf(ed25519), new TextEncoder().encode(signed)))) {
       throw new Refusal(401, "the signature does not fit the body. Give the handler the body as it has arrived");
     }
@@ -103,7 +92,7 @@ export class Wakes {
     await this.#level.need(jobsLevel, "handler", signal); // an older leader ends the request after 10 s
     for (const [other, until] of this.#taken) if (until < Date.now()) this.#taken.delete(other);
     if (this.#taken.has(signed)) throw new Refusal(409, "this process has taken the same request before");
-    this.#taken.set(signed, t * 1000 + toleranceMs);
+    this.#taken.set(signed, signedAt + toleranceMs);
   }
 
   /**
@@ -114,15 +103,26 @@ export class Wakes {
   async #keyOf(kid, signal) {
     const find = () => this.#keys.find((key) => key.kid === kid)?.x;
     if (!find() && performance.now() > this.#readAt + rereadMs) {
-      ({ keys: this.#keys } = await this.#nodes.json("/v1/stream/__ds/jwks.json", {
-        signal,
-        attemptMs: 3000,
-        patienceMs: 10_000,
-      }));
+      const init = { signal, attemptMs: 3000, patienceMs: 10_000 };
+      const { keys } = await this.#nodes.json("/v1/stream/__ds/jwks.json", init);
+      this.#keys = keys;
       this.#readAt = performance.now();
     }
     return find() ?? Promise.reject(new Refusal(401, "the signature is not from the cluster of this client"));
   }
+}
+
+/**
+ * Parses the header Webhook-Signature, which has the form `t=SECONDS,kid=KEY_ID,ed25519=SIGNATURE`.
+ * @param {Request} request
+ */
+function signatureOf(request) {
+  const parts = (request.headers.get("Webhook-Signature") ?? "").split(",");
+  const { t: timestamp = "", kid, ed25519 } = Object.fromEntries(parts.map((part) => part.trim().split("=")));
+  // The 64 bytes of a signature have 86 characters in base64url.
+  if (!/^\d{1,12}$/.test(timestamp) || !kid || !/^[\w-]{86}$/.test(ed25519))
+    throw new Refusal(401, "the request has no valid header Webhook-Signature");
+  return { timestamp, kid, ed25519 };
 }
 
 /**
@@ -150,9 +150,11 @@ async function textOf(request) {
   const reader = request.body?.getReader();
   const decoder = new TextDecoder();
   let text = "";
-  for (let part; reader && !(part = await reader.read()).done;) {
-    if ((text += decoder.decode(part.value, { stream: true })).length > maxBytes)
-      throw new Refusal(413, "the request is too large for a wake");
+  while (reader) {
+    const { done, value } = await reader.read();
+    if (done) break;
+    text += decoder.decode(value, { stream: true });
+    if (text.length > maxBytes) throw new Refusal(413, "the request is too large for a wake");
   }
   return text + decoder.decode();
 }

@@ -49,7 +49,7 @@ export class Cancels {
     if (this.#holds.has(hold)) return;
     this.#holds.set(hold, performance.now());
     // The cancel can be faster than the response that gives the run to this process.
-    if (this.#known.get(hold.runId)?.epoch === hold.epoch) hold.stop(cancelled(hold.runId));
+    this.#stopIfCancelled(hold);
     this.#plan(delayMs);
   }
 
@@ -63,15 +63,24 @@ export class Cancels {
     if (this.#holds.size === 0) this.#request?.abort();
   }
 
-  /** @param {number} ms */
+  /** @param {Hold} hold */
+  #stopIfCancelled(hold) {
+    if (this.#known.get(hold.runId)?.epoch === hold.epoch) hold.stop(cancelled(hold.runId));
+  }
+
+  /**
+   * Schedules the next poll, unless one is scheduled or in progress.
+   * @param {number} ms
+   */
   #plan(ms) {
     if (this.#timer || this.#request || this.#holds.size === 0) return;
     this.#timer = setTimeout(async () => {
       this.#timer = undefined;
-      const [oldest = 0] = this.#holds.values();
-      const leftMs = oldest + delayMs - performance.now();
+      const [oldestSince = 0] = this.#holds.values();
+      const leftMs = oldestSince + delayMs - performance.now();
       if (this.#holds.size === 0 || leftMs > 1) return this.#plan(leftMs);
-      const pauseMs = await this.#ask((this.#request = new AbortController()).signal);
+      this.#request = new AbortController();
+      const pauseMs = await this.#ask(this.#request.signal);
       this.#request = undefined;
       this.#plan(pauseMs);
     }, ms);
@@ -95,8 +104,7 @@ export class Cancels {
         repeat: isRepeated,
       });
       for (const { runId, epoch } of runs) this.#known.set(runId, { epoch, until: performance.now() + knownMs });
-      for (const hold of this.#holds.keys())
-        if (this.#known.get(hold.runId)?.epoch === hold.epoch) hold.stop(cancelled(hold.runId));
+      for (const hold of this.#holds.keys()) this.#stopIfCancelled(hold);
       return runs.length > 0 ? 0 : delayMs;
     } catch {
       return signal.aborted ? delayMs : afterRejectionMs;

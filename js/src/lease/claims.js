@@ -105,16 +105,9 @@ export class Claims {
     const key = crypto.randomUUID();
     this.#hasClaimed = true;
     try {
-      const runs = await this.#unlessHurried(
-        key,
-        max,
-        this.#send(key, max, waitMs, {
-          signal,
-          patienceMs: Infinity,
-          attemptMs: Math.max(waitMs, 5000) + 2000,
-          polls: true,
-        }),
-      );
+      const attemptMs = Math.max(waitMs, 5000) + 2000;
+      const claim = this.#send(key, max, waitMs, { signal, patienceMs: Infinity, attemptMs, polls: true });
+      const runs = await this.#unlessHurried(key, max, claim);
       this.portion = Math.min(Math.max(fewRuns, Math.floor(runs.length * 1.5)), maxRuns);
       return runs;
     } catch (error) {
@@ -157,15 +150,23 @@ export class Claims {
     const answered = new AbortController();
     /** @type {Claimed[]} */
     const runs = [];
-    const repeat = async () => {
-      for (; !answered.signal.aborted; await pause(50, answered.signal)) runs.push(...(await this.#repeat(key)));
+    const retryUntilResponse = async () => {
+      while (!answered.signal.aborted) {
+        runs.push(...(await this.#repeat(key)));
+        await pause(50, answered.signal);
+      }
     };
     /** @type {Promise<void> | undefined} */
-    let repeating;
-    this.hurry = max === 0 ? undefined : () => void (repeating ??= repeat());
+    let retrying;
+    const hurry = () => {
+      retrying ??= retryUntilResponse();
+    };
+    this.hurry = max === 0 ? undefined : hurry;
     runs.push(...(await claim.finally(() => answered.abort())));
-    await repeating;
-    return [...new Map(runs.map((run) => [run.runId, run])).values()];
+    await retrying;
+    // The claim and its retries return the same runs.
+    const runsById = new Map(runs.map((run) => [run.runId, run]));
+    return [...runsById.values()];
   }
 
   /**
@@ -190,19 +191,13 @@ export class Claims {
     const sentAt = performance.now();
     const short = this.#aboveChars ? `&summarized=true&aboveChars=${this.#aboveChars}` : "";
     const path = `/v1/claims?instance=${this.#instance}&confirmed=${confirmed}&messageBytes=${messageBytes}${short}`;
-    const {
-      runs,
-      expired,
-      confirmation,
-      waitedMs = 0,
-      stayMs,
-      ...reading
-    } = await this.#nodes.json(path, {
+    const response = await this.#nodes.json(path, {
       ...init,
       method: "POST",
       headers: { "Idempotency-Key": key },
       json: { ...this.#wanted, max, waitMs },
     });
+    const { runs, expired, confirmation, waitedMs = 0, stayMs, ...reading } = response;
     if (confirmation) {
       const own = expired.filter(this.#isOwn);
       if (!(await this.#renew(own, init.signal))) return [];

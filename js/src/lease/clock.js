@@ -78,12 +78,11 @@ export class Clock {
    * @param {number} time
    */
   fromWall(time) {
-    const setBack = this.#origin + performance.now() - Date.now();
-    return (
-      time +
-      this.#skipped +
-      (Math.abs(setBack) > (this.canSkip ? toleranceInTestsMs : toleranceMs) ? Math.floor(setBack) : 0)
-    );
+    // How far somebody has set the wall clock back since this clock was created.
+    const setBackMs = this.#origin + performance.now() - Date.now();
+    const tolerance = this.canSkip ? toleranceInTestsMs : toleranceMs;
+    const correction = Math.abs(setBackMs) > tolerance ? Math.floor(setBackMs) : 0;
+    return time + this.#skipped + correction;
   }
 
   /**
@@ -119,7 +118,11 @@ export class Clock {
   fromRecord(until, stamp) {
     if (!stamp || !this.stamp) return until;
     const shift = stamp.skew - this.#skew;
-    return until + (shift < 0 ? Math.min(0, shift + Math.max(0, this.stamp.leaps - stamp.leaps)) : shift);
+    if (shift < 0) {
+      const leapsSince = Math.max(0, this.stamp.leaps - stamp.leaps);
+      return until + Math.min(0, shift + leapsSince);
+    }
+    return until + shift;
   }
 
   /**
@@ -128,10 +131,9 @@ export class Clock {
    * @param {string | undefined} expiresAt in ISO 8601
    */
   expiry(expiresAt) {
-    const ms = this.#ahead === undefined ? this.#skipped : this.fromWall(this.#ahead);
-    const converted = new Date(Date.parse(expiresAt ?? "") + ms);
-    return (ms > latencyMs || this.#skipped > 0) && !Number.isNaN(converted.getTime())
-      ? converted.toISOString()
-      : expiresAt;
+    const shiftMs = this.#ahead === undefined ? this.#skipped : this.fromWall(this.#ahead);
+    const converted = new Date(Date.parse(expiresAt ?? "") + shiftMs);
+    const needsShift = shiftMs > latencyMs || this.#skipped > 0;
+    return needsShift && !Number.isNaN(converted.getTime()) ? converted.toISOString() : expiresAt;
   }
 }

@@ -45,31 +45,32 @@ export class Seats {
 
   /** Assigns a reserved slot to a run. The run frees it with `leave`, and waits for a slot again with `take`. */
   seat() {
-    let seated = true;
+    let hasSlot = true;
     let admit = () => {};
-    return {
-      leave: () => {
-        this.#returning.delete(admit);
-        if (!seated) return;
-        seated = false;
-        this.giveBack(1);
-      },
-      /** @param {AbortSignal} signal */
-      take: (signal) =>
-        unlessAborted(
-          new Promise((resolve) => {
-            signal.throwIfAborted();
-            admit = () => {
-              this.free--;
-              resolve((seated = true));
-            };
-            if (this.free > 0) return admit();
-            this.#returning.add(admit);
-            this.#events.onLack();
-          }),
-          signal,
-        ),
+    const leave = () => {
+      this.#returning.delete(admit);
+      if (!hasSlot) return;
+      hasSlot = false;
+      this.giveBack(1);
     };
+    const take = (/** @type {AbortSignal} */ signal) => {
+      const admitted = new Promise((resolve) => {
+        signal.throwIfAborted();
+        admit = () => {
+          this.free--;
+          hasSlot = true;
+          resolve(true);
+        };
+        if (this.free > 0) {
+          admit();
+        } else {
+          this.#returning.add(admit);
+          this.#events.onLack();
+        }
+      });
+      return unlessAborted(admitted, signal);
+    };
+    return { leave, take };
   }
 }
 

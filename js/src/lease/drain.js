@@ -17,11 +17,14 @@ const firstProbeMs = 500;
  * @param {AbortSignal} signal
  */
 export async function avoidSilentNodes(nodes, signal) {
-  let ms = firstProbeMs;
-  for (await pause(betweenProbesMs, signal); !signal.aborted; await pause(betweenProbesMs, signal)) {
+  let timeoutMs = firstProbeMs;
+  for (;;) {
+    await pause(betweenProbesMs, signal);
+    if (signal.aborted) return;
     const began = performance.now();
-    const isAllSilent = await nodes.probe(ms, signal);
-    if (performance.now() - began > 0.9 * ms) ms *= isAllSilent ? 2 : 1.25;
+    const isAllSilent = await nodes.probe(timeoutMs, signal);
+    const hasTimedOut = performance.now() - began > 0.9 * timeoutMs;
+    if (hasTimedOut) timeoutMs *= isAllSilent ? 2 : 1.25;
   }
 }
 
@@ -34,7 +37,8 @@ export async function avoidSilentNodes(nodes, signal) {
  */
 export async function endsInTime(requests, leftMs, unreleased) {
   if (await settlesWithin(requests, leftMs)) return true;
-  for (let before = Infinity; unreleased() < before;) {
+  let before = Infinity;
+  while (unreleased() < before) {
     before = unreleased();
     if (await settlesWithin(requests, lastRequestsMs)) return true;
   }

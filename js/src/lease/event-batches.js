@@ -7,6 +7,8 @@ const batchBytes = 900_000;
 /** The largest append that a node takes: a tool result of 16 MiB with its ids, and 1 MiB beside it. */
 const eventBytes = (16 << 20) + (3 << 10);
 const besideBytes = 1 << 20;
+/** A character of a JavaScript string has at most this many bytes in UTF-8. */
+const maxBytesPerChar = 3;
 
 /**
  * Returns an event as JSON. Callers do this at once, because an agent may modify an event after it has sent it.
@@ -53,7 +55,8 @@ export function checkOneAppend(events) {
     new RunlogError("too_large", `the events of a step must fit into one append, but ${what}`);
   if (events.length > batchEvents)
     throw tooLarge(`there are ${events.length} of them, and the limit is ${batchEvents}`);
-  if (3 * events.reduce((chars, event) => chars + event.length, 0) <= besideBytes) return events;
+  const chars = events.reduce((sum, event) => sum + event.length, 0);
+  if (maxBytesPerChar * chars <= besideBytes) return events;
   const [largest, ...others] = events.map((event) => new TextEncoder().encode(event).length).sort((a, b) => b - a);
   if (largest > eventBytes) throw tooLarge(`one has ${largest} bytes of JSON, and the limit is 16 MiB`);
   if (others.reduce((sum, bytes) => sum + bytes, 0) > besideBytes)
@@ -65,4 +68,4 @@ export function checkOneAppend(events) {
  * Returns the size of a text in UTF-8. For a short text, a cheap upper bound is enough.
  * @param {string} text
  */
-const bytesOf = (text) => (text.length < 1000 ? 3 * text.length : new TextEncoder().encode(text).length);
+const bytesOf = (text) => (text.length < 1000 ? maxBytesPerChar * text.length : new TextEncoder().encode(text).length);

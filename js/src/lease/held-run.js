@@ -33,6 +33,8 @@ const producer = "runlog-js";
 const lookMs = 500;
 /** How long the end of a run waits for the functions of its steps. A cancel has the same default. */
 const endWithinMs = 10_000;
+/** The timeout of the requests that follow the end of the work, such as the release. */
+const lastRequestMs = 5000;
 
 /** A run whose lease this process has. It appends events in order and exactly once, even if responses get lost. */
 export class Hold {
@@ -49,8 +51,10 @@ export class Hold {
    * Settles after the last queued write. The writes of a run follow one another.
    * @type {Promise<unknown>}
    */
-  #last = Promise.resolve(); // the requests of a hold follow one another
-  #requests = 0; // that wait or run
+  #last = Promise.resolve();
+  /** The number of writes that wait or are in progress. */
+  #requests = 0;
+  /** The producer number of the next append. */
   #sequence = 0;
   /** When the newest request was sent whose response has confirmed the lease. */
   #confirmedAt;
@@ -164,7 +168,7 @@ export class Hold {
 
   /** The options of the requests that follow the end of the work. */
   get lastRequest() {
-    return { signal: this.#abandon.signal, patienceMs: 5000, attemptMs: 5000, urgent: true };
+    return { signal: this.#abandon.signal, patienceMs: lastRequestMs, attemptMs: lastRequestMs, urgent: true };
   }
 
   /** Aborts the requests that follow the end of the work, because the time of a drain is over. */
@@ -234,10 +238,8 @@ export class Hold {
       (run) => run.endWaits?.includes(status) && returned,
     );
     this.awaitsFunctions = this.signal.aborted;
-    await settlesWithin(
-      unlessAborted(Promise.race([returned, waited]), this.awaitsFunctions ? this.#mayEnd.signal : this.signal),
-      endWithinMs,
-    );
+    const signal = this.awaitsFunctions ? this.#mayEnd.signal : this.signal;
+    await settlesWithin(unlessAborted(Promise.race([returned, waited]), signal), endWithinMs);
     over.abort();
   }
 
@@ -280,21 +282,20 @@ export class Hold {
   async release(takeoverMs = this.takeoverMs) {
     this.over = true;
     const init = { headers: { "Run-Epoch": String(this.epoch) }, ...this.lastRequest };
-    // If this request fails, the lease expires, and the cluster counts a takeover.
-    if (this.wake)
-      return void (await this.#nodes.json(runPath(this.runId, "/wait"), {
-        ...init,
-        method: "POST",
-        json: this.wake,
-        patienceMs: Math.max(this.leaseMs, 5000),
-      }));
+    if (this.wake) {
+      // If this request fails, the lease expires, and the cluster counts a takeover. So it is retried for longer.
+      const patienceMs = Math.max(this.leaseMs, lastRequestMs);
+      await this.#nodes.json(runPath(this.runId, "/wait"), { ...init, method: "POST", json: this.wake, patienceMs });
+      return;
+    }
     await this.#storeLast();
     await this.#nodes.json(runPath(this.runId, `/lease?takeoverMs=${takeoverMs}`), { ...init, method: "DELETE" });
   }
 
   /** Appends the events of `onRelease`, once. It ignores a failure, because the release matters more. */
   #storeLast() {
-    return (this.#farewell ??= this.appendLast(this.onRelease?.() ?? []).catch(() => {})); // the release matters more
+    this.#farewell ??= this.appendLast(this.onRelease?.() ?? []).catch(() => {});
+    return this.#farewell;
   }
 
   /**
@@ -371,7 +372,9 @@ export class Hold {
   #inOrder(work) {
     this.#requests++;
     const done = this.#last.then(work);
-    const over = () => this.#requests--;
+    const over = () => {
+      this.#requests--;
+    };
     this.#last = done.then(over, over);
     return done;
   }

@@ -26,6 +26,8 @@ const held = (processWide[Symbol.for("@runlog/client/1/held")] ??= new Set());
 
 /** An acquisition takes no longer than this and its `waitMs`, unless the platform has ended its request. */
 const acquiringMs = 90_000;
+/** The time between two checks of a run that somebody else holds. */
+const pollMs = 100;
 
 /** Reports whether a run that this process holds is available for another use. The owner of a lock may also write. */
 const free = (/** @type {Hold} */ hold, /** @type {Use} */ use) =>
@@ -64,7 +66,8 @@ export class Leases {
    * values while a module loads, and all copies of a snapshot would get the same name.
    */
   get holder() {
-    return (this.#holder ??= `js-${crypto.randomUUID()}`);
+    this.#holder ??= `js-${crypto.randomUUID()}`;
+    return this.#holder;
   }
 
   /** The runs that this client holds. */
@@ -116,12 +119,15 @@ export class Leases {
    * @param {import("./concurrency-slots.js").Seat} seat
    * @param {Upkeep} upkeep
    */
-  adopt({ runId, threadId, epoch, tail, askedAt, retryOf, firstRunId, createdBy, scheduledAt, ...run }, seat, upkeep) {
+  adopt(run, seat, upkeep) {
+    const { runId, threadId, epoch, tail, askedAt, retryOf, firstRunId, createdBy, scheduledAt } = run;
     const { holder } = this;
     const { leaseMs } = this.#defaults;
     const older = holdOf(runId, holder);
-    older?.stop(new RunlogError("fenced", `this process has got run ${runId} again, after its lease had expired`));
-    if (older) drop(older);
+    if (older) {
+      older.stop(new RunlogError("fenced", `this process has got run ${runId} again, after its lease had expired`));
+      drop(older);
+    }
     const takeoverMs = Math.max(run.takeoverMs, this.#defaults.takeoverMs);
     const blank = !retryOf && run.records?.length === 0 && run.earlier?.length === 0;
     const claim = {
@@ -170,12 +176,16 @@ export class Leases {
     const upkeep = this.upkeep();
     // Without an id, the cluster creates a new run, so nobody else can hold it.
     if (runId === undefined) return this.#keep(await this.#create(wanted, upkeep), use, upkeep);
-    for (let other; (other = this.#acquiring.get(runId)) && Date.now() < other.until;)
+    for (;;) {
+      const other = this.#acquiring.get(runId);
+      if (!other || Date.now() >= other.until) break;
       await settlesWithin(other.over, other.until - Date.now());
-    const hold = this.#acquire({ ...wanted, runId }, use, upkeep);
+    }
+    const acquisition = this.#acquire({ ...wanted, runId }, use, upkeep);
     const until = isBoundToRequests() ? Date.now() + (wanted.waitMs ?? 0) + acquiringMs : Infinity;
-    this.#acquiring.set(runId, { over: hold.catch(() => {}).then(() => this.#acquiring.delete(runId)), until });
-    return hold;
+    const over = acquisition.catch(() => {}).then(() => this.#acquiring.delete(runId));
+    this.#acquiring.set(runId, { over, until });
+    return acquisition;
   }
 
   /**
@@ -230,7 +240,10 @@ export class Leases {
       const hold = new Hold(this.#nodes, upkeep.appends, { ...run, createdBy, holder, leaseMs, takeoverMs, askedAt });
       // Without a claim, step records do not relate their times to the log. So the clock of each such host includes all
       // the time by which tests have advanced the cluster's.
-      if (run.skippedMs !== undefined) (hold.clock = new Clock({ skippedMs: 0 })).skipTo(run.skippedMs);
+      if (run.skippedMs !== undefined) {
+        hold.clock = new Clock({ skippedMs: 0 });
+        hold.clock.skipTo(run.skippedMs);
+      }
       return hold;
     } catch (error) {
       // A run that is taken over keeps its thread.
@@ -248,8 +261,9 @@ export class Leases {
    * @param {AbortSignal | undefined} signal
    */
   async #wait(runId, ms, here, use, signal) {
-    for (const end = Date.now() + ms; Date.now() < end;) {
-      await pause(Math.min(100, end - Date.now()), signal);
+    const end = Date.now() + ms;
+    while (Date.now() < end) {
+      await pause(Math.min(pollMs, end - Date.now()), signal);
       signal?.throwIfAborted();
       if (here) {
         if (dropIfOrphan(here) || here.over || free(here, use)) return;

@@ -37,7 +37,8 @@ export class Upkeep {
   #skips;
   /** @type {Timer | undefined} */
   #timer;
-  #due = 0; // when the timer fires
+  /** When the timer of the next renewal fires. */
+  #due = 0;
 
   /**
    * @param {Nodes} nodes
@@ -82,7 +83,8 @@ export class Upkeep {
     clearTimeout(this.#timer);
     this.#due = due;
     this.#timer = this.#after(ms, async () => {
-      const watch = this.#after(ms, () => {}); // the event loop can also block during the request
+      // This timer only warns, because the event loop can also block during the request.
+      const watch = this.#after(ms, () => {});
       await this.#renew(ms);
       clearTimeout(watch);
       this.#timer = undefined;
@@ -123,13 +125,13 @@ export class Upkeep {
         json: { holder: this.#keeper.holder, runs: holds.map(({ runId, epoch }) => ({ runId, epoch })) },
       });
       for (const [i, run] of runs.entries()) {
-        if (run.ok) holds[i].confirm?.(sentAt); // the hold can be from an older copy of this package
-        if (run.cancelRequested) holds[i].stop(cancelled(run.runId));
-        // The append may have ended the run. Its answer tells.
-        if (run.code === "run_ended" && holds[i].writes) continue;
-        if (!run.ok)
-          holds[i].stop(new RunlogError(run.code, `this process no longer has run ${run.runId}: ${run.code}`));
-        if (holds[i].signal.aborted && holds[i].use === "idle") this.#keeper.drop(holds[i]);
+        const hold = holds[i];
+        if (run.ok) hold.confirm?.(sentAt); // it can be from an older copy of this package
+        if (run.cancelRequested) hold.stop(cancelled(run.runId));
+        // An append in progress may have ended the run. Its response will tell.
+        if (run.code === "run_ended" && hold.writes) continue;
+        if (!run.ok) hold.stop(new RunlogError(run.code, `this process no longer has run ${run.runId}: ${run.code}`));
+        if (hold.signal.aborted && hold.use === "idle") this.#keeper.drop(hold);
       }
     } catch {} // the next renewal follows
   }

@@ -26,8 +26,11 @@ export class Skips {
   /** @param {Hold} hold */
   watch(hold) {
     this.#holds.add(hold);
-    hold.clock.skipTo(this.#skippedMs); // the skip can be faster than the answer that gives the run to this process
-    if (!this.#following) void this.#follow((this.#following = new AbortController()).signal);
+    // The clock can have advanced before the response that gives the run to this process.
+    hold.clock.skipTo(this.#skippedMs);
+    if (this.#following) return;
+    this.#following = new AbortController();
+    void this.#follow(this.#following.signal);
   }
 
   /**
@@ -43,7 +46,8 @@ export class Skips {
 
   /** @param {AbortSignal} signal */
   async #follow(signal) {
-    for (let round = 0; !signal.aborted;) {
+    let round = 0;
+    while (!signal.aborted) {
       const waiting = [...this.#holds]
         .filter(({ waits }) => waits?.rests)
         .map(({ runId, epoch }) => ({ runId, epoch }));
@@ -56,7 +60,9 @@ export class Skips {
           once: true,
           attemptMs: waitMs + 10_000,
         };
-        ({ round, skippedMs: this.#skippedMs } = await this.#nodes.json("/v1/test/clock", init));
+        const response = await this.#nodes.json("/v1/test/clock", init);
+        round = response.round;
+        this.#skippedMs = response.skippedMs;
       } catch {
         await pause(500, signal);
       }

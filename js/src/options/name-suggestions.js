@@ -50,7 +50,13 @@ function isWithin(slips, a, b) {
   if (slips === 0 || Math.abs(a.length - b.length) > slips) return false;
   let at = 0;
   while (a[at] === b[at]) at++;
-  const after = (/** @type {number} */ i, /** @type {number} */ j) =>
-    isWithin(slips - 1, a.slice(at + i), b.slice(at + j));
-  return after(1, 0) || after(0, 1) || after(1, 1) || (a[at] === b[at + 1] && a[at + 1] === b[at] && after(2, 2));
+  const matchesAfterSkipping = (/** @type {number} */ inA, /** @type {number} */ inB) =>
+    isWithin(slips - 1, a.slice(at + inA), b.slice(at + inB));
+  const isSwapped = a[at] === b[at + 1] && a[at + 1] === b[at];
+  return (
+    matchesAfterSkipping(1, 0) || // a letter is missing
+    matchesAfterSkipping(0, 1) || // a letter is added
+    matchesAfterSkipping(1, 1) || // a letter is wrong
+    (isSwapped && matchesAfterSkipping(2, 2))
+  );
 }

@@ -315,7 +315,8 @@ function unknownIn(taker, options) {
  */
 function complaint(taker, name) {
   const advice = adviceFor(taker, name);
-  return `${taker} has no option ${JSON.stringify(name)}. ${advice ? `Use ${advice}` : `It takes only ${listOf(optionNames[taker])}`}`;
+  const remedy = advice ? `Use ${advice}` : `It takes only ${listOf(optionNames[taker])}`;
+  return `${taker} has no option ${JSON.stringify(name)}. ${remedy}`;
 }
 
 /**

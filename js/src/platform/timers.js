@@ -60,8 +60,18 @@ let waiting = 0;
  * @param {() => void} callback
  */
 export function afterTurn(callback) {
-  if (setImmediate) return void (waiting++, setImmediate(() => (waiting--, callback())));
-  if (!MessageChannel) return void setTimeout(callback);
+  if (setImmediate) {
+    waiting++;
+    setImmediate(() => {
+      waiting--;
+      callback();
+    });
+    return;
+  }
+  if (!MessageChannel) {
+    setTimeout(callback);
+    return;
+  }
   const { port1, port2 } = new MessageChannel();
   port1.onmessage = () => {
     port1.close();
@@ -98,6 +108,8 @@ export function quickTurns(callback) {
   return () => {
     if (!setImmediate || (spare > 0 && waiting > 0)) return afterTurn(callback); // it must overtake no other callback
     isDue = true;
-    if (spare === 0) for (; spare < turnsInRound; spare++) setImmediate(fire);
+    if (spare > 0) return;
+    spare = turnsInRound;
+    for (let i = 0; i < turnsInRound; i++) setImmediate(fire);
   };
 }

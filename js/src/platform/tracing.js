@@ -75,7 +75,8 @@ export class Spans {
     if (!this.#trace) return work();
     const number = (this.#begun.get(step) ?? 0) + 1;
     this.#begun.set(step, number);
-    return this.#inside([number, this.#run.epoch, step, this.#run.runId].join("\0"), work);
+    const spanName = [number, this.#run.epoch, step, this.#run.runId].join("\0");
+    return this.#inside(spanName, work);
   }
 
   /**
