@@ -2,37 +2,37 @@
 // records the steps or the events of an agent, serves queued runs, and takes over runs whose host has died.
 import { agentOf, defineAgent, isDeclared } from "./src/client/typed-agent.js";
 import { PageClient } from "./src/client/frontend-client.js";
-import { readQuestion } from "./src/cluster/history.js";
+import { readRunHistory } from "./src/cluster/history.js";
 import { RunlogError } from "./src/errors.js";
 import { Claims } from "./src/lease/claims.js";
 import { avoidSilentNodes, endsInTime } from "./src/lease/drain.js";
-import { givenUp } from "./src/lease/held-run.js";
-import { Leases, drop } from "./src/lease/leases.js";
+import { givenUpError } from "./src/lease/held-run.js";
+import { Leases, dropHeldRun } from "./src/lease/leases.js";
 import { check } from "./src/hosting/replay-check.js";
 import { recordRun } from "./src/hosting/record-run.js";
-import { Serving } from "./src/hosting/serve.js";
+import { ServeLoop } from "./src/hosting/serve.js";
 import { checkSummarize } from "./src/hosting/summarize-option.js";
-import { Refusal, Wakes, respond, tooLate } from "./src/hosting/wakes.js";
-import { checkCount, checkDuration, checkTakeover, flagOf, wrong } from "./src/options/value-checks.js";
+import { Refusal, WakeVerifier, respond, tooLateError } from "./src/hosting/wakes.js";
+import { checkCount, checkDuration, checkTakeover, flagOf, optionError } from "./src/options/value-checks.js";
 import { checkOptions, warnOfOptions } from "./src/options/option-names.js";
 import { pause, settlesWithin } from "./src/platform/timers.js";
-import { onAbort, shared } from "./src/platform/abort-signals.js";
+import { onAbort, sharedSignal } from "./src/platform/abort-signals.js";
 import { currentRun } from "./src/runtime/async-context.js";
 import { StepFailed, StepInterrupted } from "./src/steps/errors.js";
 import { PublicError } from "./src/steps/public-error.js";
 import { Steps } from "./src/steps/execution.js";
 /**
- * @import { CheckOptions, Client, HandlerOptions, Hold, Named, Options, RecordOptions, ServeContext, ServeOptions }
- *   from "./src/types.js"
+ * @import { AgentOrName, CheckOptions, Client, HandlerOptions, HeldRun, Options, RecordOptions, ServeContext,
+ *   ServeOptions } from "./src/types.js"
  */
 
 export { PublicError, RunlogError, StepFailed, StepInterrupted, currentRun, defineAgent };
 
-/** @typedef {import("./src/hosting/serve.js").Options & { prefix: string }} Served */
-/** @typedef {(context: ServeContext<any, any>) => any} Answer */
+/** @typedef {import("./src/hosting/serve.js").Options & { prefix: string }} ServingOptions */
+/** @typedef {(context: ServeContext<any, any>) => any} AgentFunction */
 
 /** A claim sends this number instead of a larger `maxTakeovers`, such as Infinity. */
-const mostTakeovers = 1_000_000;
+const maxTakeoversInClaim = 1_000_000;
 /** The default time limit of a drain. Kubernetes waits 30 s before it kills a process. */
 const defaultWithinMs = 25_000;
 /** The cluster waits this long for the response to a wake, which is the webhook that starts a serverless host. */
@@ -57,9 +57,9 @@ export class Runlog extends PageClient {
   #drained = false;
   /**
    * The calls of `serve` in progress, each with a promise for its end.
-   * @type {Map<Serving, Promise<void>>}
+   * @type {Map<ServeLoop, Promise<void>>}
    */
-  #servings = new Map();
+  #serveLoops = new Map();
   /** The number of calls of `record` that are still acquiring their run. */
   #acquiring = 0;
   /** Resolves when all calls of `close` so far have released their runs. */
@@ -105,7 +105,7 @@ export class Runlog extends PageClient {
     this.#isInvocation = urls instanceof Runlog;
     this.#root = urls instanceof Runlog ? urls : this;
     this._leases = new Leases(this._nodes, { holder, leaseMs, takeoverMs });
-    this.#wakes = new Wakes(this._nodes, this._level);
+    this.#wakes = new WakeVerifier(this._nodes, this._level);
   }
 
   get holder() {
@@ -117,10 +117,10 @@ export class Runlog extends PageClient {
    * @param {RecordOptions} [given]
    */
   async record(source, given = {}) {
-    const options = { ...given, signal: shared(given.signal) };
+    const options = { ...given, signal: sharedSignal(given.signal) };
     const { threadId, signal, onBusy } = options;
     if (["enqueue", "interrupt"].includes(onBusy ?? ""))
-      throw wrong("onBusy of record", '"allow" or "reject" (only a run of `ask` can wait)', onBusy);
+      throw optionError("onBusy of record", '"allow" or "reject" (only a run of `ask` can wait)', onBusy);
     if ("keepWaiting" in options && options.keepWaiting)
       throw new TypeError(
         "runlog: record has no keepWaiting, because no `serve` takes its runs. Use `ask`, or a long takeoverMs",
@@ -132,8 +132,8 @@ export class Runlog extends PageClient {
       const runId = options.runId ?? (await this._tenant.newRun(threadId, crypto.randomUUID(), signal));
       signal?.throwIfAborted();
       const wanted = this._tenant.sent({ ...options, runId, retries: true });
-      const hold = await this._leases.acquire(wanted);
-      return this._start(hold, source, options);
+      const heldRun = await this._leases.acquire(wanted);
+      return this._start(heldRun, source, options);
     } finally {
       this.#acquiring--;
     }
@@ -141,23 +141,23 @@ export class Runlog extends PageClient {
 
   /**
    * Calls an agent for a run whose lease this process holds, and records the run.
-   * @param {Hold} hold
+   * @param {HeldRun} heldRun
    * @param {any} source an agent, or a source of events
    * @param {RecordOptions} options
-   * @param {(steps: Steps) => Promise<object>} [more] returns further properties of the agent's context
+   * @param {(steps: Steps) => Promise<object>} [moreContext] returns further properties of the agent's context
    */
-  _start(hold, source, options, more) {
-    const unfollow = onAbort(options.signal, (cause) => hold.stop(givenUp(cause)));
-    const { epoch, takenOver, createdBy, scheduledAt, agent, metadata = {} } = hold;
+  _start(heldRun, source, options, moreContext) {
+    const stopListening = onAbort(options.signal, (cause) => heldRun.stop(givenUpError(cause)));
+    const { epoch, takenOver, createdBy, scheduledAt, agent, metadata = {} } = heldRun;
     const { runId, threadId, retryOf } = this._tenant.received({
-      runId: hold.runId,
-      threadId: hold.threadId,
-      retryOf: hold.retryOf,
+      runId: heldRun.runId,
+      threadId: heldRun.threadId,
+      retryOf: heldRun.retryOf,
     });
     // The cluster counts the takeovers of a run that a claim has assigned.
-    const maxTakeovers = hold.served ? Infinity : this.#settings.maxTakeovers;
+    const maxTakeovers = heldRun.served ? Infinity : this.#settings.maxTakeovers;
     const maxCutOffs = this.#isInvocation ? this.#settings.maxTakeovers : Infinity;
-    const steps = new Steps(this._nodes, hold, {
+    const steps = new Steps(this._nodes, heldRun, {
       input: options.input,
       maxTakeovers,
       maxCutOffs,
@@ -168,14 +168,14 @@ export class Runlog extends PageClient {
     });
     const history = (/** @type {unknown} */ caller) =>
       steps.keep(async () => {
-        const { messages, interrupts } = await readQuestion(this._nodes, hold, {
+        const { messages, interrupts } = await readRunHistory(this._nodes, heldRun, {
           input: options.input,
           forAdapter: caller === steps.approved,
         });
         return this._tenant.received({ messages: await steps.completed(messages), interrupts });
       });
     const context = {
-      signal: hold.signal,
+      signal: heldRun.signal,
       runId,
       threadId,
       epoch,
@@ -185,60 +185,61 @@ export class Runlog extends PageClient {
       scheduledAt,
       agent,
       metadata,
-      tail: hold.tail,
+      tail: heldRun.tail,
       history,
       ...steps.context(),
     };
-    const complete = async () => {
-      const moreProperties = (await more?.(steps)) ?? {};
+    const completeContext = async () => {
+      const moreProperties = (await moreContext?.(steps)) ?? {};
       // A getter may throw, so this copies the descriptors and reads no values.
       return Object.defineProperties(context, Object.getOwnPropertyDescriptors(moreProperties));
     };
-    const start = () => (typeof source === "function" ? steps.call(steps.spans.around(source), complete) : source);
+    const start = () =>
+      typeof source === "function" ? steps.call(steps.spans.around(source), completeContext) : source;
     const recordOptions = { ...options, maxCutOffs, tenant: this._tenant };
-    const done = recordRun(this._nodes, hold, steps, start, recordOptions).finally(() => {
-      unfollow();
-      drop(hold);
+    const done = recordRun(this._nodes, heldRun, steps, start, recordOptions).finally(() => {
+      stopListening();
+      dropHeldRun(heldRun);
     });
-    return { runId, threadId, epoch, takenOver, signal: hold.signal, done };
+    return { runId, threadId, epoch, takenOver, signal: heldRun.signal, done };
   }
 
   /**
-   * @param {Answer} answer
-   * @param {ServeOptions<Named>} [given]
+   * @param {AgentFunction} agent
+   * @param {ServeOptions<AgentOrName>} [given]
    */
-  async serve(answer, given = {}) {
-    await this.#serve(answer, this.#checkServing("serve", answer, given));
+  async serve(agent, given = {}) {
+    await this.#serve(agent, this.#checkServeOptions("serve", agent, given));
   }
 
   /**
-   * @param {Answer} answer
-   * @param {HandlerOptions<Named>} given
+   * @param {AgentFunction} agent
+   * @param {HandlerOptions<AgentOrName>} given
    * @returns {(request: Request) => Promise<Response>}
    */
-  handler(answer, given) {
-    const options = this.#checkServing("handler", answer, given);
+  handler(agent, given) {
+    const options = this.#checkServeOptions("handler", agent, given);
     const { workMs } = given;
     const withinMs = given.withinMs ?? defaultWithinMs;
     checkCount("workMs", workMs);
     checkDuration("withinMs", withinMs);
     if (workMs + withinMs >= longestInvocationMs)
-      throw wrong("the sum of workMs and withinMs", "less than an hour", workMs + withinMs);
+      throw optionError("the sum of workMs and withinMs", "less than an hour", workMs + withinMs);
     return async (request) => {
       if (typeof request?.headers?.get !== "function")
-        throw wrong("the argument of a handler", "a Request of the Fetch API", request?.constructor?.name);
+        throw optionError("the argument of a handler", "a Request of the Fetch API", request?.constructor?.name);
       const times = { arrivedAt: performance.now(), workMs, withinMs };
       return respond(async () => {
         const signal = AbortSignal.timeout(workMs);
         await this.#wakes
-          .take(request, options, signal)
-          .catch((error) => Promise.reject(error === signal.reason ? tooLate() : error));
+          .verify(request, options, signal)
+          .catch((error) => Promise.reject(error === signal.reason ? tooLateError() : error));
         if (this.#drained) throw new Refusal(503, "this process drains");
         // An invocation has a client of its own, so that its drain affects no other one.
         const invocation = new Runlog(this, this.#settings);
         this.#invocations.add(invocation);
         return invocation
-          .#work(answer, { ...options, idleMs: given.idleMs ?? defaultHandlerIdleMs }, times)
+          .#runInvocation(agent, { ...options, idleMs: given.idleMs ?? defaultHandlerIdleMs }, times)
           .finally(() => this.#invocations.delete(invocation));
       });
     };
@@ -247,21 +248,24 @@ export class Runlog extends PageClient {
   /**
    * Checks and returns the options that `serve` and `handler` have in common.
    * @param {"serve" | "handler"} method
-   * @param {unknown} answer
-   * @param {ServeOptions<Named>} given
-   * @returns {Served}
+   * @param {unknown} agentFunction
+   * @param {ServeOptions<AgentOrName>} given
+   * @returns {ServingOptions}
    */
-  #checkServing(method, answer, given) {
-    if (typeof answer !== "function") throw wrong(`the first argument of ${method}`, "a function", answer);
-    if (typeof given !== "object") throw wrong(`the second argument of ${method}`, "an object with options", given);
-    const { agent: named, prefix, ...options } = checkOptions(method, given);
-    const agent = agentOf(named);
-    const declared = isDeclared(named);
+  #checkServeOptions(method, agentFunction, given) {
+    if (typeof agentFunction !== "function")
+      throw optionError(`the first argument of ${method}`, "a function", agentFunction);
+    if (typeof given !== "object")
+      throw optionError(`the second argument of ${method}`, "an object with options", given);
+    const { agent: agentOption, prefix, ...options } = checkOptions(method, given);
+    const agent = agentOf(agentOption);
+    const declared = isDeclared(agentOption);
     const result = options.result ?? declared;
     const concurrency = options.concurrency ?? 1000;
     const idleMs = options.idleMs ?? Infinity;
     for (const [option, ms] of Object.entries({ leaseMs: this.#settings.leaseMs, takeoverMs: this._takeoverMs })) {
-      if (typeof ms === "number" && !Number.isFinite(ms)) throw wrong(option, "a finite number of milliseconds", ms);
+      if (typeof ms === "number" && !Number.isFinite(ms))
+        throw optionError(option, "a finite number of milliseconds", ms);
     }
     checkTakeover(options.onTakeover);
     checkSummarize(options.summarize);
@@ -271,10 +275,10 @@ export class Runlog extends PageClient {
   }
 
   /**
-   * @param {Answer} answer
-   * @param {Served} options
+   * @param {AgentFunction} agent
+   * @param {ServingOptions} options
    */
-  async #serve(answer, options) {
+  async #serve(agent, options) {
     if (this.#drained) return pause(10); // a loop around `serve` must not block the steps that still run
     const claims = new Claims(
       this._nodes,
@@ -285,14 +289,14 @@ export class Runlog extends PageClient {
         prefix: options.prefix,
         leaseMs: this.#settings.leaseMs,
         takeoverMs: this._takeoverMs,
-        maxTakeovers: Math.floor(Math.min(this.#settings.maxTakeovers, mostTakeovers)),
+        maxTakeovers: Math.floor(Math.min(this.#settings.maxTakeovers, maxTakeoversInClaim)),
       },
       (lease) => this.#worksUnder(lease),
       options.summarize?.aboveChars,
     );
-    const serving = new Serving(this.#client, claims, answer, options);
-    const ended = serving.run().finally(() => this.#servings.delete(serving));
-    this.#servings.set(serving, ended);
+    const serveLoop = new ServeLoop(this.#client, claims, agent, options);
+    const ended = serveLoop.run().finally(() => this.#serveLoops.delete(serveLoop));
+    this.#serveLoops.set(serveLoop, ended);
     await ended;
   }
 
@@ -308,18 +312,18 @@ export class Runlog extends PageClient {
   /**
    * Serves until this invocation is idle or its time is over. It returns the number of its runs when nothing is left to
    * do, because the platform can then freeze the process.
-   * @param {Answer} answer
-   * @param {Served} options
+   * @param {AgentFunction} agent
+   * @param {ServingOptions} options
    * @param {{ arrivedAt: number, workMs: number, withinMs: number }} times `arrivedAt` is from `performance.now`
    */
-  async #work(answer, { onEnd, ...options }, { arrivedAt, workMs, withinMs }) {
+  async #runInvocation(agent, { onEnd, ...options }, { arrivedAt, workMs, withinMs }) {
     const workEnd = arrivedAt + workMs;
     const drainEnd = workEnd + withinMs;
     let runCount = 0;
-    /** @type {Answer} */
+    /** @type {AgentFunction} */
     const countingAgent = (context) => {
       runCount++;
-      return answer(context);
+      return agent(context);
     };
     /**
      * What `onEnd` has returned. These can be promises, which must settle before the process is frozen.
@@ -340,17 +344,18 @@ export class Runlog extends PageClient {
     if (isIdle) await served;
     else await this.drain({ withinMs: Math.max(drainEnd - performance.now(), 0) });
     // Without runs, this invocation would have become idle if the cluster had responded to its claims.
-    if (!isIdle && runCount === 0 && options.idleMs < workMs) throw tooLate();
+    if (!isIdle && runCount === 0 && options.idleMs < workMs) throw tooLateError();
     await settlesWithin(Promise.allSettled(onEndResults), drainEnd - performance.now());
     return runCount;
   }
 
   /**
-   * @param {Answer} agent
-   * @param {CheckOptions<Named>} [given]
+   * @param {AgentFunction} agent
+   * @param {CheckOptions<AgentOrName>} [given]
    */
   async check(agent, given) {
-    if (typeof (given ?? {}) !== "object") throw wrong("the second argument of check", "an object with options", given);
+    if (typeof (given ?? {}) !== "object")
+      throw optionError("the second argument of check", "an object with options", given);
     const options = checkOptions("check", given);
     return check(this.#client, agent, {
       ...options,
@@ -361,7 +366,7 @@ export class Runlog extends PageClient {
 
   /** @param {{ withinMs?: number }} [options] */
   async drain(options = {}) {
-    if (typeof options === "number") throw wrong("the argument of drain", "an object with withinMs", options);
+    if (typeof options === "number") throw optionError("the argument of drain", "an object with withinMs", options);
     const withinMs = checkOptions("drain", options).withinMs ?? defaultWithinMs;
     checkDuration("withinMs", withinMs);
     this.#drained = true;
@@ -378,8 +383,8 @@ export class Runlog extends PageClient {
   async #drain(withinMs) {
     const draining = this.#draining;
     draining.abort();
-    for (const hold of this._leases.all) hold.onDrain?.();
-    for (const serving of this.#servings.keys()) serving.stop();
+    for (const heldRun of this._leases.all) heldRun.onDrain?.();
+    for (const serveLoop of this.#serveLoops.keys()) serveLoop.stop();
     const end = performance.now() + withinMs;
     // A call of `close` replaces `#draining`, and ends the wait.
     const wasClosed = () => draining !== this.#draining;
@@ -387,12 +392,12 @@ export class Runlog extends PageClient {
     while (!wasClosed() && hasRuns() && performance.now() < end) await pause(drainPollMs);
 
     if (this.#isInvocation) {
-      for (const hold of this._leases.all) hold.isCutOff = !hold.signal.aborted;
+      for (const heldRun of this._leases.all) heldRun.isCutOff = !heldRun.signal.aborted;
     }
     const closed = wasClosed() ? this.#closed : this.#close();
     if (await endsInTime(closed, end - performance.now(), () => this._leases.kept.length)) return;
-    for (const hold of this._leases.kept) hold.abandon?.(); // it can be from an older copy of this package
-    for (const serving of this.#servings.keys()) serving.abandon();
+    for (const heldRun of this._leases.kept) heldRun.abandon?.(); // it can be from an older copy of this package
+    for (const serveLoop of this.#serveLoops.keys()) serveLoop.abandon();
   }
 
   /** @param {unknown[]} extra */
@@ -403,13 +408,13 @@ export class Runlog extends PageClient {
 
   async #close() {
     this.#draining = new AbortController();
-    for (const serving of this.#servings.keys()) serving.stop();
-    const releases = this._leases.all.map(async (hold) => {
-      hold.stop(new RunlogError("released", "the client was closed"));
-      await hold.release().catch(() => {}); // the lease expires by itself
-      drop(hold);
+    for (const serveLoop of this.#serveLoops.keys()) serveLoop.stop();
+    const releases = this._leases.all.map(async (heldRun) => {
+      heldRun.stop(new RunlogError("released", "the client was closed"));
+      await heldRun.release().catch(() => {}); // the lease expires by itself
+      dropHeldRun(heldRun);
     });
-    const endings = [this.#closed, ...releases, ...this.#servings.values()];
+    const endings = [this.#closed, ...releases, ...this.#serveLoops.values()];
     this.#closed = Promise.allSettled(endings).then(() => {});
     await this.#closed;
   }

@@ -9,18 +9,17 @@ import { warnOnce } from "./warnings.js";
  */
 export function lossWatcher(what) {
   let hasLostGetters = false; // the parts of such an object often have getters, too
-  return (key, member) => {
-    if (typeof member !== "object" || member === null || Array.isArray(member) || ArrayBuffer.isView(member))
-      return member;
+  return (key, value) => {
+    if (typeof value !== "object" || value === null || Array.isArray(value) || ArrayBuffer.isView(value)) return value;
     const where = () => (key ? `the field ${JSON.stringify(key)} of ${what}` : what);
-    const type = emptiedTypeOf(member);
+    const type = emptiedTypeOf(value);
     if (type) {
       warnOnce(
         `${where()} has the type ${type}, whose content JSON drops. Use plain objects, arrays and texts`,
         `emptied ${type}`,
       );
     } else if (!hasLostGetters) {
-      const getters = lostGettersOf(member).join(", ");
+      const getters = lostGettersOf(value).join(", ");
       hasLostGetters = getters !== "";
       if (hasLostGetters)
         warnOnce(
@@ -28,7 +27,7 @@ export function lossWatcher(what) {
           `getters ${getters}`,
         );
     }
-    return member;
+    return value;
   };
 }
 

@@ -10,7 +10,7 @@ export const isObject = (value) => typeof value === "object" && value !== null &
  * Parses JSON. It returns undefined if the text is not JSON.
  * @param {string} text
  */
-export function parsed(text) {
+export function tryParseJson(text) {
   try {
     return JSON.parse(text);
   } catch {
@@ -22,7 +22,7 @@ export function parsed(text) {
  * Returns JSON with sorted fields, so equal values have the same text.
  * @param {unknown} value
  */
-export const canonical = (value) => JSON.stringify(value, canonicalReplacer) ?? "";
+export const canonicalJson = (value) => JSON.stringify(value, canonicalReplacer) ?? "";
 
 /**
  * @param {string} _key

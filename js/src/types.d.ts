@@ -13,12 +13,12 @@ import type {
 import type { Level } from "./cluster/levels.js";
 import type { Nodes } from "./cluster/nodes.js";
 import type { Tenant } from "./cluster/tenant.js";
-import type { Hold } from "./lease/held-run.js";
+import type { HeldRun } from "./lease/held-run.js";
 import type { Leases } from "./lease/leases.js";
 import type { Steps } from "./steps/execution.js";
 
 export type * from "../index.js";
-export type { Hold, Level, Nodes, Steps, Tenant };
+export type { HeldRun, Level, Nodes, Steps, Tenant };
 export type { Branch, Position, Thread } from "./cluster/history.js";
 export type { Init } from "./cluster/nodes.js";
 export type { Kind, Metadata } from "./events.js";
@@ -37,14 +37,14 @@ export type Json = Record<string, any>;
 export type Timer = ReturnType<typeof setTimeout>;
 
 /** An agent, or its name. */
-export type Named = string | Agent;
+export type AgentOrName = string | Agent;
 
 /** A StepRunner without the overloads that only compute types. */
 export interface PlainRunner extends Omit<StepRunner, "step" | "tool" | "call" | "defer"> {
   step(name: string, fn: (step: Step) => unknown, options?: StepOptions): Promise<any>;
   tool(callId: string, fn: (step: Step) => unknown, options?: StepOptions): Promise<any>;
-  call(name: string, input?: object, options?: CallOptions<Named>): Promise<any>;
-  defer(name: string, input?: object, options?: DeferOptions<Named>): Promise<void>;
+  call(name: string, input?: object, options?: CallOptions<AgentOrName>): Promise<any>;
+  defer(name: string, input?: object, options?: DeferOptions<AgentOrName>): Promise<void>;
 }
 
 /** A client with the parts that the modules of this package share. */
@@ -52,12 +52,14 @@ export interface Client extends Runlog {
   readonly _nodes: Nodes;
   readonly _tenant: Tenant;
   readonly _level: Level;
-  /** Calls an agent for a run whose lease this process holds. `more` returns further properties of its context. */
+  /**
+   * Calls an agent for a run whose lease this process holds. `moreContext` returns further properties of its context.
+   */
   _start(
-    hold: Hold,
+    heldRun: HeldRun,
     agent: (context: any) => unknown,
     options: RecordOptions,
-    more?: (steps: Steps) => Promise<object>,
+    moreContext?: (steps: Steps) => Promise<object>,
   ): Recording;
   readonly _leases: Leases;
 }

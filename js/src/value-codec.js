@@ -212,6 +212,6 @@ export function plainJson(what, value) {
  * @param {string} what
  * @param {unknown} value
  */
-export function warnOfEmptied(what, value) {
+export function warnOfJsonLoss(what, value) {
   JSON.stringify(value, lossWatcher(what));
 }

@@ -1,22 +1,22 @@
 // The limits of what a client keeps of threads.
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { copiesOf } from "../src/cluster/conversation-cache.js";
+import { conversationCacheOf } from "../src/cluster/conversation-cache.js";
 
 /** Returns the copies of a client whose node has one attachment. */
 function newCopies() {
   const name = "0".repeat(32);
   const node = { requests: 0, json: async () => (node.requests++, { attachments: { [name]: "file" } }) };
-  const copies = copiesOf(/** @type {any} */ (node));
+  const copies = conversationCacheOf(/** @type {any} */ (node));
   const fill = (/** @type {string} */ threadId, /** @type {number} */ megabytes) =>
-    copies.of(threadId).keep(crypto.randomUUID(), "A".repeat(megabytes << 20));
+    copies.of(threadId).addAttachment(crypto.randomUUID(), "A".repeat(megabytes << 20));
   return { copies, node, fill, marked: copies.query.split("=")[1] + name };
 }
 
 it("the copy of an endless thread begins again, and then leaves room for other threads", async () => {
   const { copies, node, fill, marked } = newCopies();
   const requestsAfter = async (/** @type {string} */ threadId) => (
-    assert.equal(await copies.of(threadId).whole(marked), "file"),
+    assert.equal(await copies.of(threadId).withAttachments(marked), "file"),
     node.requests
   );
   await requestsAfter("endless");
@@ -33,7 +33,7 @@ it("the copy of an endless thread begins again, and then leaves room for other t
 
 it("an open stream of connect keeps no copy above the limit", async () => {
   const { copies, node, fill, marked } = newCopies();
-  const { readable, writable } = copies.completing("endless", undefined);
+  const { readable, writable } = copies.attachmentsTransform("endless", undefined);
   const reader = readable.getReader();
   const writer = writable.getWriter();
   for (const requests of [1, 2]) {

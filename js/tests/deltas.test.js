@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { after, before, it } from "node:test";
 import { setImmediate as later } from "node:timers/promises";
 import { runlog } from "../index.js";
-import { Pace } from "../src/cluster/append-pacing.js";
+import { AppendPacer } from "../src/cluster/append-pacing.js";
 import { Outbox } from "../src/steps/outbox.js";
 import { eventsOf } from "./hosts.js";
 import { random, startCluster, until } from "./stage.js";
@@ -131,7 +131,7 @@ it("keeps the events that an agent returns or emits", async () => {
 
 /**
  * Returns runs that share a pace. Their appends get an answer when the test says so.
- * @param {Pace} pace
+ * @param {AppendPacer} pace
  */
 function paced(pace) {
   /** @type {{ text: string, answer: () => void, fail: (error: Error) => void }[]} */
@@ -161,7 +161,7 @@ it("lets the runs of a busy host take turns, and their text grow until then", as
     runs: [a, b, c],
     appends,
     sent,
-  } = paced(new Pace(1, 600_000));
+  } = paced(new AppendPacer(1, 600_000));
   (a.say("a"), b.say("b"), c.say("c"));
   assert.deepEqual(await sent(), ["a"]);
   (a.say("1"), b.say("2"), c.say("3"));
@@ -186,7 +186,7 @@ for (const [what, write] of Object.entries(urgent)) {
     const {
       runs: [a, b, c],
       sent,
-    } = paced(new Pace(1, 600_000));
+    } = paced(new AppendPacer(1, 600_000));
     (a.say("a"), b.say("b"));
     assert.deepEqual(await sent(), ["a"]);
     c.say("c");
@@ -196,7 +196,7 @@ for (const [what, write] of Object.entries(urgent)) {
 }
 
 it("sends the text of other runs while appends have no answer", async () => {
-  const { runs, sent } = paced(new Pace(1, 1));
+  const { runs, sent } = paced(new AppendPacer(1, 1));
   for (const run of runs) run.say("a");
   await until("three appends", async () => (await sent()).length === 3);
 });

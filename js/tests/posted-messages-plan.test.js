@@ -103,8 +103,18 @@ const cases = [
     { chat: "a ?x =x b ?x--2 c" },
   ],
   ["a call that was cut off", { log: "a ?x", status: "cancelled" }, "a ?x =x", { chat: "a ?x" }],
-  ["all open calls count", { log: "a ?x", status: "cancelled", answersCalls: "open" }, "a ?x =x", { chat: "a ?x =x" }],
-  ["the host still works", { log: "a ?x", status: "running", answersCalls: "open" }, "a ?x =x b", { chat: "a ?x b" }],
+  [
+    "all open calls count",
+    { log: "a ?x", status: "cancelled", resultsForCalls: "open" },
+    "a ?x =x",
+    { chat: "a ?x =x" },
+  ],
+  [
+    "the host still works",
+    { log: "a ?x", status: "running", resultsForCalls: "open" },
+    "a ?x =x b",
+    { chat: "a ?x b" },
+  ],
   ["a call beside an approval", { log: "a ?x ?y", pending: "x", asked: "x" }, "a ?x ?y =x =y", { chat: "a ?x ?y =y" }],
   [
     "a call that TanStack AI holds back",
@@ -186,10 +196,10 @@ function described({ repeats, unqueued, before, results, added, replaces, dismis
 
 for (const [name, given, posted, expected] of cases) {
   it(name, () => {
-    const { removesTurns = "ifShown", answersCalls = "pending", dismissesInterrupts = false, resume, shown } = given;
+    const { removesTurns = "ifShown", resultsForCalls = "pending", dismissesInterrupts = false, resume, shown } = given;
     const list = listOf({ messages: messagesOf(posted), resume }, shown);
     assert.deepEqual(
-      described(planOf(list, knownOf(given, list), { removesTurns, answersCalls, dismissesInterrupts })),
+      described(planOf(list, knownOf(given, list), { removesTurns, resultsForCalls, dismissesInterrupts })),
       expected,
     );
   });

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import { describe, it } from "node:test";
 import { runlog } from "../index.js";
-import { Appends } from "../src/cluster/append-batching.js";
+import { AppendBatcher } from "../src/cluster/append-batching.js";
 import { Nodes } from "../src/cluster/nodes.js";
 import { until } from "./stage.js";
 
@@ -51,7 +51,7 @@ const pages = {
 
 const head = { runId: "r", runEpoch: 1, producerId: "p", producerEpoch: 1, producerSeq: 0 };
 const append = (/** @type {Nodes} */ nodes, events = "[]") =>
-  new Appends(nodes).send(head, events, { signal: new AbortController().signal, patienceMs: Infinity });
+  new AppendBatcher(nodes).send(head, events, { signal: new AbortController().signal, patienceMs: Infinity });
 
 /**
  * Each use fails unless it gets the answer of the node.

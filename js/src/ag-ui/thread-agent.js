@@ -1,5 +1,5 @@
 import { HttpAgent } from "@ag-ui/client";
-import { wrong } from "../options/value-checks.js";
+import { optionError } from "../options/value-checks.js";
 import { pause } from "../platform/timers.js";
 import { abortWith } from "../platform/abort-signals.js";
 /** @import { AgentConfig, Message, RunAgentInput } from "@ag-ui/client" */
@@ -28,9 +28,9 @@ export class ThreadAgent extends HttpAgent {
    */
   constructor(log, threadId, config) {
     if (typeof log?.submit !== "function")
-      throw wrong("the first argument of ThreadAgent", "a client such as runlog(nodes)", log);
+      throw optionError("the first argument of ThreadAgent", "a client such as runlog(nodes)", log);
     if (threadId !== undefined && typeof threadId !== "string")
-      throw wrong("the second argument of ThreadAgent", "the id of a thread", threadId);
+      throw optionError("the second argument of ThreadAgent", "the id of a thread", threadId);
     super({ ...config, threadId, url: "" });
     this.log = log;
     this.subscribe({

@@ -1,7 +1,7 @@
 import { Context } from "../context/change-tracker.js";
-import { needsOf, restricted } from "../conversation/interrupt-options.js";
+import { needsOf, withNeeds } from "../conversation/interrupt-options.js";
 import { callEvents, resultEvent } from "../events.js";
-import { canonical, parsed } from "../json.js";
+import { canonicalJson, tryParseJson } from "../json.js";
 import { textOf } from "../steps/errors.js";
 import { LoopSteps } from "../steps/agent-loop-steps.js";
 import { encode } from "../value-codec.js";
@@ -81,7 +81,7 @@ export class Loop {
     const { parts, calls } = this.answer;
     const made = parts.find((part) => part.type === "tool-call" && part.toolCallId === toolCallId);
     const [before, after] = [made?.input.trim() || "{}", input].map((text) =>
-      parsed(text) === undefined ? text : canonical(parsed(text)),
+      tryParseJson(text) === undefined ? text : canonicalJson(tryParseJson(text)),
     );
     if (!made || (made.toolName === toolName && before === after)) return [];
     const mark = {
@@ -120,8 +120,7 @@ export class Loop {
     }
     await this.resultsStored;
     if (errors.length > 0) throw errors[0];
-    for (const interrupt of this.#approvals.values())
-      this.scope.note({ interrupt: restricted(interrupt, this.#needs) });
+    for (const interrupt of this.#approvals.values()) this.scope.note({ interrupt: withNeeds(interrupt, this.#needs) });
   }
 
   /** @param {any} part */

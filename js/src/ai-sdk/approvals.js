@@ -1,5 +1,5 @@
 import { asSent } from "../conversation/call-ids.js";
-import { isApprovedBy, isRestricted, refuses } from "../conversation/interrupt-options.js";
+import { isApprovedBy, isRestricted, denies } from "../conversation/interrupt-options.js";
 /** @import { History } from "../types.js" */
 
 /**
@@ -56,7 +56,7 @@ export async function withRealApprovals(messages, runId, readHistory, all, shown
     );
   };
   const content = last.content.map((/** @type {any} */ part) =>
-    isYes(part) && (refuses(part) || !isReal(part))
+    isYes(part) && (denies(part) || !isReal(part))
       ? { ...part, approved: false, reason: "Nobody who may approve this call has done so." }
       : part,
   );

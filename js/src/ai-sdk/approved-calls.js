@@ -1,7 +1,7 @@
 // How the SDK gets the calls that a run has approved. It takes them from its messages, and only if the last one has the
 // decisions.
 import { resultEvent } from "../events.js";
-import { canonical, parsed } from "../json.js";
+import { canonicalJson, tryParseJson } from "../json.js";
 import { withResults } from "../records/unfinished-steps.js";
 import { encode } from "../value-codec.js";
 import { markOf } from "./event-metadata.js";
@@ -75,7 +75,7 @@ export function isForOthers(tool, messages, { interrupt }) {
  * @param {ApprovedCall} call
  */
 export function inputsOf(call) {
-  const sent = parsed(call.arguments) ?? {};
+  const sent = tryParseJson(call.arguments) ?? {};
   const { input = sent, inputSchemaInput = sent } = markOf(call.interrupt);
   return [input, inputSchemaInput];
 }
@@ -115,7 +115,7 @@ export function checkGivenCall(approved, call, messages) {
   const { request, made, isDue } = partsFor(messages, call);
   if (!isDue) return;
   for (const input of [made.input, request.inputSchemaInput ?? made.input]) {
-    const given = { name: made.toolName, input: parsed(encode(input ?? {}).json) };
+    const given = { name: made.toolName, input: tryParseJson(encode(input ?? {}).json) };
     approved.checkGiven(call, given, [...inputsOf(call), call.editedArgs]);
   }
 }
@@ -129,8 +129,9 @@ export function withCallAsShown(messages, call) {
   const { made } = partsFor(messages, call);
   const [input, inputSchemaInput] = inputsOf(call);
   if (!made) return messages;
-  const isSame = canonical(parsed(encode(made.input).json)) === canonical(input); // it can have values that JSON lacks
-  const isParsed = canonical(input) !== canonical(inputSchemaInput);
+  // It can have values that JSON lacks.
+  const isSame = canonicalJson(tryParseJson(encode(made.input).json)) === canonicalJson(input);
+  const isParsed = canonicalJson(input) !== canonicalJson(inputSchemaInput);
   return withInput(messages, call, isSame ? made.input : input, isParsed ? inputSchemaInput : undefined);
 }
 

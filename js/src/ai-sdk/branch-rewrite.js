@@ -1,10 +1,10 @@
 // The log never changes. So a conversation that a page has changed becomes a new branch.
-import { placeFor } from "../cluster/branches.js";
+import { branchPointFor } from "../cluster/branches.js";
 import { fromUIMessage, resultOf } from "./from-ui-messages.js";
 import { markOf, marked } from "./event-metadata.js";
 import { sourcedMessages } from "./ui-messages.js";
 /** @import { Branch, Nodes, Thread } from "../types.js" */
-/** @import { Place } from "../cluster/branches.js" */
+/** @import { BranchPoint } from "../cluster/branches.js" */
 
 /** Turns a branch of a thread into the conversation that a page wants. */
 export class Rewrite {
@@ -33,14 +33,14 @@ export class Rewrite {
   /**
    * Returns the input of the run that has this conversation. The run has no `place` if it only adds to the branch.
    * @param {any[]} wanted UI messages. Those that stay are the objects of `logged`
-   * @returns {Promise<{ messages: any[], place?: Place }>}
+   * @returns {Promise<{ messages: any[], place?: BranchPoint }>}
    */
   async to(wanted) {
     const at = this.logged.findIndex((message, i) => message !== wanted[i]);
     if (at < 0) return { messages: wanted.slice(this.logged.length).flatMap(fromUIMessage) };
     const kept = wanted.slice(0, at).flatMap((message) => this.#sources.get(message) ?? []);
-    const { place, lacking } = await placeFor(this.#nodes, this.#thread, this.branch, kept);
-    return { place, messages: [...lacking, ...wanted.slice(at).flatMap((message) => this.#copy(message))] };
+    const { point: place, missing } = await branchPointFor(this.#nodes, this.#thread, this.branch, kept);
+    return { place, messages: [...missing, ...wanted.slice(at).flatMap((message) => this.#copy(message))] };
   }
 
   /**

@@ -1,6 +1,6 @@
 // The requests of one chat. The SDK starts a request for each message at once, and `stop()` aborts only the newest one.
 // So the requests take turns here, and an abort ends all of them.
-import { copiesOf } from "../cluster/conversation-cache.js";
+import { conversationCacheOf } from "../cluster/conversation-cache.js";
 import { wasDeleted } from "../cluster/deleted-runs.js";
 import { readThread } from "../cluster/history.js";
 import { RunlogError, hasCode } from "../errors.js";
@@ -403,7 +403,7 @@ export class Conversation {
     const { runId = "", from = 0 } = reply;
     const { signal } = request.over;
     const overlap = new Overlap();
-    for await (const { offset, event } of copiesOf(this.#log._nodes).tail(runId, {
+    for await (const { offset, event } of conversationCacheOf(this.#log._nodes).tail(runId, {
       after: from - 1,
       signal,
       threadId: this.threadId,

@@ -1,8 +1,8 @@
 // What a request of a chat asks the log for.
 import { askAsAllowed } from "../client/ask.js";
 import { cancelAhead, cancelsOf, readPlan, unqueue } from "../client/posted-messages.js";
-import { placeAfter } from "../cluster/branches.js";
-import { copiesOf } from "../cluster/conversation-cache.js";
+import { branchPointAfter } from "../cluster/branches.js";
+import { conversationCacheOf } from "../cluster/conversation-cache.js";
 import { ordinalOf } from "../cluster/deleted-runs.js";
 import { readBranch, readThread } from "../cluster/history.js";
 import { claimsLevel } from "../cluster/levels.js";
@@ -80,7 +80,7 @@ const threadOf = (log, { chatId }) => readThread(log._nodes, log._tenant.inClust
  */
 export async function cancel(log, runId, signal) {
   await log.cancel(runId, { signal });
-  for await (const _ of tail(log._nodes, runId, { signal, query: copiesOf(log._nodes).query }));
+  for await (const _ of tail(log._nodes, runId, { signal, query: conversationCacheOf(log._nodes).query }));
 }
 
 /**
@@ -108,7 +108,7 @@ async function planFor({ _nodes: nodes }, { messages, shown = messages, loaded, 
   const last = messages.at(-1);
   /** @type {import("../conversation/posted-messages-plan.js").List} */
   const list = {
-    said: last.role === "assistant" ? [] : [last],
+    sending: last.role === "assistant" ? [] : [last],
     earlier: messages.slice(0, -1),
     oldChat,
     endIn: (logged) => endIn?.(logged),
@@ -122,7 +122,7 @@ async function planFor({ _nodes: nodes }, { messages, shown = messages, loaded, 
   return readPlan(
     nodes,
     list,
-    { removesTurns: endIn ? "always" : "never", answersCalls: "open", dismissesInterrupts: true },
+    { removesTurns: endIn ? "always" : "never", resultsForCalls: "open", dismissesInterrupts: true },
     {
       thread,
       newest: await (loaded?.read(thread) ?? readBranch(nodes, thread)),
@@ -176,7 +176,8 @@ async function start(log, request, thread, { parent, before, results, added, rep
   messages.splice(place ? -1 : 0, 0, ...results);
   if (row?.role === "assistant" && !parent.logged.includes(row))
     messages.splice(-1, 0, ...withRowVersion(outputsIn(shown, row), thread));
-  const appended = canQueue && !replaces ? { onBusy: /** @type {const} */ ("enqueue") } : placeAfter(parent.branch);
+  const appended =
+    canQueue && !replaces ? { onBusy: /** @type {const} */ ("enqueue") } : branchPointAfter(parent.branch);
   return ask(
     log,
     request,

@@ -1,7 +1,7 @@
 // An approver's `editedArgs`. The SDK gets the edited call in its messages, so its policy and the model see it.
 import { callIn } from "../cluster/interrupt-calls.js";
 import { callEvents } from "../events.js";
-import { canonical, isObject } from "../json.js";
+import { canonicalJson, isObject } from "../json.js";
 import { idIn, inputsOf, isApprovedIn, isForOthers, withInput } from "./approved-calls.js";
 import { markOf, marked } from "./event-metadata.js";
 import { jsonOf } from "./durable-tools.js";
@@ -91,7 +91,9 @@ export class EditedCalls {
  */
 function isEdited(call) {
   const { editedArgs } = call;
-  return editedArgs !== undefined && !inputsOf(call).some((input) => canonical(input) === canonical(editedArgs));
+  return (
+    editedArgs !== undefined && !inputsOf(call).some((input) => canonicalJson(input) === canonicalJson(editedArgs))
+  );
 }
 
 /**

@@ -1,5 +1,5 @@
 // What the events of the AI SDK carry in their metadata, so that its messages can be built again.
-import { parsed } from "../json.js";
+import { tryParseJson } from "../json.js";
 
 /**
  * @typedef {Object} Mark `metadata["ai-sdk"]` of an event, and so of its message or call
@@ -60,7 +60,7 @@ export const isPart = (activity) =>
  * @param {unknown} output
  */
 export const outputMetadata = (output) =>
-  typeof output === "string" && parsed(output) !== undefined ? { "runlog.text": true } : undefined;
+  typeof output === "string" && tryParseJson(output) !== undefined ? { "runlog.text": true } : undefined;
 
 /**
  * Returns what a tool message or a TOOL_CALL_RESULT means for the part of its call.
@@ -72,6 +72,6 @@ export function resultState({ content, metadata, error }) {
   if (typeof error === "string") return { state: "output-error", errorText: error };
   if (metadata?.failed || metadata?.interrupted)
     return { state: "output-error", errorText: typeof content === "string" ? content : JSON.stringify(content) };
-  const output = typeof content === "string" && !metadata?.["runlog.text"] ? parsed(content) : undefined;
+  const output = typeof content === "string" && !metadata?.["runlog.text"] ? tryParseJson(content) : undefined;
   return { state: "output-available", output: output === undefined ? content : output };
 }

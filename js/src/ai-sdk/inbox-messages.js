@@ -1,6 +1,6 @@
 // A run can take messages from the queue of its thread. For a chat, each of them ends an answer and begins the next
 // one.
-import { copiesOf } from "../cluster/conversation-cache.js";
+import { conversationCacheOf } from "../cluster/conversation-cache.js";
 import { isTaken } from "../cluster/history.js";
 import { readRun } from "../cluster/nodes.js";
 import { replyOf } from "./chat-turn.js";
@@ -71,7 +71,7 @@ export class Takes {
   async #in(runId, signal) {
     if (this.#known.runId !== runId) this.#known = { runId, after: -1, hasSpoken: false, takes: [] };
     const known = this.#known;
-    for await (const { offset, event } of copiesOf(this.#nodes).tail(runId, {
+    for await (const { offset, event } of conversationCacheOf(this.#nodes).tail(runId, {
       after: known.after,
       live: false,
       signal,

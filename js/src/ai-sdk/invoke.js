@@ -1,12 +1,12 @@
 // The loop of the AI SDK with steps. A new host runs the loop from its start, and finished calls return their records.
-import { withNewestAnswers } from "../cluster/history.js";
+import { withoutOverruledDenials } from "../cluster/history.js";
 import { attachmentsOf, withNotes } from "../conversation/rejected-attachments.js";
 import { openCallIds } from "../conversation/call-ids.js";
 import { forModel } from "../conversation/untrusted-instructions.js";
 import { onlyClosesOlder } from "../conversation/interrupt-options.js";
 import { fallback } from "../errors.js";
 import { flagOf } from "../options/value-checks.js";
-import { refuseMistakes } from "../options/option-names.js";
+import { rejectMistakes } from "../options/option-names.js";
 import { scopeOf, stepsMember } from "../steps/scope.js";
 import { checkApprovals, withRealApprovals } from "./approvals.js";
 import {
@@ -56,7 +56,7 @@ export async function invoke(run, agent, given = {}) {
   if (typeof agent !== "function" && !agent.version)
     throw new TypeError("invoke: this agent is from an old version of the package ai. Install version 7");
   if (agent.name === "generateText") throw new TypeError("invoke: give streamText instead of generateText");
-  refuseMistakes("invoke of the AI SDK", given);
+  rejectMistakes("invoke of the AI SDK", given);
   refuseUnrecorded(options);
   if (loop.scope.isStopped) await loop.scope.ready();
   if (invoking.has(run[stepsMember]))
@@ -75,7 +75,7 @@ export async function invoke(run, agent, given = {}) {
     const due = approved.filter((call) => !loop.scope.executions.has(idIn(own, call)));
     for (const call of due) checkGivenCall(run[stepsMember].approved, call, own);
     if (options.messages === undefined && options.prompt === undefined) {
-      const { messages, interrupts } = withNewestAnswers(await history(), run.runId);
+      const { messages, interrupts } = withoutOverruledDenials(await history(), run.runId);
       // An earlier `invoke` of this run can have taken some.
       const conversation = { messages: [...messages, ...steering.taken], interrupts };
       const denied = passedOver(conversation);
@@ -134,7 +134,7 @@ async function approvedCallsOf(run, readHistory) {
   const history = resume.length > 0 && (await readHistory().catch(fallback(undefined, "forbidden")));
   if (!history) return [];
   return steps.approved.find(
-    withNewestAnswers(history, runId),
+    withoutOverruledDenials(history, runId),
     { runId, resume },
     { isYes: (payload) => payload?.approved === true },
   );

@@ -1,7 +1,7 @@
 // AG-UI messages as messages for a model of the AI SDK. They have the order in which the SDK has given them to the
 // model. A provider can refuse a prompt that does not begin with the one before, because it has signed its reasoning
 // together with that.
-import { leftOut } from "../conversation/rejected-attachments.js";
+import { leftOutNote } from "../conversation/rejected-attachments.js";
 import { forModel } from "../conversation/untrusted-instructions.js";
 import { hasSummary } from "../events.js";
 import { checkOptions } from "../options/option-names.js";
@@ -233,7 +233,8 @@ function placeOfResult({ approval, toolCallId }, arrival) {
  * Returns a note for a file without a valid URL. It has failed its own run, and must not fail the later ones.
  * @param {any} part
  */
-const readable = (part) => (part.type !== "file" || part.providerReference || URL.canParse(part.url) ? part : leftOut);
+const readable = (part) =>
+  part.type !== "file" || part.providerReference || URL.canParse(part.url) ? part : leftOutNote;
 
 /**
  * Returns what a model gets of a part that is not a call. It gets no sources.

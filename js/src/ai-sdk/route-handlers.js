@@ -2,7 +2,7 @@
 import { readThread } from "../cluster/history.js";
 import { tail } from "../cluster/tail.js";
 import { hasCode } from "../errors.js";
-import { checkName, flagOf, wrong } from "../options/value-checks.js";
+import { checkName, flagOf, optionError } from "../options/value-checks.js";
 import { checkOptions } from "../options/option-names.js";
 import { Conversation } from "./chat-requests.js";
 import { hiding } from "./hidden-parts.js";
@@ -75,7 +75,7 @@ export async function chatResponse(log, posted, options = {}) {
 export async function resumeResponse(log, id, options) {
   const { lacks, endedWithinMs = 60_000, waitMs, signal, ...hidden } = checkOptions("resumeResponse", options);
   const hide = hiding(hidden);
-  if (typeof (lacks ?? "") !== "string") throw wrong("lacks", "the id of a message", lacks);
+  if (typeof (lacks ?? "") !== "string") throw optionError("lacks", "the id of a message", lacks);
   const respond = (/** @type {ReadableStream | null} */ chunks) =>
     lacks && !chunks
       ? new Response("This reply is not available. Reload the chat.", { status: 404 })

@@ -1,9 +1,9 @@
 // A tab can still show a request for approval after the conversation has gone on. Its message does not name the run
 // that asked.
 import { readThread } from "../cluster/history.js";
-import { refuses } from "../conversation/interrupt-options.js";
+import { denies } from "../conversation/interrupt-options.js";
 import { RunlogError } from "../errors.js";
-import { canonical } from "../json.js";
+import { canonicalJson } from "../json.js";
 import { sameCall } from "./ui-messages.js";
 /** @import { Branch, Client } from "../types.js" */
 
@@ -38,7 +38,7 @@ export async function checkAlreadyApproved(log, chatId, answer) {
   for (const { status, response } of interrupts.filter(({ interruptId }) => ids.includes(interruptId))) {
     if (status === "expired") throw outdated("its interrupt has expired");
     if (status !== "resolved") throw outdated("the conversation has gone on without it");
-    if (refuses(response)) throw outdated("it was already denied");
+    if (denies(response)) throw outdated("it was already denied");
   }
 }
 
@@ -53,7 +53,7 @@ const approvedCalls = ({ parts }) =>
  */
 function isShownAs(call, shown) {
   const inputsOf = (/** @type {any} */ { input = {}, approval }) =>
-    [input, approval?.inputSchemaInput].flatMap((one) => (one === undefined ? [] : canonical(one)));
+    [input, approval?.inputSchemaInput].flatMap((one) => (one === undefined ? [] : canonicalJson(one)));
   const toolOf = (/** @type {any} */ { type, toolName }) => toolName ?? type.slice("tool-".length);
   return toolOf(call) === toolOf(shown) && inputsOf(shown).some((input) => inputsOf(call).includes(input));
 }

@@ -1,6 +1,6 @@
 import { wasDeleted } from "../cluster/deleted-runs.js";
 import { fallback, hasCode } from "../errors.js";
-import { copiesOf } from "../cluster/conversation-cache.js";
+import { conversationCacheOf } from "../cluster/conversation-cache.js";
 import { readThread } from "../cluster/history.js";
 import { readRun } from "../cluster/nodes.js";
 import { follow } from "../cluster/tail.js";
@@ -141,7 +141,7 @@ export class Watcher {
 
   /** @param {string} after */
   async #follow(after) {
-    const { query } = copiesOf(this.#nodes); // only the types of the events matter here
+    const { query } = conversationCacheOf(this.#nodes); // only the types of the events matter here
     for (;;) {
       try {
         for await (const { event } of follow(this.#nodes, this.#conversation.threadId, {

@@ -1,7 +1,7 @@
 // The events of a run as the chunks of a UI message stream.
 import { findCall } from "../conversation/call-ids.js";
 import { isWithdrawal } from "../events.js";
-import { parsed } from "../json.js";
+import { tryParseJson } from "../json.js";
 import { errorChunk } from "./hidden-parts.js";
 import { isPart, markOf, resultState } from "./event-metadata.js";
 import { beginsStep } from "./ui-messages.js";
@@ -181,7 +181,7 @@ export class Chunks {
       title,
       toolMetadata,
     } = { ...markOf(call.start), ...markOf(end) };
-    const input = parsed(call.args || "{}");
+    const input = tryParseJson(call.args || "{}");
     // Arguments that are not JSON must not reach `onToolCall`. A repair or an error follows.
     const type = input === undefined ? "tool-input-start" : "tool-input-available";
     this.#callIds.push(toolCallId);

@@ -1,5 +1,5 @@
 import { withdrawal } from "../events.js";
-import { canonical, parsed } from "../json.js";
+import { canonicalJson, tryParseJson } from "../json.js";
 import { marked } from "./event-metadata.js";
 
 /**
@@ -241,4 +241,4 @@ const callMetadata = ({ providerMetadata, providerExecuted, dynamic, title, tool
  * @param {string} args
  * @param {unknown} input
  */
-const means = (args, input) => args === input || canonical(parsed(args)) === canonical(input);
+const means = (args, input) => args === input || canonicalJson(tryParseJson(args)) === canonicalJson(input);

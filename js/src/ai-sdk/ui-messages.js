@@ -1,6 +1,6 @@
 // AG-UI messages as UI messages of the AI SDK.
 import { findCall } from "../conversation/call-ids.js";
-import { parsed } from "../json.js";
+import { tryParseJson } from "../json.js";
 import { isPart, markOf, resultState } from "./event-metadata.js";
 /** @import { History } from "../types.js" */
 /** @import { Mark } from "./event-metadata.js" */
@@ -233,7 +233,7 @@ class Calls {
     } = markOf(call);
     const result = this.#results.get(toolCallId);
     const asked = this.#interrupts.get(toolCallId);
-    const sent = parsed(args) ?? {};
+    const sent = tryParseJson(args) ?? {};
     const { input = sent, inputSchemaInput = sent } = markOf(call).edited ? {} : markOf(asked?.interrupt);
     const approval =
       asked &&
@@ -264,7 +264,7 @@ class Calls {
         id: toolCallId,
         ...approval,
         approved: false,
-        reason: approval?.reason ?? parsed(result.content)?.reason,
+        reason: approval?.reason ?? tryParseJson(result.content)?.reason,
       }),
     };
   }

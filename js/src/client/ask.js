@@ -1,19 +1,27 @@
 // Implements `ask`, which creates a run that waits until a host claims it. The request has an idempotency key, so a
 // retry creates no second run.
-import { copiesOf } from "../cluster/conversation-cache.js";
+import { conversationCacheOf } from "../cluster/conversation-cache.js";
 import { claimsLevel, endingsLevel, jobsLevel } from "../cluster/levels.js";
 import { isTransient } from "../cluster/nodes.js";
 import { hasCode } from "../errors.js";
-import { flagOf, limitOf, priorityOf, retentionOf, timeOfDate, timeoutOf, wrong } from "../options/value-checks.js";
+import {
+  flagOf,
+  limitOf,
+  priorityOf,
+  retentionOf,
+  timeOfDate,
+  timeoutOf,
+  optionError,
+} from "../options/value-checks.js";
 import { digest } from "../platform/digest.js";
 import { hasSecureRandom, randomUUID } from "../platform/random-ids.js";
-import { warnOfEmptied } from "../value-codec.js";
+import { warnOfJsonLoss } from "../value-codec.js";
 import { warnOnce } from "../warnings.js";
 import { agentOf, isDeclared } from "./typed-agent.js";
-import { attachmentsOf, checkAttachments, naming } from "./input-attachments.js";
-/** @import { Client, Named } from "../types.js" */
+import { attachmentsOf, checkAttachments, withLargestAttachment } from "./input-attachments.js";
+/** @import { Client, AgentOrName } from "../types.js" */
 
-/** @typedef {import("../../index.js").AskOptions<Named>} AskOptions */
+/** @typedef {import("../../index.js").AskOptions<AgentOrName>} AskOptions */
 
 /** The values of `onBusy` that put a run into the queue of its thread. */
 const queueing = ["enqueue", "interrupt"];
@@ -30,10 +38,10 @@ export async function ask(log, input, { key: given, signal, ...options }) {
   const { _nodes: nodes, _tenant: tenant, _level: level } = log;
   const chosenKey = keyOf(given);
   if (isDeclared(input)) throw new TypeError("runlog: give the agent as an option, as in ask(input, { agent })");
-  warnOfEmptied("the input of ask", input);
+  warnOfJsonLoss("the input of ask", input);
   const attachments = attachmentsOf(input);
   checkAttachments(attachments);
-  const waiting = waitingOf(options);
+  const waitOptions = waitOptionsOf(options);
   const timeoutMs = timeoutOf("timeoutMs", options.timeoutMs);
   const retainMs = retentionOf(options.retainMs);
   const keepWaiting = flagOf("keepWaiting", options.keepWaiting);
@@ -42,29 +50,29 @@ export async function ask(log, input, { key: given, signal, ...options }) {
   if (keepWaiting || priority)
     await level.need(jobsLevel, `the option ${keepWaiting ? "keepWaiting" : "priority"}`, signal);
   if (timeoutMs !== undefined) await level.need(endingsLevel, "the option timeoutMs", signal);
-  const queueOptions = Object.entries(waiting)
+  const queueOptions = Object.entries(waitOptions)
     .filter(([, value]) => value !== undefined)
     .map(([name]) => name);
   if (queueing.includes(options.onBusy ?? "")) queueOptions.push(`onBusy: "${options.onBusy}"`);
   if (queueOptions.length > 0) await level.need(claimsLevel, `the option ${queueOptions[0]}`, signal);
 
-  const named = tenant.sent({ ...options, ...waiting, timeoutMs, retainMs, keepWaiting, priority });
-  const key = chosenKey ?? (hasSecureRandom() ? randomUUID() : await weakKey(named.threadId ?? input));
-  named.runId ??= await tenant.newRun(options.threadId, key, signal);
+  const fields = tenant.sent({ ...options, ...waitOptions, timeoutMs, retainMs, keepWaiting, priority });
+  const key = chosenKey ?? (hasSecureRandom() ? randomUUID() : await weakKey(fields.threadId ?? input));
+  fields.runId ??= await tenant.newRun(options.threadId, key, signal);
   if (attachments.length > 0) {
     const contents = attachments.map(({ base64 }) => base64);
-    await copiesOf(nodes).sends(named.threadId, contents);
+    await conversationCacheOf(nodes).addAttachments(fields.threadId, contents);
   }
   const { runId, threadId } = await nodes
     .json("/v1/runs", {
       method: "POST",
       headers: { "Idempotency-Key": key },
-      json: { input, ...named },
+      json: { input, ...fields },
       signal,
-      sendsClock: waiting.startAt !== undefined,
+      sendsClock: waitOptions.startAt !== undefined,
       repeat: (failure) => isTransient(failure) && failure.code !== "queue_full",
     })
-    .catch((error) => Promise.reject(hasCode(error, "too_large") ? naming(error, attachments) : error));
+    .catch((error) => Promise.reject(hasCode(error, "too_large") ? withLargestAttachment(error, attachments) : error));
   return tenant.received({ runId, threadId });
 }
 
@@ -90,7 +98,7 @@ function keyOf(key) {
   if (key === "") warnOnce("the key of ask is empty, so a repeated call creates another run");
   if (key === undefined || key === null || key === "") return undefined;
   if (Number.isNaN(key) || typeof key === "function" || /^\[object \w+\]$/.test(String(key)))
-    throw wrong("key", "a string", key); // all calls would share one run
+    throw optionError("key", "a string", key); // all calls would share one run
   return String(key);
 }
 
@@ -106,9 +114,9 @@ const weakKey = (subject) => digest(JSON.stringify([randomUUID(), subject]));
  * Returns the fields that say for which host and for how long a run waits. `null` means absent.
  * @param {AskOptions} options
  */
-function waitingOf({ agent, startAt, limit, onBusy }) {
+function waitOptionsOf({ agent, startAt, limit, onBusy }) {
   if (onBusy && !["allow", "reject", ...queueing].includes(onBusy))
-    throw wrong("onBusy", '"allow", "reject", "enqueue" or "interrupt"', onBusy);
+    throw optionError("onBusy", '"allow", "reject", "enqueue" or "interrupt"', onBusy);
   return { agent: agentOf(agent), startAt: timeOf(startAt ?? undefined), limit: limitOf(limit ?? undefined) };
 }
 
@@ -116,8 +124,9 @@ function waitingOf({ agent, startAt, limit, onBusy }) {
 function timeOf(startAt) {
   if (startAt === undefined) return undefined;
   const ms = startAt instanceof Date ? timeOfDate(startAt) : startAt;
-  if (!Number.isFinite(ms) || ms < 0) throw wrong("startAt", "a Date, or a number of milliseconds since 1970", startAt);
+  if (!Number.isFinite(ms) || ms < 0)
+    throw optionError("startAt", "a Date, or a number of milliseconds since 1970", startAt);
   if (ms > 1 && ms < earliestStartMs)
-    throw wrong("startAt", "a time in milliseconds such as Date.now() + delay", startAt);
+    throw optionError("startAt", "a time in milliseconds such as Date.now() + delay", startAt);
   return Math.ceil(ms);
 }

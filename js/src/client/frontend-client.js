@@ -3,7 +3,7 @@
 import { checkFixed } from "../cluster/access.js";
 import { changes, sync } from "../cluster/change-feed.js";
 import { connectBranch, connectThread } from "../cluster/thread-connect.js";
-import { copiesOf } from "../cluster/conversation-cache.js";
+import { conversationCacheOf } from "../cluster/conversation-cache.js";
 import { filterQuery } from "../cluster/run-filter.js";
 import { readBranch, readThread } from "../cluster/history.js";
 import {
@@ -21,14 +21,22 @@ import { Nodes, readRun, runPath, threadPath } from "../cluster/nodes.js";
 import { tail } from "../cluster/tail.js";
 import { Tenant } from "../cluster/tenant.js";
 import { fallback } from "../errors.js";
-import { checkName, flagOf, limitOf, priorityOf, retentionOf, timeoutOf, wrong } from "../options/value-checks.js";
-import { checkOptions, refuseMistakes } from "../options/option-names.js";
-import { warnOfEmptied } from "../value-codec.js";
+import {
+  checkName,
+  flagOf,
+  limitOf,
+  priorityOf,
+  retentionOf,
+  timeoutOf,
+  optionError,
+} from "../options/value-checks.js";
+import { checkOptions, rejectMistakes } from "../options/option-names.js";
+import { warnOfJsonLoss } from "../value-codec.js";
 import { agentOf } from "./typed-agent.js";
 import { ask } from "./ask.js";
 import { resultOf } from "./run-result.js";
 import { submit } from "./submit.js";
-/** @import { AskOptions, Client, Hit, Named, Options, ScheduleOptions } from "../types.js" */
+/** @import { AskOptions, Client, Hit, AgentOrName, Options, ScheduleOptions } from "../types.js" */
 
 /** Creates, reads and stops runs, but hosts none. index.d.ts describes its methods. */
 export class PageClient {
@@ -56,21 +64,21 @@ export class PageClient {
 
   /**
    * @param {object} input
-   * @param {AskOptions<Named>} [given]
+   * @param {AskOptions<AgentOrName>} [given]
    */
   async ask(input, given = {}) {
     if (typeof given === "string")
-      throw wrong("the second argument of ask", "an object with options such as agent", given);
+      throw optionError("the second argument of ask", "an object with options such as agent", given);
     const { takeoverMs = this._takeoverMs, ...options } = checkOptions("ask", given);
     return ask(this.#client, input, { ...options, takeoverMs, keepWaiting: options.keepWaiting ?? this.#keepWaiting });
   }
 
   /** @type {Client["retry"]} */
-  async retry(failed, options) {
+  async retry(failedRunId, options) {
     if (typeof options === "boolean")
-      throw wrong("the second argument of retry", "an object such as { force: true }", options);
+      throw optionError("the second argument of retry", "an object such as { force: true }", options);
     const { force: given, from, retryKept: keptGiven, signal } = checkOptions("retry", options);
-    checkName("the run of retry", failed ?? null);
+    checkName("the run of retry", failedRunId ?? null);
     checkName("from", from);
     const force = flagOf("force", given);
     const retryKept = flagOf("retryKept", keptGiven) || undefined;
@@ -78,7 +86,7 @@ export class PageClient {
     if (from) await this._level.need(lifetimesLevel, "a retry from a step", signal);
     if (force) await this._level.need(endingsLevel, "the option force", signal);
     else await this._level.need(retriesLevel, "retry", signal);
-    const path = runPath(this._tenant.inCluster(failed), "/retry");
+    const path = runPath(this._tenant.inCluster(failedRunId), "/retry");
     const request = { method: "POST", json: { force, from, retryKept }, signal };
     const { runId, threadId, passedRunIds, keptFailures } = await this._nodes.json(path, request);
     const passed = passedRunIds && {
@@ -90,33 +98,33 @@ export class PageClient {
   /**
    * @param {string} id
    * @param {object} input
-   * @param {ScheduleOptions<Named>} options
+   * @param {ScheduleOptions<AgentOrName>} options
    */
   async schedule(id, input, options) {
     const path = this.#schedulePath(id);
     if (typeof options !== "object" || options === null)
-      throw wrong("the third argument of schedule", 'an object such as { cron: "@daily" }', options);
-    refuseMistakes("schedule", options);
-    warnOfEmptied("the input of schedule", input);
-    const { signal, ...members } = options; // the cluster rejects the fields that it does not know
-    checkName("cron", members.cron ?? null);
+      throw optionError("the third argument of schedule", 'an object such as { cron: "@daily" }', options);
+    rejectMistakes("schedule", options);
+    warnOfJsonLoss("the input of schedule", input);
+    const { signal, ...fields } = options; // the cluster rejects the fields that it does not know
+    checkName("cron", fields.cron ?? null);
     const json = {
-      ...members,
+      ...fields,
       input,
-      agent: agentOf(members.agent),
-      limit: limitOf(members.limit ?? undefined),
-      priority: priorityOf(members.priority),
-      timeoutMs: timeoutOf("timeoutMs", members.timeoutMs),
-      retainMs: retentionOf(members.retainMs),
+      agent: agentOf(fields.agent),
+      limit: limitOf(fields.limit ?? undefined),
+      priority: priorityOf(fields.priority),
+      timeoutMs: timeoutOf("timeoutMs", fields.timeoutMs),
+      retainMs: retentionOf(fields.retainMs),
     };
     await this._level.need(jobsLevel, "schedule", signal);
-    if (members.retainMs !== undefined) await this._level.need(changesLevel, "retainMs of a schedule", signal);
+    if (fields.retainMs !== undefined) await this._level.need(changesLevel, "retainMs of a schedule", signal);
     return this._tenant.received(await this._nodes.json(path, { method: "PUT", json, signal }));
   }
 
   /** @type {Client["schedules"]} */
   async *schedules(options = {}) {
-    if (typeof options !== "object") throw wrong("the argument of schedules", "an object with prefix", options);
+    if (typeof options !== "object") throw optionError("the argument of schedules", "an object with prefix", options);
     checkOptions("schedules", options);
     await this._level.need(jobsLevel, "schedules", options.signal);
     yield* list(this.#client, "schedules", options);
@@ -146,7 +154,7 @@ export class PageClient {
 
   /**
    * @param {string} runId
-   * @param {{ agent?: Named, signal?: AbortSignal }} [options]
+   * @param {{ agent?: AgentOrName, signal?: AbortSignal }} [options]
    */
   async result(runId, options) {
     const { agent, signal } = checkOptions("result", options);
@@ -155,7 +163,10 @@ export class PageClient {
 
   /** @type {Client["follow"]} */
   async *follow(threadId, options = {}) {
-    const events = copiesOf(this._nodes).follow(this._tenant.inCluster(threadId), checkOptions("follow", options));
+    const events = conversationCacheOf(this._nodes).follow(
+      this._tenant.inCluster(threadId),
+      checkOptions("follow", options),
+    );
     for await (const { cursor, event } of events) {
       yield { cursor, event: this._tenant.receivedEvent(event) };
     }
@@ -164,7 +175,7 @@ export class PageClient {
   /** @type {Client["connect"]} */
   async connect(input, options) {
     const { scope, signal } = checkOptions("connect", options);
-    if (scope && scope !== "thread" && scope !== "branch") throw wrong("scope", '"thread" or "branch"', scope);
+    if (scope && scope !== "thread" && scope !== "branch") throw optionError("scope", '"thread" or "branch"', scope);
     const connect = scope === "branch" ? connectBranch : connectThread;
     return connect(this._nodes, { ...input, threadId: this._tenant.inCluster(input.threadId) }, signal ?? undefined);
   }
@@ -172,7 +183,7 @@ export class PageClient {
   /** @type {Client["submit"]} */
   async submit(input, options) {
     checkName("the threadId of submit", checkOptions("submit", options).threadId ?? null);
-    if (!Array.isArray(input?.messages)) throw wrong("messages", "the list of the frontend", input?.messages);
+    if (!Array.isArray(input?.messages)) throw optionError("messages", "the list of the frontend", input?.messages);
     return submit(this.#client, input, options);
   }
 
@@ -198,7 +209,7 @@ export class PageClient {
     const { signal } = checkOptions("thread", options);
     const id = this._tenant.inCluster(threadId);
     const path = threadPath(id, "?consistency=linearizable");
-    return this._tenant.received(await copiesOf(this._nodes).of(id).read(path, { signal }, "thread"));
+    return this._tenant.received(await conversationCacheOf(this._nodes).of(id).read(path, { signal }, "thread"));
   }
 
   /** @type {Client["history"]} */
@@ -271,7 +282,7 @@ export class PageClient {
   async patchThread(threadId, patch) {
     const { metadata, signal } = checkOptions("patchThread", patch);
     checkName("the thread of patchThread", threadId ?? null);
-    if (typeof metadata !== "object") throw wrong("metadata", "an object", metadata);
+    if (typeof metadata !== "object") throw optionError("metadata", "an object", metadata);
     await this._level.need(retriesLevel, "patchThread", signal);
     const path = threadPath(this._tenant.inCluster(threadId));
     return this._tenant.received(await this._nodes.json(path, { method: "PATCH", json: { metadata }, signal }));

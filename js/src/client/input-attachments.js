@@ -37,7 +37,7 @@ export function attachmentsOf(input) {
  */
 export function checkAttachments(attachments) {
   if (lengthOf(attachments) <= inputLimit) return;
-  const message = `${described(attachments)}, but the attachments of one request can have 12 MB together. Store larger files elsewhere, and send their URLs`;
+  const message = `${describeSizes(attachments)}, but the attachments of one request can have 12 MB together. Store larger files elsewhere, and send their URLs`;
   throw new RunlogError("too_large", message, {
     problem: { status: 413, code: "too_large", detail: message, limit: inputLimit },
   });
@@ -48,9 +48,9 @@ export function checkAttachments(attachments) {
  * @param {RunlogError} error
  * @param {Attachment[]} attachments
  */
-export function naming(error, attachments) {
+export function withLargestAttachment(error, attachments) {
   if (attachments.length === 0 || error.message.includes("the attachment ")) return error; // newer nodes name it
-  return new RunlogError(error.code, `${error.message} (${described(attachments)})`, {
+  return new RunlogError(error.code, `${error.message} (${describeSizes(attachments)})`, {
     problem: error.problem,
     cause: error,
   });
@@ -60,7 +60,7 @@ export function naming(error, attachments) {
 const lengthOf = (attachments) => attachments.reduce((sum, { base64 }) => sum + base64.length, 0);
 
 /** @param {Attachment[]} attachments */
-function described(attachments) {
+function describeSizes(attachments) {
   const largest = attachments.reduce((a, b) => (b.base64.length > a.base64.length ? b : a));
   const all = attachments.length > 1 ? `, and all ${attachments.length} have ${sizeOf(attachments)}` : "";
   return `the attachment ${JSON.stringify(largest.name)} has ${sizeOf([largest])}${all}`;

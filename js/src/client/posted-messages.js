@@ -5,14 +5,14 @@ import { wasDeleted } from "../cluster/deleted-runs.js";
 import { readBranch, readThread } from "../cluster/history.js";
 import { changesLevel } from "../cluster/levels.js";
 import { readRun, runPath } from "../cluster/nodes.js";
-import { has, planOf, queuedIn } from "../conversation/posted-messages-plan.js";
+import { hasMessage, planOf, queuedIn } from "../conversation/posted-messages-plan.js";
 import { fallback } from "../errors.js";
-/** @import { Known, List, Queued, Rules, Version } from "../conversation/posted-messages-plan.js" */
+/** @import { ThreadState, List, Queued, Rules, Version } from "../conversation/posted-messages-plan.js" */
 /** @import { AskOptions, Branch, Client, Json, Nodes, Thread } from "../types.js" */
 
 /**
  * @template {Version} V
- * @typedef {Object} Reading what the caller has read already, and how it converts a branch
+ * @typedef {Object} PlanInputs what the caller has read already, and how it converts a branch
  * @property {Thread} thread
  * @property {Branch} newest
  * @property {(branch: Branch) => V} convert gives a branch the format of the list
@@ -26,27 +26,27 @@ import { fallback } from "../errors.js";
  * @param {Nodes} nodes
  * @param {List} list
  * @param {Rules} rules
- * @param {Reading<V>} reading
+ * @param {PlanInputs<V>} inputs
  */
-export async function readPlan(nodes, list, rules, reading) {
-  const { thread, convert, edit, signal } = reading;
-  const newest = convert(reading.newest);
-  if (has(queuedIn(thread), list.said.at(-1)?.id)) return planOf(list, { thread, newest }, rules);
-  const versions = list.said.length > 0 ? await readVersions(nodes, list, rules, reading, newest) : {};
-  /** @type {Known<V>} */
-  const known = { thread, newest, ...versions };
-  known.edited = await edit?.(known.followed ?? newest);
-  known.isDeleted = list.oldChat && newest.logged.length === 0 && (await wasDeleted(nodes, thread, signal));
-  const plan = planOf(list, known, rules);
+export async function readPlan(nodes, list, rules, inputs) {
+  const { thread, convert, edit, signal } = inputs;
+  const newest = convert(inputs.newest);
+  if (hasMessage(queuedIn(thread), list.sending.at(-1)?.id)) return planOf(list, { thread, newest }, rules);
+  const versions = list.sending.length > 0 ? await readVersions(nodes, list, rules, inputs, newest) : {};
+  /** @type {ThreadState<V>} */
+  const state = { thread, newest, ...versions };
+  state.edited = await edit?.(state.followed ?? newest);
+  state.isDeleted = list.oldChat && newest.logged.length === 0 && (await wasDeleted(nodes, thread, signal));
+  const plan = planOf(list, state, rules);
   const { runIds, interrupts } = plan.parent.branch;
-  if (rules.answersCalls === "open" || list.resultsFor(plan.parent).length === 0) return plan;
+  if (rules.resultsForCalls === "open" || list.resultsFor(plan.parent).length === 0) return plan;
   // The list has results of tools. The tool history shows which calls were left to the frontend.
   const brief = interrupts.length === 0; // only the full form names the run of a call
   const { toolCalls } = await nodes.json(
     runPath(runIds[runIds.length - 1], `/tools?scope=branch&brief=${brief}&consistency=linearizable`),
     { signal },
   );
-  return planOf(list, { ...known, calls: toolCalls }, rules);
+  return planOf(list, { ...state, calls: toolCalls }, rules);
 }
 
 /**
@@ -56,11 +56,11 @@ export async function readPlan(nodes, list, rules, reading) {
  * @param {Nodes} nodes
  * @param {List} list
  * @param {Rules} rules
- * @param {Reading<V>} reading
+ * @param {PlanInputs<V>} reading
  * @param {V} newest
  * @returns {Promise<{ shown?: V, followed?: V }>}
  */
-async function readVersions(nodes, { said, shownRunId, endIn }, { removesTurns }, { thread, convert }, newest) {
+async function readVersions(nodes, { sending, shownRunId, endIn }, { removesTurns }, { thread, convert }, newest) {
   const versionOf = (/** @type {Branch | undefined} */ branch) => {
     if (branch === newest.branch) return newest;
     return branch && convert(branch);
@@ -72,10 +72,10 @@ async function readVersions(nodes, { said, shownRunId, endIn }, { removesTurns }
     const followsQueue = !hasEnd(newest) && hasEnd(convert({ messages: queuedIn(thread), interrupts: [], runIds: [] }));
     return followsQueue ? {} : { followed: await search() };
   }
-  if (!shownRunId || has(newest.logged, said.at(-1)?.id)) return {};
+  if (!shownRunId || hasMessage(newest.logged, sending.at(-1)?.id)) return {};
   // The frontend's last run can be deleted. A list with one new message is then compared with the newest branch, so it
   // can still cut turns. With several, an earlier message without a reply can be that of the deleted run.
-  const ifDeleted = said.length === 1 ? newest.branch : undefined;
+  const ifDeleted = sending.length === 1 ? newest.branch : undefined;
   const branch = await shownBranch(nodes, thread, newest.branch, shownRunId).catch(
     fallback(ifDeleted, "run_not_found", "run_deleted"),
   );
@@ -112,8 +112,8 @@ export async function unqueue({ runs, queued = [] }, replaced, { ask, cancel }) 
   // If the queue has run empty meanwhile, the edit begins a branch where the first replaced run began.
   const [first] = replaced;
   const parentRunId = first.parentRunId ?? (queued[queued.indexOf(first) - 1] ?? runs[0])?.runId;
-  const place = parentRunId === first.runId ? { newBranch: true } : { parentRunId };
-  const createdRunId = await ask({ ...place, onBusy: "reject" }).catch(fallback(undefined, "thread_busy"));
+  const point = parentRunId === first.runId ? { newBranch: true } : { parentRunId };
+  const createdRunId = await ask({ ...point, onBusy: "reject" }).catch(fallback(undefined, "thread_busy"));
   if (createdRunId) return createdRunId;
   // The newest run is cancelled first, so that none of them can start meanwhile.
   for (const { runId } of [...replaced].reverse()) await cancel(runId);

@@ -7,7 +7,7 @@ import { pause } from "../platform/timers.js";
 /** How long one request waits. Proxies often end a request after 30 s. */
 const waitMs = 5000;
 /** The least time between two requests. An older node responds at once. */
-const againMs = 200;
+const minIntervalMs = 200;
 
 /**
  * Waits for the end of a run, and returns the `result` of its RUN_FINISHED.
@@ -36,7 +36,7 @@ export async function resultOf({ _nodes: nodes, _tenant: tenant }, runId, agent,
     }
     if (run.status === "completed") return run.result;
     if (run.ended) throw notCompleted(tenant.received(run));
-    await pause(Math.max(began + againMs - performance.now(), 0), signal);
+    await pause(Math.max(began + minIntervalMs - performance.now(), 0), signal);
   }
 }
 

@@ -1,10 +1,10 @@
 // Implements `submit`, for a frontend that posts its whole conversation as a list of AG-UI messages. It compares the
 // list with the thread, and creates the run for what is new or edited. conversation/posted-messages-plan.js has the
 // rules.
-import { placeAfter, placeFor } from "../cluster/branches.js";
+import { branchPointAfter, branchPointFor } from "../cluster/branches.js";
 import { readBranch, readThread } from "../cluster/history.js";
 import { listOf } from "../conversation/posted-ag-ui-messages.js";
-import { followsKey, has, isUser, lastTurnOf } from "../conversation/posted-messages-plan.js";
+import { followsKey, hasMessage, isUser, lastTurnOf } from "../conversation/posted-messages-plan.js";
 import { approves, outdatedApproval } from "../conversation/interrupt-options.js";
 import { RunlogError, fallback, hasCode } from "../errors.js";
 import { askAsAllowed } from "./ask.js";
@@ -18,7 +18,7 @@ import { cancelAhead, cancelsOf, readPlan, unqueue } from "./posted-messages.js"
  */
 
 /** @type {Rules} */
-const rules = { removesTurns: "ifShown", answersCalls: "pending", dismissesInterrupts: false };
+const rules = { removesTurns: "ifShown", resultsForCalls: "pending", dismissesInterrupts: false };
 
 /**
  * Creates the run for the end of a frontend's list. index.d.ts describes it.
@@ -48,12 +48,12 @@ const ask = async (request, input, options) => {
  * Reads the thread and its newest branch, and plans what the list means for them.
  * @param {Request} request
  */
-async function read({ log, list, options }) {
+async function readAndPlan({ log, list, options }) {
   const { _nodes: nodes, _tenant: tenant } = log;
   const { threadId, parentRunId, signal } = options;
   const thread = await readThread(nodes, tenant.inCluster(threadId), { signal });
   const newest = await readBranch(nodes, thread, { signal, runId: tenant.inCluster(parentRunId || undefined) });
-  if (newest.messages.some((message) => !isUser(message) && has(list.said, message.id))) {
+  if (newest.messages.some((message) => !isUser(message) && hasMessage(list.sending, message.id))) {
     throw new TypeError("runlog: a user message of submit has the id of a message with another role");
   }
   const convert = (/** @type {Branch} */ branch) => ({ branch, logged: branch.messages });
@@ -70,7 +70,9 @@ async function send(request) {
   const { log, list, input, options } = request;
   const { threadId, signal } = options;
   // A ticket can lack `read`. A list without new user messages is then sent without a plan.
-  const found = await (list.said.length > 0 ? read(request) : read(request).catch(fallback(undefined, "forbidden")));
+  const found = await (list.sending.length > 0
+    ? readAndPlan(request)
+    : readAndPlan(request).catch(fallback(undefined, "forbidden")));
   if (!found) return ask(request, { messages: [] }, { onBusy: input.resume?.length ? "reject" : "enqueue" });
   const { thread, newest, plan } = found;
   let runId = plan.repeats;
@@ -94,7 +96,7 @@ async function send(request) {
  */
 async function append(request, thread, { parent, before, results, added }) {
   const { list } = request;
-  const messages = [...before.slice(parent.logged.length), ...results, ...linked(added, list, thread)];
+  const messages = [...before.slice(parent.logged.length), ...results, ...withFollowsKeys(added, list, thread)];
   if (list.resume?.length) return ask(request, { messages }, { onBusy: "reject" });
   const isInLastTurn = (/** @type {{ caller: Json }} */ { caller }) => lastTurnOf(parent.logged).includes(caller);
   const hasQueue = Boolean(thread.queued?.length);
@@ -115,8 +117,8 @@ async function append(request, thread, { parent, before, results, added }) {
  * @param {List} list
  * @param {Thread} thread
  */
-function linked(added, { earlier, said }, { activeRun }) {
-  const posted = [...earlier, ...said].filter(isUser);
+function withFollowsKeys(added, { earlier, sending }, { activeRun }) {
+  const posted = [...earlier, ...sending].filter(isUser);
   return added.map((message) => {
     const previous = posted[posted.indexOf(message) - 1];
     return activeRun && previous
@@ -131,17 +133,17 @@ function linked(added, { earlier, said }, { activeRun }) {
  * @param {Thread} thread
  * @param {Plan} plan
  */
-function editQueued({ log, list: { earlier, said }, input, options }, thread, { unqueued }) {
+function editQueued({ log, list: { earlier, sending }, input, options }, thread, { unqueued }) {
   const [{ messages }] = unqueued;
-  const posted = [...earlier, ...said.slice(0, -1)];
+  const posted = [...earlier, ...sending.slice(0, -1)];
   // The messages of the first run stay up to the edited one, or else up to the first one that the list has dropped.
-  let cutAt = messages.findIndex(({ id }) => id === said.at(-1)?.id);
-  if (cutAt < 0) cutAt = messages.findIndex((message) => isUser(message) && !has(posted, message.id));
+  let cutAt = messages.findIndex(({ id }) => id === sending.at(-1)?.id);
+  if (cutAt < 0) cutAt = messages.findIndex((message) => isUser(message) && !hasMessage(posted, message.id));
   const kept = messages.slice(0, cutAt);
   return unqueue(thread, unqueued, {
-    async ask(place) {
-      const editedInput = { ...input, messages: [...kept, said.at(-1)], resume: undefined };
-      const { runId } = await log.ask(editedInput, { ...options, ...place });
+    async ask(point) {
+      const editedInput = { ...input, messages: [...kept, sending.at(-1)], resume: undefined };
+      const { runId } = await log.ask(editedInput, { ...options, ...point });
       return runId;
     },
     cancel: (runId) => log.cancel(runId, { signal: options.signal }),
@@ -157,14 +159,14 @@ function editQueued({ log, list: { earlier, said }, input, options }, thread, { 
  */
 async function replace(request, thread, newest, { parent: { branch }, before, results, added, dismissed }) {
   const isCut = before.length < branch.messages.length;
-  const { place, lacking } = isCut
-    ? await placeFor(request.log._nodes, thread, branch, before)
-    : { place: placeAfter(branch), lacking: [] };
-  const keptRuns = "parentRunId" in place ? branch.runIds.slice(0, branch.runIds.indexOf(place.parentRunId) + 1) : [];
+  const { point, missing } = isCut
+    ? await branchPointFor(request.log._nodes, thread, branch, before)
+    : { point: branchPointAfter(branch), missing: [] };
+  const keptRuns = "parentRunId" in point ? branch.runIds.slice(0, branch.runIds.indexOf(point.parentRunId) + 1) : [];
   const resume = cancelsOf(
-    newest.interrupts.filter((asked) => !keptRuns.includes(asked.runId) || dismissed.includes(asked)),
+    newest.interrupts.filter((entry) => !keptRuns.includes(entry.runId) || dismissed.includes(entry)),
   );
-  return ask(request, { messages: [...lacking, ...results, ...added], resume }, { ...place, onBusy: "interrupt" });
+  return ask(request, { messages: [...missing, ...results, ...added], resume }, { ...point, onBusy: "interrupt" });
 }
 
 /**
@@ -178,7 +180,7 @@ async function sendDecisions(request) {
   const afterLastUserMessage = list.earlier.slice(list.earlier.findLastIndex(isUser) + 1);
   const hasResults = afterLastUserMessage.some(({ role }) => role === "tool");
   const readingResults = hasResults
-    ? read({ ...request, list: { ...list, said: [] } }).catch(
+    ? readAndPlan({ ...request, list: { ...list, sending: [] } }).catch(
         fallback(undefined, "forbidden", "run_not_found", "run_deleted"),
       )
     : undefined;
@@ -187,7 +189,7 @@ async function sendDecisions(request) {
     checkApprovals(log._nodes, log._tenant.inCluster(threadId), input, signal).catch(fallback(undefined, "forbidden"));
   const [found] = await Promise.all([readingResults, checkingApprovals]);
   const resume = input.resume?.map(asForwarded);
-  return ask(request, { messages: [...(found?.plan.results ?? []), ...list.said], resume }, { onBusy: "reject" });
+  return ask(request, { messages: [...(found?.plan.results ?? []), ...list.sending], resume }, { onBusy: "reject" });
 }
 
 /**

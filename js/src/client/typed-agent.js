@@ -2,7 +2,7 @@
 // for the compiler, in index.d.ts.
 import { checkName } from "../options/value-checks.js";
 import { warnOfOptions } from "../options/option-names.js";
-/** @import { Agent, Named } from "../types.js" */
+/** @import { Agent, AgentOrName } from "../types.js" */
 
 /** Marks a declared agent. A process can have several copies of this package, so `instanceof` would not work. */
 const mark = Symbol.for("@runlog/client/1/agent");
@@ -26,7 +26,7 @@ export const isDeclared = (value) => value?.[mark] === true;
 
 /**
  * Returns the name that the option `agent` gives. `null` means absent.
- * @param {Named | null | undefined} agent
+ * @param {AgentOrName | null | undefined} agent
  */
 export function agentOf(agent) {
   if (isDeclared(agent)) return agent.name;

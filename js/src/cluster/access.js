@@ -21,14 +21,14 @@ export async function grantsOf(nodes, init) {
  * @param {unknown} error
  * @param {string} prefix
  */
-export async function explained(nodes, error, prefix) {
+export async function explainClaimError(nodes, error, prefix) {
   if (!hasCode(error, "forbidden")) return error;
   const grants = await grantsOf(nodes, { patienceMs: 0 }).catch(() => undefined);
   if (!grants) return error;
   const where = prefix ? `ids that begin with ${prefix}` : "any prefix";
   return new RunlogError(
     "forbidden",
-    `the credential does not allow write for ${where}. It allows: ${grants.map(textOf).join("; ")}`,
+    `the credential does not allow write for ${where}. It allows: ${grants.map(describeGrant).join("; ")}`,
     { problem: error.problem, cause: error },
   );
 }
@@ -42,14 +42,14 @@ export async function explained(nodes, error, prefix) {
 export function checkFixed(name, value) {
   if (value === undefined) throw new TypeError(`ticket: ${name} is undefined, so the ticket would not fix it`);
   if (typeof value === "object" && value !== null)
-    for (const [member, inner] of Object.entries(value)) checkFixed(`${name}.${member}`, inner);
+    for (const [field, inner] of Object.entries(value)) checkFixed(`${name}.${field}`, inner);
 }
 
 /**
  * Warns if a frontend uses an access key, because each of its users can read it.
  * @param {unknown} credential
  */
-export function warnOfKeyInPage(credential) {
+export function warnOfKeyInFrontend(credential) {
   if (typeof credential !== "string" || !credential.startsWith("rlk_") || !("document" in globalThis)) return;
   warnOnce(
     "this frontend has a key, which each of its users can read. Keep the key on your server, and give the frontend a ticket.",
@@ -57,7 +57,7 @@ export function warnOfKeyInPage(credential) {
 }
 
 /** @param {Grant} grant */
-function textOf({ may, prefix, thread, run, stream }) {
+function describeGrant({ may, prefix, thread, run, stream }) {
   const object = thread ?? run ?? stream ?? (prefix === "" ? "everything" : prefix);
   return `${may.join(", ")}${object ? ` for ${object}` : ""}`;
 }

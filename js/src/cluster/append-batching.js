@@ -4,13 +4,15 @@ import { RunlogError } from "../errors.js";
 import { AppendStream } from "./append-stream.js";
 import { lineGroups } from "./line-reader.js";
 import { isTransient, runPath } from "./nodes.js";
-import { Pace } from "./append-pacing.js";
+import { AppendPacer } from "./append-pacing.js";
 import { lookUpAppend } from "./rejections.js";
 
 /**
- * @typedef {{ runId: string, runEpoch: number, producerId: string, producerEpoch: number, producerSeq: number }} Head
+ * @typedef {{ runId: string, runEpoch: number, producerId: string, producerEpoch: number, producerSeq: number }}
+ *   AppendHead
  * @typedef {{ tail: number, cancelRequested?: boolean }} Appended
- * @typedef {{ members: string, signal: AbortSignal, settle: (answer?: Appended) => void }} Waiting an append that waits
+ * @typedef {{ fields: string, signal: AbortSignal, settle: (result?: Appended) => void }} WaitingAppend an append that
+ *   waits
  *   for a shared request. `fields` is its JSON without braces
  */
 
@@ -31,7 +33,7 @@ const afterRejectionMs = 60_000;
 /** A client opens a stream when it makes this many appends within a second. */
 const busyAppends = 32;
 /** While this many appends with only text have no response, further text waits. */
-const maxTexts = 128;
+const maxTextAppends = 128;
 
 /**
  * Sends the appends of many runs together (POST /v1/append). A shared request is only a first attempt. An append
@@ -39,11 +41,11 @@ const maxTexts = 128;
  * each append has a producer number. A busy client in Node.js uses one long request for all of them, if that reaches
  * the node.
  */
-export class Appends {
+export class AppendBatcher {
   #nodes;
   /** The number of requests in progress that are not slow yet. */
   #requests = 0;
-  /** @type {Waiting[]} */
+  /** @type {WaitingAppend[]} */
   #waiting = [];
   /** Until this time, each append is a request of its own. */
   #aloneUntil = 0;
@@ -53,7 +55,7 @@ export class Appends {
   #recent = { count: 0, since: 0 };
   /** How long the last single request has taken. While there is a stream, it is the shortest such time. */
   #singleMs = Infinity;
-  pace = new Pace(maxTexts, slowMs);
+  pace = new AppendPacer(maxTextAppends, slowMs);
 
   /** @param {import("./nodes.js").Nodes} nodes */
   constructor(nodes) {
@@ -63,19 +65,19 @@ export class Appends {
   /**
    * Resolves when the events are in the log. The caller waits for this before the next append to the same run,
    * and each run has its own signal.
-   * @param {Head} head
+   * @param {AppendHead} head
    * @param {string} events a JSON array without line breaks
    * @param {{ signal: AbortSignal, patienceMs: number, extraMs?: () => number, onFence?: (tail: number) => void }} init
    * `onFence` is called if the append fails, but its producer number is used up
    * @returns {Promise<Appended>}
    */
   async send(head, events, init) {
-    const alone = async (isUnknown = false) => {
+    const sendAlone = async (isUnknown = false) => {
       const began = performance.now();
       const post = (/** @type {import("./nodes.js").Init} */ request) =>
         this.#nodes.json(runPath(head.runId, "/events"), { ...init, method: "POST", ...request });
       const headers = headersOf(head);
-      const answer = await post({
+      const result = await post({
         body: events,
         headers,
         isUnknown,
@@ -83,24 +85,24 @@ export class Appends {
       });
       // The stream compares its probes with this time.
       this.#singleMs = Math.min(this.#stream ? this.#singleMs : Infinity, performance.now() - began);
-      return answer;
+      return result;
     };
-    if (events.length > largeChars || performance.now() < this.#aloneUntil) return alone();
+    if (events.length > largeChars || performance.now() < this.#aloneUntil) return sendAlone();
     const stream = this.#usableStream();
-    if (!stream && this.#requests < maxRequests) return this.#count(alone());
+    if (!stream && this.#requests < maxRequests) return this.#trackRequest(sendAlone());
     const { signal } = init;
     // The fields of the append's line, without the braces.
-    const members = `${JSON.stringify(head).slice(1, -1)},"events":${events}`;
+    const fields = `${JSON.stringify(head).slice(1, -1)},"events":${events}`;
     signal.throwIfAborted();
     /** @type {Appended | undefined} */
     const shared = await new Promise((settle) => {
       settleAtAbort(signal, settle);
-      if (stream) stream.send(members, settle);
-      else this.#waiting.push({ members, signal, settle });
+      if (stream) stream.send(fields, settle);
+      else this.#waiting.push({ fields, signal, settle });
     });
     if (shared) return shared;
     signal.throwIfAborted();
-    return alone(true);
+    return sendAlone(true);
   }
 
   /** Returns the stream if it is usable. Without one, it counts the append, and opens a stream if there are many. */
@@ -123,7 +125,7 @@ export class Appends {
    * @template T
    * @param {Promise<T>} request
    */
-  #count(request) {
+  #trackRequest(request) {
     this.#requests++;
     const overOrSlow = new Promise((resolve) => {
       const timer = setTimeout(resolve, slowMs);
@@ -144,22 +146,22 @@ export class Appends {
     const waiting = this.#waiting.splice(0).filter(({ signal }) => !signal.aborted);
     while (waiting.length > 0) {
       const batch = waiting.splice(0, batchLength(waiting));
-      void this.#count(this.#sendTogether(batch));
+      void this.#trackRequest(this.#sendTogether(batch));
     }
   }
 
   /**
    * Sends a shared request, and settles each append as soon as its response arrives. It does not reject.
-   * @param {Waiting[]} appends
+   * @param {WaitingAppend[]} appends
    */
   async #sendTogether(appends) {
-    const body = appends.map(({ members }, id) => `{"id":${id},${members}}\n`).join("");
+    const body = appends.map(({ fields }, id) => `{"id":${id},${fields}}\n`).join("");
     try {
       await this.#nodes.send("/v1/append", { method: "POST", body, once: true, polls: true }, async (response) => {
         for await (const lines of response.body ? lineGroups(response.body) : []) {
           for (const line of lines) {
-            const answer = JSON.parse(line || "{}"); // an empty line is a heartbeat
-            appends[answer.id]?.settle(answer.tail === undefined ? undefined : answer);
+            const result = JSON.parse(line || "{}"); // an empty line is a heartbeat
+            appends[result.id]?.settle(result.tail === undefined ? undefined : result);
           }
         }
       });
@@ -175,12 +177,12 @@ export class Appends {
 
 /**
  * Returns how many of the first appends fit into one shared request. That is at least one.
- * @param {Waiting[]} appends
+ * @param {WaitingAppend[]} appends
  */
 function batchLength(appends) {
   let chars = 0;
-  for (const [index, { members }] of appends.entries()) {
-    chars += members.length + lineOverheadChars;
+  for (const [index, { fields }] of appends.entries()) {
+    chars += fields.length + lineOverheadChars;
     if (chars > maxChars || index === maxLines) return Math.max(index, 1);
   }
   return appends.length;
@@ -188,21 +190,21 @@ function batchLength(appends) {
 
 /**
  * The newest shared append of each run, by the run's signal.
- * @type {WeakMap<AbortSignal, Waiting["settle"]>}
+ * @type {WeakMap<AbortSignal, WaitingAppend["settle"]>}
  */
-const newest = new WeakMap();
+const newestAppends = new WeakMap();
 
 /**
  * Ends the wait of an append when its run stops. A listener for each append would cost much more CPU.
  * @param {AbortSignal} signal
- * @param {Waiting["settle"]} settle
+ * @param {WaitingAppend["settle"]} settle
  */
 function settleAtAbort(signal, settle) {
-  if (!newest.has(signal)) signal.addEventListener("abort", () => newest.get(signal)?.(), { once: true });
-  newest.set(signal, settle);
+  if (!newestAppends.has(signal)) signal.addEventListener("abort", () => newestAppends.get(signal)?.(), { once: true });
+  newestAppends.set(signal, settle);
 }
 
-/** @param {Head} head */
+/** @param {AppendHead} head */
 export const headersOf = ({ runEpoch, producerId, producerEpoch, producerSeq }) => ({
   "Run-Epoch": String(runEpoch),
   "Producer-Id": producerId,

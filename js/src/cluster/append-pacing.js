@@ -4,19 +4,19 @@
 /** @typedef {{ sentAt?: number, go?: () => void }} Ticket stands for one append. `go` lets it be sent */
 
 /** A semaphore for the text-only appends of one client. A slow append loses its permit. */
-export class Pace {
+export class AppendPacer {
   #limit;
   #slowMs;
   /**
    * The appends in flight, the oldest first.
    * @type {Set<Ticket>}
    */
-  #underway = new Set();
+  #inFlight = new Set();
   /**
    * The appends that wait, the oldest first.
    * @type {Set<Ticket>}
    */
-  #line = new Set();
+  #waiting = new Set();
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer;
 
@@ -37,7 +37,7 @@ export class Pace {
   enter(ticket) {
     return new Promise((go) => {
       ticket.go = go;
-      this.#line.add(ticket);
+      this.#waiting.add(ticket);
       this.#advance();
     });
   }
@@ -47,8 +47,8 @@ export class Pace {
    * @param {Ticket} ticket
    */
   leave(ticket) {
-    if (this.#line.delete(ticket)) ticket.go?.();
-    this.#underway.delete(ticket);
+    if (this.#waiting.delete(ticket)) ticket.go?.();
+    this.#inFlight.delete(ticket);
     this.#advance();
   }
 
@@ -56,18 +56,18 @@ export class Pace {
    * Lets waiting appends go while there is room. If some remain, it sets a timer for when the oldest in flight is slow.
    */
   #advance() {
-    if (this.#underway.size < this.#limit) {
-      for (const ticket of this.#line) {
-        this.#line.delete(ticket);
+    if (this.#inFlight.size < this.#limit) {
+      for (const ticket of this.#waiting) {
+        this.#waiting.delete(ticket);
         ticket.sentAt = performance.now();
         ticket.go?.();
-        this.#underway.add(ticket);
-        if (this.#underway.size === this.#limit) break;
+        this.#inFlight.add(ticket);
+        if (this.#inFlight.size === this.#limit) break;
       }
     }
-    if (this.#line.size === 0) return this.#stopTimer();
+    if (this.#waiting.size === 0) return this.#stopTimer();
     if (this.#timer !== undefined) return;
-    const [{ sentAt = 0 }] = this.#underway;
+    const [{ sentAt = 0 }] = this.#inFlight;
     const untilSlowMs = Math.ceil(sentAt + this.#slowMs - performance.now());
     this.#timer = setTimeout(() => this.#forgetSlow(), Math.max(untilSlowMs, 1));
   }
@@ -80,7 +80,7 @@ export class Pace {
   #forgetSlow() {
     this.#stopTimer();
     const limit = performance.now() - this.#slowMs;
-    for (const ticket of this.#underway) if (Number(ticket.sentAt) <= limit) this.#underway.delete(ticket);
+    for (const ticket of this.#inFlight) if (Number(ticket.sentAt) <= limit) this.#inFlight.delete(ticket);
     this.#advance();
   }
 }

@@ -3,19 +3,19 @@
 import { turn } from "../platform/timers.js";
 import { lineGroups } from "./line-reader.js";
 /** @import { Appended } from "./append-batching.js" */
-/** @import { Answer, Upload } from "./nodejs-http.js" */
+/** @import { HttpResponse, Upload } from "./nodejs-http.js" */
 
 /** How long a new stream may need to pass its probe. Through a proxy that buffers requests, it never passes. */
-const probeMs = 2000;
+const probeTimeoutMs = 2000;
 /**
  * A stream passes if the round trip of a probe takes at most this much longer than a single append. HAProxy can hold
  * data back for 200 ms.
  */
-const delayMs = 120;
+const maxProbeDelayMs = 120;
 /** How long a client opens no stream after one that was too slow. That may only have been due to load. */
-const afterDelayMs = 5000;
+const pauseAfterSlowMs = 5000;
 /** How long a client opens no stream after one that got no response. */
-const afterRejectionMs = 60_000;
+const pauseAfterRejectionMs = 60_000;
 /** A stream without appends ends after this time. */
 const idleMs = 2000;
 /** If an append has no response after this time, the stream counts as broken. */
@@ -33,10 +33,10 @@ export class AppendStream {
   #request;
   /**
    * The appends without a response, the oldest first.
-   * @type {Map<number, { at: number, settle: (answer?: Appended) => void }>}
+   * @type {Map<number, { at: number, settle: (result?: Appended) => void }>}
    */
-  #open = new Map();
-  #count = 0;
+  #pending = new Map();
+  #nextId = 0;
   #unsent = "";
   #usedAt = performance.now();
   #singleMs;
@@ -64,17 +64,17 @@ export class AppendStream {
 
   /**
    * Sends an append. It calls `settle` with the response, or with undefined if the stream does not confirm the append.
-   * @param {string} members the JSON fields of its line, without braces
-   * @param {(answer?: Appended) => void} settle
+   * @param {string} fields the JSON fields of its line, without braces
+   * @param {(result?: Appended) => void} settle
    */
-  send(members, settle) {
-    if (this.#open.size === 0) this.#request?.socket?.ref();
+  send(fields, settle) {
+    if (this.#pending.size === 0) this.#request?.socket?.ref();
     // All appends of one turn of the event loop share a write.
     if (this.#unsent === "") void turn().then(() => this.#write());
-    const id = this.#count++;
-    this.#unsent += `{"id":${id},${members}}\n`;
+    const id = this.#nextId++;
+    this.#unsent += `{"id":${id},${fields}}\n`;
     this.#usedAt = performance.now();
-    this.#open.set(id, { at: this.#usedAt, settle });
+    this.#pending.set(id, { at: this.#usedAt, settle });
   }
 
   #write() {
@@ -84,7 +84,7 @@ export class AppendStream {
 
   /** Keeps the request open until the stream ends. It resolves with the value of `ended`. */
   async #run() {
-    const timer = setInterval(() => this.#check(), timeoutCheckMs);
+    const timer = setInterval(() => this.#checkTimeouts(), timeoutCheckMs);
     /** @type {any} */ (timer).unref();
     const upload = (/** @type {Upload} */ request) => {
       this.#request?.destroy(); // there is an earlier request only if its credential had expired
@@ -106,14 +106,14 @@ export class AppendStream {
     clearInterval(timer);
     this.#stop.abort();
     this.#request?.destroy();
-    for (const { settle } of this.#open.values()) settle();
+    for (const { settle } of this.#pending.values()) settle();
     if (this.#works) return 0;
     const hasResponded = this.#probedAt !== -Infinity;
-    return hasResponded ? afterDelayMs : afterRejectionMs;
+    return hasResponded ? pauseAfterSlowMs : pauseAfterRejectionMs;
   }
 
   /**
-   * @param {Answer} response
+   * @param {HttpResponse} response
    * @param {{ release(): void }} attempt
    */
   async #read({ body }, attempt) {
@@ -121,14 +121,14 @@ export class AppendStream {
       for await (const lines of body ? lineGroups(body) : []) {
         for (const line of lines) {
           if (line === "") {
-            if (!this.#works) this.#probed();
+            if (!this.#works) this.#onProbeEcho();
             continue;
           }
-          const answer = JSON.parse(line);
-          if (answer.id === undefined) return; // the node stops, or the credential has expired
+          const result = JSON.parse(line);
+          if (result.id === undefined) return; // the node stops, or the credential has expired
           // A line without `tail` is an error. The caller then retries the append as a request of its own.
-          this.#open.get(answer.id)?.settle(answer.tail === undefined ? undefined : answer);
-          if (this.#open.delete(answer.id) && this.#open.size === 0) this.#request?.socket?.unref();
+          this.#pending.get(result.id)?.settle(result.tail === undefined ? undefined : result);
+          if (this.#pending.delete(result.id) && this.#pending.size === 0) this.#request?.socket?.unref();
         }
       }
     } finally {
@@ -137,17 +137,17 @@ export class AppendStream {
   }
 
   /** Handles the echo of a probe. It sends the next probe unless the stream has passed. */
-  #probed() {
+  #onProbeEcho() {
     const now = performance.now();
-    this.#works = now - this.#probedAt < this.#singleMs() + delayMs;
+    this.#works = now - this.#probedAt < this.#singleMs() + maxProbeDelayMs;
     this.#probedAt = now;
     if (!this.#works) this.#request?.write("\n");
   }
 
   /** Ends a stream whose oldest append is overdue, that is idle, or that does not pass its probe in time. */
-  #check() {
-    const [oldest] = this.#open.values();
-    const unusedLimitMs = this.#works ? idleMs : probeMs;
+  #checkTimeouts() {
+    const [oldest] = this.#pending.values();
+    const unusedLimitMs = this.#works ? idleMs : probeTimeoutMs;
     const limitMs = oldest ? overdueMs : unusedLimitMs;
     if (performance.now() - (oldest?.at ?? this.#usedAt) > limitMs) this.#stop.abort();
   }

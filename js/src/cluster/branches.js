@@ -6,14 +6,15 @@ import { threadPath } from "./nodes.js";
 /** @import { Branch, Nodes, Thread } from "../types.js" */
 
 /**
- * @typedef {{ parentRunId: string } | { newBranch: true }} Place the options of `ask` that say where a new run attaches
+ * @typedef {{ parentRunId: string } | { newBranch: true }} BranchPoint the options of `ask` that say where a new run
+ *   attaches
  */
 
 /**
  * Returns the branch point of a run that continues a branch at its end.
- * @type {(branch: Branch) => Place}
+ * @type {(branch: Branch) => BranchPoint}
  */
-export const placeAfter = ({ runIds }) => ({ parentRunId: runIds[runIds.length - 1] });
+export const branchPointAfter = ({ runIds }) => ({ parentRunId: runIds[runIds.length - 1] });
 
 /**
  * Yields the branches that edits have left behind, the newest first.
@@ -66,7 +67,7 @@ export async function findBranch(nodes, thread, newest, test) {
  * @param {Branch} branch
  * @param {any[]} kept the messages that stay
  */
-export async function placeFor(nodes, thread, branch, kept) {
+export async function branchPointFor(nodes, thread, branch, kept) {
   const { runIds, nextCursor, messagesOmitted } = branch;
   const found = await lastRunWithin(nodes, thread, branch, kept, nextCursor);
   if (!nextCursor || found.older === messagesOmitted) return found;
@@ -91,8 +92,8 @@ async function lastRunWithin(nodes, thread, branch, kept, from) {
   const beforeKept = all.slice(0, Math.max(0, all.indexOf(kept[0])));
   const orphans = beforeKept.filter(({ role }) => role === "tool");
   const texts = new Set([...orphans, ...kept].map((message) => JSON.stringify(message)));
-  /** @type {{ place: Place, lacking: any[], older?: number }} */
-  let found = { place: { newBranch: true }, lacking: kept };
+  /** @type {{ point: BranchPoint, missing: any[], older?: number }} */
+  let found = { point: { newBranch: true }, missing: kept };
   let low = 0;
   let high = runIds.length - 2;
   for (let i = high; low <= high; i = (low + high) >> 1) {
@@ -105,8 +106,8 @@ async function lastRunWithin(nodes, thread, branch, kept, from) {
     } else if (messages.every((message) => texts.has(JSON.stringify(message)))) {
       const ids = new Set(messages.map(({ id }) => id));
       found = {
-        place: { parentRunId: runIds[i] },
-        lacking: kept.filter(({ id }) => !ids.has(id)),
+        point: { parentRunId: runIds[i] },
+        missing: kept.filter(({ id }) => !ids.has(id)),
         older: messagesOmitted,
       };
       low = i + 1;

@@ -1,6 +1,6 @@
 // Implements `changes` and `sync`, which follow the cluster's feed of changes to runs with long polls.
 import { fallback } from "../errors.js";
-import { wrong } from "../options/value-checks.js";
+import { optionError } from "../options/value-checks.js";
 import { pause } from "../platform/timers.js";
 import { filterQuery } from "./run-filter.js";
 import { changesLevel } from "./levels.js";
@@ -106,6 +106,6 @@ export async function* sync(log, { from, prefix, threadPrefix, signal }) {
  */
 function offsetOf(from) {
   if (from === undefined || from === null) return undefined;
-  if (!/^\d+$/.test(String(from))) throw wrong("the option from of sync", "a saved `next`", from);
+  if (!/^\d+$/.test(String(from))) throw optionError("the option from of sync", "a saved `next`", from);
   return Number(from);
 }

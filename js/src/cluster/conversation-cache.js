@@ -18,29 +18,29 @@ import { follow, tail } from "./tail.js";
  */
 
 /** A client keeps the thread that it has read last, and this many characters of other threads. */
-const othersChars = 32 << 20;
+const maxOtherThreadsChars = 32 << 20;
 /**
  * The cache of a thread is dropped at this size, so that a reader of an endless thread does not keep all attachments.
  */
-const copyChars = 256 << 20;
+const maxThreadChars = 256 << 20;
 /** Nodes do not replace shorter texts with a mark. */
-const attachmentChars = 4096;
-const digestsInRequest = 100;
+const minAttachmentChars = 4096;
+const maxDigestsPerRequest = 100;
 /**
  * A reader waits this long for the attachments that another reader is loading. In a serverless function, that other
  * request may never end.
  */
-const sharedMs = 300_000;
+const maxSharedLoadMs = 300_000;
 
 /** Returns the cache of a client. */
-export const copiesOf = perObject((/** @type {Nodes} */ nodes) => new Copies(nodes));
+export const conversationCacheOf = perObject((/** @type {Nodes} */ nodes) => new ConversationCache(nodes));
 
 /** An LRU cache of the threads that a client has read. All ids are those of the cluster. */
-class Copies {
+class ConversationCache {
   #nodes;
   /**
    * The least recently used one comes first.
-   * @type {Map<string, Copy>}
+   * @type {Map<string, ThreadCache>}
    */
   #threads = new Map();
   /** The size of all cached threads. */
@@ -57,29 +57,29 @@ class Copies {
   /**
    * Returns the cache of a thread, and evicts the least recently used other threads.
    * @param {string} threadId
-   * @returns {Copy}
+   * @returns {ThreadCache}
    */
   of(threadId) {
     const chars = this.#threads.get(threadId)?.chars ?? 0;
-    if (chars > copyChars) {
+    if (chars > maxThreadChars) {
       this.#threads.delete(threadId);
       this.#chars -= chars;
     }
-    const copy =
+    const threadCache =
       this.#threads.get(threadId) ??
-      new Copy(this.#nodes, threadId, this.#mark, (more) => {
-        if (this.#threads.get(threadId) === copy) this.#chars += more;
+      new ThreadCache(this.#nodes, threadId, this.#mark, (more) => {
+        if (this.#threads.get(threadId) === threadCache) this.#chars += more;
       });
     // The thread leaves the map during the eviction, and returns as its newest entry.
     const wasCached = this.#threads.delete(threadId);
-    if (!wasCached) this.#chars += copy.chars;
+    if (!wasCached) this.#chars += threadCache.chars;
     for (const [id, oldest] of this.#threads) {
-      if (this.#chars - copy.chars <= othersChars) break;
+      if (this.#chars - threadCache.chars <= maxOtherThreadsChars) break;
       this.#chars -= oldest.chars;
       this.#threads.delete(id);
     }
-    this.#threads.set(threadId, copy);
-    return copy;
+    this.#threads.set(threadId, threadCache);
+    return threadCache;
   }
 
   /**
@@ -87,10 +87,10 @@ class Copies {
    * @param {string | undefined} threadId
    * @param {string[]} attachments in base64
    */
-  async sends(threadId, attachments) {
-    const copy = this.#threads.get(threadId ?? "");
+  async addAttachments(threadId, attachments) {
+    const threadCache = this.#threads.get(threadId ?? "");
     for (const text of attachments) {
-      if (copy && text.length >= attachmentChars) copy.keep(await digest(text), text);
+      if (threadCache && text.length >= minAttachmentChars) threadCache.addAttachment(await digest(text), text);
     }
   }
 
@@ -106,7 +106,7 @@ class Copies {
       let complete = event;
       if (this.#hasMark(event)) {
         threadId ??= (await readRun(this.#nodes, runId, init)).threadId;
-        complete = await this.of(/** @type {string} */ (threadId)).whole(event, init);
+        complete = await this.of(/** @type {string} */ (threadId)).withAttachments(event, init);
       }
       // If an attachment cannot be loaded, the read continues from this event without marks.
       if (!complete) return yield* tail(this.#nodes, runId, { ...options, after: offset - 1 });
@@ -123,7 +123,7 @@ class Copies {
   async *follow(threadId, { after, signal }) {
     for await (const { cursor, event } of follow(this.#nodes, threadId, { after, signal, query: this.query })) {
       const whole = this.#hasMark(event)
-        ? await this.of(threadId).whole(event, { signal, patienceMs: Infinity })
+        ? await this.of(threadId).withAttachments(event, { signal, patienceMs: Infinity })
         : event;
       if (!whole) return yield* follow(this.#nodes, threadId, { after, signal });
       after = cursor;
@@ -137,21 +137,21 @@ class Copies {
    * @param {AbortSignal | undefined} signal
    * @returns {TransformStream<Uint8Array, Uint8Array>}
    */
-  completing(threadId, signal) {
+  attachmentsTransform(threadId, signal) {
     const decoder = new TextDecoder();
     const encoder = new TextEncoder();
-    let begun = "";
+    let partialLine = "";
     return new TransformStream({
       transform: async (bytes, out) => {
         const text = decoder.decode(bytes, { stream: true });
         const end = text.lastIndexOf("\n") + 1;
         if (end === 0) {
-          begun += text;
+          partialLine += text;
           return;
         }
-        const lines = begun + text.slice(0, end);
-        begun = text.slice(end);
-        const whole = lines.includes(this.#mark) ? await this.of(threadId).whole(lines, { signal }) : lines;
+        const lines = partialLine + text.slice(0, end);
+        partialLine = text.slice(end);
+        const whole = lines.includes(this.#mark) ? await this.of(threadId).withAttachments(lines, { signal }) : lines;
         if (whole === undefined)
           throw new RunlogError(
             "run_deleted",
@@ -169,11 +169,11 @@ class Copies {
 }
 
 /** The cache of one thread: its attachments, and the messages of the last responses about it. */
-class Copy {
+class ThreadCache {
   #nodes;
   #threadId;
   #mark;
-  #marks;
+  #markPattern;
   #onGrowth;
   /**
    * By digest.
@@ -203,7 +203,7 @@ class Copy {
     this.#nodes = nodes;
     this.#threadId = threadId;
     this.#mark = mark;
-    this.#marks = new RegExp(`${mark}([0-9a-f]{32})`, "g");
+    this.#markPattern = new RegExp(`${mark}([0-9a-f]{32})`, "g");
     this.#onGrowth = onGrowth;
   }
 
@@ -213,39 +213,39 @@ class Copy {
    * @param {Init | undefined} init
    * @param {"thread" | "branch" | "page" | "short" | "prompt"} [scope] selects the cached messages, if the route
    *   returns messages
-   * @param {unknown[]} [atHand] messages of the thread that the caller has. Their attachments are not loaded
+   * @param {unknown[]} [callerMessages] messages of the thread that the caller has. Their attachments are not loaded
    * @returns {Promise<any>}
    */
-  async read(path, init, scope, atHand) {
-    const had = scope && this.#last[scope];
-    const knownQuery = scope ? `&known=${had?.known ?? ""}` : "";
+  async read(path, init, scope, callerMessages) {
+    const cached = scope && this.#last[scope];
+    const knownQuery = scope ? `&known=${cached?.known ?? ""}` : "";
     const query = `&attachmentMark=${this.#mark}${knownQuery}`;
-    const { known, messagesKept, runIdsKept, ...answer } = await this.#nodes.json(path + query, init);
+    const { known, messagesKept, runIdsKept, ...response } = await this.#nodes.json(path + query, init);
     if (scope && known !== undefined) {
-      answer.messages = [...(had?.messages.slice(0, messagesKept) ?? []), ...answer.messages];
-      if (answer.runIds) answer.runIds = [...(had?.runIds?.slice(0, runIdsKept) ?? []), ...answer.runIds];
-      const chars = charsOf(answer);
+      response.messages = [...(cached?.messages.slice(0, messagesKept) ?? []), ...response.messages];
+      if (response.runIds) response.runIds = [...(cached?.runIds?.slice(0, runIdsKept) ?? []), ...response.runIds];
+      const chars = charsOf(response);
       this.#grow(chars - (this.#last[scope]?.chars ?? 0));
-      this.#last[scope] = { known, messages: answer.messages, runIds: answer.runIds, chars };
+      this.#last[scope] = { known, messages: response.messages, runIds: response.runIds, chars };
     }
-    if (atHand) await this.#keepFrom(atHand, answer);
+    if (callerMessages) await this.#addAttachmentsFrom(callerMessages, response);
     // If an attachment cannot be loaded, the route is read again without marks.
-    return (await this.whole(answer, init)) ?? this.#nodes.json(path, init);
+    return (await this.withAttachments(response, init)) ?? this.#nodes.json(path, init);
   }
 
   /**
    * Caches the attachments that a response needs and that these messages contain. It searches the newest messages
    * first.
    * @param {unknown[]} messages
-   * @param {unknown} answer
+   * @param {unknown} response
    */
-  async #keepFrom(messages, answer) {
-    const digests = Array.from(JSON.stringify(answer).matchAll(this.#marks), ([, name]) => name);
-    const lacking = new Set(digests.filter((name) => !this.#attachments.has(name)));
-    for (let at = messages.length - 1; at >= 0 && lacking.size > 0; at--) {
+  async #addAttachmentsFrom(messages, response) {
+    const digests = Array.from(JSON.stringify(response).matchAll(this.#markPattern), ([, name]) => name);
+    const missing = new Set(digests.filter((name) => !this.#attachments.has(name)));
+    for (let at = messages.length - 1; at >= 0 && missing.size > 0; at--) {
       for (const text of attachmentsIn(messages[at])) {
         const name = await digest(text);
-        if (lacking.delete(name)) this.keep(name, text);
+        if (missing.delete(name)) this.addAttachment(name, text);
       }
     }
   }
@@ -258,29 +258,29 @@ class Copy {
    * @param {Init} [init]
    * @returns {Promise<T | undefined>}
    */
-  async whole(value, init = {}) {
+  async withAttachments(value, init = {}) {
     /** @type {Set<string>} */
-    const lacking = new Set();
+    const missing = new Set();
     const attachmentOf = (/** @type {string} */ name) => {
       const attachment = this.#attachments.get(name);
-      if (attachment === undefined) lacking.add(name);
+      if (attachment === undefined) missing.add(name);
       return attachment ?? "";
     };
     // `replace` would copy each attachment, but concatenated strings share their characters. After `split`, the pieces
     // at odd indexes are the digests.
     const complete = (/** @type {string} */ text) =>
-      text.split(this.#marks).reduce((before, piece, i) => before + (i % 2 === 1 ? attachmentOf(piece) : piece));
-    const fill = () => withStrings(value, (text) => (text.includes(this.#mark) ? complete(text) : text));
+      text.split(this.#markPattern).reduce((before, piece, i) => before + (i % 2 === 1 ? attachmentOf(piece) : piece));
+    const fill = () => mapStrings(value, (text) => (text.includes(this.#mark) ? complete(text) : text));
     const filled = fill();
-    if (lacking.size === 0) return filled;
-    return (await this.#load([...lacking], init)) ? fill() : undefined;
+    if (missing.size === 0) return filled;
+    return (await this.#load([...missing], init)) ? fill() : undefined;
   }
 
   /**
    * @param {string} name the digest
    * @param {string} attachment
    */
-  keep(name, attachment) {
+  addAttachment(name, attachment) {
     if (this.#attachments.has(name)) return;
     this.#attachments.set(name, attachment);
     this.#grow(attachment.length);
@@ -303,12 +303,12 @@ class Copy {
       if (names.length === 0) return true;
       const otherRequest = this.#loading.get(names[0]);
       if (otherRequest) {
-        const wait = settlesWithin(otherRequest, sharedMs);
+        const wait = settlesWithin(otherRequest, maxSharedLoadMs);
         const hasSettled = await (signal ? unlessAborted(wait, signal) : wait);
         if (hasSettled) continue;
       }
       // If the other request hangs, this one also loads what other requests are loading.
-      const wanted = names.filter((name) => otherRequest || !this.#loading.has(name)).slice(0, digestsInRequest);
+      const wanted = names.filter((name) => otherRequest || !this.#loading.has(name)).slice(0, maxDigestsPerRequest);
       const loading = this.#request(wanted, { signal, patienceMs }).finally(() =>
         wanted.forEach((name) => this.#loading.delete(name)),
       );
@@ -326,7 +326,7 @@ class Copy {
   async #request(names, init) {
     const path = threadPath(this.#threadId, `/attachments?consistency=linearizable&digests=${names.join()}`);
     const { attachments = {} } = await this.#nodes.json(path, init).catch(fallback({}, "not_found")); // an older node
-    for (const name of names) if (attachments[name]) this.keep(name, attachments[name]);
+    for (const name of names) if (attachments[name]) this.addAttachment(name, attachments[name]);
   }
 }
 
@@ -337,16 +337,16 @@ class Copy {
  */
 function attachmentsIn(value) {
   if (typeof value !== "string") return Object.values(value ?? {}).flatMap(attachmentsIn);
-  return value.length < attachmentChars
+  return value.length < minAttachmentChars
     ? []
-    : value.split(/[^A-Za-z0-9+/=]/).filter(({ length }) => length >= attachmentChars);
+    : value.split(/[^A-Za-z0-9+/=]/).filter(({ length }) => length >= minAttachmentChars);
 }
 
 /**
  * Copies a JSON value. Unlike `structuredClone`, it shares the strings.
  * @type {<T>(value: T) => T}
  */
-export const deepCopy = (value) => withStrings(value, (text) => text);
+export const deepCopy = (value) => mapStrings(value, (text) => text);
 
 /**
  * Returns a deep copy of a JSON value in which `change` has replaced each string.
@@ -354,12 +354,12 @@ export const deepCopy = (value) => withStrings(value, (text) => text);
  * @param {(text: string) => string} change
  * @returns {any}
  */
-function withStrings(value, change) {
+function mapStrings(value, change) {
   if (typeof value === "string") return change(value);
   if (typeof value !== "object" || value === null) return value;
-  if (Array.isArray(value)) return value.map((element) => withStrings(element, change));
+  if (Array.isArray(value)) return value.map((element) => mapStrings(element, change));
   const copy = { ...value };
-  for (const name of Object.keys(copy)) copy[name] = withStrings(copy[name], change);
+  for (const name of Object.keys(copy)) copy[name] = mapStrings(copy[name], change);
   return copy;
 }
 

@@ -1,6 +1,6 @@
 // Finds out whether the runs of a thread were deleted. A frontend that still has the old chat must not bring it back.
 import { hasCode } from "../errors.js";
-import { copiesOf } from "./conversation-cache.js";
+import { conversationCacheOf } from "./conversation-cache.js";
 import { follow } from "./tail.js";
 /** @import { Nodes, Thread } from "../types.js" */
 
@@ -26,7 +26,7 @@ export async function wasDeleted(nodes, { threadId, cursor, runs }, signal) {
       after: `c${ordinal}.1`,
       live: false,
       signal,
-      query: copiesOf(nodes).query,
+      query: conversationCacheOf(nodes).query,
     });
     try {
       const { value } = await events.next();

@@ -57,19 +57,19 @@ function runsWhileOpen({ runId, byRunId }, runIds) {
  * Yields the runs of a thread that have these ids. It reads pages until it has found all of them.
  * @param {Nodes} nodes
  * @param {string} threadId
- * @param {Set<string>} lacking the ids. Each one is removed when its run is found
+ * @param {Set<string>} wantedIds the ids. Each one is removed when its run is found
  * @param {Init} init
  * @returns {AsyncGenerator<RunInfo>}
  */
-async function* runsOf(nodes, threadId, lacking, init) {
+async function* runsOf(nodes, threadId, wantedIds, init) {
   let before = "";
-  while (lacking.size > 0) {
+  while (wantedIds.size > 0) {
     const { runs, nextCursor } = await nodes.json(
       threadPath(threadId, `?messages=false&consistency=linearizable&limit=1000${before}`),
       init,
     );
     for (const run of runs) {
-      if (lacking.delete(run.runId)) yield run;
+      if (wantedIds.delete(run.runId)) yield run;
     }
     if (!nextCursor) return;
     before = `&before=${encodeURIComponent(nextCursor)}`;

@@ -4,11 +4,11 @@ import { asSent } from "../conversation/call-ids.js";
 import { decisionsIn, isApprovedBy } from "../conversation/interrupt-options.js";
 import { hasCode } from "../errors.js";
 import { hasSummary } from "../events.js";
-import { checkBranch, resolutionOf, withAskedCalls } from "./interrupt-calls.js";
-import { copiesOf, deepCopy } from "./conversation-cache.js";
+import { checkBranch, resolutionOf, withInterruptCalls } from "./interrupt-calls.js";
+import { conversationCacheOf, deepCopy } from "./conversation-cache.js";
 import { withCutOff } from "./deprecated-cut-off.js";
 import { isTransient, runPath, threadPath } from "./nodes.js";
-/** @import { History, Hold, Init, Json, Nodes, RunInfo, ThreadInfo } from "../types.js" */
+/** @import { History, HeldRun, Init, Json, Nodes, RunInfo, ThreadInfo } from "../types.js" */
 
 /**
  * @typedef {ThreadInfo & { runs: RunInfo[], hasNewerRuns: boolean }} Thread `runs` has only the newest run that has
@@ -30,8 +30,8 @@ import { isTransient, runPath, threadPath } from "./nodes.js";
  * @param {string} runId
  * @returns {History}
  */
-export function withNewestAnswers({ messages, interrupts }, runId) {
-  const approved = interrupts.filter((asked) => isApprovedBy(asked, runId));
+export function withoutOverruledDenials({ messages, interrupts }, runId) {
+  const approved = interrupts.filter((entry) => isApprovedBy(entry, runId));
   const ids = new Set(approved.map(({ interrupt }) => asSent(interrupt.toolCallId ?? "")));
   const lastNonResult = messages.findLastIndex(({ role }) => role !== "tool");
   const remaining = messages.filter(({ toolCallId, metadata }, index) => {
@@ -43,7 +43,7 @@ export function withNewestAnswers({ messages, interrupts }, runId) {
 
 /**
  * Returns the run that has the input, and from which the keys of steps come. For a retry, that is the first failed run.
- * @param {Hold} hold
+ * @param {HeldRun} heldRun
  */
 export const firstRunOf = ({ firstRunId, runId }) => firstRunId ?? runId;
 
@@ -74,7 +74,7 @@ const lacksBranches = (error) => hasCode(error, "bad_request") && error.problem?
  */
 export async function readThread(nodes, threadId, init) {
   const read = (/** @type {string} */ query) =>
-    copiesOf(nodes)
+    conversationCacheOf(nodes)
       .of(threadId)
       .read(threadPath(threadId, `?messages=false&consistency=linearizable&${query}`), init);
   const thread = await read("limit=1");
@@ -110,7 +110,7 @@ function branchPath(runId, query) {
 export async function readBranch(nodes, thread, { runId = thread.runs[0]?.runId, at, page, summarized, ...init } = {}) {
   if (runId === undefined) return { messages: [], interrupts: [], runIds: [] };
   const path = branchPath(runId, { at, summarized, ...page });
-  const copy = copiesOf(nodes).of(thread.threadId);
+  const copy = conversationCacheOf(nodes).of(thread.threadId);
   // One client can read all three forms in each turn, so each has its own entry in the cache.
   const unpagedScope = summarized ? "short" : "branch";
   const scope = page ? "page" : unpagedScope;
@@ -126,7 +126,7 @@ export async function readBranch(nodes, thread, { runId = thread.runs[0]?.runId,
     runIds,
     nextCursor,
     messagesOmitted,
-    interrupts: nextCursor || page?.before ? onPage(interrupts, messages, !page?.before) : interrupts,
+    interrupts: nextCursor || page?.before ? interruptsOfPage(interrupts, messages, !page?.before) : interrupts,
   };
 }
 
@@ -136,8 +136,8 @@ export async function readBranch(nodes, thread, { runId = thread.runs[0]?.runId,
  * @param {string[]} runIds
  */
 function interruptsOf({ interrupts }, runIds) {
-  const asking = new Set(runIds);
-  return interrupts.filter(({ runId }) => asking.has(runId));
+  const interruptedRuns = new Set(runIds);
+  return interrupts.filter(({ runId }) => interruptedRuns.has(runId));
 }
 
 /**
@@ -147,7 +147,7 @@ function interruptsOf({ interrupts }, runIds) {
  * @param {History["messages"]} messages
  * @param {boolean} isNewest
  */
-function onPage(interrupts, messages, isNewest) {
+function interruptsOfPage(interrupts, messages, isNewest) {
   const calls = new Set(messages.flatMap(({ toolCalls }) => toolCalls ?? []).map(({ id }) => id));
   // An interrupt's id of a call has a suffix that the page lacks if only another branch has used that id before.
   const has = (/** @type {string} */ id) => calls.has(id) || (isNewest && calls.has(asSent(id)));
@@ -160,41 +160,41 @@ function onPage(interrupts, messages, isNewest) {
 /**
  * Returns the history that a host gives to its agent: the branch up to the user message of the run.
  * @param {Nodes} nodes
- * @param {Hold} hold
+ * @param {HeldRun} heldRun
  * @param {object} options
  * @param {Json} [options.input] of the run. Its RUN_STARTED need not be in the log yet
  * @param {boolean} options.forAdapter an adapter needs no `cutOff`, and reuses the messages with which the agent has
  *   begun
  * @returns {Promise<History>}
  */
-export async function readQuestion(nodes, hold, { input = {}, forAdapter }) {
-  const { runId, threadId, tail, signal } = hold;
+export async function readRunHistory(nodes, heldRun, { input = {}, forAdapter }) {
+  const { runId, threadId, tail, signal } = heldRun;
   const init = { signal, patienceMs: Infinity };
   const thread = await readThread(nodes, threadId, init);
   const run = { runId, resume: decisionsIn(input) };
-  const begun = forAdapter && !hold.view && beginnings.get(hold);
-  const branch = begun
-    ? { ...deepCopy(begun), interrupts: interruptsOf(thread, begun.runIds.slice(0, -1)) }
-    : await readBranch(nodes, thread, { ...init, runId: firstRunOf(hold), at: Math.min(tail, 1), ...hold.view });
+  const initial = forAdapter && !heldRun.view && initialBranches.get(heldRun);
+  const branch = initial
+    ? { ...deepCopy(initial), interrupts: interruptsOf(thread, initial.runIds.slice(0, -1)) }
+    : await readBranch(nodes, thread, { ...init, runId: firstRunOf(heldRun), at: Math.min(tail, 1), ...heldRun.view });
   const { messages } = branch;
   checkBranch(thread.interrupts, [...branch.runIds, runId], run);
-  if (hold.view && hasSummary(messages)) {
+  if (heldRun.view && hasSummary(messages)) {
     // Drop the interrupts of the summarized turns, unless this run resumes them.
-    const shown = new Set(onPage(branch.interrupts, messages, true));
+    const visible = new Set(interruptsOfPage(branch.interrupts, messages, true));
     branch.interrupts = branch.interrupts.filter(
-      (asked) => shown.has(asked) || asked.byRunId === runId || resolutionOf(asked, run),
+      (entry) => visible.has(entry) || entry.byRunId === runId || resolutionOf(entry, run),
     );
   }
   const branchInterrupts = forAdapter ? branch.interrupts : await withCutOff(nodes, threadId, branch, init);
-  const interrupts = await withAskedCalls(nodes, branchInterrupts, run, init);
+  const interrupts = await withInterruptCalls(nodes, branchInterrupts, run, init);
   if (tail > 0) return { messages, interrupts };
   // The run has no events yet, so the messages and decisions of its input are added here.
-  const known = new Set(messages.map(({ id }) => id));
+  const loggedIds = new Set(messages.map(({ id }) => id));
   return {
-    messages: [...messages, ...(input.messages ?? []).filter((/** @type {any} */ { id }) => !known.has(id))],
-    interrupts: interrupts.map((asked) => {
-      const answer = input.resume?.find((/** @type {any} */ { interruptId }) => interruptId === asked.interruptId);
-      return answer ? { ...asked, status: answer.status, response: answer.payload, byRunId: runId } : asked;
+    messages: [...messages, ...(input.messages ?? []).filter((/** @type {any} */ { id }) => !loggedIds.has(id))],
+    interrupts: interrupts.map((entry) => {
+      const decision = input.resume?.find((/** @type {any} */ { interruptId }) => interruptId === entry.interruptId);
+      return decision ? { ...entry, status: decision.status, response: decision.payload, byRunId: runId } : entry;
     }),
   };
 }
@@ -202,12 +202,12 @@ export async function readQuestion(nodes, hold, { input = {}, forAdapter }) {
 /**
  * Returns what a run was created with.
  * @param {Nodes} nodes
- * @param {Hold} hold
+ * @param {HeldRun} heldRun
  * @returns {Promise<Json | undefined>}
  */
-export async function readInput(nodes, hold) {
-  const { events } = await nodes.json(runPath(firstRunOf(hold), "/events?limit=1&minOffset=1"), {
-    signal: hold.signal,
+export async function readInput(nodes, heldRun) {
+  const { events } = await nodes.json(runPath(firstRunOf(heldRun), "/events?limit=1&minOffset=1"), {
+    signal: heldRun.signal,
     patienceMs: Infinity,
   });
   return events[0].event.input;
@@ -215,32 +215,33 @@ export async function readInput(nodes, hold) {
 
 /**
  * The runs of a run's branch, if its host has read them.
- * @type {WeakMap<Hold, string[]>}
+ * @type {WeakMap<HeldRun, string[]>}
  */
 export const branchRuns = new WeakMap();
 
 /**
  * The branch up to the user message of a run, as its agent has got it.
- * @type {WeakMap<Hold, Omit<Branch, "interrupts">>}
+ * @type {WeakMap<HeldRun, Omit<Branch, "interrupts">>}
  */
-const beginnings = new WeakMap();
+const initialBranches = new WeakMap();
 
 /**
  * Returns the conversation up to the user message of a run. It reads it unless the claim has brought it.
  * @param {Nodes} nodes
- * @param {Hold} hold
+ * @param {HeldRun} heldRun
  * @param {{ messages?: Json[], runIds?: string[] }} [claimed]
  * @returns {Promise<History["messages"]>}
  */
-export async function readMessages(nodes, hold, claimed) {
-  const path = runPath(firstRunOf(hold), "/transcript?at=1&scope=branch&consistency=linearizable");
-  const init = { signal: hold.signal, patienceMs: Infinity };
+export async function readMessages(nodes, heldRun, claimed) {
+  const path = runPath(firstRunOf(heldRun), "/transcript?at=1&scope=branch&consistency=linearizable");
+  const init = { signal: heldRun.signal, patienceMs: Infinity };
   const { messages, runIds } = claimed?.messages
     ? claimed
-    : await copiesOf(nodes).of(hold.threadId).read(path, init, "branch");
+    : await conversationCacheOf(nodes).of(heldRun.threadId).read(path, init, "branch");
   if (!runIds) return messages;
-  beginnings.set(hold, { messages: deepCopy(messages), runIds }); // the agent may modify the messages that it gets
-  if (firstRunOf(hold) === hold.runId) branchRuns.set(hold, runIds);
+  // The agent may modify the messages that it gets.
+  initialBranches.set(heldRun, { messages: deepCopy(messages), runIds });
+  if (firstRunOf(heldRun) === heldRun.runId) branchRuns.set(heldRun, runIds);
   return messages;
 }
 
@@ -248,22 +249,22 @@ export async function readMessages(nodes, hold, claimed) {
  * Returns the summarized conversation of a run, or else the summary that is due. It sets the run's `view`, so that
  * later reads end at the same offset.
  * @param {Nodes} nodes
- * @param {Hold} hold
+ * @param {HeldRun} heldRun
  * @param {StoredSummary | undefined} newest the newest summary that this run has stored
  * @param {{ aboveChars?: number, keepChars?: number }} limits
  * @returns {Promise<{ messages: Json[], nextSummary?: NextSummary }>}
  */
-export async function readSummarized(nodes, hold, newest, limits) {
-  const runId = newest?.runId ?? firstRunOf(hold);
+export async function readSummarized(nodes, heldRun, newest, limits) {
+  const runId = newest?.runId ?? firstRunOf(heldRun);
   const path = branchPath(runId, {
     summarized: true,
     ...limits,
     ...(newest ? { atSummary: newest.messageId } : { at: 1 }),
   });
-  const branch = await copiesOf(nodes)
-    .of(hold.threadId)
-    .read(path, { signal: hold.signal, patienceMs: Infinity }, "short");
-  hold.view = { summarized: true, runId, at: branch.offset };
-  if (runId === hold.runId) branchRuns.set(hold, branch.runIds);
+  const branch = await conversationCacheOf(nodes)
+    .of(heldRun.threadId)
+    .read(path, { signal: heldRun.signal, patienceMs: Infinity }, "short");
+  heldRun.view = { summarized: true, runId, at: branch.offset };
+  if (runId === heldRun.runId) branchRuns.set(heldRun, branch.runIds);
   return branch;
 }

@@ -5,7 +5,7 @@ import { approves, outdatedApproval } from "../conversation/interrupt-options.js
 import { fallback } from "../errors.js";
 import { runPath } from "./nodes.js";
 /** @import { History, Init, Json, Nodes } from "../types.js" */
-/** @import { Asked } from "../conversation/interrupt-options.js" */
+/** @import { InterruptEntry } from "../conversation/interrupt-options.js" */
 
 /**
  * Returns the decision with which a run has resolved an interrupt about a tool call, if there is one.
@@ -13,7 +13,7 @@ import { runPath } from "./nodes.js";
  * It uses two sources, because each can be incomplete. The interrupt's `byRunId` does not name a retry that repeats a
  * decision, and is gone if another run has used the interrupt's id again. The run's `resume` is empty if a program has
  * not passed its input.
- * @param {Asked} asked
+ * @param {InterruptEntry} entry
  * @param {{ runId: string, resume: Json[] }} run
  * @returns {{ payload?: any } | undefined}
  */
@@ -26,13 +26,13 @@ export function resolutionOf({ interruptId, interrupt, status, response, byRunId
 /**
  * Throws if a run approves a call of another branch. Somebody could also approve the call that has replaced it, and
  * then the tool would run twice.
- * @param {Asked[]} interrupts of the thread
+ * @param {InterruptEntry[]} interrupts of the thread
  * @param {string[]} runIds of the run's branch
  * @param {Parameters<typeof resolutionOf>[1]} run
  */
 export function checkBranch(interrupts, runIds, run) {
   const replaced = interrupts.find(
-    (asked) => approves(resolutionOf(asked, run)?.payload) && !runIds.includes(asked.runId),
+    (entry) => approves(resolutionOf(entry, run)?.payload) && !runIds.includes(entry.runId),
   );
   if (replaced) throw outdatedApproval(replaced.interruptId);
 }
@@ -40,18 +40,18 @@ export function checkBranch(interrupts, runIds, run) {
 /**
  * Returns the interrupts. Those that the run has resolved get the field `toolCall`, and all others lose it.
  * @param {Nodes} nodes
- * @param {Asked[]} interrupts
+ * @param {InterruptEntry[]} interrupts
  * @param {Parameters<typeof resolutionOf>[1]} run
  * @param {Init} init
- * @returns {Promise<Asked[]>}
+ * @returns {Promise<InterruptEntry[]>}
  */
-export function withAskedCalls(nodes, interrupts, run, init) {
+export function withInterruptCalls(nodes, interrupts, run, init) {
   return Promise.all(
-    interrupts.map(async ({ toolCall, ...asked }) => {
-      if (!resolutionOf(asked, run)) return asked;
-      const call = toolCall ?? (await readAskedCall(nodes, asked, init));
-      if (!call) return asked;
-      return { ...asked, toolCall: { name: call.name, arguments: call.arguments?.trim() ? call.arguments : "{}" } };
+    interrupts.map(async ({ toolCall, ...entry }) => {
+      if (!resolutionOf(entry, run)) return entry;
+      const call = toolCall ?? (await readInterruptCall(nodes, entry, init));
+      if (!call) return entry;
+      return { ...entry, toolCall: { name: call.name, arguments: call.arguments?.trim() ? call.arguments : "{}" } };
     }),
   );
 }
@@ -60,10 +60,10 @@ export function withAskedCalls(nodes, interrupts, run, init) {
  * Reads the call of an interrupt from the transcript. That is needed with an older node, and for a decision that is not
  * in the log yet. It searches in the same order as a node does for the list of interrupts.
  * @param {Nodes} nodes
- * @param {Asked} asked
+ * @param {InterruptEntry} entry
  * @param {Init} init
  */
-async function readAskedCall(nodes, { runId, interrupt }, init) {
+async function readInterruptCall(nodes, { runId, interrupt }, init) {
   for (const scope of ["run", "branch"]) {
     const { messages } = await nodes
       .json(runPath(runId, `/transcript?scope=${scope}&consistency=linearizable`), init)

@@ -3,7 +3,7 @@
 import { perObject } from "../platform/per-object-cache.js";
 
 /**
- * @typedef {Object} Answer the part of a Response that this package uses
+ * @typedef {Object} HttpResponse the part of a Response that this package uses
  * @property {boolean} ok
  * @property {number} status
  * @property {{ get(name: string): string | null }} headers
@@ -37,24 +37,25 @@ const agents = {};
  * Reports whether this is the `fetch` of Node.js, which no mock, tracer or framework has wrapped.
  * @param {unknown} fetch
  */
-export const isNodesFetch = (fetch) =>
+export const isUnwrappedNodeFetch = (fetch) =>
   typeof fetch === "function" &&
   runtime.process?.getBuiltinModule !== undefined &&
   Function.prototype.toString.call(fetch).includes("internal/deps/undici");
 
 const dispatcherKeys = [1, 2].map((version) => Symbol.for(`undici.globalDispatcher.${version}`));
-const isKnownAsPlain = perObject(isPlain);
+const isDefaultDispatcherCached = perObject(isDefaultDispatcher);
 
 /**
  * Reports whether the program has configured `fetch`: with `setGlobalDispatcher`, or with a proxy from the environment.
  */
-export const hasOwnDispatcher = () => dispatcherKeys.some((key) => runtime[key] && !isKnownAsPlain(runtime[key]));
+export const hasCustomDispatcher = () =>
+  dispatcherKeys.some((key) => runtime[key] && !isDefaultDispatcherCached(runtime[key]));
 
 /**
  * Reports whether a dispatcher is the default one that undici creates. If that is not certain, it reports false.
  * @param {any} dispatcher
  */
-function isPlain(dispatcher) {
+function isDefaultDispatcher(dispatcher) {
   if (
     builtin("util").types.isProxy(dispatcher) ||
     dispatcher.constructor?.name !== "Agent" ||
@@ -96,7 +97,7 @@ export class NodeHttp {
    * @param {string} path
    * @param {Request} request `upload` writes a body that stays open
    * @param {{ onAbort?: (why: any) => void }} attempt
-   * @returns {Promise<Answer>}
+   * @returns {Promise<HttpResponse>}
    */
   send(path, { method = "GET", headers, body, upload }, attempt) {
     return new Promise((resolve, reject) => {

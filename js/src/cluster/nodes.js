@@ -6,14 +6,14 @@ import { pause } from "../platform/timers.js";
 import { onAbort } from "../platform/abort-signals.js";
 import { traceHeader } from "../platform/tracing.js";
 import { warnOnce } from "../warnings.js";
-import { warnOfKeyInPage } from "./access.js";
+import { warnOfKeyInFrontend } from "./access.js";
 import { ForeignAnswer, jsonOf, problemOf } from "./proxy-responses.js";
 import { packageLevel } from "./levels.js";
-import { NodeHttp, hasOwnDispatcher, isNodesFetch } from "./nodejs-http.js";
-import { followed, keepsRequests } from "./redirects.js";
-import { settle } from "./rejections.js";
-import { ShortRequests } from "./request-slots.js";
-/** @import { Answer } from "./nodejs-http.js" */
+import { NodeHttp, hasCustomDispatcher, isUnwrappedNodeFetch } from "./nodejs-http.js";
+import { followRedirects, redirectKeepsRequests } from "./redirects.js";
+import { resolveRejection } from "./rejections.js";
+import { RequestSlots } from "./request-slots.js";
+/** @import { HttpResponse } from "./nodejs-http.js" */
 
 /**
  * @typedef {Object} Init the options of a request
@@ -40,10 +40,10 @@ import { ShortRequests } from "./request-slots.js";
  */
 
 /** The statuses after which a request is retried, maybe at another node. */
-const transient = new Set([408, 429, 500, 502, 503, 504]);
+const transientStatuses = new Set([408, 429, 500, 502, 503, 504]);
 
 /** @param {RunlogError} failure */
-export const isTransient = ({ status = 0 }) => transient.has(status);
+export const isTransient = ({ status = 0 }) => transientStatuses.has(status);
 
 /** A response that is silent for longer than this is dead. In a stream of events, nodes send something every 15 s. */
 export const silentMs = 20_000;
@@ -53,7 +53,7 @@ export const silentMs = 20_000;
  */
 const wrongAddressMs = 3000;
 /** No proxy limits bodies to less than this size. For a smaller body, 413 is a fault like any other. */
-const smallBytes = 4096;
+const smallBodyBytes = 4096;
 /**
  * If a request gets only proxy responses for this long, while runlog serves other requests, a firewall is blocking its
  * body.
@@ -63,7 +63,7 @@ export const blockedMs = 60_000;
  * A single address can be a proxy, which may forward any request to a silent node. So the first attempts of a request
  * that is usually quick, or of a poll, get only this short timeout. It is more than nginx needs to notice such a node.
  */
-const shortMs = 4000;
+const shortAttemptMs = 4000;
 const shortAttempts = 2;
 const quickRoutes = /^\/v1\/(access|append|runs|threads)\b/;
 
@@ -74,14 +74,14 @@ const quickRoutes = /^\/v1\/(access|append|runs|threads)\b/;
 export class Nodes {
   #urls;
   /** The index of the address that gets the next request. */
-  #at = 0;
+  #currentIndex = 0;
   /** @type {typeof globalThis.fetch} */
   #fetch;
   /**
    * The node:http transport of each address, which is used instead of `fetch`. Only Node.js has it.
    * @type {NodeHttp[] | undefined}
    */
-  #direct;
+  #nodeHttp;
   #headers;
   #access;
   /** @type {Promise<string> | undefined} */
@@ -92,13 +92,13 @@ export class Nodes {
    * @type {Set<Attempt>}
    */
   #attempts = new Set();
-  #short = new ShortRequests();
+  #requestSlots = new RequestSlots();
   /** Whether runlog has ever responded. */
-  #reached = false;
+  #hasReachedRunlog = false;
   /**
    * The times of the first and the last success of the current series. A pause of half of `blockedMs` ends a series.
    */
-  #served = { since: 0, last: -Infinity };
+  #successSeries = { since: 0, last: -Infinity };
 
   /**
    * @param {string | readonly string[]} urls
@@ -109,7 +109,7 @@ export class Nodes {
     this.#urls = (typeof urls === "string" ? [urls] : [...(urls ?? [])]).map(baseOf);
     if (this.#urls.length === 0) throw new TypeError("runlog: give the address of at least one node");
     this.#fetch = (...request) => fetch(...request); // browsers want to be called without `this`
-    if (!given && isNodesFetch(fetch)) this.#direct = this.#urls.map((url) => new NodeHttp(url));
+    if (!given && isUnwrappedNodeFetch(fetch)) this.#nodeHttp = this.#urls.map((url) => new NodeHttp(url));
     this.#headers = headers;
     this.#access = access;
     this.#onRetry = onRetry;
@@ -117,12 +117,12 @@ export class Nodes {
 
   /** Whether a request can stay open while its response is read. */
   get canUpload() {
-    return this.#direct !== undefined && !hasOwnDispatcher();
+    return this.#nodeHttp !== undefined && !hasCustomDispatcher();
   }
 
   /** The address that the next request goes to. */
   get current() {
-    return this.#urls[this.#at];
+    return this.#urls[this.#currentIndex];
   }
 
   /**
@@ -144,14 +144,14 @@ export class Nodes {
    * @template T
    * @param {string} path
    * @param {Init} init
-   * @param {(response: Answer, attempt: Attempt) => T | Promise<T>} use
+   * @param {(response: HttpResponse, attempt: Attempt) => T | Promise<T>} use
    * @returns {Promise<T>}
    */
   async send(path, init, use) {
     const { body, patienceMs = 60_000, attemptMs, heldMs = 0, repeat = isTransient, extraMs } = init;
     const { lookUp, once, polls, signal, headers, method, upload, web } = init;
     const bodySize = body?.length ?? 0;
-    const slots = this.#short.slotsFor(path, init);
+    const slots = this.#requestSlots.slotsFor(path, init);
     let { isUnknown = false } = init;
     let deadline = Date.now() + patienceMs;
     let hasRenewedCredential = false;
@@ -161,23 +161,23 @@ export class Nodes {
      * The current series of proxy responses with a lasting status. Any other failure ends it.
      * @type {{ count: number, since: number } | undefined}
      */
-    let pages;
+    let proxyResponses;
     let failures = 0;
     for (;;) {
       signal?.throwIfAborted();
       if (slots && !slots.take()) deadline = await slots.wait(deadline, signal);
-      const at = this.#at;
-      const timeoutMs = attemptMs ?? heldMs + timeFor(bodySize, shortAttemptsLeft > 0);
+      const at = this.#currentIndex;
+      const timeoutMs = attemptMs ?? heldMs + transferTimeoutMs(bodySize, shortAttemptsLeft > 0);
       const attempt = new Attempt(signal, timeoutMs, at, polls);
       this.#attempts.add(attempt);
-      const access = this.#authorize();
+      const access = this.#getCredential();
       let failure;
-      let foreign = false;
+      let isProxyResponse = false;
       let waitMs = 0;
       try {
         const given = typeof this.#headers === "function" ? await this.#headers() : this.#headers;
         const credential = await access;
-        warnOfKeyInPage(credential);
+        warnOfKeyInFrontend(credential);
         const trace = method === "POST" && path === "/v1/runs" ? traceHeader(given) : undefined;
         const clock = init.sendsClock && { "Runlog-Now": String(Date.now()) };
         const request = {
@@ -197,23 +197,23 @@ export class Nodes {
         if (response.ok) {
           const result = await use(response, attempt);
           if (!once) {
-            this.#reached = true;
-            this.#served = { since: Date.now() - this.#servedMs, last: Date.now() };
+            this.#hasReachedRunlog = true;
+            this.#successSeries = { since: Date.now() - this.#successSeriesMs, last: Date.now() };
           }
           return result;
         }
         failure = await problemOf(response);
-        this.#reached = true;
+        this.#hasReachedRunlog = true;
       } catch (error) {
         signal?.throwIfAborted();
         if (error instanceof RunlogError) throw error;
         failure = unreachable(this.#urls[at], error);
-        foreign = error instanceof ForeignAnswer;
+        isProxyResponse = error instanceof ForeignAnswer;
         // The polls at this address would notice a dead node only late, so this failure moves them, too. Behind a
         // single address, they can be at other nodes. Then only a timeout moves them.
         const isTimeout = failure.status === 504 || attempt.late;
-        const isConnectionFailure = !foreign && error !== silent;
-        if (isTimeout || (isConnectionFailure && this.#urls.length > 1)) this.#move(at, ({ polls }) => polls);
+        const isConnectionFailure = !isProxyResponse && error !== movedError;
+        if (isTimeout || (isConnectionFailure && this.#urls.length > 1)) this.#abortAttempts(at, ({ polls }) => polls);
       } finally {
         this.#attempts.delete(attempt);
         attempt.answered();
@@ -222,22 +222,22 @@ export class Nodes {
 
       if (failure.status === 401 && typeof this.#access === "function" && !hasRenewedCredential) {
         hasRenewedCredential = true;
-        this.#forget(access);
+        this.#forgetCredential(access);
         continue;
       }
       if (failure.code !== "unreachable" && !repeat(failure)) throw failure;
       // Another node may still have its copy of the run, but waiting does not help.
       if (failure.code === "archive_damaged" && failures + 1 >= this.#urls.length) throw failure;
-      isUnknown ||= mayBeCarriedOut(failure);
-      if (foreign && isLasting(failure)) {
-        pages ??= { count: 0, since: Date.now() };
-        pages.count++;
+      isUnknown ||= hasUnknownOutcome(failure);
+      if (isProxyResponse && isLasting(failure)) {
+        proxyResponses ??= { count: 0, since: Date.now() };
+        proxyResponses.count++;
       } else {
-        pages = undefined;
+        proxyResponses = undefined;
       }
-      if (pages && pages.count >= this.#urls.length) {
-        const rejection = this.#judge(failure, Date.now() - pages.since, bodySize, polls);
-        if (rejection) return settle(rejection, isUnknown, lookUp);
+      if (proxyResponses && proxyResponses.count >= this.#urls.length) {
+        const rejection = this.#classifyProxyResponses(failure, Date.now() - proxyResponses.since, bodySize, polls);
+        if (rejection) return resolveRejection(rejection, isUnknown, lookUp);
       }
 
       this.next(at);
@@ -261,12 +261,12 @@ export class Nodes {
    * @param {number} bytes of the request
    * @param {boolean | undefined} polls
    */
-  #judge(failure, ms, bytes, polls) {
+  #classifyProxyResponses(failure, ms, bytes, polls) {
     const { status = 0, problem, message } = failure;
-    if (status === 413 && bytes > smallBytes)
+    if (status === 413 && bytes > smallBodyBytes)
       return new RunlogError("too_large", "a proxy rejected the request as too large", { problem });
     const hasContent = bytes > "{}".length;
-    if (hasContent && !polls && Math.min(ms, this.#servedMs) >= blockedMs) {
+    if (hasContent && !polls && Math.min(ms, this.#successSeriesMs) >= blockedMs) {
       return new RunlogError(
         "too_large",
         `a proxy keeps rejecting this request with the status ${status}, although it passes others on`,
@@ -274,14 +274,14 @@ export class Nodes {
       );
     }
     if (ms < wrongAddressMs) return;
-    if (!this.#reached) throw failure;
+    if (!this.#hasReachedRunlog) throw failure;
     warnOnce(`${message}. The request is repeated.`, `a page with the status ${status}`);
   }
 
   /** How long the current series of successes has lasted. */
-  get #servedMs() {
+  get #successSeriesMs() {
     const now = Date.now();
-    return now - this.#served.last < blockedMs / 2 ? now - this.#served.since : 0;
+    return now - this.#successSeries.last < blockedMs / 2 ? now - this.#successSeries.since : 0;
   }
 
   /**
@@ -292,7 +292,7 @@ export class Nodes {
    * @param {AbortSignal} [signal]
    */
   async probe(ms, signal) {
-    const at = this.#at;
+    const at = this.#currentIndex;
     const isSilent = () =>
       this.json("/v1/access", { signal, attemptMs: ms, patienceMs: 0, once: true, urgent: true }).then(
         () => false,
@@ -300,7 +300,7 @@ export class Nodes {
       );
     const probeCount = this.#urls.length > 1 ? 1 : 3;
     const silences = await Promise.all(Array.from({ length: probeCount }, isSilent));
-    if (silences.includes(true)) this.#move(at, () => true);
+    if (silences.includes(true)) this.#abortAttempts(at, () => true);
     return !silences.includes(false);
   }
 
@@ -311,14 +311,14 @@ export class Nodes {
    * @param {import("./nodejs-http.js").Request} request
    * @param {Attempt} attempt
    * @param {boolean | undefined} web
-   * @returns {Promise<Answer>}
+   * @returns {Promise<HttpResponse>}
    */
   async #exchange(at, path, request, attempt, web) {
     attempt.throwIfAborted();
     const { method, headers, body } = request;
     const base = this.#urls[at];
-    if (path.includes("%2F")) keepSlashes(headers, base, path);
-    path = sendLevel(headers, base, path);
+    if (path.includes("%2F")) addPathHeader(headers, base, path);
+    path = addClientLevel(headers, base, path);
     /**
      * @param {string} url
      * @param {"manual" | "follow"} redirect
@@ -332,30 +332,32 @@ export class Nodes {
         signal: attempt.signal,
         cache: "no-store",
       });
-    /** @type {Answer & { type?: string }} */
-    const answer = await (this.#direct && this.canUpload && !web
-      ? this.#direct[at].send(path, request, attempt)
+    /** @type {HttpResponse & { type?: string }} */
+    const response = await (this.#nodeHttp && this.canUpload && !web
+      ? this.#nodeHttp[at].send(path, request, attempt)
       : fetch(base + path, "manual"));
-    if (answer.ok) return answer;
-    if (answer.type !== "opaqueredirect") return followed(answer, base + path, request, fetch);
+    if (response.ok) return response;
+    if (response.type !== "opaqueredirect") return followRedirects(response, base + path, request, fetch);
     // A browser hides the status and the target of a redirect.
-    return (await keepsRequests(base, request, attempt.signal, this.#fetch)) ? fetch(base + path, "follow") : answer;
+    return (await redirectKeepsRequests(base, request, attempt.signal, this.#fetch))
+      ? fetch(base + path, "follow")
+      : response;
   }
 
   /**
    * Returns the credential. If `access` is a function, it is called again only when its last result is no longer valid.
    */
-  #authorize() {
+  #getCredential() {
     const access = this.#access;
     if (typeof access !== "function") return access;
     this.#credential ??= Promise.resolve().then(access);
     const credential = this.#credential;
-    credential.catch(() => this.#forget(credential));
+    credential.catch(() => this.#forgetCredential(credential));
     return credential;
   }
 
   /** @param {unknown} credential */
-  #forget(credential) {
+  #forgetCredential(credential) {
     if (this.#credential === credential) this.#credential = undefined;
   }
 
@@ -363,33 +365,33 @@ export class Nodes {
    * Aborts some attempts at an address that does not respond, so that they are retried. Even behind the address of a
    * proxy, a retry can reach another node.
    * @param {number} at
-   * @param {(attempt: Attempt) => boolean | undefined} which
+   * @param {(attempt: Attempt) => boolean | undefined} shouldAbort
    */
-  #move(at, which) {
-    for (const attempt of this.#attempts) if (attempt.at === at && which(attempt)) attempt.abort(silent);
+  #abortAttempts(at, shouldAbort) {
+    for (const attempt of this.#attempts) if (attempt.at === at && shouldAbort(attempt)) attempt.abort(movedError);
   }
 
   /** Makes the following requests go to another node, unless they have left this one already. */
-  next(at = this.#at) {
-    if (this.#at === at) this.#at = (at + 1) % this.#urls.length;
+  next(at = this.#currentIndex) {
+    if (this.#currentIndex === at) this.#currentIndex = (at + 1) % this.#urls.length;
   }
 
   /**
    * Returns the pause before the next attempt. Each node is tried once without a pause. After that, the pauses grow to
    * two seconds, with jitter.
    * @param {number} failures
-   * @param {number} asked from the header Retry-After, or NaN. It counts only if there is no other address
+   * @param {number} retryAfterMs from the header Retry-After, or NaN. It counts only if there is no other address
    */
-  #backoff(failures, asked) {
+  #backoff(failures, retryAfterMs) {
     const rounds = failures - this.#urls.length;
     if (rounds < 0) return 0;
-    const grown = Math.min(2000, 50 * 2 ** rounds) * (0.5 + Math.random() / 2);
-    return this.#urls.length === 1 ? Math.max(grown, Math.min(asked || 0, 5000)) : grown;
+    const backoffMs = Math.min(2000, 50 * 2 ** rounds) * (0.5 + Math.random() / 2);
+    return this.#urls.length === 1 ? Math.max(backoffMs, Math.min(retryAfterMs || 0, 5000)) : backoffMs;
   }
 }
 
-const silent = new Error("another request has got no response");
-const unneeded = new Error("the stream is no longer needed");
+const movedError = new Error("another request has got no response");
+const releasedError = new Error("the stream is no longer needed");
 
 /** One request to one node. It ends when the caller's signal aborts, or when no response comes in time. */
 class Attempt {
@@ -408,7 +410,7 @@ class Attempt {
   /** Whether the response has not begun in time. */
   late = false;
   #timer;
-  #unfollow;
+  #stopListening;
 
   /**
    * @param {AbortSignal | undefined} caller
@@ -423,7 +425,7 @@ class Attempt {
       this.late = true;
       this.abort(new Error(`no response within ${ms} ms`));
     }, ms);
-    this.#unfollow = onAbort(caller, (why) => this.abort(why));
+    this.#stopListening = onAbort(caller, (why) => this.abort(why));
   }
 
   get signal() {
@@ -445,7 +447,7 @@ class Attempt {
 
   /**
    * Reads a response, for as long as its bytes keep arriving.
-   * @param {Answer} response
+   * @param {HttpResponse} response
    */
   async textOf(response) {
     // A program's own `fetch` can read the body, and replace `text`.
@@ -455,7 +457,7 @@ class Attempt {
     for (;;) {
       clearTimeout(this.#timer);
       // Without a stream, no progress is visible. Then the timeout depends on the size, which is 4 MB if it is unknown.
-      const ms = reader ? silentMs : timeFor(Number(response.headers.get("Content-Length") ?? 4e6));
+      const ms = reader ? silentMs : transferTimeoutMs(Number(response.headers.get("Content-Length") ?? 4e6));
       this.#timer = setTimeout(() => this.abort(new Error(`the response has stalled for ${ms} ms`)), ms);
       if (!reader) return response.text(); // the `fetch` of React Native has no streams
       const { done, value } = await reader.read();
@@ -473,14 +475,14 @@ class Attempt {
 
   /** Ends an attempt that `keep` has kept open. */
   release() {
-    this.#unfollow();
-    this.abort(unneeded);
+    this.#stopListening();
+    this.abort(releasedError);
   }
 
   /** Stops the timeout and the listener, because `send` is done with this attempt. */
   answered() {
     clearTimeout(this.#timer);
-    this.#unfollow();
+    this.#stopListening();
   }
 }
 
@@ -488,7 +490,7 @@ class Attempt {
  * Returns the timeout of a transfer whose progress is not visible. A large transfer must reach 64 kB/s.
  * @param {number} bytes
  */
-const timeFor = (bytes, isShort = false) => Math.round((isShort ? shortMs : 15_000) + bytes / 64);
+const transferTimeoutMs = (bytes, isShort = false) => Math.round((isShort ? shortAttemptMs : 15_000) + bytes / 64);
 
 /**
  * Returns the text of a body. Most bodies have one chunk, which Node.js can decode without a streaming decoder.
@@ -527,7 +529,7 @@ function baseOf(address) {
  * @param {string} base
  * @param {string} path
  */
-function keepSlashes(headers, base, path) {
+function addPathHeader(headers, base, path) {
   const [route] = path.split("?", 1);
   if (route.includes("%2F") && (!globalThis.location || new URL(base).pathname !== "/")) headers["Runlog-Path"] = route;
 }
@@ -539,7 +541,7 @@ function keepSlashes(headers, base, path) {
  * @param {string} base
  * @param {string} path
  */
-function sendLevel(headers, base, path) {
+function addClientLevel(headers, base, path) {
   if (globalThis.location && new URL(base).origin !== globalThis.location.origin) {
     return `${path}${path.includes("?") ? "&" : "?"}clientLevel=${packageLevel}`;
   }
@@ -557,7 +559,7 @@ const isLasting = (failure) => !isTransient(failure) && (failure.status ?? 0) < 
  * Reports whether a failed request may have had its effect. Only a 4xx other than 408 rules that out.
  * @param {RunlogError} failure
  */
-const mayBeCarriedOut = ({ status = 0 }) => status < 400 || status === 408 || status >= 500;
+const hasUnknownOutcome = ({ status = 0 }) => status < 400 || status === 408 || status >= 500;
 
 /**
  * Returns the error of an attempt that has got no response from runlog.

@@ -1,10 +1,10 @@
 // Reads the prompt of a run: the conversation up to its user message, which a node converts for the API of a provider.
 import { RunlogError, hasCode } from "../errors.js";
 import { warnOnce } from "../warnings.js";
-import { copiesOf } from "./conversation-cache.js";
+import { conversationCacheOf } from "./conversation-cache.js";
 import { firstRunOf } from "./history.js";
 import { isTransient, threadPath } from "./nodes.js";
-/** @import { Hold, Json, Nodes } from "../types.js" */
+/** @import { HeldRun, Json, Nodes } from "../types.js" */
 
 /**
  * @typedef {{ format: string, maxChars: number, model?: string, resultsHead?: string, resultsAt?: number, leftOut?:
@@ -13,38 +13,38 @@ import { isTransient, threadPath } from "./nodes.js";
  */
 
 /** An old node lacks the route. After this many such responses, the search for a newer node ends. */
-const mostOldNodes = 8;
+const maxOldNodes = 8;
 
-export const mayNotReadSteps =
+export const mayNotReadStepsWarning =
   "this host may not read the steps of earlier runs, so prompts lack their signatures and keep rejected attachments. Give it write for the whole thread";
 
 /**
  * Returns the prompt, with all attachments.
  * @param {Nodes} nodes
- * @param {Hold} hold
+ * @param {HeldRun} heldRun
  * @param {PromptQuery} query
  * @param {Json[]} conversation the messages that the caller has. Their attachments are not downloaded
  * @returns {Promise<Prompt>}
  */
-export async function readPrompt(nodes, hold, query, conversation) {
-  const { runId: head = firstRunOf(hold), ...view } = hold.view ?? {};
+export async function readPrompt(nodes, heldRun, query, conversation) {
+  const { runId: head = firstRunOf(heldRun), ...view } = heldRun.view ?? {};
   const parameters = { head, allFiles: true, ...view, ...query, consistency: "linearizable" };
   const queryString = Object.entries(parameters)
     .filter(([, value]) => value !== undefined)
     .map(([name, value]) => `${name}=${encodeURIComponent(value)}`)
     .join("&");
-  const path = threadPath(hold.threadId, `/prompt?${queryString}`);
+  const path = threadPath(heldRun.threadId, `/prompt?${queryString}`);
   let oldNodes = 0;
   const repeat = (/** @type {RunlogError} */ failure) => {
     if (isTransient(failure)) return true;
     if (failure.code !== "not_found") return false;
     oldNodes++;
-    return oldNodes < mostOldNodes;
+    return oldNodes < maxOldNodes;
   };
   try {
-    return await copiesOf(nodes)
-      .of(hold.threadId)
-      .read(path, { signal: hold.signal, patienceMs: Infinity, repeat }, "prompt", conversation);
+    return await conversationCacheOf(nodes)
+      .of(heldRun.threadId)
+      .read(path, { signal: heldRun.signal, patienceMs: Infinity, repeat }, "prompt", conversation);
   } catch (error) {
     if (hasCode(error, "not_found"))
       throw new RunlogError("upgrade_pending", "the nodes are too old for historyFor. Upgrade all nodes", {
@@ -52,7 +52,7 @@ export async function readPrompt(nodes, hold, query, conversation) {
       });
     if (!hasCode(error, "forbidden") || !query.model) throw error;
     // With `model`, the node also reads step records, which needs more permissions.
-    warnOnce(mayNotReadSteps);
-    return readPrompt(nodes, hold, { ...query, model: undefined }, conversation);
+    warnOnce(mayNotReadStepsWarning);
+    return readPrompt(nodes, heldRun, { ...query, model: undefined }, conversation);
   }
 }

@@ -1,15 +1,15 @@
 // Tells the responses of runlog from proxy responses, which come from a proxy, a gateway or a login form. A proxy
 // response never says what has happened to the request.
 import { RunlogError } from "../errors.js";
-import { isObject, parsed } from "../json.js";
-/** @import { Answer } from "./nodejs-http.js" */
+import { isObject, tryParseJson } from "../json.js";
+/** @import { HttpResponse } from "./nodejs-http.js" */
 
 /**
  * For each route, the fields of which a successful response has at least one, in every version of runlog. `*` stands
  * for an id. Other routes may return any object.
  * @type {Record<string, string[] | undefined>}
  */
-const members = {
+const expectedFields = {
   access: ["open"],
   agents: ["paused"],
   "agents/*": ["agent"],
@@ -67,11 +67,11 @@ export class ForeignAnswer extends Error {
 
 /**
  * Returns the error of a rejected request. It throws a ForeignAnswer if the rejection is not from runlog.
- * @param {Answer} response
+ * @param {HttpResponse} response
  */
 export async function problemOf(response) {
   const text = await response.text();
-  const problem = parsed(text);
+  const problem = tryParseJson(text);
   if (!String(problem?.type).startsWith("urn:runlog:problem:") || typeof problem?.code !== "string")
     throw new ForeignAnswer(response, text);
   return new RunlogError(problem.code, problem.detail ?? problem.title, {
@@ -82,7 +82,7 @@ export async function problemOf(response) {
 /**
  * Returns the JSON of a successful response, or "" for 204. It throws a ForeignAnswer if runlog would not send such a
  * response.
- * @param {Answer} response
+ * @param {HttpResponse} response
  * @param {string} text its body
  * @param {string} path
  * @param {string} [method]
@@ -93,18 +93,19 @@ export function jsonOf(response, text, path, method) {
     .split("?", 1)[0]
     .slice("/v1/".length)
     .replace(/\/[^/]*/, "/*");
-  const wanted = members[route];
-  if (response.status === 204 && (!wanted || method === "DELETE" || withoutContent.has(route))) return "";
-  const value = parsed(text);
-  if (!isObject(value) || (wanted && !wanted.some((name) => name in value))) throw new ForeignAnswer(response, text);
+  const expected = expectedFields[route];
+  if (response.status === 204 && (!expected || method === "DELETE" || withoutContent.has(route))) return "";
+  const value = tryParseJson(text);
+  if (!isObject(value) || (expected && !expected.some((name) => name in value)))
+    throw new ForeignAnswer(response, text);
   return value;
 }
 
 /**
  * Throws a ForeignAnswer unless a successful response has server-sent events, or says that there are no more.
- * @param {Answer} response
+ * @param {HttpResponse} response
  */
-export async function checkEvents(response) {
+export async function checkEventStream(response) {
   if (response.status !== 204 && !response.headers.get("Content-Type")?.startsWith("text/event-stream"))
     throw new ForeignAnswer(response, await response.text());
 }

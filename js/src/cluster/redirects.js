@@ -1,34 +1,34 @@
 // Follows only the redirects that leave a request unchanged. `fetch` would resend a POST as a GET, or drop its
 // credential.
-/** @import { Answer } from "./nodejs-http.js" */
+/** @import { HttpResponse } from "./nodejs-http.js" */
 
 const maxRedirects = 5;
 
 /**
  * Returns the response at the end of some redirects, or the first redirect that would change the request.
- * @param {Answer} answer the first one
+ * @param {HttpResponse} response the first one
  * @param {string} url
  * @param {import("./nodejs-http.js").Request} request
  * @param {(url: string, redirect: "manual" | "follow") => Promise<Response>} send sends the request again
- * @returns {Promise<Answer>}
+ * @returns {Promise<HttpResponse>}
  */
-export async function followed(answer, url, { method = "GET", headers, upload }, send) {
+export async function followRedirects(response, url, { method = "GET", headers, upload }, send) {
   const statuses = followedStatuses(method, upload !== undefined);
   let from = new URL(url);
-  for (let count = 0; count < maxRedirects && statuses.includes(answer.status); count++) {
-    const location = answer.headers.get("Location");
+  for (let count = 0; count < maxRedirects && statuses.includes(response.status); count++) {
+    const location = response.headers.get("Location");
     if (location === null) break;
     const to = new URL(location, from);
     const losesCredential = hasCredential(headers) && to.origin !== from.origin;
     if (!/^https?:$/.test(to.protocol) || losesCredential) break;
-    answer.body
+    response.body
       ?.getReader()
       .cancel()
       .catch(() => {});
     from = to;
-    answer = await send(to.href, "manual");
+    response = await send(to.href, "manual");
   }
-  return answer;
+  return response;
 }
 
 /**
@@ -50,7 +50,7 @@ function followedStatuses(method, isUpload) {
  * @param {AbortSignal} signal
  * @param {typeof globalThis.fetch} fetch
  */
-export async function keepsRequests(base, { method = "GET", headers }, signal, fetch) {
+export async function redirectKeepsRequests(base, { method = "GET", headers }, signal, fetch) {
   if (method === "GET") return true;
   const { redirected, status, url } = await fetch(`${base}/v1/access`, { method, headers, signal }).catch(() =>
     Response.error(),

@@ -11,7 +11,7 @@ import { RunlogError, hasCode } from "../errors.js";
  */
 
 /** No run has this tail, so an append that expects it writes nothing. */
-const noTail = String(Number.MAX_SAFE_INTEGER);
+const impossibleTail = String(Number.MAX_SAFE_INTEGER);
 /** A small append that is sent instead of the rejected one. */
 const fence = '[{"type":"RAW","source":"runlog","event":{"omitted":"an append that a proxy has rejected"}}]';
 
@@ -30,15 +30,15 @@ export class CallInDoubt extends RunlogError {}
  * @param {LookUp<T> | undefined} lookUp
  * @returns {Promise<T>}
  */
-export async function settle(rejection, isUnknown, lookUp) {
-  const withoutNode = isUnknown ? unknown(rejection) : rejection;
-  if (!lookUp) throw withoutNode;
-  const answer = await lookUp(rejection, isUnknown).catch((error) => {
+export async function resolveRejection(rejection, isUnknown, lookUp) {
+  const errorWithoutLookUp = isUnknown ? unknownOutcomeError(rejection) : rejection;
+  if (!lookUp) throw errorWithoutLookUp;
+  const response = await lookUp(rejection, isUnknown).catch((error) => {
     const isLookUpRejected = !(error instanceof CallInDoubt) && hasCode(error, "too_large");
-    return Promise.reject(isLookUpRejected ? withoutNode : error);
+    return Promise.reject(isLookUpRejected ? errorWithoutLookUp : error);
   });
-  if (!answer) throw rejection;
-  return answer;
+  if (!response) throw rejection;
+  return response;
 }
 
 /**
@@ -57,10 +57,13 @@ export const lookUpAppend = (post, headers, onFence) => async (rejection, isUnkn
    * @param {Record<string, string>} headers
    */
   const sendFence = (headers, writes = false) =>
-    post({ body: fence, headers: writes ? headers : { ...headers, "Expected-Offset": noTail } }).catch((error) => {
-      if (hasCode(error, "producer_conflict", "offset_conflict", "run_ended")) return error.problem;
-      throw hasCode(error, "invalid_event") ? unknown(rejection) : error; // nothing can come before RUN_STARTED
-    });
+    post({ body: fence, headers: writes ? headers : { ...headers, "Expected-Offset": impossibleTail } }).catch(
+      (error) => {
+        if (hasCode(error, "producer_conflict", "offset_conflict", "run_ended")) return error.problem;
+        // Nothing can come before RUN_STARTED.
+        throw hasCode(error, "invalid_event") ? unknownOutcomeError(rejection) : error;
+      },
+    );
   const response = await sendFence(headers, isUnknown);
   const isFenceStored = !response.code;
   if (isFenceStored) onFence?.(response.tail);
@@ -80,18 +83,18 @@ export const lookUpAppend = (post, headers, onFence) => async (rejection, isUnkn
 export const lookUpCalls =
   (post, keys) =>
   async ({ code, message }, isUnknown) => {
-    const doubt = new CallInDoubt(code, `${message}, but an earlier attempt may still create the child`);
+    const unknownOutcome = new CallInDoubt(code, `${message}, but an earlier attempt may still create the child`);
     const { calls } = await post({ json: { calls: keys.map((key) => ({ key, input: false })) } }).catch((error) =>
-      Promise.reject(isUnknown && hasCode(error, "too_large") ? doubt : error),
+      Promise.reject(isUnknown && hasCode(error, "too_large") ? unknownOutcome : error),
     );
     const exists = (/** @type {typeof calls[0]} */ { ended, endedAt }) => !ended || endedAt !== undefined;
-    if (isUnknown && !calls.every(exists)) throw doubt;
+    if (isUnknown && !calls.every(exists)) throw unknownOutcome;
     if (!calls.some(exists)) return undefined;
     return { calls: calls.map((call) => (exists(call) ? call : { ...call, error: `${code}: ${message}` })) };
   };
 
 /** @param {RunlogError} rejection */
-const unknown = (rejection) =>
+const unknownOutcomeError = (rejection) =>
   new RunlogError("unreachable", `${rejection.message}, but an earlier attempt may have been carried out`, {
     cause: rejection,
   });

@@ -1,18 +1,18 @@
 // Limits how many short requests a client sends at once. Each needs a connection, and so a file descriptor.
 import { RunlogError } from "../errors.js";
-import { onAbort, shared } from "../platform/abort-signals.js";
+import { onAbort, sharedSignal } from "../platform/abort-signals.js";
 import { isBoundToRequests } from "../platform/edge-runtime.js";
 
 /** How many short requests of one kind a client sends at once. */
-const slotsOfAKind = 64;
+const slotsPerKind = 64;
 /** Writes to these routes append, or get or keep a lease. They never wait for a slot. */
-const ofHosts = /^\/v1\/(append|cancels|claims|leases|locks|test|runs\/[^/]+\/events)\b/;
+const hostRoutes = /^\/v1\/(append|cancels|claims|leases|locks|test|runs\/[^/]+\/events)\b/;
 
 /**
  * Has separate slots for each kind of request. So a host can read, and a user can cancel, while thousands of runs are
  * created.
  */
-export class ShortRequests {
+export class RequestSlots {
   #reads = new Slots();
   #writes = new Slots();
   #cancels = new Slots();
@@ -28,17 +28,17 @@ export class ShortRequests {
     if (isBoundToRequests()) return undefined;
     if (urgent || polls || headers?.["Run-Epoch"] || headers?.Accept === "text/event-stream") return undefined;
     if (method === "GET") return this.#reads;
-    if (ofHosts.test(path)) return undefined;
+    if (hostRoutes.test(path)) return undefined;
     return path.endsWith("/cancel") ? this.#cancels : this.#writes;
   }
 }
 
 /** A semaphore that gives its slots to attempts in the order of their arrival. */
 class Slots {
-  #free = slotsOfAKind;
+  #free = slotsPerKind;
   /** @type {Set<() => void>} */
   #waiting = new Set();
-  #answeredAt = 0;
+  #lastResponseAt = 0;
   /**
    * The failure of the last attempt, if no working node has responded to it.
    * @type {RunlogError | undefined}
@@ -63,16 +63,16 @@ class Slots {
     const since = Date.now();
     await new Promise((resolve, reject) => {
       const begin = () => {
-        unfollow();
+        stopListening();
         resolve(undefined);
       };
       this.#waiting.add(begin);
-      const unfollow = onAbort(shared(signal), (why) => {
+      const stopListening = onAbort(sharedSignal(signal), (why) => {
         this.#waiting.delete(begin);
         reject(why);
       });
     });
-    deadline += Math.max(0, this.#answeredAt - since);
+    deadline += Math.max(0, this.#lastResponseAt - since);
     const cause = this.#outage;
     if (!cause || Date.now() < deadline) return deadline;
     this.release(cause);
@@ -86,7 +86,7 @@ class Slots {
   release(failure) {
     const isOutage = failure?.code === "unreachable" || (failure?.status ?? 0) >= 500;
     this.#outage = isOutage ? failure : undefined;
-    if (!this.#outage) this.#answeredAt = Date.now();
+    if (!this.#outage) this.#lastResponseAt = Date.now();
     const [next] = this.#waiting;
     if (this.#waiting.delete(next)) next();
     else this.#free++;

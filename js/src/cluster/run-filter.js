@@ -1,14 +1,14 @@
 // Turns the filter of a list, a search or statistics into a query string. An older node would ignore a filter that it
 // does not know, so this also checks the level of the cluster.
-import { timeOfDate, wrong } from "../options/value-checks.js";
+import { timeOfDate, optionError } from "../options/value-checks.js";
 import { changesLevel, lifetimesLevel, retriesLevel } from "./levels.js";
-/** @import { Client, Named, RunFilter } from "../types.js" */
+/** @import { Client, AgentOrName, RunFilter } from "../types.js" */
 
 /**
  * Returns the query string of a list, a search or statistics. A program with a tenant gets only what belongs to this
  * tenant, also from a node that serves everybody.
  * @param {Client} log
- * @param {RunFilter<Named> & { signal?: AbortSignal }} filter
+ * @param {RunFilter<AgentOrName> & { signal?: AbortSignal }} filter
  * @param {Record<string, string | number | boolean | undefined>} [more] other parameters
  * @param {string[]} [newer] the parameters that need `retriesLevel`, in addition to those for `metadata`
  */
@@ -25,7 +25,7 @@ export async function filterQuery({ _tenant: tenant, _level: level }, filter, mo
     since,
     until,
     agent,
-    ...labelsOf(metadata ?? {}),
+    ...metadataParameters(metadata ?? {}),
   };
   const query = new URLSearchParams({ consistency: "linearizable" });
   for (const [name, value] of Object.entries(parameters)) {
@@ -34,8 +34,8 @@ export async function filterQuery({ _tenant: tenant, _level: level }, filter, mo
   }
   if (query.has("minDurationMs")) await level.need(lifetimesLevel, "the filter minDurationMs", signal);
   if (threadPrefix) await level.need(changesLevel, "the filter threadPrefix", signal);
-  const needs = [...query.keys()].find((name) => name.startsWith("metadata.") || newer.includes(name));
-  if (needs) await level.need(retriesLevel, `the filter ${needs}`, signal);
+  const newerFilter = [...query.keys()].find((name) => name.startsWith("metadata.") || newer.includes(name));
+  if (newerFilter) await level.need(retriesLevel, `the filter ${newerFilter}`, signal);
   return query;
 }
 
@@ -44,13 +44,13 @@ export async function filterQuery({ _tenant: tenant, _level: level }, filter, mo
  * missing, and a user could get the threads of all others.
  * @param {object} metadata
  */
-function labelsOf(metadata) {
+function metadataParameters(metadata) {
   if (typeof metadata !== "object" || Symbol.iterator in metadata)
-    throw wrong("metadata", "an object with names and values", metadata);
+    throw optionError("metadata", "an object with names and values", metadata);
   return Object.fromEntries(
     Object.entries(metadata).map(([name, value]) => {
       if (typeof value !== "string" && typeof value !== "boolean" && !Number.isFinite(value))
-        throw wrong(`metadata.${name}`, "a string, a number or a boolean", value);
+        throw optionError(`metadata.${name}`, "a string, a number or a boolean", value);
       return [`metadata.${name}`, value];
     }),
   );

@@ -3,7 +3,7 @@
 import { RunlogError } from "../errors.js";
 import { pause } from "../platform/timers.js";
 import { isHidden, onVisibilityChange } from "../platform/tab-visibility.js";
-import { checkEvents } from "./proxy-responses.js";
+import { checkEventStream } from "./proxy-responses.js";
 import { lineGroups } from "./line-reader.js";
 import { runPath, silentMs, threadPath } from "./nodes.js";
 /** @import { Nodes } from "../types.js" */
@@ -35,7 +35,7 @@ export async function* tail(nodes, runId, { after, live = true, signal, query = 
     end ??= await tailOf(nodes, runId, next, signal);
     return next >= end;
   };
-  for await (const { id, event } of connections(nodes, path, live ? undefined : isComplete, signal)) {
+  for await (const { id, event } of readWithReconnects(nodes, path, live ? undefined : isComplete, signal)) {
     const offset = Number(id);
     if (offset < next) continue;
     next = offset + 1;
@@ -73,7 +73,7 @@ export async function* follow(nodes, threadId, { after: cursor = "c0.0", live = 
   // A node sends its first events before it checks whether it must stop, and it sends comments only while it waits for
   // a leader. So an empty response means that there are no more events.
   const isComplete = (/** @type {boolean} */ isEmpty) => isEmpty;
-  for await (const { id, event } of connections(nodes, path, live ? undefined : isComplete, signal)) {
+  for await (const { id, event } of readWithReconnects(nodes, path, live ? undefined : isComplete, signal)) {
     cursor = id;
     yield { cursor, event };
   }
@@ -89,15 +89,15 @@ export async function* follow(nodes, threadId, { after: cursor = "c0.0", live = 
  *   response normally when it is cut off. An empty response has neither events nor comments
  * @param {AbortSignal | undefined} signal
  */
-async function* connections(nodes, path, isComplete, signal) {
+async function* readWithReconnects(nodes, path, isComplete, signal) {
   const live = !isComplete;
-  for (let idle = 0; ; idle++) {
+  for (let idleConnections = 0; ; idleConnections++) {
     const polls = live && isHidden();
     const stream = await nodes.send(
       path() + (live && !polls ? "" : "&live=false&consistency=linearizable"),
       { headers: { Accept: "text/event-stream" }, signal, patienceMs: Infinity },
       async (response, attempt) => {
-        await checkEvents(response);
+        await checkEventStream(response);
         return response.status === 204 ? null : { body: response.body, attempt: attempt.keep() };
       },
     );
@@ -120,8 +120,8 @@ async function* connections(nodes, path, isComplete, signal) {
     };
     try {
       leaveIfHidden();
-      for await (const received of events({ body, attempt }, onComment)) {
-        idle = 0;
+      for await (const received of parseEvents({ body, attempt }, onComment)) {
+        idleConnections = 0;
         isEmpty = false;
         yield received;
       }
@@ -140,7 +140,7 @@ async function* connections(nodes, path, isComplete, signal) {
     }
     nodes.next(attempt.at);
     // Exponential backoff with jitter, up to two seconds.
-    await pause(Math.min(2000, 20 * 2 ** idle) * (0.5 + Math.random() / 2), signal);
+    await pause(Math.min(2000, 20 * 2 ** idleConnections) * (0.5 + Math.random() / 2), signal);
   }
 }
 
@@ -163,9 +163,9 @@ function untilNextPoll(signal) {
  * @param {{ body: import("./line-reader.js").Bytes, attempt: { abort(why: unknown): void } }} stream
  * @param {() => void} onComment
  */
-async function* events({ body, attempt }, onComment) {
-  const silent = () => attempt.abort(new Error("the connection is silent"));
-  let timer = setTimeout(silent, silentMs);
+async function* parseEvents({ body, attempt }, onComment) {
+  const abortAsSilent = () => attempt.abort(new Error("the connection is silent"));
+  let timer = setTimeout(abortAsSilent, silentMs);
   let id = "";
   try {
     for await (const lines of lineGroups(body)) {
@@ -175,7 +175,7 @@ async function* events({ body, attempt }, onComment) {
         else if (line.startsWith("data:")) yield { id, event: JSON.parse(line.slice("data:".length)) };
         else if (line.startsWith(":")) onComment();
       }
-      timer = setTimeout(silent, silentMs);
+      timer = setTimeout(abortAsSilent, silentMs);
     }
   } finally {
     clearTimeout(timer);

@@ -4,7 +4,7 @@ import { isTaken } from "./history.js";
 /** @import { Grant, Nodes } from "../types.js" */
 
 /** The fields that contain the id of a run, a thread or a schedule. */
-const ids = [
+const idFields = [
   "runId",
   "threadId",
   "parentRunId",
@@ -17,22 +17,22 @@ const ids = [
   "lastRunId",
 ];
 /** The fields of a thread whose values have such ids themselves. */
-const nested = ["activeRun", "runs", "queued", "interrupts"];
+const nestedFields = ["activeRun", "runs", "queued", "interrupts"];
 /** The fields of a grant that say what it applies to. */
-const objects = ["prefix", "thread", "run", "stream"];
+const grantTargetFields = ["prefix", "thread", "run", "stream"];
 
 /**
  * Returns a copy of an object in which `change` has replaced the values of some fields.
  * @template T
  * @param {T} object
- * @param {string[]} members
+ * @param {string[]} fields
  * @param {(value: any) => unknown} change
  * @returns {T}
  */
-function translate(object, members, change) {
+function translate(object, fields, change) {
   if (typeof object !== "object" || object === null) return object;
   const copy = /** @type {any} */ ({ ...object });
-  for (const member of members) if (copy[member] !== undefined) copy[member] = change(copy[member]);
+  for (const field of fields) if (copy[field] !== undefined) copy[field] = change(copy[field]);
   return copy;
 }
 
@@ -94,7 +94,7 @@ export class Tenant {
    * @returns {T}
    */
   sent(object) {
-    return this.prefix ? translate(object, ids, (id) => this.inCluster(id)) : object;
+    return this.prefix ? translate(object, idFields, (id) => this.inCluster(id)) : object;
   }
 
   /**
@@ -107,8 +107,8 @@ export class Tenant {
     if (!this.prefix) return object;
     const translateNested = (/** @type {any} */ value) =>
       Array.isArray(value) ? value.map((item) => this.received(item)) : this.received(value);
-    const withProgramIds = translate(object, ids, (id) => this.inProgram(id));
-    return translate(withProgramIds, nested, translateNested);
+    const withProgramIds = translate(object, idFields, (id) => this.inProgram(id));
+    return translate(withProgramIds, nestedFields, translateNested);
   }
 
   /**
@@ -116,7 +116,7 @@ export class Tenant {
    * @param {Grant} grant
    */
   grant(grant) {
-    return translate(grant, objects, (id) => this.inCluster(id));
+    return translate(grant, grantTargetFields, (id) => this.inCluster(id));
   }
 
   /**

@@ -1,7 +1,7 @@
 // Implements `connect`: the stream of server-sent events with which an AG-UI client joins a conversation. All ids are
 // those of the cluster.
-import { copiesOf } from "./conversation-cache.js";
-import { checkEvents } from "./proxy-responses.js";
+import { conversationCacheOf } from "./conversation-cache.js";
+import { checkEventStream } from "./proxy-responses.js";
 import { readBranch, readThread } from "./history.js";
 import { runPath, threadPath } from "./nodes.js";
 /** @import { Init, Json, Nodes } from "../types.js" */
@@ -21,7 +21,11 @@ export function connectThread(nodes, input, signal) {
     ? input.messages.map((message) => ({ id: message?.id }))
     : input.messages;
   const path = threadPath(input.threadId, "/connect?consistency=linearizable");
-  return open(nodes, input.threadId, path, { method: "POST", body: JSON.stringify({ ...input, messages }), signal });
+  return openEventStream(nodes, input.threadId, path, {
+    method: "POST",
+    body: JSON.stringify({ ...input, messages }),
+    signal,
+  });
 }
 
 /**
@@ -40,21 +44,21 @@ export async function connectBranch(nodes, input, signal) {
       ? await readBranch(nodes, thread, { signal, page: { turns: 1 } })
       : { interrupts: [] };
   const pending = interrupts.filter(({ status }) => status === "pending").map(({ interrupt }) => interrupt);
-  let known = input.messages ?? [];
+  let clientMessages = input.messages ?? [];
 
   /** @param {Json} event */
-  function corrected(event) {
+  function correct(event) {
     if (event.type === "MESSAGES_SNAPSHOT") {
-      const reset = resetFor(known, event.messages);
-      known = [];
+      const reset = resetSnapshotFor(clientMessages, event.messages);
+      clientMessages = [];
       return [...reset, event];
     }
-    return ended ? withPending(event, { threadId, runId }, pending) : [event];
+    return ended ? withPendingInterrupts(event, { threadId, runId }, pending) : [event];
   }
 
   const path = runPath(runId, "/events?join=snapshot&scope=branch&consistency=linearizable");
-  const response = await open(nodes, threadId, path, { signal });
-  return new Response(response.body?.pipeThrough(replacing(corrected)), response);
+  const response = await openEventStream(nodes, threadId, path, { signal });
+  return new Response(response.body?.pipeThrough(replaceEvents(correct)), response);
 }
 
 /**
@@ -65,16 +69,18 @@ export async function connectBranch(nodes, input, signal) {
  * @param {Init} init
  * @returns {Promise<Response>}
  */
-function open(nodes, threadId, path, init) {
-  const copies = copiesOf(nodes);
+function openEventStream(nodes, threadId, path, init) {
+  const cache = conversationCacheOf(nodes);
   return nodes.send(
-    path + copies.query,
+    path + cache.query,
     { ...init, headers: { Accept: "text/event-stream" }, web: true },
     async (response, attempt) => {
-      await checkEvents(response);
+      await checkEventStream(response);
       attempt.keep();
       const web = /** @type {Response} */ (response);
-      return web.body ? new Response(web.body.pipeThrough(copies.completing(threadId, init.signal)), web) : web;
+      return web.body
+        ? new Response(web.body.pipeThrough(cache.attachmentsTransform(threadId, init.signal)), web)
+        : web;
     },
   );
 }
@@ -83,12 +89,12 @@ function open(nodes, threadId, path, init) {
  * Returns a snapshot that makes a client drop its messages. It returns none if they are the first messages of the
  * branch. The real snapshot is not enough: the client merges it into its own order, and keeps its reasoning and
  * activities if the snapshot has none.
- * @param {Json[]} known the messages of the client. It does not send its activities
+ * @param {Json[]} clientMessages the messages of the client. It does not send its activities
  * @param {Json[]} messages of the branch
  */
-function resetFor(known, messages) {
+function resetSnapshotFor(clientMessages, messages) {
   const sent = messages.filter(({ role }) => role !== "activity");
-  if (messages.length === 0 || known.every(({ id }, i) => id === sent[i]?.id)) return [];
+  if (messages.length === 0 || clientMessages.every(({ id }, i) => id === sent[i]?.id)) return [];
   const metadata =
     sent.length < messages.length ? { "@ag-ui/client": { authoritativeActivityTypes: null } } : undefined;
   return [{ type: "MESSAGES_SNAPSHOT", messages: [{ id: messages[0].id, role: "reasoning", content: "" }], metadata }];
@@ -101,7 +107,7 @@ function resetFor(known, messages) {
  * @param {{ threadId: string, runId: string }} ids
  * @param {unknown[]} interrupts
  */
-function withPending(event, ids, interrupts) {
+function withPendingInterrupts(event, ids, interrupts) {
   const finished = { type: "RUN_FINISHED", ...ids };
   if (interrupts.length === 0) return [event.outcome?.type === "interrupt" ? finished : event];
   if (event.type === "RUN_FINISHED" || event.type === "RUN_ERROR")
@@ -114,11 +120,11 @@ function withPending(event, ids, interrupts) {
  * @param {(event: Json) => Json[]} replace
  * @returns {TransformStream<Uint8Array, Uint8Array>}
  */
-function replacing(replace) {
+function replaceEvents(replace) {
   const decoder = new TextDecoder();
   const encoder = new TextEncoder();
   /** @param {string} line */
-  function replaced(line) {
+  function replaceLine(line) {
     if (!line.startsWith("data:")) return line;
     const event = JSON.parse(line.slice("data:".length));
     return replace(event)
@@ -128,7 +134,7 @@ function replacing(replace) {
   return new TransformStream({
     transform(bytes, out) {
       const lines = decoder.decode(bytes).split("\n");
-      out.enqueue(encoder.encode(lines.map(replaced).join("\n")));
+      out.enqueue(encoder.encode(lines.map(replaceLine).join("\n")));
     },
   });
 }

@@ -2,19 +2,19 @@
 // somebody who may choose those arguments.
 import { firstRunOf } from "./history.js";
 import { readRun, runPath } from "./nodes.js";
-/** @import { Hold, Nodes } from "../types.js" */
+/** @import { HeldRun, Nodes } from "../types.js" */
 
 /**
  * Reports whether a node has marked the edits of a run as trusted. It does so if a credential with `write` has sent
  * them, and has not only forwarded them. The mark counts only in a run with the strict grammar. In a lenient run, the
  * sender could have written it.
  * @param {Nodes} nodes
- * @param {Hold} hold
+ * @param {HeldRun} heldRun
  */
-export async function hasTrustedEdits(nodes, hold) {
-  if (hold.tail === 0) return false;
-  const runId = firstRunOf(hold);
-  const init = { signal: hold.signal, patienceMs: Infinity };
+export async function hasTrustedEdits(nodes, heldRun) {
+  if (heldRun.tail === 0) return false;
+  const runId = firstRunOf(heldRun);
+  const init = { signal: heldRun.signal, patienceMs: Infinity };
   const { events } = await nodes.json(runPath(runId, "/events?limit=1&minOffset=1"), init);
   if (events[0].event.metadata?.["runlog.trustedEdits"] !== true) return false;
   return (await readRun(nodes, runId, init)).grammar === "strict";

@@ -14,7 +14,7 @@
  * @property {string[] | undefined} names of the attachments of its prompt. Records of earlier versions have none
  * @property {string[]} models for which it counts, first the one that was called. Without any, it counts for all
  * @property {number} status of its error, if that has one
- * @property {string} blames what its error blames: a name from `blamed`, or "" if no attachment can be the cause
+ * @property {string} blames what its error blames: a name from `blamePatterns`, or "" if no attachment can be the cause
  * @property {string} text of its error
  * @property {string} reason that text without numbers and ids
  * @property {boolean} isAnswered whether the model has replied
@@ -39,26 +39,26 @@
  * @property {string} reason of the failed call
  * @property {number} turn the index of the user message of the failed run
  * @property {boolean} isFinal
- * @property {number} answers the number of runs with a reply since then
+ * @property {number} replies the number of runs with a reply since then
  */
 
 /** @typedef {{ file: File, call: Call }} Suspect an attachment, and a failed call that it may have caused */
 
 /** A record names only the last attachments of its prompt. */
-export const mostNames = 32;
+export const maxNames = 32;
 
 /** The statuses with which a provider rejects the content of a prompt. */
-export const refusals = [400, 413, 415, 422];
+export const rejectionStatuses = [400, 413, 415, 422];
 
 /** An attachment that is unlikely to be the cause is left out only after more failures than this. */
-const mostUnlikelyFailures = 3;
-const answersBeforeLastTry = 2;
+const maxUnlikelyFailures = 3;
+const repliesBeforeLastTry = 2;
 
 /**
  * What an error blames, by its text. The first match counts. "" means that no attachment can be the cause.
  * @type {Array<[string, RegExp]>}
  */
-const blamed = [
+const blamePatterns = [
   ["", /api.?key (not|exp)|credit balance|schema for|\btools[.[]\d|tool_result\.|_tokens is/i],
   ["unknown", /timeout while|timed out/i], // OpenAI and Gemini respond with 400 if a good link is slow
   [
@@ -103,10 +103,10 @@ export function callOf(record) {
  */
 function blameOf(status, text) {
   const byStatus = status === 413 ? "size" : "unknown";
-  const [blames] = blamed.find(([, words]) => words.test(text)) ?? [byStatus];
+  const [blames] = blamePatterns.find(([, words]) => words.test(text)) ?? [byStatus];
   // If a library cannot send an attachment, it makes no request, so there is no status.
   if (!status) return /unsupported|not support|only .{1,80} supported/i.test(text) ? blames : "";
-  const rejectsPrompt = refusals.includes(status) || ([403, 404].includes(status) && blames === "attachment");
+  const rejectsPrompt = rejectionStatuses.includes(status) || ([403, 404].includes(status) && blames === "attachment");
   return rejectsPrompt ? blames : "";
 }
 
@@ -121,7 +121,7 @@ function blameOfDownload(status, text) {
 }
 
 /** Gets the runs of a branch in their order, and updates what is known about each attachment. */
-export class Verdicts {
+export class AttachmentVerdicts {
   /** @type {File[]} */
   files = [];
   #messages;
@@ -129,7 +129,7 @@ export class Verdicts {
    * The reasons for which prompts fail even without attachments.
    * @type {string[]}
    */
-  #unrelated = [];
+  #unrelatedReasons = [];
 
   /** @param {Json[]} messages */
   constructor(messages) {
@@ -142,22 +142,22 @@ export class Verdicts {
    * @param {Call[]} calls those that count for the model
    * @param {number} end the index of its last message
    */
-  judge(all, calls, end) {
+  applyRun(all, calls, end) {
     const turn = this.#messages.findLastIndex(({ role }, at) => at <= end && role === "user");
     const files = this.files.filter(({ at }) => at <= end);
     // A retry of the same turn has sent the attachment again.
     const sent = files.filter(({ rejection }) => !rejection || rejection.turn === turn);
-    const has = matcherOf(all, sent);
+    const callHadFile = matcherOf(all, sent);
     /** @type {Suspect[]} */
     const failed = [];
     for (const file of sent) {
       const hasReply = this.#hasReply(file.at, end);
-      const callsWithFile = calls.filter((call) => has(call, file) && !(call.isOther && hasReply));
+      const callsWithFile = calls.filter((call) => callHadFile(call, file) && !(call.isOther && hasReply));
       // If the conversation has a reply after the file, only the last call can count against it.
       const candidates = hasReply ? callsWithFile.slice(-1) : callsWithFile;
       const failure = candidates.findLast(({ blames }) => blames);
       const isAnswered = callsWithFile.some((call) => call.isAnswered);
-      file.isReadable ||= all.some((call) => call.isAnswered && has(call, file));
+      file.isReadable ||= all.some((call) => call.isAnswered && callHadFile(call, file));
       file.isAnswered ||= isAnswered;
       // A file that keeps working is a suspect only if the error names an attachment.
       const keepsWorking = isAnswered && file.isAccepted;
@@ -169,7 +169,7 @@ export class Verdicts {
     }
     const suspects = this.#suspects(failed);
     const leftOut = files.filter((file) => !sent.includes(file));
-    this.#review(calls, leftOut, suspects);
+    this.#restoreFiles(calls, leftOut, suspects);
     for (const { file, call } of suspects) {
       const hasWorked = Boolean(file.isAnswered) && this.#hasReply(file.at, end);
       this.#blame(file, call, turn, hasWorked);
@@ -216,16 +216,16 @@ export class Verdicts {
    */
   #blame(file, call, turn, hasWorked) {
     const { blames, reason } = call;
-    const isUnrelated = this.#unrelated.includes(reason);
+    const isUnrelated = this.#unrelatedReasons.includes(reason);
     const isSure = !isUnrelated && (blames === "attachment" || (blames === "size" && !hasWorked));
     const isUnlikely = !isSure && (isUnrelated || blames === "setting" || file.isAccepted);
     let allowedFailures = 0;
-    if (isUnlikely) allowedFailures = mostUnlikelyFailures;
+    if (isUnlikely) allowedFailures = maxUnlikelyFailures;
     // After a reply, the result of a tool is the more likely cause.
     else if (hasWorked && !isQuoted(file, call)) allowedFailures = 1;
     file.failures++;
     if (file.failures > allowedFailures)
-      file.rejection = { reason, turn, isFinal: file.isLastTry || isSure, answers: 0 };
+      file.rejection = { reason, turn, isFinal: file.isLastTry || isSure, replies: 0 };
   }
 
   /**
@@ -234,22 +234,22 @@ export class Verdicts {
    * @param {File[]} leftOut
    * @param {Suspect[]} suspects
    */
-  #review(calls, leftOut, suspects) {
-    const hasAnswer = calls.some(({ isAnswered }) => isAnswered);
+  #restoreFiles(calls, leftOut, suspects) {
+    const hasReplied = calls.some(({ isAnswered }) => isAnswered);
     const reasons = calls.filter(({ blames }) => blames).map(({ reason }) => reason);
-    if (calls.length > 0 && suspects.length === 0) this.#unrelated = hasAnswer ? [] : reasons;
+    if (calls.length > 0 && suspects.length === 0) this.#unrelatedReasons = hasReplied ? [] : reasons;
     for (const file of leftOut) {
       const { rejection } = file;
       if (!rejection) continue;
       const errorPersists = reasons.includes(rejection.reason);
       if (!errorPersists) {
-        if (!hasAnswer) continue;
-        rejection.answers++;
-        if (rejection.answers === answersBeforeLastTry && !rejection.isFinal) {
+        if (!hasReplied) continue;
+        rejection.replies++;
+        if (rejection.replies === repliesBeforeLastTry && !rejection.isFinal) {
           Object.assign(file, { rejection: undefined, isLastTry: true });
         }
-      } else if (rejection.answers === 0) {
-        if (this.#unrelated.length > 0 && suspects.length === 0) {
+      } else if (rejection.replies === 0) {
+        if (this.#unrelatedReasons.length > 0 && suspects.length === 0) {
           Object.assign(file, { rejection: undefined, isLastTry: false, failures: 0 });
         } else if (suspects.every((other) => other.file.isAnswered && !isQuoted(other.file, other.call))) {
           rejection.isFinal = false; // no new attachment explains the error
@@ -315,6 +315,6 @@ function matcherOf(calls, files) {
     if (!names) return !isAnswered || named.size === 0;
     const sentName = sentNames.get(file);
     // A full list may have had no room for the file.
-    return sentName ? names.includes(sentName) : names.length >= mostNames;
+    return sentName ? names.includes(sentName) : names.length >= maxNames;
   };
 }

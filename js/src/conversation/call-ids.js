@@ -6,7 +6,7 @@ import { digest } from "../platform/digest.js";
  * An id inside an event has at most 1,024 bytes. The ids of results and interrupts add something to the id of their
  * call.
  */
-const mostBytes = 1000;
+const maxIdBytes = 1000;
 
 /**
  * Returns an id as the model has sent it. A transcript adds a suffix such as `--2` or `--r5` to an id that was used
@@ -22,7 +22,7 @@ export const asSent = (id) => id.replace(/(--r?\d+)+$/, "");
  * @param {unknown} id
  */
 export const shortIdOf = (id) =>
-  typeof id === "string" && new TextEncoder().encode(id).length > mostBytes
+  typeof id === "string" && new TextEncoder().encode(id).length > maxIdBytes
     ? digest(id).then((hash) => `call_${hash}`)
     : undefined;
 
@@ -34,10 +34,10 @@ export const shortIdOf = (id) =>
  * @returns {string[]}
  */
 export function openCallIds(messages, settled = []) {
-  const answered = new Set([...messages.map(({ toolCallId }) => toolCallId), ...settled]);
+  const withResult = new Set([...messages.map(({ toolCallId }) => toolCallId), ...settled]);
   return messages
     .flatMap(({ toolCalls }) => toolCalls ?? [])
-    .flatMap(({ id }) => (answered.has(id) ? [] : [id, asSent(id)]));
+    .flatMap(({ id }) => (withResult.has(id) ? [] : [id, asSent(id)]));
 }
 
 /**
@@ -60,15 +60,15 @@ export function numberedCalls() {
    * The calls that have no result yet. One reply can have an id twice, and both then get the same number.
    * @type {Set<string>}
    */
-  const unanswered = new Set();
+  const withoutResult = new Set();
   return {
     /**
      * @param {string} id
      * @param {unknown} [original] the long id, if `id` begins with the short one that `shortIdOf` has made for it
      */
     ofCall(id, original) {
-      if (unanswered.has(id)) return newest.get(id);
-      unanswered.add(id);
+      if (withoutResult.has(id)) return newest.get(id);
+      withoutResult.add(id);
       const sent = asSent(id);
       const use = (uses.get(sent) ?? 0) + 1;
       const numbered = use > 1 ? `${sent}--${use}` : sent;
@@ -78,7 +78,7 @@ export function numberedCalls() {
     },
     /** @param {string} id */
     ofResult(id) {
-      unanswered.delete(id);
+      withoutResult.delete(id);
       return newest.get(id) ?? id;
     },
   };

@@ -2,12 +2,12 @@
 // errors of model calls.
 import { branchRuns } from "../cluster/history.js";
 import { runPath } from "../cluster/nodes.js";
-import { mayNotReadSteps } from "../cluster/prompt.js";
+import { mayNotReadStepsWarning } from "../cluster/prompt.js";
 import { hasCode } from "../errors.js";
 import { Cache } from "../platform/cache.js";
 import { perObject } from "../platform/per-object-cache.js";
 import { warnOnce } from "../warnings.js";
-/** @import { Hold, Json, Nodes } from "../types.js" */
+/** @import { HeldRun, Json, Nodes } from "../types.js" */
 
 /**
  * Caches what a client has computed from ended runs, as JSON, because each later turn needs it again.
@@ -20,15 +20,15 @@ const entryChars = 200;
 /** Reads the earlier runs for the host of one run. */
 export class EarlierRecords {
   #nodes;
-  #hold;
+  #heldRun;
 
   /**
    * @param {Nodes} nodes
-   * @param {Hold} hold
+   * @param {HeldRun} heldRun
    */
-  constructor(nodes, hold) {
+  constructor(nodes, heldRun) {
     this.#nodes = nodes;
-    this.#hold = hold;
+    this.#heldRun = heldRun;
   }
 
   /**
@@ -37,11 +37,11 @@ export class EarlierRecords {
    */
   async runIds() {
     const runIds =
-      branchRuns.get(this.#hold) ??
-      (await this.read(this.#hold.runId, "/transcript?scope=branch&at=0&messages=0")).runIds ??
+      branchRuns.get(this.#heldRun) ??
+      (await this.read(this.#heldRun.runId, "/transcript?scope=branch&at=0&messages=0")).runIds ??
       [];
-    branchRuns.set(this.#hold, runIds);
-    return runIds.filter((/** @type {string} */ runId) => runId !== this.#hold.runId);
+    branchRuns.set(this.#heldRun, runIds);
+    return runIds.filter((/** @type {string} */ runId) => runId !== this.#heldRun.runId);
   }
 
   /**
@@ -81,9 +81,9 @@ export class EarlierRecords {
    */
   read(runId, path) {
     return this.#nodes
-      .json(runPath(runId, `${path}&consistency=linearizable`), { signal: this.#hold.signal, patienceMs: Infinity })
+      .json(runPath(runId, `${path}&consistency=linearizable`), { signal: this.#heldRun.signal, patienceMs: Infinity })
       .catch((error) => {
-        if (hasCode(error, "forbidden")) warnOnce(mayNotReadSteps);
+        if (hasCode(error, "forbidden")) warnOnce(mayNotReadStepsWarning);
         return hasCode(error, "forbidden", "run_not_found", "run_deleted") ? {} : Promise.reject(error);
       });
   }

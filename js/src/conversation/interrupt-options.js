@@ -2,11 +2,12 @@
 // decision means: whether it approves or denies a call, and for which run.
 import { RunlogError } from "../errors.js";
 import { isObject } from "../json.js";
-import { wrong } from "../options/value-checks.js";
+import { optionError } from "../options/value-checks.js";
 import { openCallIds } from "./call-ids.js";
 
 /**
- * @typedef {import("../../index.js").History["interrupts"][number]} Asked an interrupt with its run, status and
+ * @typedef {import("../../index.js").History["interrupts"][number]} InterruptEntry an interrupt with its run, status
+ *   and
  *   decision
  */
 
@@ -20,7 +21,7 @@ const expectsKey = "runlog.expects";
  * @returns {"write" | undefined}
  */
 export function needsOf(option, needs) {
-  if ((needs ?? "write") !== "write") throw wrong(option, '"write"', needs);
+  if ((needs ?? "write") !== "write") throw optionError(option, '"write"', needs);
   return needs === "write" ? needs : undefined;
 }
 
@@ -31,7 +32,7 @@ export function needsOf(option, needs) {
  * @param {"write" | undefined} needs
  * @returns {T}
  */
-export const restricted = (interrupt, needs) =>
+export const withNeeds = (interrupt, needs) =>
   needs ? { ...interrupt, metadata: { ...interrupt.metadata, [needsKey]: needs } } : interrupt;
 
 /** @param {any} interrupt */
@@ -44,8 +45,8 @@ export const isRestricted = (interrupt) => interrupt?.metadata?.[needsKey] !== u
  * @param {unknown} expects
  * @returns {T}
  */
-export function expecting(interrupt, expects) {
-  if ((expects ?? "approval") !== "approval") throw wrong("expects", '"approval"', expects);
+export function withExpects(interrupt, expects) {
+  if ((expects ?? "approval") !== "approval") throw optionError("expects", '"approval"', expects);
   return expects ? { ...interrupt, metadata: { ...interrupt.metadata, [expectsKey]: expects } } : interrupt;
 }
 
@@ -75,12 +76,12 @@ export const approves = (payload) => payload === true || payload?.approved === t
  * Reports whether no tool may run after a decision. Forms and databases turn `false` into the other values.
  * @param {any} payload
  */
-export const refuses = (payload) => payload === false || [false, null, 0, "", "false"].includes(payload?.approved);
+export const denies = (payload) => payload === false || [false, null, 0, "", "false"].includes(payload?.approved);
 
 /**
  * Reports whether the `resume` of a run says yes. The cluster has checked who sent that. An approval that another
  * run has got does not count, or a frontend could use it again on a new branch.
- * @param {Asked} asked
+ * @param {InterruptEntry} entry
  * @param {string} runId
  */
 export const isApprovedBy = ({ byRunId, status, response }, runId) =>
@@ -99,11 +100,11 @@ export const outdatedApproval = (interruptId) =>
 
 /**
  * Reports whether a decision denies or cancels the interrupt of a turn that the user has replaced.
- * @param {Asked[]} interrupts of the branch
+ * @param {InterruptEntry[]} interrupts of the branch
  * @param {Record<string, any>} decision
  */
 export const closesOtherBranch = (interrupts, { interruptId, status, payload }) =>
-  (status === "cancelled" || refuses(payload)) && !interrupts.some((asked) => asked.interruptId === interruptId);
+  (status === "cancelled" || denies(payload)) && !interrupts.some((entry) => entry.interruptId === interruptId);
 
 /**
  * Reports whether a run only denies or cancels interrupts of older or replaced turns, while the newest call still
@@ -115,8 +116,8 @@ export const closesOtherBranch = (interrupts, { interruptId, status, payload }) 
 export function onlyClosesOlder({ messages, interrupts }, runId, resume) {
   const newest = interrupts.at(-1);
   const resumedByRun = interrupts.filter(({ byRunId }) => byRunId === runId);
-  const closesOlder = (/** @type {Asked} */ asked) =>
-    asked.runId !== newest?.runId && (asked.status === "cancelled" || refuses(asked.response));
+  const closesOlder = (/** @type {InterruptEntry} */ entry) =>
+    entry.runId !== newest?.runId && (entry.status === "cancelled" || denies(entry.response));
   const lastTurn = messages.slice(messages.findLastIndex(({ role }) => role === "user") + 1);
   const closesOnlyOtherBranches = () =>
     resume.length > 0 && resume.every((decision) => closesOtherBranch(interrupts, decision));

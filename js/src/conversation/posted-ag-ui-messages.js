@@ -1,9 +1,9 @@
 // Reads the list of AG-UI messages that a frontend has posted, for the rules in posted-messages-plan.js. Libraries
 // split and join the messages of a reply in their own ways. So the list is compared with the log by turns: a turn is a
 // user message and all messages up to the next one.
-import { parsed } from "../json.js";
+import { tryParseJson } from "../json.js";
 import { asSent } from "./call-ids.js";
-import { has, isUser, lastTurnOf, turnIn } from "./posted-messages-plan.js";
+import { hasMessage, isUser, lastTurnOf, turnIn } from "./posted-messages-plan.js";
 /** @import { Json } from "../types.js" */
 
 /** The roles that a frontend may write. It may not write instructions, or activities such as a summary. */
@@ -14,7 +14,7 @@ const isEmptyReply = (/** @type {Json} */ { role, content, toolCalls }) =>
   role === "assistant" && !content && !toolCalls?.length;
 /** With `pendingExecution`, a tool message is an approval of TanStack AI. */
 const isResult = (/** @type {Json} */ { role, toolCallId, content }) =>
-  role === "tool" && typeof toolCallId === "string" && !parsed(content)?.pendingExecution;
+  role === "tool" && typeof toolCallId === "string" && !tryParseJson(content)?.pendingExecution;
 
 /**
  * Reads the input of `submit`. The user messages at its end are those that the user is sending now.
@@ -28,13 +28,13 @@ export function listOf({ messages, resume }, shownRunId) {
     .filter((message, i, { length }) => i === length - 1 || !isEmptyReply(message));
   const start = list.findLastIndex((message) => !isUser(message)) + 1;
   const earlier = list.slice(0, start);
-  const said = list.slice(start);
+  const sending = list.slice(start);
   return {
-    said,
+    sending,
     earlier,
     resume,
     shownRunId,
-    compare: ({ content }) => (JSON.stringify(content) === JSON.stringify(said.at(-1)?.content) ? "same" : "edited"),
+    compare: ({ content }) => (JSON.stringify(content) === JSON.stringify(sending.at(-1)?.content) ? "same" : "edited"),
     endIn: (logged) => endIn(logged, lastTurnOf(earlier)),
     resultsFor: ({ logged }) => resultsFor(logged, earlier),
     oldChat: start > 0 ? () => oldChatOf(earlier) : undefined,
@@ -46,9 +46,9 @@ export function listOf({ messages, resume }, shownRunId) {
  * @param {Json[]} logged
  * @param {Json[]} posted
  */
-function endIn(logged, [question, ...reply]) {
-  if (!question) return 0;
-  const turn = turnIn(logged, question);
+function endIn(logged, [userMessage, ...reply]) {
+  if (!userMessage) return 0;
+  const turn = turnIn(logged, userMessage);
   // Results are not compared, because their ids can follow from those of their calls, which models reuse.
   const ids = new Set(reply.filter(({ role }) => role !== "tool").map(({ id }) => asSent(id)));
   return turn?.reply.some(({ id }) => ids.has(asSent(id))) ? turn.end : undefined;
@@ -60,14 +60,14 @@ function endIn(logged, [question, ...reply]) {
  * @param {Json[]} posted
  */
 function resultsFor(logged, posted) {
-  const answered = new Set(logged.map(({ toolCallId }) => toolCallId));
+  const withResult = new Set(logged.map(({ toolCallId }) => toolCallId));
   return logged.flatMap((caller, at) =>
     (caller.toolCalls ?? []).flatMap((/** @type {Json} */ { id: toolCallId }) => {
-      const result = !answered.has(toolCallId) && resultOf(toolCallId, logged.slice(0, at + 1), posted);
+      const result = !withResult.has(toolCallId) && resultOf(toolCallId, logged.slice(0, at + 1), posted);
       if (!result) return [];
       // The node ignores a message whose id it already has, so such a result gets a new id.
-      const id = has(logged, result.id) ? `${toolCallId}-result` : result.id;
-      return { caller, result: plain({ ...result, id, toolCallId }) };
+      const id = hasMessage(logged, result.id) ? `${toolCallId}-result` : result.id;
+      return { caller, result: withoutExtras({ ...result, id, toolCallId }) };
     }),
   );
 }
@@ -80,18 +80,18 @@ function resultsFor(logged, posted) {
  * @param {Json[]} posted
  */
 function resultOf(callId, logged, posted) {
-  const isNamesake = (/** @type {string} */ id) => asSent(id) === asSent(callId);
+  const isSameCallId = (/** @type {string} */ id) => asSent(id) === asSent(callId);
   const resultsIn = (/** @type {Json[]} */ messages) =>
-    messages.filter((message) => isNamesake(String(message.toolCallId)) && isResult(message));
-  const question = logged.findLast(isUser);
+    messages.filter((message) => isSameCallId(String(message.toolCallId)) && isResult(message));
+  const userMessage = logged.findLast(isUser);
   const start = logged.findLastIndex(isUser) + 1;
-  const from = posted.findIndex(({ id }) => id === question?.id) + 1;
-  if (question && from === 0 && posted.some(isUser)) return undefined; // the turn of another tab
+  const from = posted.findIndex(({ id }) => id === userMessage?.id) + 1;
+  if (userMessage && from === 0 && posted.some(isUser)) return undefined; // the turn of another tab
   const callsIn = (/** @type {Json[]} */ messages) =>
     messages
       .flatMap(({ toolCalls }) => toolCalls ?? [])
       .map(({ id }) => id)
-      .filter(isNamesake);
+      .filter(isSameCallId);
   // A late result can follow later turns, up to the first of them that uses the id again.
   const next = posted.findIndex((message, i) => i >= from && isUser(message));
   const end = posted.findIndex((message, i) => next >= 0 && i > next && callsIn([message]).length > 0);
@@ -110,7 +110,7 @@ function resultOf(callId, logged, posted) {
 function oldChatOf(posted) {
   // The set drops exact duplicates, as the node does.
   const texts = new Set(
-    posted.filter(({ role }) => roles.includes(role)).map((message) => JSON.stringify(plain(message))),
+    posted.filter(({ role }) => roles.includes(role)).map((message) => JSON.stringify(withoutExtras(message))),
   );
   /** @type {Json[]} */
   const messages = [...texts].map((text) => JSON.parse(text));
@@ -125,8 +125,8 @@ function oldChatOf(posted) {
   return messages
     .filter((message) => message.role !== "tool" || paired.has(message))
     .map(({ toolCalls, ...message }) => {
-      const answered = toolCalls?.filter((/** @type {Json} */ call) => paired.has(call));
-      return answered?.length ? { ...message, toolCalls: answered } : message;
+      const withResult = toolCalls?.filter((/** @type {Json} */ call) => paired.has(call));
+      return withResult?.length ? { ...message, toolCalls: withResult } : message;
     })
     .filter((message) => !isEmptyReply(message));
 }
@@ -136,7 +136,18 @@ function oldChatOf(posted) {
  * from `parts`.
  * @param {Json} message
  */
-function plain({ id, role, name, content, toolCalls, toolCallId, error, encryptedValue, subagentRunId, metadata }) {
-  const own = metadata ? { ...metadata, "runlog.summary": undefined, "runlog.envelope": undefined } : undefined;
-  return { id, role, name, content, toolCalls, toolCallId, error, encryptedValue, subagentRunId, metadata: own };
+function withoutExtras({
+  id,
+  role,
+  name,
+  content,
+  toolCalls,
+  toolCallId,
+  error,
+  encryptedValue,
+  subagentRunId,
+  metadata,
+}) {
+  const unmarked = metadata ? { ...metadata, "runlog.summary": undefined, "runlog.envelope": undefined } : undefined;
+  return { id, role, name, content, toolCalls, toolCallId, error, encryptedValue, subagentRunId, metadata: unmarked };
 }

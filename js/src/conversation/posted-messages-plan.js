@@ -13,7 +13,7 @@ import { asSent, findCall } from "./call-ids.js";
 
 /**
  * @typedef {Object} List what a frontend has posted. The functions hide its format
- * @property {Json[]} said the messages at its end, which the user is sending now
+ * @property {Json[]} sending the messages at its end, which the user is sending now
  * @property {Json[]} earlier the messages before them
  * @property {Json[]} [resume]
  * @property {string} [shownRunId] the last run that the frontend has got
@@ -30,14 +30,14 @@ import { asSent, findCall } from "./call-ids.js";
  * @typedef {Object} Rules the intended differences between frontends
  * @property {"never" | "always" | "ifShown"} removesTurns whether logged turns after the end of the list are removed. A
  *   tab can also be behind others
- * @property {"open" | "pending"} answersCalls whether the frontend may send results for all open calls of an ended
+ * @property {"open" | "pending"} resultsForCalls whether the frontend may send results for all open calls of an ended
  *   reply, or only for those left to it
  * @property {boolean} dismissesInterrupts whether a message cancels the interrupts of the turns that stay, too
  */
 
 /**
  * @template {Version} [V=Version]
- * @typedef {Object} Known what was read of the thread
+ * @typedef {Object} ThreadState what was read of the thread
  * @property {Thread} thread
  * @property {V} newest
  * @property {V} [shown] the branch that the frontend has got
@@ -74,7 +74,7 @@ export const lastTurnOf = (/** @type {Json[]} */ messages) =>
 /** Returns the messages of all queued runs. */
 export const queuedIn = (/** @type {Thread} */ { queued = [] }) => queued.flatMap(({ messages }) => messages);
 
-export const has = (/** @type {Json[]} */ messages, /** @type {unknown} */ id) =>
+export const hasMessage = (/** @type {Json[]} */ messages, /** @type {unknown} */ id) =>
   messages.some((message) => message.id === id);
 const textOf = (/** @type {Json} */ { content }) =>
   Array.isArray(content) ? content.map(({ text }) => text ?? "").join("") : content;
@@ -83,26 +83,27 @@ const textOf = (/** @type {Json} */ { content }) =>
  * Returns the parent of a list's run, its new messages, and what to cancel.
  * @template {Version} V
  * @param {List} list
- * @param {Known<V>} known
+ * @param {ThreadState<V>} state
  * @param {Rules} rules
  * @returns {Plan<V>}
  */
-export function planOf(list, known, rules) {
-  const { thread, newest } = known;
+export function planOf(list, state, rules) {
+  const { thread, newest } = state;
   const queued = queuedIn(thread);
   // A message can be in both, because a run can take it from the queue between two reads.
-  const waits = (/** @type {Json} */ { id }) => has(queued, id) && !has(newest.branch.messages, id);
-  const { parent, kept } = list.said.some(({ id }) => has(queued, id))
+  const isStillQueued = (/** @type {Json} */ { id }) =>
+    hasMessage(queued, id) && !hasMessage(newest.branch.messages, id);
+  const { parent, kept } = list.sending.some(({ id }) => hasMessage(queued, id))
     ? { parent: newest, kept: newest.logged }
-    : cutOf(list, known, rules);
-  const before = kept.filter((message) => !waits(message));
-  const added = list.said.filter((message) => !waits(message) && !has(before, message.id));
+    : cutOf(list, state, rules);
+  const before = kept.filter((message) => !isStillQueued(message));
+  const added = list.sending.filter((message) => !isStillQueued(message) && !hasMessage(before, message.id));
   const results = list
     .resultsFor(parent)
-    .filter(({ caller, result }) => before.includes(caller) && mayAnswer(result, parent, known, rules))
+    .filter(({ caller, result }) => before.includes(caller) && maySendResult(result, parent, state, rules))
     .map(({ result }) => result);
-  const isDismissed = (/** @type {Json} */ asked) =>
-    rules.dismissesInterrupts || list.resume?.some(({ interruptId }) => interruptId === asked.interruptId);
+  const isDismissed = (/** @type {Json} */ entry) =>
+    rules.dismissesInterrupts || list.resume?.some(({ interruptId }) => interruptId === entry.interruptId);
   return {
     parent,
     before,
@@ -110,24 +111,24 @@ export function planOf(list, known, rules) {
     added,
     replaces: parent !== newest || newest.logged.some((message, i) => message !== before[i]),
     dismissed: [...new Set([...newest.branch.interrupts, ...parent.branch.interrupts])].filter(isDismissed),
-    repeats: results.length === 0 ? runWithResult(list, known) : undefined,
-    ...inQueue(list, known),
+    repeats: results.length === 0 ? runWithResult(list, state) : undefined,
+    ...planQueue(list, state),
   };
 }
 
 /**
  * Finds the queued run that a list repeats, or those that it replaces. An edit also replaces the messages behind it.
  * @param {List} list
- * @param {Known} known
+ * @param {ThreadState} state
  * @returns {{ repeats?: string, unqueued: Queued[] }}
  */
-function inQueue(list, known) {
-  const { queued = [] } = known.thread;
-  const lastId = list.said.at(-1)?.id;
-  const own = queuedIn(known.thread).find(({ id }) => id === lastId);
-  const change = own && list.compare(own);
-  const editedId = own?.id ?? firstTakenBack(list, known);
-  const at = queued.findIndex(({ messages }) => has(messages, editedId));
+function planQueue(list, state) {
+  const { queued = [] } = state.thread;
+  const lastId = list.sending.at(-1)?.id;
+  const queuedMessage = queuedIn(state.thread).find(({ id }) => id === lastId);
+  const change = queuedMessage && list.compare(queuedMessage);
+  const editedId = queuedMessage?.id ?? firstRemovedMessageId(list, state);
+  const at = queued.findIndex(({ messages }) => hasMessage(messages, editedId));
   if (lastId === undefined || editedId === undefined || at < 0) return { unqueued: [] };
   if (change === "same") return { repeats: queued[at].runId, unqueued: [] };
   if (change === "resent") return { unqueued: [queued[at]] };
@@ -139,16 +140,16 @@ function inQueue(list, known) {
  * the frontend's last run is queued. It follows the chain of `followsKey` back from that run, because other queued
  * messages that the list lacks come from other tabs.
  * @param {List} list
- * @param {Known} known
+ * @param {ThreadState} known
  * @returns {string | undefined}
  */
-function firstTakenBack({ earlier, said, shownRunId }, { thread, newest }) {
+function firstRemovedMessageId({ earlier, sending, shownRunId }, { thread, newest }) {
   const messages = [...newest.branch.messages, ...queuedIn(thread)];
-  const posted = [...earlier, ...said];
+  const posted = [...earlier, ...sending];
   let first;
   let sought = thread.queued?.find(({ runId }) => runId === shownRunId)?.messages.findLast(isUser)?.id;
   for (const { id, metadata } of messages.reverse()) {
-    if (sought !== undefined && id === sought && !has(posted, id)) {
+    if (sought !== undefined && id === sought && !hasMessage(posted, id)) {
       first = id;
       sought = metadata?.[followsKey];
     }
@@ -160,17 +161,17 @@ function firstTakenBack({ earlier, said, shownRunId }, { thread, newest }) {
  * Returns the branch that a list continues, and the conversation before its new messages.
  * @template {Version} V
  * @param {List} list
- * @param {Known<V>} known
+ * @param {ThreadState<V>} state
  * @param {Rules} rules
  */
-function cutOf(list, known, rules) {
-  const { newest, edited = newest.logged, isDeleted } = known;
-  const returnPoint = list.said.length > 0 ? returnOf(list, known, rules) : undefined;
+function cutOf(list, state, rules) {
+  const { newest, edited = newest.logged, isDeleted } = state;
+  const returnPoint = list.sending.length > 0 ? returnPointOf(list, state, rules) : undefined;
   const { parent = newest, end } = returnPoint ?? {};
   let messages = edited;
   if (end !== undefined) messages = parent.logged.slice(0, end);
   else if (newest.logged.length === 0 && !isDeleted) messages = list.oldChat?.() ?? edited;
-  return { parent, kept: messages.slice(0, editIn(messages, list)) };
+  return { parent, kept: messages.slice(0, editIndexIn(messages, list)) };
 }
 
 /**
@@ -179,12 +180,12 @@ function cutOf(list, known, rules) {
  * @param {Json[]} messages
  * @param {List} list
  */
-function editIn(messages, { said, resume }) {
-  for (const message of said) {
+function editIndexIn(messages, { sending, resume }) {
+  for (const message of sending) {
     const at = messages.findIndex(({ id }) => id === message.id);
     if (at < 0) continue;
     const regenerates =
-      message === said.at(-1) && (!resume?.length || messages.slice(at).some(({ role }) => role === "assistant"));
+      message === sending.at(-1) && (!resume?.length || messages.slice(at).some(({ role }) => role === "assistant"));
     if (regenerates || textOf(message) !== textOf(messages[at])) return at;
   }
   return undefined;
@@ -194,20 +195,20 @@ function editIn(messages, { said, resume }) {
  * Finds the turn to which the user has gone back. It finds none for a tab that is only behind others.
  * @template {Version} V
  * @param {List} list
- * @param {Known<V>} known
+ * @param {ThreadState<V>} state
  * @param {Rules} rules
  * @returns {{ parent?: V, end?: number } | undefined}
  */
-function returnOf(list, known, { removesTurns }) {
-  const { newest, followed } = known;
-  const { said, earlier } = list;
+function returnPointOf(list, state, { removesTurns }) {
+  const { newest, followed } = state;
+  const { sending, earlier } = list;
   if (removesTurns === "never") return undefined;
   if (removesTurns === "always") return followed && { parent: followed, end: list.endIn(followed.logged) };
 
   // With "ifShown", the list removes only turns that this frontend has loaded.
-  const shown = known.shown ?? (has(newest.logged, firstTakenBack(list, known)) ? newest : undefined);
-  const isPlacedById = has(newest.logged, said.at(-1)?.id) || editIn(newest.logged, list) !== undefined;
-  if (!shown?.logged.some(isUser) || isPlacedById || hasMissedReply(list, shown, known)) return undefined;
+  const shown = state.shown ?? (hasMessage(newest.logged, firstRemovedMessageId(list, state)) ? newest : undefined);
+  const isLocatedById = hasMessage(newest.logged, sending.at(-1)?.id) || editIndexIn(newest.logged, list) !== undefined;
+  if (!shown?.logged.some(isUser) || isLocatedById || hasMissedReply(list, shown, state)) return undefined;
   const lastUserMessage = earlier.findLast(isUser);
   // Without an earlier user message, the user has gone back to the start.
   if (!lastUserMessage) return { end: Math.max(0, newest.logged.findIndex(isUser)) };
@@ -222,12 +223,12 @@ function returnOf(list, known, { removesTurns }) {
  * and a model that forgets a call would make it again.
  * @param {List} list
  * @param {Version} shown
- * @param {Known} known
+ * @param {ThreadState} known
  */
-function hasMissedReply({ said }, shown, { thread, newest }) {
-  const [question, ...reply] = lastTurnOf(shown.logged);
-  const resendsUserMessage = has(said.slice(0, -1), question.id);
-  const followsNewestUserMessage = newest.logged.findLast(isUser)?.id === said.at(-2)?.id;
+function hasMissedReply({ sending }, shown, { thread, newest }) {
+  const [userMessage, ...reply] = lastTurnOf(shown.logged);
+  const resendsUserMessage = hasMessage(sending.slice(0, -1), userMessage.id);
+  const followsNewestUserMessage = newest.logged.findLast(isUser)?.id === sending.at(-2)?.id;
   if (!resendsUserMessage && !followsNewestUserMessage) return false;
   // If the frontend has loaded a finished reply with text, the user has removed it on purpose.
   const isRemoved =
@@ -238,10 +239,10 @@ function hasMissedReply({ said }, shown, { thread, newest }) {
 /**
  * Returns the reply to a user message, and the index after it.
  * @param {Json[]} messages
- * @param {Json} question
+ * @param {Json} userMessage
  */
-export function turnIn(messages, question) {
-  const start = messages.findIndex(({ id }) => id === question.id) + 1;
+export function turnIn(messages, userMessage) {
+  const start = messages.findIndex(({ id }) => id === userMessage.id) + 1;
   const next = messages.findIndex((message, i) => i >= start && isUser(message));
   const end = next < 0 ? messages.length : next;
   return start === 0 ? undefined : { reply: messages.slice(start, end), end };
@@ -252,11 +253,11 @@ export function turnIn(messages, question) {
  * cut off.
  * @param {Json} result
  * @param {Version} parent
- * @param {Known} known
+ * @param {ThreadState} known
  * @param {Rules} rules
  */
-function mayAnswer({ toolCallId }, parent, { thread, newest, calls = [] }, { answersCalls }) {
-  if (answersCalls === "open") return parent !== newest || thread.runs[0].ended;
+function maySendResult({ toolCallId }, parent, { thread, newest, calls = [] }, { resultsForCalls }) {
+  if (resultsForCalls === "open") return parent !== newest || thread.runs[0].ended;
   const call = calls.find((logged) => logged.toolCallId === toolCallId);
   if (!call || queuedIn(thread).some((message) => message.toolCallId === toolCallId)) return false;
   const interruptsOfRun = parent.branch.interrupts.filter(({ runId }) => runId === call.runId);
@@ -279,16 +280,16 @@ function mayAnswer({ toolCallId }, parent, { thread, newest, calls = [] }, { ans
  * Each open tab runs the frontend's tool, and posts its result. If another tab was faster, this returns the run that
  * already continues after the result at the end of the list.
  * @param {List} list
- * @param {Known} known
+ * @param {ThreadState} known
  */
-function runWithResult({ said, earlier, resume, shownRunId }, { thread, newest }) {
+function runWithResult({ sending, earlier, resume, shownRunId }, { thread, newest }) {
   const [run] = thread.runs;
   const { toolCallId } = earlier.at(-1) ?? {};
-  const sendsOnlyResult = said.length === 0 && !resume?.length && toolCallId;
+  const sendsOnlyResult = sending.length === 0 && !resume?.length && toolCallId;
   const hasMissedRun = shownRunId && run && run.runId !== shownRunId;
   if (!sendsOnlyResult || !hasMissedRun) return undefined;
   const turn = lastTurnOf(newest.logged);
   const isLogged =
-    has(earlier, turn[0]?.id) && turn.some((message) => asSent(message.toolCallId ?? "") === asSent(toolCallId));
+    hasMessage(earlier, turn[0]?.id) && turn.some((message) => asSent(message.toolCallId ?? "") === asSent(toolCallId));
   return isLogged && ["running", "waiting", "completed"].includes(run.status) ? run.runId : undefined;
 }

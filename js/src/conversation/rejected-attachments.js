@@ -8,15 +8,15 @@
 import { hasSummary } from "../events.js";
 import { digest } from "../platform/digest.js";
 import { writerOf } from "./earlier-records.js";
-import { Verdicts, callOf, mostNames, refusals } from "./attachment-verdicts.js";
+import { AttachmentVerdicts, callOf, maxNames, rejectionStatuses } from "./attachment-verdicts.js";
 /** @import { Json, Steps } from "../types.js" */
 /** @import { EarlierRecords } from "./earlier-records.js" */
 
 /** The note that a model gets instead of a rejected attachment. */
-export const leftOut = { type: "text", text: "[left out: an attachment that could not be read]" };
+export const leftOutNote = { type: "text", text: "[left out: an attachment that could not be read]" };
 
 /** The fields that lead to the data, the URL or the id of an attachment, in the formats of all libraries. */
-const contentMembers =
+const contentFields =
   "source image_url image file input_audio inlineData inline_data fileData file_data value data base64 url file_url fileUri file_uri file_id reference".split(
     " ",
   );
@@ -70,8 +70,8 @@ function contentOf(part) {
   if (typeof part === "string" || part instanceof URL) return String(part);
   if (part?.byteLength >= 0)
     return /** @type {any} */ (globalThis).Buffer?.from(part).toString("base64") ?? String(part.byteLength);
-  const member = contentMembers.find((name) => part?.[name]);
-  return member && contentOf(part[member]);
+  const field = contentFields.find((name) => part?.[name]);
+  return field && contentOf(part[field]);
 }
 
 /**
@@ -97,7 +97,7 @@ function sampleOf(part) {
  * Returns the short name under which step records list an attachment.
  * @param {Json} part
  */
-const nameOf = async (part) => (await digest(sampleOf(part))).slice(0, 8);
+const attachmentNameOf = async (part) => (await digest(sampleOf(part))).slice(0, 8);
 
 /**
  * Returns the fields of a model step's record that name the attachments of its prompt.
@@ -110,11 +110,11 @@ export async function markOf(prompt, model, expected = new Set()) {
   const parts = [prompt]
     .flat()
     .flatMap((message) => filesOf(message ?? {}))
-    .slice(-mostNames);
+    .slice(-maxNames);
   if (parts.length === 0) return { textOnly: true };
   const otherModels = model && !expected.has(model) ? [...expected] : [];
   const promptFor = model ? [model, ...otherModels] : [];
-  return { attachments: await Promise.all(parts.map(nameOf)), promptFor };
+  return { attachments: await Promise.all(parts.map(attachmentNameOf)), promptFor };
 }
 
 /**
@@ -125,15 +125,15 @@ export async function markOf(prompt, model, expected = new Set()) {
  */
 export async function readRejected({ earlierRecords, runId }, messages, model) {
   const newest = messages.findLastIndex(({ role }) => role === "user");
-  const verdicts = new Verdicts(messages);
+  const verdicts = new AttachmentVerdicts(messages);
   for (let at = 0; at < newest; at++) {
     for (const part of attachmentsOf(messages[at])) {
-      verdicts.files.push({ at, part, name: await nameOf(part), failures: 0 });
+      verdicts.files.push({ at, part, name: await attachmentNameOf(part), failures: 0 });
     }
   }
-  if (verdicts.files.length > 0) await follow(earlierRecords, messages, newest, verdicts, model);
+  if (verdicts.files.length > 0) await judgeEarlierRuns(earlierRecords, messages, newest, verdicts, model);
   const rejected = verdicts.files.filter(({ rejection }) => rejection);
-  if (rejected.some(({ rejection }) => rejection?.answers === 0))
+  if (rejected.some(({ rejection }) => rejection?.replies === 0))
     console.warn(`runlog: run ${runId} leaves out attachments, because a provider has rejected a prompt with them`);
   return new Set(rejected.map(({ part }) => part));
 }
@@ -155,22 +155,24 @@ export async function readAhead({ earlierRecords }, messages) {
  * @param {EarlierRecords} earlier
  * @param {Json[]} messages
  * @param {number} newest the index of the last user message
- * @param {Verdicts} verdicts
+ * @param {AttachmentVerdicts} verdicts
  * @param {string} [model]
  */
-async function follow(earlier, messages, newest, verdicts, model) {
+async function judgeEarlierRuns(earlier, messages, newest, verdicts, model) {
   const runIds = await earlier.runIds();
   const all = new Set(runIds);
   const runs = [];
   // For each run, the index of its last assistant message.
-  const spoken = new Map(messages.map(({ id, role }, at) => [role === "assistant" && writerOf(String(id), all), at]));
+  const lastReplyIndexes = new Map(
+    messages.map(({ id, role }, at) => [role === "assistant" && writerOf(String(id), all), at]),
+  );
   for (const runId of runIds.reverse()) {
-    const made = await callsOf(earlier, runId);
-    const calls = made.filter(({ models }) => !model || models.length === 0 || models.includes(model));
-    const works = calls.every(({ isAnswered }) => isAnswered);
-    let end = spoken.get(runId) ?? -1;
+    const allCalls = await callsOf(earlier, runId);
+    const calls = allCalls.filter(({ models }) => !model || models.length === 0 || models.includes(model));
+    const allReplied = calls.every(({ isAnswered }) => isAnswered);
+    let end = lastReplyIndexes.get(runId) ?? -1;
     // An attachment can have come from the inbox after the last reply. So find the run's very last message.
-    if (end < 0 || !works) {
+    if (end < 0 || !allReplied) {
       const lastId = await earlier.once(
         `last ${runId}`,
         async () => (await earlier.read(runId, "/transcript?scope=branch&messages=1")).messages?.at(-1)?.id,
@@ -180,14 +182,14 @@ async function follow(earlier, messages, newest, verdicts, model) {
     }
     if (end < 0 && hasSummary(messages)) break; // the summary covers this run and the older ones
     if (end < 0 || end >= newest) continue; // a retry gets the prompt of the run that has failed
-    runs.unshift({ made, calls, end });
+    runs.unshift({ made: allCalls, calls, end });
     const names = verdicts.files
       .filter(({ at }) => at <= end)
       .map(({ name }) => name)
       .join();
-    if (!names || (works && calls.some((call) => call.names?.join() === names))) break;
+    if (!names || (allReplied && calls.some((call) => call.names?.join() === names))) break;
   }
-  for (const { made, calls, end } of runs) verdicts.judge(made, calls, end);
+  for (const { made: allCalls, calls, end } of runs) verdicts.applyRun(allCalls, calls, end);
 }
 
 /**
@@ -214,10 +216,10 @@ async function readCalls(earlier, runId) {
     else if (cause) others.push({ ...callOf({ error: "", cause }), isOther: true });
   }
   // A model that has replied keeps its attachments, unless another one has failed the run with them.
-  const served = calls.filter(({ isAnswered }) => isAnswered && !hasFailed).map(({ models }) => models[0]);
-  for (const call of calls) call.models = call.models.filter((model, at) => at === 0 || !served.includes(model));
+  const repliedModels = calls.filter(({ isAnswered }) => isAnswered && !hasFailed).map(({ models }) => models[0]);
+  for (const call of calls) call.models = call.models.filter((model, at) => at === 0 || !repliedModels.includes(model));
   if (calls.every(({ isAnswered }) => isAnswered))
-    calls.push(...others.filter(({ status, blames }) => refusals.includes(status) && blames === "attachment"));
+    calls.push(...others.filter(({ status, blames }) => rejectionStatuses.includes(status) && blames === "attachment"));
   return calls.filter(({ isAnswered, blames }) => isAnswered || blames);
 }
 
@@ -230,10 +232,10 @@ async function readCalls(earlier, runId) {
 export function withNotes(prompt, messages, rejected) {
   if (rejected.size === 0) return prompt;
   const originals = findOriginals(prompt, messages, rejected);
-  const noted = (/** @type {Json} */ part) => (rejected.has(originals.get(part) ?? {}) ? { ...leftOut } : part);
+  const withNote = (/** @type {Json} */ part) => (rejected.has(originals.get(part) ?? {}) ? { ...leftOutNote } : part);
   return prompt.map((message) =>
     message.role === "user" && Array.isArray(message.content)
-      ? { ...message, content: message.content.map(noted) }
+      ? { ...message, content: message.content.map(withNote) }
       : message,
   );
 }
@@ -260,7 +262,7 @@ function findOriginals(prompt, messages, rejected) {
     const missing = attachmentsOf(message).filter((part) => unmatchedSamples[attachments.indexOf(part)]);
     const firstRejected = missing.find((part) => rejected.has(part));
     if (!firstRejected) continue;
-    const converted = attachmentsOf(copyOf(message, messages, prompt)).filter((part) => !originals.get(part));
+    const converted = attachmentsOf(findInPrompt(message, messages, prompt)).filter((part) => !originals.get(part));
     // If the numbers differ, the parts cannot be paired, and all of them count as rejected.
     const canPair = converted.length === missing.length;
     converted.forEach((part, index) => originals.set(part, canPair ? missing[index] : firstRejected));
@@ -275,7 +277,7 @@ function findOriginals(prompt, messages, rejected) {
  * @param {Json[]} conversation
  * @param {Json[]} prompt
  */
-function copyOf(message, conversation, prompt) {
+function findInPrompt(message, conversation, prompt) {
   const isUser = (/** @type {Json} */ { role }) => role === "user";
   const wholeTextOf = (/** @type {Json} */ other) => partsOf(other).map(textOf).join("");
   const hasSameText = (/** @type {Json} */ other) => wholeTextOf(other) === wholeTextOf(message);

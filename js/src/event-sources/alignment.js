@@ -8,15 +8,15 @@ import { ChunkStreams, closesAll } from "./chunk-streams.js";
 import { differenceOf, hintOf, noticeOf } from "./event-comparison.js";
 
 /** How many characters one side may be ahead of the other one. */
-const mostAhead = 8 << 20;
+const maxAheadChars = 8 << 20;
 /** How many CUSTOM and RAW events of the log are kept, because the new host may still send them. */
-const mostNotices = 4096;
+const maxNotices = 4096;
 /** How far the log is searched for a CUSTOM or RAW event. */
 const searchEvents = 1024;
 const searchSize = 256 << 10;
 
-const notices = new Set(["CUSTOM", "RAW"]);
-const idOf = (/** @type {unknown} */ id) => (typeof id === "string" ? id : "");
+const noticeTypes = new Set(["CUSTOM", "RAW"]);
+const stringOrEmpty = (/** @type {unknown} */ id) => (typeof id === "string" ? id : "");
 
 /** An event, prepared for the comparison. */
 export class Item {
@@ -42,11 +42,11 @@ export class Item {
   /** Whether this is a chunk that opens its stream. That is a strict event with a delta. */
   opens = false;
   /** Whether this is a chunk that belongs to no stream. */
-  odd = false;
+  hasNoStream = false;
   /** Whether the strict part has matched, so that only the delta is still to be compared. */
-  met = false;
+  isStrictMatched = false;
   /** How many characters of the delta the log already has. */
-  done = 0;
+  matchedChars = 0;
   /** The offset of a stored event. */
   offset = 0;
   /** The number of a stored strict event among all strict events. */
@@ -61,13 +61,13 @@ export class Item {
     this.event = event;
     this.json = json;
     /** The subagent of the event, or "" for the run's own agent. */
-    this.lane = idOf(event.subagentRunId);
+    this.subagent = stringOrEmpty(event.subagentRunId);
     const { type } = event;
-    const message = "m" + idOf(event.messageId);
+    const message = "m" + stringOrEmpty(event.messageId);
     // A message and its reasoning can have the same id and be open at the same time.
-    const reasoning = "r" + idOf(event.messageId);
-    const call = "t" + idOf(event.toolCallId);
-    if (notices.has(type)) this.kind = "notice";
+    const reasoning = "r" + stringOrEmpty(event.messageId);
+    const call = "t" + stringOrEmpty(event.toolCallId);
+    if (noticeTypes.has(type)) this.kind = "notice";
     else if (type === "TEXT_MESSAGE_CONTENT") this.#belongsTo(message);
     else if (type === "REASONING_MESSAGE_CONTENT") this.#belongsTo(reasoning);
     else if (type === "TOOL_CALL_ARGS") this.#belongsTo(call);
@@ -78,10 +78,10 @@ export class Item {
     else if (/^TOOL_CALL_(START|END)$/.test(type)) this.bounds.push(call);
     else if (/^THINKING_TEXT_MESSAGE_(START|END)$/.test(type)) this.bounds.push("thinking");
     /** Whether no delta at all can move past this event. */
-    this.wall = closesAll.has(type);
-    streams.take(this);
+    this.isBarrier = closesAll.has(type);
+    streams.update(this);
     /** The delta. It is empty for other events. */
-    this.text = this.kind === "delta" || this.opens ? idOf(event.delta) : "";
+    this.text = this.kind === "delta" || this.opens ? stringOrEmpty(event.delta) : "";
     /** An estimate of the memory that the event needs, in characters. */
     this.size = json.length || (this.kind === "strict" ? JSON.stringify(event).length : this.text.length + 100);
   }
@@ -94,7 +94,9 @@ export class Item {
 
   /** The event with only the text that the log lacks, as JSON. */
   get rest() {
-    return this.done === 0 ? this.json : JSON.stringify({ ...this.event, delta: this.text.slice(this.done) });
+    return this.matchedChars === 0
+      ? this.json
+      : JSON.stringify({ ...this.event, delta: this.text.slice(this.matchedChars) });
   }
 }
 
@@ -134,7 +136,7 @@ export class Alignment {
    */
   #texts = new Map();
   /** The number of those segments that have text. */
-  #pieces = 0;
+  #textSegmentCount = 0;
   /**
    * The unmatched stored notices, each with the number of the strict event before it.
    * @type {{ notice: string | undefined, sequence: number }[]}
@@ -163,8 +165,8 @@ export class Alignment {
   }
 
   /** Whether the replay has matched all stored events that were read so far, apart from notices. */
-  get #clear() {
-    return this.#strict.length === 0 && this.#pieces === 0;
+  get #isCaughtUp() {
+    return this.#strict.length === 0 && this.#textSegmentCount === 0;
   }
 
   /** Whether the next events can simply be appended, because the log has nothing more to compare with. */
@@ -174,7 +176,7 @@ export class Alignment {
 
   /** The number of stored events that the replay has matched, from the start on. */
   get covered() {
-    return this.#first()?.offset ?? this.#next;
+    return this.#firstUnmatched()?.offset ?? this.#next;
   }
 
   /**
@@ -183,10 +185,10 @@ export class Alignment {
    */
   async take(json) {
     const item = new Item(JSON.parse(json), this.#sent, json);
-    if (item.kind === "notice") await this.#placeNotice(item);
-    else if (item.kind === "strict") await this.#placeStrict(item);
-    else if (item.text === "") await this.#placeEmpty(item);
-    else await this.#placeDelta(item);
+    if (item.kind === "notice") await this.#matchNotice(item);
+    else if (item.kind === "strict") await this.#matchStrict(item);
+    else if (item.text === "") await this.#matchEmptyDelta(item);
+    else await this.#matchDelta(item);
     this.#checkClosed(item);
   }
 
@@ -200,7 +202,7 @@ export class Alignment {
    * difference is found before anything is written after it.
    */
   missing() {
-    if (!this.#ended && !this.#clear) return [];
+    if (!this.#ended && !this.#isCaughtUp) return [];
     const items = this.#missing;
     this.#missing = [];
     this.#missingSize = 0;
@@ -213,10 +215,10 @@ export class Alignment {
    * Queues an event that the log lacks.
    * @param {Item} item
    */
-  #add(item) {
-    if (!this.#clear) {
-      if (this.#missingSize > mostAhead) throw this.#lost(item);
-      if (this.#breaks(item)) throw diverged(/** @type {Item} */ (this.#first()), item, "type");
+  #addMissing(item) {
+    if (!this.#isCaughtUp) {
+      if (this.#missingSize > maxAheadChars) throw this.#tooFarApartError(item);
+      if (this.#breaksStoredStream(item)) throw diverged(/** @type {Item} */ (this.#firstUnmatched()), item, "type");
     }
     this.#missing.push(item);
     this.#missingSize += item.size;
@@ -227,7 +229,7 @@ export class Alignment {
    * stream could then not continue.
    * @param {Item} item
    */
-  #breaks(item) {
+  #breaksStoredStream(item) {
     const streams = new ChunkStreams();
     streams.open = [...this.#stored.open];
     return new Item(item.event, streams).closes.some((key) => !item.closes.includes(key));
@@ -237,23 +239,23 @@ export class Alignment {
    * Matches a strict event with the next stored one, or queues it at the end of the log.
    * @param {Item} item
    */
-  async #placeStrict(item) {
+  async #matchStrict(item) {
     while (this.#strict.length === 0) {
-      if (await this.#pull(item)) continue;
+      if (await this.#readStored(item)) continue;
       this.#checkBefore(item, item);
-      this.#passNotices(Infinity);
-      return this.#add(item);
+      this.#dropNoticesBefore(Infinity);
+      return this.#addMissing(item);
     }
     const stored = this.#strict[0];
-    const difference = differenceOf(stored.event, item.event, this.#ids, stored.odd || item.odd);
+    const difference = differenceOf(stored.event, item.event, this.#ids, stored.hasNoStream || item.hasNoStream);
     if (difference) throw diverged(stored, item, difference.field, hintOf(difference, stored.event.type));
     this.#checkBefore(stored, item);
     for (const key of stored.bounds) this.#removeThrough(key, stored);
     this.#strict.shift();
     this.#ahead -= stored.size;
-    this.#passNotices(stored.sequence);
-    item.met = true;
-    if (item.text !== "") await this.#placeDelta(item);
+    this.#dropNoticesBefore(stored.sequence);
+    item.isStrictMatched = true;
+    if (item.text !== "") await this.#matchDelta(item);
   }
 
   /**
@@ -264,7 +266,7 @@ export class Alignment {
   #removeThrough(key, stored) {
     while (this.#texts.has(key)) {
       const isBound = this.#texts.get(key)?.[0].item === stored;
-      this.#shift(key);
+      this.#shiftSegment(key);
       if (isBound) return;
     }
   }
@@ -275,7 +277,8 @@ export class Alignment {
    * @param {Item} item
    */
   #checkBefore(bound, item) {
-    if (bound.wall && this.#pieces > 0) throw diverged(/** @type {Item} */ (this.#firstText()), item, "delta");
+    if (bound.isBarrier && this.#textSegmentCount > 0)
+      throw diverged(/** @type {Item} */ (this.#firstUnmatchedText()), item, "delta");
     for (const key of bound.bounds) {
       for (const segment of this.#texts.get(key) ?? []) {
         if (segment.text !== undefined) throw diverged(segment.item, item, "delta");
@@ -292,7 +295,7 @@ export class Alignment {
     for (const key of item.closes) {
       const first = this.#texts.get(key)?.[0];
       if (first?.text !== undefined) throw diverged(first.item, item, "delta");
-      if (first?.item.kind === "delta") this.#shift(key);
+      if (first?.item.kind === "delta") this.#shiftSegment(key);
     }
   }
 
@@ -300,16 +303,16 @@ export class Alignment {
    * Matches a delta with stored text, and queues what is left at the end of the log.
    * @param {Item} item
    */
-  async #placeDelta(item) {
-    while (item.done < item.text.length) {
+  async #matchDelta(item) {
+    while (item.matchedChars < item.text.length) {
       const segment = this.#texts.get(item.key)?.[0];
       if (segment) {
-        this.#meet(item, segment);
+        this.#matchSegment(item, segment);
         continue;
       }
       const last = this.#strict.at(-1);
-      if (last?.wall) throw diverged(last, item, "delta");
-      if (!(await this.#pull(item))) return this.#add(item);
+      if (last?.isBarrier) throw diverged(last, item, "delta");
+      if (!(await this.#readStored(item))) return this.#addMissing(item);
     }
   }
 
@@ -318,27 +321,28 @@ export class Alignment {
    * @param {Item} item
    * @param {Segment} segment
    */
-  #meet(item, segment) {
+  #matchSegment(item, segment) {
     const { text, item: stored } = segment;
     if (text === undefined) throw diverged(stored, item, "delta");
     if (stored.event.type !== item.event.type) throw diverged(stored, item, "type");
-    const length = Math.min(text.length, item.text.length - item.done);
-    if (text.slice(0, length) !== item.text.slice(item.done, item.done + length)) throw diverged(stored, item, "delta");
-    item.done += length;
+    const length = Math.min(text.length, item.text.length - item.matchedChars);
+    if (text.slice(0, length) !== item.text.slice(item.matchedChars, item.matchedChars + length))
+      throw diverged(stored, item, "delta");
+    item.matchedChars += length;
     segment.text = text.slice(length);
-    if (segment.text === "") this.#shift(item.key);
+    if (segment.text === "") this.#shiftSegment(item.key);
   }
 
   /**
    * Handles an empty delta. It has no content, so it is appended only at the end of the log.
    * @param {Item} item
    */
-  async #placeEmpty(item) {
+  async #matchEmptyDelta(item) {
     for (;;) {
-      if (this.#missing.length > 0) return this.#add(item);
-      if (!this.#clear) return;
-      const read = await this.#pull(item);
-      if (!read) return this.#add(item);
+      if (this.#missing.length > 0) return this.#addMissing(item);
+      if (!this.#isCaughtUp) return;
+      const read = await this.#readStored(item);
+      if (!read) return this.#addMissing(item);
       if (read.kind === "delta" && read.text === "" && read.key === item.key && read.event.type === item.event.type)
         return;
     }
@@ -349,16 +353,16 @@ export class Alignment {
    * stored events, so a notice that is missing there is left out.
    * @param {Item} item
    */
-  async #placeNotice(item) {
+  async #matchNotice(item) {
     const notice = noticeOf(item.event);
     if (this.#takeNotice(notice)) return;
-    if (this.#missing.length > 0) return this.#add(item);
+    if (this.#missing.length > 0) return this.#addMissing(item);
     const from = this.#next;
     const ahead = this.#ahead;
     while (this.#strict.length === 0 && this.#next - from < searchEvents && this.#ahead - ahead < searchSize) {
-      const read = await this.#pull(item);
+      const read = await this.#readStored(item);
       if (!read) {
-        if (this.#clear) this.#add(item);
+        if (this.#isCaughtUp) this.#addMissing(item);
         return;
       }
       if (read.kind === "notice" && this.#takeNotice(notice)) return;
@@ -369,13 +373,13 @@ export class Alignment {
    * Reads the next stored event, and indexes it for the comparison. It returns undefined at the end of the log.
    * @param {Item} sent the event of the replay, for an error
    */
-  async #pull(sent) {
+  async #readStored(sent) {
     if (this.#next === this.#end || this.#missing.length > 0) return undefined;
     if (this.#page.length === 0) this.#page = (await this.#read(this.#next)).reverse();
     const item = new Item(this.#page.pop(), this.#stored);
     item.offset = this.#next++;
-    this.#file(item);
-    if (this.#ahead > mostAhead) throw this.#lost(sent);
+    this.#indexStored(item);
+    if (this.#ahead > maxAheadChars) throw this.#tooFarApartError(sent);
     return item;
   }
 
@@ -383,9 +387,9 @@ export class Alignment {
    * Adds a stored event to the unmatched notices, strict events or texts.
    * @param {Item} item
    */
-  #file(item) {
+  #indexStored(item) {
     if (item.kind === "notice") {
-      if (this.#notices.length === mostNotices) this.#notices.shift();
+      if (this.#notices.length === maxNotices) this.#notices.shift();
       this.#notices.push({ notice: noticeOf(item.event), sequence: this.#sequence });
       return;
     }
@@ -393,14 +397,14 @@ export class Alignment {
       item.sequence = ++this.#sequence;
       this.#strict.push(item);
       this.#ahead += item.size;
-      for (const key of item.bounds) this.#put(key, { item });
+      for (const key of item.bounds) this.#pushSegment(key, { item });
     } else {
       // If the replay has passed a stream already, it would never reach this bound. So that stream gets none.
-      for (const key of item.closes) if (this.#sent.has(key) || this.#texts.has(key)) this.#put(key, { item });
+      for (const key of item.closes) if (this.#sent.has(key) || this.#texts.has(key)) this.#pushSegment(key, { item });
     }
     if (item.text === "") return;
-    this.#put(item.key, { item, text: item.text });
-    this.#pieces++;
+    this.#pushSegment(item.key, { item, text: item.text });
+    this.#textSegmentCount++;
     this.#ahead += item.size;
   }
 
@@ -408,7 +412,7 @@ export class Alignment {
    * @param {string} key
    * @param {Segment} segment
    */
-  #put(key, segment) {
+  #pushSegment(key, segment) {
     const segments = this.#texts.get(key);
     if (segments) segments.push(segment);
     else this.#texts.set(key, [segment]);
@@ -418,27 +422,27 @@ export class Alignment {
    * Removes the first segment of a text.
    * @param {string} key
    */
-  #shift(key) {
+  #shiftSegment(key) {
     const segments = /** @type {Segment[]} */ (this.#texts.get(key));
     const { item, text } = /** @type {Segment} */ (segments.shift());
     if (text !== undefined) {
-      this.#pieces--;
+      this.#textSegmentCount--;
       this.#ahead -= item.size;
     }
     if (segments.length === 0) this.#texts.delete(key);
   }
 
   /** Returns the first stored event that the replay has not matched. */
-  #first() {
-    const text = this.#firstText();
+  #firstUnmatched() {
+    const text = this.#firstUnmatchedText();
     const strict = this.#strict[0];
     return text && (!strict || text.offset < strict.offset) ? text : strict;
   }
 
-  #firstText() {
+  #firstUnmatchedText() {
     /** @type {Item | undefined} */
     let first;
-    if (this.#pieces === 0) return first;
+    if (this.#textSegmentCount === 0) return first;
     for (const segments of this.#texts.values()) {
       for (const { item, text } of segments)
         if (text !== undefined && (!first || item.offset < first.offset)) first = item;
@@ -450,7 +454,7 @@ export class Alignment {
    * Forgets the notices before a strict event.
    * @param {number} sequence
    */
-  #passNotices(sequence) {
+  #dropNoticesBefore(sequence) {
     const kept = this.#notices.findIndex((notice) => notice.sequence >= sequence);
     this.#notices.splice(0, kept < 0 ? this.#notices.length : kept);
   }
@@ -470,9 +474,9 @@ export class Alignment {
    * Returns the error for a replay that is too far ahead of the log, or behind it.
    * @param {Item} item
    */
-  #lost(item) {
+  #tooFarApartError(item) {
     return diverged(
-      this.#first() ?? item,
+      this.#firstUnmatched() ?? item,
       item,
       "delta",
       "one of the two goes on for over 8 MiB before the other comes to this event",

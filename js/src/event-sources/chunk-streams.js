@@ -14,31 +14,31 @@ const closesNothing = new Set([
 /** The types that close the chunk streams of all agents. */
 export const closesAll = new Set(["RUN_STARTED", "RUN_FINISHED", "RUN_ERROR", "MESSAGES_SNAPSHOT"]);
 /** The types that close the chunk stream of their agent. Unknown types close nothing. */
-const known =
+const closesOwnStream =
   /^(TEXT_MESSAGE|TOOL_CALL|REASONING(_MESSAGE)?|THINKING(_TEXT_MESSAGE)?|STATE|STEP|SUBAGENT)_(START|CONTENT|ARGS|END|RESULT|SNAPSHOT|DELTA|STARTED|FINISHED|ERROR)$/;
 
 /** The server keeps at most this many streams open. */
-const mostOpen = 1024;
+const maxOpen = 1024;
 
 /**
  * Tracks the open streams of *_CHUNK events. The run's own agent and each subagent have at most one. So a chunk without
  * an id finds its stream.
  */
 export class ChunkStreams {
-  /** @type {{ type: string, lane: string, key: string }[]} */
+  /** @type {{ type: string, subagent: string, key: string }[]} */
   open = [];
 
   /**
    * Updates the streams for the next event. It also sets in the item which text it belongs to, and which texts it ends.
    * @param {Item} item
    */
-  take(item) {
+  update(item) {
     const { type, messageId, toolCallId } = item.event;
     if (type === "TEXT_MESSAGE_CHUNK") this.#chunk(item, "m", messageId);
     else if (type === "REASONING_MESSAGE_CHUNK") this.#chunk(item, "r", messageId);
     else if (type === "TOOL_CALL_CHUNK") this.#chunk(item, "t", toolCallId);
     else if (closesAll.has(type)) this.open = [];
-    else if (!closesNothing.has(type) && known.test(type)) this.#close(item);
+    else if (!closesNothing.has(type) && closesOwnStream.test(type)) this.#close(item);
   }
 
   /**
@@ -57,14 +57,14 @@ export class ChunkStreams {
     }
     this.#close(item);
     if (!named) {
-      item.odd = true; // it belongs to no stream
+      item.hasNoStream = true; // it belongs to no stream
       return;
     }
     item.key = prefix + id;
     item.opens = true;
     item.bounds.push(item.key);
-    if (this.open.length === mostOpen) this.open.shift();
-    this.open.push({ type: item.event.type, lane: item.lane, key: item.key });
+    if (this.open.length === maxOpen) this.open.shift();
+    this.open.push({ type: item.event.type, subagent: item.subagent, key: item.key });
   }
 
   /**
@@ -73,13 +73,13 @@ export class ChunkStreams {
    * @param {string} key
    * @param {boolean} named
    */
-  #find({ event: { type }, lane }, key, named) {
+  #find({ event: { type }, subagent }, key, named) {
     const streams = this.open.filter((stream) => stream.type === type);
     if (named) return streams.find((stream) => stream.key === key);
-    const ofSameAgent = streams.find((stream) => stream.lane === lane);
+    const ofSameAgent = streams.find((stream) => stream.subagent === subagent);
     if (ofSameAgent) return ofSameAgent;
     // A chunk that names no subagent continues the only open stream of its type.
-    return lane === "" && streams.length === 1 ? streams[0] : undefined;
+    return subagent === "" && streams.length === 1 ? streams[0] : undefined;
   }
 
   /**
@@ -87,7 +87,7 @@ export class ChunkStreams {
    * @param {Item} item
    */
   #close(item) {
-    const at = this.open.findIndex(({ lane }) => lane === item.lane);
+    const at = this.open.findIndex(({ subagent }) => subagent === item.subagent);
     if (at < 0) return;
     const [{ key }] = this.open.splice(at, 1);
     item.bounds.push(key);

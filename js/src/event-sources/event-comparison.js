@@ -1,11 +1,11 @@
 // Decides whether an event of a replay equals a stored event. The server has the same table, in
 // event/alignment/event_comparison.go.
-import { canonical } from "../json.js";
+import { canonicalJson } from "../json.js";
 
 /**
  * @typedef {Object} Field how one field is compared
  * @property {unknown} [absent] the default, which an absent field stands for
- * @property {boolean} [may] the field may be missing in the replay
+ * @property {boolean} [optional] the field may be missing in the replay
  * @property {boolean} [null] null is a value, and does not mean that the field is absent
  * @property {boolean} [id] an id that a program may create anew each time it runs
  */
@@ -14,8 +14,8 @@ import { canonical } from "../json.js";
 const equal = {};
 /** @type {Field} */
 const id = { id: true };
-const run = { id: true, may: true };
-const lane = { subagentRunId: id };
+const run = { id: true, optional: true };
+const subagent = { subagentRunId: id };
 const message = { messageId: id };
 const call = { toolCallId: id };
 const metadata = { metadata: equal };
@@ -29,51 +29,51 @@ const compared = {
   RUN_STARTED: {
     threadId: run,
     runId: run,
-    parentRunId: { may: true },
-    "input.messages": { absent: [], may: true },
-    "input.resume": { absent: [], may: true },
+    parentRunId: { optional: true },
+    "input.messages": { absent: [], optional: true },
+    "input.resume": { absent: [], optional: true },
   },
   RUN_FINISHED: { threadId: run, runId: run, outcome: success, result: equal },
   RUN_ERROR: { message: equal, code: equal },
-  STEP_STARTED: { stepName: equal, ...lane },
-  STEP_FINISHED: { stepName: equal, ...lane },
-  TEXT_MESSAGE_START: { ...message, role: { absent: "assistant" }, name: equal, ...lane, ...metadata },
-  TEXT_MESSAGE_END: { ...message, ...lane, ...metadata },
-  TEXT_MESSAGE_CHUNK: { ...message, role: { absent: "assistant" }, name: equal, ...lane },
-  TOOL_CALL_START: { ...call, toolCallName: equal, parentMessageId: id, ...lane, ...metadata },
-  TOOL_CALL_END: { ...call, ...lane, ...metadata },
-  TOOL_CALL_CHUNK: { ...call, toolCallName: equal, parentMessageId: id, ...lane },
-  TOOL_CALL_RESULT: { ...call, ...message, content: equal, role: { absent: "tool" }, ...lane, ...metadata },
-  STATE_SNAPSHOT: { snapshot: { null: true }, ...lane },
-  STATE_DELTA: { delta: equal, ...lane },
+  STEP_STARTED: { stepName: equal, ...subagent },
+  STEP_FINISHED: { stepName: equal, ...subagent },
+  TEXT_MESSAGE_START: { ...message, role: { absent: "assistant" }, name: equal, ...subagent, ...metadata },
+  TEXT_MESSAGE_END: { ...message, ...subagent, ...metadata },
+  TEXT_MESSAGE_CHUNK: { ...message, role: { absent: "assistant" }, name: equal, ...subagent },
+  TOOL_CALL_START: { ...call, toolCallName: equal, parentMessageId: id, ...subagent, ...metadata },
+  TOOL_CALL_END: { ...call, ...subagent, ...metadata },
+  TOOL_CALL_CHUNK: { ...call, toolCallName: equal, parentMessageId: id, ...subagent },
+  TOOL_CALL_RESULT: { ...call, ...message, content: equal, role: { absent: "tool" }, ...subagent, ...metadata },
+  STATE_SNAPSHOT: { snapshot: { null: true }, ...subagent },
+  STATE_DELTA: { delta: equal, ...subagent },
   MESSAGES_SNAPSHOT: { messages: equal, ...metadata },
   ACTIVITY_SNAPSHOT: {
     ...message,
     activityType: equal,
     content: equal,
     replace: { absent: true },
-    ...lane,
+    ...subagent,
     ...metadata,
   },
-  ACTIVITY_DELTA: { ...message, activityType: equal, patch: equal, ...lane, ...metadata },
-  REASONING_START: { ...message, ...lane },
-  REASONING_END: { ...message, ...lane },
-  REASONING_MESSAGE_START: { ...message, role: { absent: "reasoning" }, ...lane, ...metadata },
-  REASONING_MESSAGE_END: { ...message, ...lane, ...metadata },
-  REASONING_MESSAGE_CHUNK: { ...message, ...lane },
-  REASONING_ENCRYPTED_VALUE: { subtype: equal, entityId: id, encryptedValue: equal, ...lane },
-  RAW: { event: { null: true }, source: equal, ...lane },
-  CUSTOM: { name: equal, value: { null: true }, ...lane },
+  ACTIVITY_DELTA: { ...message, activityType: equal, patch: equal, ...subagent, ...metadata },
+  REASONING_START: { ...message, ...subagent },
+  REASONING_END: { ...message, ...subagent },
+  REASONING_MESSAGE_START: { ...message, role: { absent: "reasoning" }, ...subagent, ...metadata },
+  REASONING_MESSAGE_END: { ...message, ...subagent, ...metadata },
+  REASONING_MESSAGE_CHUNK: { ...message, ...subagent },
+  REASONING_ENCRYPTED_VALUE: { subtype: equal, entityId: id, encryptedValue: equal, ...subagent },
+  RAW: { event: { null: true }, source: equal, ...subagent },
+  CUSTOM: { name: equal, value: { null: true }, ...subagent },
   SUBAGENT_STARTED: {
-    ...lane,
+    ...subagent,
     name: equal,
     description: equal,
     parentSubagentRunId: id,
     parentToolCallId: id,
     parentMessageId: id,
   },
-  SUBAGENT_FINISHED: { ...lane, result: equal, outcome: success },
-  SUBAGENT_ERROR: { ...lane, message: equal, code: equal },
+  SUBAGENT_FINISHED: { ...subagent, result: equal, outcome: success },
+  SUBAGENT_ERROR: { ...subagent, message: equal, code: equal },
   THINKING_START: { title: equal },
   THINKING_END: {},
   THINKING_TEXT_MESSAGE_START: {},
@@ -97,7 +97,7 @@ export function differenceOf(stored, sent, ids, whole) {
   if (!fields) {
     // Without a rule, all fields must be equal.
     const field = Object.keys({ ...stored, ...sent }).find(
-      (name) => !ignored.has(name) && canonical(stored[name]) !== canonical(sent[name]),
+      (name) => !ignored.has(name) && canonicalJson(stored[name]) !== canonicalJson(sent[name]),
     );
     return field === undefined ? undefined : { field, onlyIds: false };
   }
@@ -113,17 +113,17 @@ export function differenceOf(stored, sent, ids, whole) {
  * @param {Field} field
  * @param {unknown} stored
  * @param {unknown} sent
- * @param {string | undefined} own the run's own id for this field, if it has one
+ * @param {string | undefined} runOwnId the run's own id for this field, if it has one
  */
-function isSame({ absent, may, null: isValue, id }, stored, sent, own) {
+function isSame({ absent, optional, null: isValue, id }, stored, sent, runOwnId) {
   if (stored === sent) return true;
   if (!isValue) {
     stored ??= undefined; // null counts as absent
     sent ??= undefined;
   }
-  if (sent === undefined && may) return true;
-  if (stored === undefined && may && id) return own === undefined || sent === own;
-  return canonical(stored === undefined ? absent : stored) === canonical(sent === undefined ? absent : sent);
+  if (sent === undefined && optional) return true;
+  if (stored === undefined && optional && id) return runOwnId === undefined || sent === runOwnId;
+  return canonicalJson(stored === undefined ? absent : stored) === canonicalJson(sent === undefined ? absent : sent);
 }
 
 /**
@@ -140,7 +140,7 @@ function valueOf(event, path) {
  * @param {any} event
  */
 export const noticeOf = (event) =>
-  canonical([event.type, ...Object.keys(compared[event.type]).map((name) => event[name])]);
+  canonicalJson([event.type, ...Object.keys(compared[event.type]).map((name) => event[name])]);
 
 /**
  * Returns the advice for a replay in which only ids differ.

@@ -62,7 +62,7 @@ function readerOf(stream) {
  *   `begun` says that RUN_STARTED is in the log
  * @returns {AsyncGenerator<any, void, void>}
  */
-export async function* oneRun(events, { runId, threadId }, { tenant, begun, input }) {
+export async function* asOneRun(events, { runId, threadId }, { tenant, begun, input }) {
   const ids = { threadId, runId };
   /** @param {any} [event] */
   const start = (event) => ({ type: "RUN_STARTED", ...tenant.sent(event), ...(input && { input }), ...ids });

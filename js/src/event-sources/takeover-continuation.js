@@ -3,7 +3,7 @@
 import { tail } from "../cluster/tail.js";
 import { hasCode } from "../errors.js";
 import { withdrawal } from "../events.js";
-/** @import { Hold, Nodes } from "../types.js" */
+/** @import { HeldRun, Nodes } from "../types.js" */
 
 /**
  * Fits the events of a source to those that the run has already.
@@ -13,19 +13,19 @@ import { withdrawal } from "../events.js";
  * the source continues it. A partial text stays, and a partial tool call is withdrawn.
  * @param {AsyncIterable<any>} events
  * @param {Nodes} nodes
- * @param {Hold} hold
+ * @param {HeldRun} heldRun
  * @param {string} runId as the source knows it
  * @returns {AsyncGenerator<any, void, void>}
  */
-export async function* afterEarlierHosts(events, nodes, hold, runId) {
-  const { used, open } = await earlierEvents(nodes, hold);
+export async function* afterEarlierHosts(events, nodes, heldRun, runId) {
+  const { used, open } = await earlierEvents(nodes, heldRun);
   const isNumbered = (/** @type {string} */ id) => used.has(id) && id.includes(runId) && /:\d+$/.test(id);
   /** @type {Map<string, string>} */
   const renamed = new Map();
   for await (const event of events) {
     const { edge, key } = edgeOf(event);
     if (edge === "START" && isNumbered(event.messageId))
-      renamed.set(event.messageId, `${event.messageId}-${hold.epoch}`);
+      renamed.set(event.messageId, `${event.messageId}-${heldRun.epoch}`);
     const startsAnew = edge === "START" && (renamed.has(event.messageId) || open.has(key));
     if (event?.type === "RUN_FINISHED" || startsAnew) {
       yield* open.values();
@@ -40,7 +40,7 @@ export async function* afterEarlierHosts(events, nodes, hold, runId) {
 /**
  * Returns the message ids of a run, and an END event for each message and call that is open.
  * @param {Nodes} nodes
- * @param {Hold} hold
+ * @param {HeldRun} heldRun
  */
 async function earlierEvents(nodes, { runId, signal }) {
   /** @type {Set<string>} */

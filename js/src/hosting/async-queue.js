@@ -10,8 +10,8 @@ export class Queue {
   #closed = false;
   /** @type {{ error: unknown } | undefined} */
   #failure;
-  #wake = () => {};
-  #room = () => {};
+  #wakeConsumer = () => {};
+  #wakeProducer = () => {};
 
   /** @param {number} limit */
   constructor(limit) {
@@ -24,10 +24,10 @@ export class Queue {
    */
   async put(item) {
     this.#items.push(item);
-    this.#wake();
+    this.#wakeConsumer();
     if (this.#items.length >= this.#limit && !this.#closed) {
       await new Promise((resolve) => {
-        this.#room = () => resolve(undefined);
+        this.#wakeProducer = () => resolve(undefined);
       });
     }
     return !this.#closed;
@@ -36,7 +36,7 @@ export class Queue {
   /** Says that there are no more items. */
   end() {
     this.#closed = true;
-    this.#wake();
+    this.#wakeConsumer();
   }
 
   /**
@@ -46,21 +46,21 @@ export class Queue {
   fail(error) {
     this.#failure ??= { error };
     this.#closed = true;
-    this.#wake();
-    this.#room();
+    this.#wakeConsumer();
+    this.#wakeProducer();
   }
 
   /** Waits for items, and returns all of them. After the end, it returns an empty list. */
   async take() {
     while (!this.#failure && !this.#closed && this.#items.length === 0) {
       await new Promise((resolve) => {
-        this.#wake = () => resolve(undefined);
+        this.#wakeConsumer = () => resolve(undefined);
       });
     }
     if (this.#failure) throw this.#failure.error;
     const items = this.#items;
     this.#items = [];
-    this.#room();
+    this.#wakeProducer();
     return items;
   }
 }

@@ -4,17 +4,17 @@ import { readRun } from "../cluster/nodes.js";
 import { CallInDoubt } from "../cluster/rejections.js";
 import { RunlogError, hasCode } from "../errors.js";
 import { stepRecord } from "../events.js";
-import { isRefusedEvent, outlasted } from "../lease/held-run.js";
-import { checkOneAppend, write } from "../lease/event-batches.js";
+import { isRefusedEvent, tooManyCutOffsError } from "../lease/held-run.js";
+import { checkOneAppend, serializeEvent } from "../lease/event-batches.js";
 import { pause, unlessAborted } from "../platform/timers.js";
 import { onAbort } from "../platform/abort-signals.js";
 import { errorEvent } from "../records/terminal-event.js";
 import { agentFailureOf } from "../records/failures.js";
 import { afterEarlierHosts } from "../event-sources/takeover-continuation.js";
-import { isResult, isSource, iterate, oneRun } from "../event-sources/iteration.js";
+import { isResult, isSource, iterate, asOneRun } from "../event-sources/iteration.js";
 import { warnOnce } from "../warnings.js";
 import { Queue } from "./async-queue.js";
-/** @import { Hold, Nodes, Outcome, Steps, Tenant } from "../types.js" */
+/** @import { HeldRun, Nodes, Outcome, Steps, Tenant } from "../types.js" */
 
 /**
  * @typedef {{ tenant: Tenant, input?: Record<string, unknown>, onTakeover?: "replay" | "continue", result?: boolean,
@@ -22,7 +22,7 @@ import { Queue } from "./async-queue.js";
  */
 
 /** How many events of a source may wait while an append is in progress. */
-const ahead = 1000;
+const maxQueuedEvents = 1000;
 /** How long a host waits for the terminal event that the cluster writes, and how often it polls for it. */
 const endWaitMs = 5000;
 const endPollMs = 20;
@@ -30,29 +30,29 @@ const endPollMs = 20;
 /**
  * Calls an agent and writes its run, until the agent or the run ends. It does not reject.
  * @param {Nodes} nodes
- * @param {Hold} hold
+ * @param {HeldRun} heldRun
  * @param {Steps} steps
  * @param {() => any} agent returns a source of events, or uses steps
  * @param {Options} options
  * @returns {Promise<Outcome>}
  */
-export async function recordRun(nodes, hold, steps, agent, options) {
+export async function recordRun(nodes, heldRun, steps, agent, options) {
   const called = (async () => agent())();
   const settled = unlessAborted(called, steps.halted); // an agent that catches all errors may never end
-  const wantsResult = Boolean(hold.claim?.callerRunId || options.result);
+  const wantsResult = Boolean(heldRun.claim?.callerRunId || options.result);
   try {
     // Whether the agent has returned a result instead of events.
     const isValue = await settled.then(
       (result) => (wantsResult ? !isSource(result) : steps.hasAgent && isResult(result)),
       () => false,
     );
-    hold.signal.throwIfAborted();
+    heldRun.signal.throwIfAborted();
     if (isValue) void steps.ready(); // an agent may return before its first step
-    if (steps.used) return await endSteps(hold, steps, settled, options.result);
+    if (steps.used) return await endSteps(heldRun, steps, settled, options.result);
   } catch (error) {
     steps.forbid();
     called.then((source) => iterate(source).return?.()).catch(() => {});
-    return leave(nodes, hold, error, steps.used ? steps.functionsReturned() : called);
+    return stopWork(nodes, heldRun, error, steps.used ? steps.functionsReturned() : called);
   }
 
   // The agent has used no steps, so it returns events.
@@ -63,69 +63,69 @@ export async function recordRun(nodes, hold, steps, agent, options) {
     },
     () => {},
   );
-  return recordSource(nodes, hold, () => called, options);
+  return recordSource(nodes, heldRun, () => called, options);
 }
 
 /**
  * Ends the run of an agent that uses steps, after the last of them.
- * @param {Hold} hold
+ * @param {HeldRun} heldRun
  * @param {Steps} steps
  * @param {Promise<unknown>} called
- * @param {boolean | undefined} showsResult whether RUN_FINISHED gets what the agent returns
+ * @param {boolean | undefined} publishesResult whether RUN_FINISHED gets what the agent returns
  * @returns {Promise<Outcome>}
  */
-async function endSteps(hold, steps, called, showsResult) {
+async function endSteps(heldRun, steps, called, publishesResult) {
   try {
     const hasReturned = await called.then(
       () => true,
       () => false,
     );
-    const finished = await unlessAborted(steps.finish(hasReturned), hold.signal);
+    const finished = await unlessAborted(steps.finish(hasReturned), heldRun.signal);
     const result = await called;
     if (isSource(result)) throw new TypeError("an agent that uses steps cannot return events. Use `step.emit`");
-    const isChild = Boolean(hold.claim?.callerRunId);
+    const isChild = Boolean(heldRun.claim?.callerRunId);
     const status = statusOf(finished);
-    const storesResult = (isChild || showsResult) && status === "completed";
+    const storesResult = (isChild || publishesResult) && status === "completed";
     const storedResult = storesResult ? await steps.answerOf(result) : undefined;
     // A caller reads the result of its child from RUN_FINISHED, or else from a step record.
-    const needsRecord = isChild && !showsResult && storedResult !== undefined;
+    const needsRecord = isChild && !publishesResult && storedResult !== undefined;
     const records = needsRecord ? [stepRecord({ returned: storedResult })] : [];
-    const terminalEvent = showsResult ? { ...finished, result: storedResult } : finished;
-    const events = checkOneAppend([...records, terminalEvent].map(write));
-    if (steps.hasFunctions) await awaitFunctions(hold, steps, status);
-    await hold.appendWhole(events);
-    return { status, tail: hold.tail, ...(result !== undefined && { result }) };
+    const terminalEvent = publishesResult ? { ...finished, result: storedResult } : finished;
+    const events = checkOneAppend([...records, terminalEvent].map(serializeEvent));
+    if (steps.hasFunctions) await awaitFunctions(heldRun, steps, status);
+    await heldRun.appendWhole(events);
+    return { status, tail: heldRun.tail, ...(result !== undefined && { result }) };
   } catch (error) {
-    hold.signal.throwIfAborted();
-    if (await steps.giveBack()) return { status: "released", tail: hold.tail, error };
-    if (steps.hasFunctions) await awaitFunctions(hold, steps, "failed");
-    return fail(hold, error, errorEvent(error, steps.usage), steps.hidesRecords);
+    heldRun.signal.throwIfAborted();
+    if (await steps.giveBack()) return { status: "released", tail: heldRun.tail, error };
+    if (steps.hasFunctions) await awaitFunctions(heldRun, steps, "failed");
+    return fail(heldRun, error, errorEvent(error, steps.usage), steps.hidesRecords);
   }
 }
 
 /**
  * Resolves when the run may end with a status. It rejects if the work stops meanwhile.
- * @param {Hold} hold it can be from an older copy of this package
+ * @param {HeldRun} heldRun it can be from an older copy of this package
  * @param {Steps} steps
  * @param {Outcome["status"]} status
  */
-async function awaitFunctions(hold, steps, status) {
-  await hold.awaitFunctionsBefore?.(status, steps.functionsReturned());
-  hold.signal.throwIfAborted();
+async function awaitFunctions(heldRun, steps, status) {
+  await heldRun.awaitFunctionsBefore?.(status, steps.functionsReturned());
+  heldRun.signal.throwIfAborted();
 }
 
 /**
  * Appends the events of a source to a run. One loop reads the source into a queue, and another one appends them.
  * @param {Nodes} nodes
- * @param {Hold} hold
+ * @param {HeldRun} heldRun
  * @param {() => any} source
  * @param {Options} options
  * @returns {Promise<Outcome>}
  */
-async function recordSource(nodes, hold, source, { tenant, input, onTakeover = "replay", maxCutOffs = Infinity }) {
+async function recordSource(nodes, heldRun, source, { tenant, input, onTakeover = "replay", maxCutOffs = Infinity }) {
   /** @type {Queue<string>} */
-  const queue = new Queue(ahead);
-  const unfollow = onAbort(hold.signal, (reason) => queue.fail(reason));
+  const queue = new Queue(maxQueuedEvents);
+  const stopListening = onAbort(heldRun.signal, (reason) => queue.fail(reason));
 
   /** @type {AsyncIterator<any> | Iterator<any> | undefined} */
   let iterator;
@@ -137,29 +137,29 @@ async function recordSource(nodes, hold, source, { tenant, input, onTakeover = "
     try {
       iterator = iterate(await source());
       // Each serverless invocation starts the agent again, so an agent that needs longer would never finish.
-      const takeovers = hold.leases - 1;
+      const takeovers = heldRun.leases - 1;
       if (onTakeover === "replay" && takeovers > maxCutOffs) {
         Promise.resolve(iterator.return?.()).catch(() => {});
-        throw outlasted("The agent", takeovers);
+        throw tooManyCutOffsError("The agent", takeovers);
       }
-      const begun = hold.takenOver && onTakeover === "continue";
-      let events = oneRun(iterator, hold, { tenant, input, begun });
-      if (begun && hold.tail > 1)
-        events = afterEarlierHosts(events, nodes, hold, tenant.received({ runId: hold.runId }).runId);
+      const begun = heldRun.takenOver && onTakeover === "continue";
+      let events = asOneRun(iterator, heldRun, { tenant, input, begun });
+      if (begun && heldRun.tail > 1)
+        events = afterEarlierHosts(events, nodes, heldRun, tenant.received({ runId: heldRun.runId }).runId);
       for await (const event of events) {
-        if (last === undefined && onTakeover === "replay") hold.replay();
+        if (last === undefined && onTakeover === "replay") heldRun.replay();
         last = event;
-        if (event.type === "TOOL_CALL_RESULT" && onTakeover === "replay" && hold.served) {
+        if (event.type === "TOOL_CALL_RESULT" && onTakeover === "replay" && heldRun.served) {
           warnOnce(
             "an agent that returns events has run a tool. After a crash, the next host runs all its tools again. Use steps, or `invoke` of an adapter.",
           );
         }
-        if (!(await queue.put(write(event)))) break;
+        if (!(await queue.put(serializeEvent(event)))) break;
       }
     } catch (error) {
       thrown = { error };
       // If an earlier host has begun a reply, the run stays open for a host that can repeat it.
-      if (last === undefined && onTakeover === "replay" && !hold.served && hold.tail > 1) hold.replay();
+      if (last === undefined && onTakeover === "replay" && !heldRun.served && heldRun.tail > 1) heldRun.replay();
     }
     queue.end();
   };
@@ -169,24 +169,24 @@ async function recordSource(nodes, hold, source, { tenant, input, onTakeover = "
     for (;;) {
       const events = await queue.take();
       if (events.length === 0) break;
-      await hold.append(events);
+      await heldRun.append(events);
     }
-    await hold.flush();
-    if (thrown && hold.served && last === undefined) {
+    await heldRun.flush();
+    if (thrown && heldRun.served && last === undefined) {
       // The cluster was the cause, so another host tries.
       if (hasCode(thrown.error, "unreachable", "unavailable", "overloaded")) throw thrown.error;
-      return await fail(hold, thrown.error, errorEvent(thrown.error));
+      return await fail(heldRun, thrown.error, errorEvent(thrown.error));
     }
-    if (thrown) return await fail(hold, thrown.error);
-    return { status: statusOf(last), tail: hold.tail };
+    if (thrown) return await fail(heldRun, thrown.error);
+    return { status: statusOf(last), tail: heldRun.tail };
   } catch (error) {
     queue.fail(error);
     Promise.resolve(iterator?.return?.()).catch(() => {});
-    if (!hold.signal.aborted && isRefusedEvent(error))
-      return fail(hold, error).catch((e) => leave(nodes, hold, e, reading));
-    return leave(nodes, hold, error, reading);
+    if (!heldRun.signal.aborted && isRefusedEvent(error))
+      return fail(heldRun, error).catch((e) => stopWork(nodes, heldRun, e, reading));
+    return stopWork(nodes, heldRun, error, reading);
   } finally {
-    unfollow();
+    stopListening();
   }
 }
 
@@ -204,14 +204,14 @@ function statusOf(end) {
 
 /**
  * Ends the run with an error of its source.
- * @param {Hold} hold
+ * @param {HeldRun} heldRun
  * @param {any} error
  * @param {object} [end] the RUN_ERROR
  * @param {boolean} [withCause] whether a step record with the exception precedes it
  * @returns {Promise<Outcome>}
  */
-async function fail(hold, error, end, withCause = hold.served) {
-  const { runId, threadId } = hold;
+async function fail(heldRun, error, end, withCause = heldRun.served) {
+  const { runId, threadId } = heldRun;
   const code = error?.code;
   const events = [
     end ?? {
@@ -220,24 +220,24 @@ async function fail(hold, error, end, withCause = hold.served) {
       ...(typeof code === "string" && { code }),
     },
   ];
-  if (hold.tail === 0) events.unshift({ type: "RUN_STARTED", threadId, runId });
-  const storesCause = withCause && !hold.replays;
+  if (heldRun.tail === 0) events.unshift({ type: "RUN_STARTED", threadId, runId });
+  const storesCause = withCause && !heldRun.replays;
   const isStored =
-    storesCause && (await appendUnlessRefused(hold, events.toSpliced(-1, 0, stepRecord(agentFailureOf(error)))));
+    storesCause && (await appendUnlessRefused(heldRun, events.toSpliced(-1, 0, stepRecord(agentFailureOf(error)))));
   if (!isStored) {
-    await hold.append(events.map(write));
-    await hold.flush();
+    await heldRun.append(events.map(serializeEvent));
+    await heldRun.flush();
   }
-  return { status: "failed", tail: hold.tail, error };
+  return { status: "failed", tail: heldRun.tail, error };
 }
 
 /**
  * Appends events, and reports false if they are rejected because of their content.
- * @param {Hold} hold
+ * @param {HeldRun} heldRun
  * @param {object[]} events
  */
-const appendUnlessRefused = (hold, events) =>
-  hold.appendWhole(events.map(write)).then(
+const appendUnlessRefused = (heldRun, events) =>
+  heldRun.appendWhole(events.map(serializeEvent)).then(
     () => true,
     (error) => (isRefusedEvent(error) ? false : Promise.reject(error)),
   );
@@ -245,47 +245,47 @@ const appendUnlessRefused = (hold, events) =>
 /**
  * Ends the work on a run after a cancel, a lost lease or an error, and returns the outcome.
  * @param {Nodes} nodes
- * @param {Hold} hold
+ * @param {HeldRun} heldRun
  * @param {unknown} error
  * @param {Promise<unknown>} returned settles when the code of the run can have no further effect
  * @returns {Promise<Outcome>}
  */
-async function leave(nodes, hold, error, returned) {
+async function stopWork(nodes, heldRun, error, returned) {
   if (hasCode(error, "cancelled")) {
-    await hold.awaitFunctions?.(returned); // it can be from an older copy of this package
-    await hold.release(0).catch(() => {}); // the cluster closes what is open
-    const run = await ended(nodes, hold);
+    await heldRun.awaitFunctions?.(returned); // it can be from an older copy of this package
+    await heldRun.release(0).catch(() => {}); // the cluster closes what is open
+    const run = await waitForEnd(nodes, heldRun);
     const { status, tail } = run;
     // The agent's own terminal event may have arrived before the cancel took effect.
     const hasEndedByItself = status === "completed" || status === "waiting" || status === "failed";
     return timeoutIn(run) ?? { status: hasEndedByItself ? status : "cancelled", tail };
   }
-  if (hasCode(error, "fenced", "epoch_required")) return { status: "fenced", tail: hold.tail, error };
+  if (hasCode(error, "fenced", "epoch_required")) return { status: "fenced", tail: heldRun.tail, error };
   if (hasCode(error, "run_ended", "run_deleted")) {
-    const run = await ended(nodes, hold);
+    const run = await waitForEnd(nodes, heldRun);
     const { status, tail } = run;
     return timeoutIn(run) ?? (status === "cancelled" ? { status, tail } : { status: "ended", tail, error });
   }
   if (error instanceof CallInDoubt) {
     // Only the end of the run keeps the call from creating its child. After a release, another host would repeat the
     // steps that are in progress.
-    await hold.awaitFunctionsBefore?.("failed", returned);
-    const end = write({ type: "RUN_ERROR", message: error.message, code: error.code });
-    const isStored = await hold.appendLast([end]).then(
+    await heldRun.awaitFunctionsBefore?.("failed", returned);
+    const end = serializeEvent({ type: "RUN_ERROR", message: error.message, code: error.code });
+    const isStored = await heldRun.appendLast([end]).then(
       () => true,
       () => false,
     );
-    if (isStored) return { status: "failed", tail: await tailOf(nodes, hold), error };
+    if (isStored) return { status: "failed", tail: await tailOf(nodes, heldRun), error };
   }
   const isReleased = hasCode(error, "released");
-  const givingUp = hold.served && !isReleased ? abandon(hold, error) : hold.release();
+  const givingUp = heldRun.served && !isReleased ? abandon(heldRun, error) : heldRun.release();
   await givingUp.catch(() => {});
-  return { status: "released", tail: await tailOf(nodes, hold), ...(!isReleased && { error }) };
+  return { status: "released", tail: await tailOf(nodes, heldRun), ...(!isReleased && { error }) };
 }
 
 /**
  * Returns the outcome of a run that has timed out. The cluster stops its host as for a cancel.
- * @param {Awaited<ReturnType<typeof ended>>} run
+ * @param {Awaited<ReturnType<typeof waitForEnd>>} run
  * @returns {Outcome | undefined}
  */
 const timeoutIn = ({ error, tail }) =>
@@ -297,35 +297,35 @@ const timeoutIn = ({ error, tail }) =>
  * Gives up a run of `serve` after an error. After a release, the run and its error would come back at once, endlessly.
  * So this lets the lease expire, which the cluster counts as a takeover. No host can continue a run whose replay has
  * diverged, so such a run ends.
- * @param {Hold} hold
+ * @param {HeldRun} heldRun
  * @param {unknown} error
  */
-async function abandon(hold, error) {
-  hold.over = true;
+async function abandon(heldRun, error) {
+  heldRun.over = true;
   if (hasCode(error, "diverged"))
-    await hold.appendLast([
-      write({ type: "RUN_ERROR", message: "The answer was interrupted. Please ask again.", code: "diverged" }),
+    await heldRun.appendLast([
+      serializeEvent({ type: "RUN_ERROR", message: "The answer was interrupted. Please ask again.", code: "diverged" }),
     ]);
 }
 
 /**
  * Returns the tail of a released run. It reads the run, because the response to the last append may have got lost.
  * @param {Nodes} nodes
- * @param {Hold} hold
+ * @param {HeldRun} heldRun
  * @returns {Promise<number>}
  */
-async function tailOf(nodes, hold) {
-  const run = await lastLook(nodes, hold);
-  return run?.epoch === hold.epoch ? run.tail : hold.tail;
+async function tailOf(nodes, heldRun) {
+  const run = await tryReadRun(nodes, heldRun);
+  return run?.epoch === heldRun.epoch ? run.tail : heldRun.tail;
 }
 
 /**
  * Reads a run after the end of the work. It returns undefined if that fails.
  * @param {Nodes} nodes
- * @param {Hold} hold
+ * @param {HeldRun} heldRun
  */
-const lastLook = (nodes, hold) =>
-  readRun(nodes, hold.runId, hold.lastRequest).catch((error) =>
+const tryReadRun = (nodes, heldRun) =>
+  readRun(nodes, heldRun.runId, heldRun.lastRequest).catch((error) =>
     error instanceof RunlogError ? undefined : Promise.reject(error),
   );
 
@@ -333,16 +333,16 @@ const lastLook = (nodes, hold) =>
  * Waits for the terminal event that the cluster writes, and returns the run. If that fails, it returns only the known
  * tail.
  * @param {Nodes} nodes
- * @param {Hold} hold
+ * @param {HeldRun} heldRun
  * @returns {Promise<{ status?: string, tail: number, error?: { code?: string, message: string } }>}
  */
-async function ended(nodes, hold) {
+async function waitForEnd(nodes, heldRun) {
   const deadline = Date.now() + endWaitMs;
   while (Date.now() < deadline) {
-    const run = await lastLook(nodes, hold);
+    const run = await tryReadRun(nodes, heldRun);
     if (!run) break;
     if (run.ended) return run;
     await pause(endPollMs);
   }
-  return hold;
+  return heldRun;
 }

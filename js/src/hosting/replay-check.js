@@ -1,6 +1,6 @@
 // Implements `check`, which tests before a deploy whether new code can continue the open runs. It replays their step
 // records as their next host would, but writes nothing.
-import { Appends } from "../cluster/append-batching.js";
+import { AppendBatcher } from "../cluster/append-batching.js";
 import { filterQuery } from "../cluster/run-filter.js";
 import { readInput, readMessages } from "../cluster/history.js";
 import { lifetimesLevel } from "../cluster/levels.js";
@@ -8,9 +8,9 @@ import { rowsOf } from "../cluster/lists.js";
 import { runPath } from "../cluster/nodes.js";
 import { RunlogError, hasCode } from "../errors.js";
 import { Clock } from "../lease/clock.js";
-import { Hold } from "../lease/held-run.js";
-import { Seats } from "../lease/concurrency-slots.js";
-import { checkCount, wrong } from "../options/value-checks.js";
+import { HeldRun } from "../lease/held-run.js";
+import { ConcurrencySlots } from "../lease/concurrency-slots.js";
+import { checkCount, optionError } from "../options/value-checks.js";
 import { pause } from "../platform/timers.js";
 import { abortWith, sharedController } from "../platform/abort-signals.js";
 import { reorderedText } from "../records/same-name-order.js";
@@ -20,23 +20,24 @@ import { checkSummarize, summarizing } from "./summarize-option.js";
 /** @import { CheckOptions, Checked, Client, Nodes, RunInfo, Steps, Timer } from "../types.js" */
 
 /**
- * @typedef {Partial<Record<"diverged" | "reordered", Checked["diverged"][number]>>} Verdict what the replay of one run
+ * @typedef {Partial<Record<"diverged" | "reordered", Checked["diverged"][number]>>} ReplayResult what the replay of one
+ *   run
  *   has found
  */
 
 /** This many workers read and replay runs at the same time. */
-const lanes = 16;
+const workerCount = 16;
 /**
  * An agent that needs longer probably waits for a missing call. Its worker takes the next run, so these waits overlap.
  */
-const laneMs = 100;
+const workerWaitMs = 100;
 /**
  * A replay gives the agent as long to call a step as earlier hosts have needed. That time includes their sleeps, so it
  * is limited to this.
  */
 const earlierMs = 10_000;
 /** How long an agent may stay in code outside steps before the end of the records. */
-const patienceMs = 30_000;
+const maxIdleMs = 30_000;
 
 /**
  * Calls an agent for the open runs. index.d.ts describes it.
@@ -46,7 +47,7 @@ const patienceMs = 30_000;
  * @returns {Promise<Checked>}
  */
 export async function check(log, agent, options) {
-  if (typeof agent !== "function") throw wrong("the first argument of check", "a function", agent);
+  if (typeof agent !== "function") throw optionError("the first argument of check", "a function", agent);
   const { signal, declared, summarize } = options;
   const max = options.max ?? Infinity;
   if (max !== Infinity) checkCount("max", max);
@@ -54,7 +55,7 @@ export async function check(log, agent, options) {
   if (summarize) await log._level.need(lifetimesLevel, "summarize", signal);
   signal?.throwIfAborted();
   const stop = sharedController();
-  const unfollow = abortWith(signal, stop);
+  const stopListening = abortWith(signal, stop);
 
   let leftOut = 0;
   /** @type {RunInfo | undefined} */
@@ -63,34 +64,34 @@ export async function check(log, agent, options) {
     leftOut++;
     example ??= run;
   });
-  /** @type {Array<Promise<Verdict | undefined | void>>} */
-  const verdicts = [];
-  const lane = async () => {
+  /** @type {Array<Promise<ReplayResult | undefined | void>>} */
+  const results = [];
+  const worker = async () => {
     for await (const run of runs) {
       stop.signal.throwIfAborted();
       // The worker goes on when the replay has ended, or shortly after the agent was called.
       await new Promise((goOn) => {
         const onCall = () => {
-          void pause(laneMs).then(goOn);
+          void pause(workerWaitMs).then(goOn);
         };
         const replaying = replay(log, summarizing(agent, summarize), run, { signal: stop.signal, declared }, onCall);
-        verdicts.push(replaying.catch((error) => stop.abort(error)).finally(() => goOn(undefined)));
+        results.push(replaying.catch((error) => stop.abort(error)).finally(() => goOn(undefined)));
       });
     }
   };
-  await Promise.all(Array.from({ length: lanes }, () => lane().catch((error) => stop.abort(error))));
-  const found = (await Promise.all(verdicts)).flatMap((verdict) => verdict ?? []);
-  const diverged = found.flatMap((verdict) => verdict.diverged ?? []);
-  const reordered = found.flatMap((verdict) => verdict.reordered ?? []);
-  unfollow();
+  await Promise.all(Array.from({ length: workerCount }, () => worker().catch((error) => stop.abort(error))));
+  const found = (await Promise.all(results)).flatMap((result) => result ?? []);
+  const diverged = found.flatMap((result) => result.diverged ?? []);
+  const reordered = found.flatMap((result) => result.reordered ?? []);
+  stopListening();
   stop.signal.throwIfAborted();
-  if (example && verdicts.length === 0) {
+  if (example && results.length === 0) {
     const agentName = example.agent ? `the agent "${example.agent}"` : "no agent";
     console.warn(
       `runlog: check has left out all ${leftOut} open runs. The oldest has ${agentName}. The options agent and prefix select the runs.`,
     );
   }
-  const skipped = verdicts.length - found.length;
+  const skipped = results.length - found.length;
   return {
     checked: found.length,
     diverged,
@@ -133,13 +134,13 @@ async function* openRuns(log, { agent, prefix, max, signal }, onLeftOut) {
  * @param {RunInfo} run
  * @param {{ signal: AbortSignal, declared: boolean }} options
  * @param {() => void} onCall is called when the run has been read, just before the agent
- * @returns {Promise<Verdict | undefined>}
+ * @returns {Promise<ReplayResult | undefined>}
  */
 async function replay(log, agent, run, { signal, declared }, onCall) {
   if (run.tail === 0) return undefined;
   const { _nodes: nodes, _tenant: tenant } = log;
   const { createdBy } = run.firstRunId ? await nodes.json(runPath(run.firstRunId), { signal }) : run;
-  const hold = new Reading(nodes, { ...run, createdBy });
+  const heldRun = new ReadOnlyRun(nodes, { ...run, createdBy });
   /**
    * Set when the agent is called.
    * @type {Steps | undefined}
@@ -147,22 +148,22 @@ async function replay(log, agent, run, { signal, declared }, onCall) {
   let called;
   /** @type {Timer | undefined} */
   let timer;
-  const { runId, done } = log._start(hold, agent, { signal }, async (steps) => {
+  const { runId, done } = log._start(heldRun, agent, { signal }, async (steps) => {
     // An agent that returns events would begin its work.
     if (!steps.used) throw new RunlogError("released", "the run has no steps");
-    const [input = {}, messages] = await Promise.all([readInput(nodes, hold), readMessages(nodes, hold)]);
-    const inputs = await inputsOf(nodes, hold, input, declared);
+    const [input = {}, messages] = await Promise.all([readInput(nodes, heldRun), readMessages(nodes, heldRun)]);
+    const inputs = await inputsOf(nodes, heldRun, input, declared);
     const context = {
       takenOver: true,
       messages: await steps.completed(messages),
       callerRunId: tenant.inProgram(run.callerRunId),
       callerStatus: run.callerStatus,
     };
-    const end = performance.now() + patienceMs;
+    const end = performance.now() + maxIdleMs;
     timer = setInterval(() => {
       const hasCalledAllSteps = steps.missing === undefined;
-      if (hasCalledAllSteps || performance.now() > end) hold.stop(new RunlogError("released", "the check is over"));
-    }, laneMs);
+      if (hasCalledAllSteps || performance.now() > end) heldRun.stop(new RunlogError("released", "the check is over"));
+    }, workerWaitMs);
     called = steps;
     onCall();
     return Object.assign(inputs, context);
@@ -186,20 +187,20 @@ async function replay(log, agent, run, { signal, declared }, onCall) {
  */
 function messageOf(step, error) {
   if (hasCode(error, "steps_diverged", "context_lost")) return error.message;
-  if (error === undefined) return `The agent has not called the step ${step} within ${patienceMs / 1000} s.`;
+  if (error === undefined) return `The agent has not called the step ${step} within ${maxIdleMs / 1000} s.`;
   return `The agent throws before it calls the step ${step}: ${textOf(error)}`;
 }
 
 /** Stands for the held run of the next host. It has no lease, and discards all writes. */
-class Reading extends Hold {
+class ReadOnlyRun extends HeldRun {
   /**
    * @param {Nodes} nodes
    * @param {RunInfo} run
    */
   constructor(nodes, run) {
-    const seat = new Seats(1, { onFree() {}, onLack() {} }).seat();
-    const claim = { seat, limited: false, blank: false, callerRunId: run.callerRunId, clock: new Clock() };
-    super(nodes, new Appends(nodes), {
+    const slot = new ConcurrencySlots(1, { onFree() {}, onLack() {} }).assign();
+    const claim = { seat: slot, limited: false, blank: false, callerRunId: run.callerRunId, clock: new Clock() };
+    super(nodes, new AppendBatcher(nodes), {
       ...run,
       holder: "check",
       epoch: Math.max(run.epoch, 1) + 1,

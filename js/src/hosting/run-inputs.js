@@ -2,14 +2,14 @@
 // has the decision, and the first input is that of the run that began the work.
 import { runPath } from "../cluster/nodes.js";
 import { RunlogError, fallback } from "../errors.js";
-/** @import { Hold, Json, Nodes } from "../types.js" */
+/** @import { HeldRun, Json, Nodes } from "../types.js" */
 
 const whyUnknown = "the run that began this work is deleted, this credential may not read it, or the node is too old";
 
 /**
  * Returns both properties. If the first input is not known, only an agent that reads it fails.
  * @param {Nodes} nodes
- * @param {Hold} hold
+ * @param {HeldRun} heldRun
  * @param {Json} input what the run was created with
  * @param {boolean} [declared] whether the type of the agent's input promises the fields of the first one
  * @returns {Promise<object>}
@@ -19,7 +19,7 @@ export async function inputsOf(nodes, { runId, signal }, input, declared) {
   const { input: firstInput } = await nodes
     .json(runPath(runId, "/first-input"), { signal, patienceMs: Infinity })
     .catch(fallback({}, "not_found", "forbidden"));
-  if (firstInput) return { input: declared ? completed(input, firstInput) : input, firstInput };
+  if (firstInput) return { input: declared ? withFirstInput(input, firstInput) : input, firstInput };
   if (declared) console.warn(`runlog: the input of run ${runId} has only the fields of the decision: ${whyUnknown}.`);
   // The getter is not enumerable, so that the context can be copied.
   return Object.defineProperty({ input }, "firstInput", {
@@ -32,10 +32,10 @@ export async function inputsOf(nodes, { runId, signal }, input, declared) {
 /**
  * Returns the input of a resuming run, with the fields of the first input that it lacks. It leaves out `messages`,
  * which the conversation already has.
- * @param {Json} answer
+ * @param {Json} input
  * @param {Json} first
  */
-export const completed = (answer, first) => ({
+export const withFirstInput = (input, first) => ({
   ...structuredClone(Object.fromEntries(Object.entries(first).filter(([name]) => name !== "messages"))),
-  ...answer,
+  ...input,
 });

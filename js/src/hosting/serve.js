@@ -2,15 +2,15 @@
 import { readInput, readMessages } from "../cluster/history.js";
 import { readRun } from "../cluster/nodes.js";
 import { hasCode } from "../errors.js";
-import { givenUp } from "../lease/held-run.js";
-import { drop } from "../lease/leases.js";
-import { Seats } from "../lease/concurrency-slots.js";
+import { givenUpError } from "../lease/held-run.js";
+import { dropHeldRun } from "../lease/leases.js";
+import { ConcurrencySlots } from "../lease/concurrency-slots.js";
 import { pause, turn } from "../platform/timers.js";
-import { onAbort, shared } from "../platform/abort-signals.js";
+import { onAbort, sharedSignal } from "../platform/abort-signals.js";
 import { inputsOf } from "./run-inputs.js";
 import { summarizing } from "./summarize-option.js";
 /** @import { Claimed, Claims } from "../lease/claims.js" */
-/** @import { Client, Hold, ServeContext, ServeOptions } from "../types.js" */
+/** @import { Client, HeldRun, ServeContext, ServeOptions } from "../types.js" */
 
 /**
  * @typedef {(context: ServeContext) => any} Agent
@@ -28,16 +28,16 @@ const emptyMs = 50;
 const fullMs = 250;
 
 /** One call of `serve`: a loop of claims, and the runs that they have given. */
-export class Serving {
+export class ServeLoop {
   #log;
   #claims;
   #agent;
   #options;
-  #seats;
-  #upkeep;
+  #slots;
+  #renewer;
   /**
    * The runs in progress, each with a promise for the end of its work.
-   * @type {Map<Hold, Promise<void>>}
+   * @type {Map<HeldRun, Promise<void>>}
    */
   #runs = new Map();
   /** Aborts when no more runs are wanted. */
@@ -60,27 +60,30 @@ export class Serving {
     this.#claims = claims;
     this.#agent = agent;
     this.#options = options;
-    this.#upkeep = log._leases.upkeep();
-    this.#seats = new Seats(options.concurrency, { onFree: () => this.#full?.abort(), onLack: () => claims.hurry?.() });
+    this.#renewer = log._leases.upkeep();
+    this.#slots = new ConcurrencySlots(options.concurrency, {
+      onFree: () => this.#full?.abort(),
+      onLack: () => claims.hurry?.(),
+    });
   }
 
   /** Claims and executes runs. It settles when it claims no more, and all its runs have ended or were given up. */
   async run() {
-    const unfollow = onAbort(shared(this.#options.signal), (cause) => {
+    const stopListening = onAbort(sharedSignal(this.#options.signal), (cause) => {
       this.stop();
-      for (const hold of this.#runs.keys()) hold.stop(givenUp(cause));
+      for (const heldRun of this.#runs.keys()) heldRun.stop(givenUpError(cause));
     });
     try {
-      await this.#claims.possible(this.#stop.signal);
+      await this.#claims.waitUntilSupported(this.#stop.signal);
       this.#lastWork = performance.now();
       while (!this.#stop.signal.aborted) {
-        if (this.#seats.free > 0) await this.#claim();
+        if (this.#slots.free > 0) await this.#claim();
         else await this.#whileFull();
       }
     } finally {
       await Promise.all(this.#runs.values());
       await this.#claims.leave();
-      unfollow();
+      stopListening();
     }
   }
 
@@ -93,7 +96,7 @@ export class Serving {
   /** Ends the last requests, because the time of a drain is over. */
   abandon() {
     this.#claims.abandon();
-    for (const hold of this.#runs.keys()) hold.abandon();
+    for (const heldRun of this.#runs.keys()) heldRun.abandon();
   }
 
   /**
@@ -108,19 +111,19 @@ export class Serving {
     const untilIdleMs = Math.max(idleAt - began, 0);
     // The runs in progress can end during the claim, and the host can then become idle. So `idleMs` limits it, too.
     const claimMs = Math.min(waitMs, untilIdleMs, Math.max(idleMs, fullMs));
-    const max = Math.min(this.#seats.free, this.#claims.portion);
+    const max = Math.min(this.#slots.free, this.#claims.portion);
     /** @type {Claimed[]} */
     let runs = [];
-    this.#seats.reserve(max);
+    this.#slots.reserve(max);
     try {
       runs = await this.#claims.next(max, Math.ceil(claimMs), signal);
     } finally {
-      this.#seats.giveBack(max - runs.length);
+      this.#slots.giveBack(max - runs.length);
     }
     await Promise.all(runs.map((run) => this.#begin(run)));
     if (runs.length > 0) return turn(); // the agents begin before the next claim
     if (performance.now() >= idleAt) return this.stop();
-    if (this.#seats.free > 0) await pause(Math.max(began + emptyMs - performance.now(), 0), signal);
+    if (this.#slots.free > 0) await pause(Math.max(began + emptyMs - performance.now(), 0), signal);
   }
 
   /** Sends claims for no runs until a slot is free. They tell the cluster that this host is alive. */
@@ -140,44 +143,44 @@ export class Serving {
    * @param {Claimed} run
    */
   async #begin(run) {
-    const seat = this.#seats.seat();
+    const slot = this.#slots.assign();
     // A run that stays here while it waits for children would keep this host from becoming idle.
     const stayMs = this.#options.idleMs === Infinity ? run.stayMs : 0;
-    const hold = this.#log._leases.adopt({ ...run, stayMs }, seat, this.#upkeep);
+    const heldRun = this.#log._leases.adopt({ ...run, stayMs }, slot, this.#renewer);
     if (this.#stop.signal.aborted) {
-      await hold.release().catch(() => {}); // the lease expires by itself
-      seat.leave();
-      drop(hold);
+      await heldRun.release().catch(() => {}); // the lease expires by itself
+      slot.leave();
+      dropHeldRun(heldRun);
       return;
     }
-    const work = this.#answer(hold, run)
+    const work = this.#execute(heldRun, run)
       .catch((error) => console.error(`runlog: run ${run.runId} failed:`, error))
       .finally(() => {
-        this.#runs.delete(hold);
+        this.#runs.delete(heldRun);
         this.#lastWork = performance.now();
-        seat.leave();
+        slot.leave();
       });
-    this.#runs.set(hold, work);
+    this.#runs.set(heldRun, work);
   }
 
   /**
    * Executes a run, and reports its outcome.
-   * @param {Hold} hold
+   * @param {HeldRun} heldRun
    * @param {Claimed} run
    */
-  async #answer(hold, run) {
+  async #execute(heldRun, run) {
     const { onTakeover, onEnd, result, declared, summarize } = this.#options;
     const nodes = this.#log._nodes;
     const agent = summarizing(this.#agent, summarize, run.messages);
-    const { tail } = hold;
-    const input = run.input ?? (await readInput(nodes, hold).catch((error) => hold.stop(error))) ?? {};
-    const { runId, threadId, done } = this.#log._start(hold, agent, { input, onTakeover, result }, async (steps) => {
-      const messages = summarize ? [] : await steps.completed(await readMessages(nodes, hold, run));
+    const { tail } = heldRun;
+    const input = run.input ?? (await readInput(nodes, heldRun).catch((error) => heldRun.stop(error))) ?? {};
+    const { runId, threadId, done } = this.#log._start(heldRun, agent, { input, onTakeover, result }, async (steps) => {
+      const messages = summarize ? [] : await steps.completed(await readMessages(nodes, heldRun, run));
       const { metadata = {} } = run.metadata
         ? run
-        : await readRun(nodes, run.runId, { signal: hold.signal, patienceMs: Infinity });
-      const inputs = await inputsOf(nodes, hold, input, declared);
-      hold.signal.throwIfAborted();
+        : await readRun(nodes, run.runId, { signal: heldRun.signal, patienceMs: Infinity });
+      const inputs = await inputsOf(nodes, heldRun, input, declared);
+      heldRun.signal.throwIfAborted();
       return Object.assign(inputs, {
         takenOver: tail > 1, // the first event is RUN_STARTED, which `ask` has written
         messages,

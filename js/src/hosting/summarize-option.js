@@ -1,5 +1,5 @@
 // The option `summarize` of `serve`, with which an agent gets a summary instead of the older messages of a long chat.
-import { checkCount, wrong } from "../options/value-checks.js";
+import { checkCount, optionError } from "../options/value-checks.js";
 import { checkOptions } from "../options/option-names.js";
 import { isSource } from "../event-sources/iteration.js";
 import { stepsMember } from "../steps/scope.js";
@@ -11,12 +11,12 @@ import { stepsMember } from "../steps/scope.js";
  */
 export function checkSummarize(options) {
   if (options === undefined || options === null) return;
-  if (typeof options !== "object") throw wrong("summarize", "an object with aboveChars and write", options);
+  if (typeof options !== "object") throw optionError("summarize", "an object with aboveChars and write", options);
   const { aboveChars, keepChars = 0, write } = checkOptions("summarize", options);
   checkCount("summarize.aboveChars", aboveChars);
   if (!Number.isInteger(keepChars) || keepChars < 0 || keepChars >= aboveChars)
-    throw wrong("summarize.keepChars", "a whole number from 0 that is below aboveChars", keepChars);
-  if (typeof write !== "function") throw wrong("summarize.write", "a function", write);
+    throw optionError("summarize.keepChars", "a whole number from 0 that is below aboveChars", keepChars);
+  if (typeof write !== "function") throw optionError("summarize.write", "a function", write);
 }
 
 /**

@@ -25,7 +25,7 @@ export class Refusal extends Error {
 }
 
 /** Returns the error of an invocation whose time was over before the cluster said whether there is work. */
-export const tooLate = () => new Refusal(503, "the cluster has not responded within workMs");
+export const tooLateError = () => new Refusal(503, "the cluster has not responded within workMs");
 
 /**
  * Does the work of a wake, and returns its response.
@@ -45,7 +45,7 @@ export async function respond(work) {
 }
 
 /** Verifies wakes: their signature, their age, their runs, and that they are not replayed. */
-export class Wakes {
+export class WakeVerifier {
   #nodes;
   #level;
   /**
@@ -58,7 +58,7 @@ export class Wakes {
    * The wakes that this process has accepted, each with the time at which its signature expires.
    * @type {Map<string, number>}
    */
-  #taken = new Map();
+  #accepted = new Map();
 
   /**
    * @param {Nodes} nodes
@@ -75,13 +75,13 @@ export class Wakes {
    * @param {{ agent?: string, prefix: string }} served
    * @param {AbortSignal} signal
    */
-  async take(request, served, signal) {
+  async verify(request, served, signal) {
     if (request.method !== "POST") throw new Refusal(405, "a wake is a POST request");
     const { timestamp, kid, ed25519 } = signatureOf(request);
     const signedAt = timestamp * 1000;
     if (Math.abs(Date.now() - signedAt) > toleranceMs)
       throw new Refusal(401, "the signature is more than five minutes from the time of this host");
-    const body = await textOf(request);
+    const body = await readBody(request);
     const signed = `${timestamp}.${body}`;
     const publicKey = bytesOf(await this.#keyOf(kid, signal));
     const key = await crypto.subtle.importKey("raw", publicKey, "Ed25519", false, ["verify"]);
@@ -90,9 +90,9 @@ export class Wakes {
     }
     checkRuns(JSON.parse(body).ready, served);
     await this.#level.need(jobsLevel, "handler", signal); // an older leader ends the request after 10 s
-    for (const [other, until] of this.#taken) if (until < Date.now()) this.#taken.delete(other);
-    if (this.#taken.has(signed)) throw new Refusal(409, "this process has taken the same request before");
-    this.#taken.set(signed, signedAt + toleranceMs);
+    for (const [other, until] of this.#accepted) if (until < Date.now()) this.#accepted.delete(other);
+    if (this.#accepted.has(signed)) throw new Refusal(409, "this process has taken the same request before");
+    this.#accepted.set(signed, signedAt + toleranceMs);
   }
 
   /**
@@ -144,7 +144,7 @@ function checkRuns(ready, { agent, prefix }) {
  * Reads the body of a wake, up to `maxBytes`.
  * @param {Request} request
  */
-async function textOf(request) {
+async function readBody(request) {
   if (request.bodyUsed)
     throw new Refusal(400, "the body was read before. Give the handler the request as it has arrived, or a clone");
   const reader = request.body?.getReader();

@@ -1,6 +1,6 @@
 // A host gets its runs with claims: long polls that return ready runs with their leases. Each claim has an idempotency
 // key. A retry with that key ends the claim's wait and returns the same runs, so none is lost with a response.
-import { explained } from "../cluster/access.js";
+import { explainClaimError } from "../cluster/access.js";
 import { claimsLevel, lifetimesLevel } from "../cluster/levels.js";
 import { runPath } from "../cluster/nodes.js";
 import { hasCode } from "../errors.js";
@@ -33,7 +33,7 @@ const maxRuns = 1000;
  * A claim requests this many runs, or 1.5 times as many as the last one has got. So the fastest host does not take a
  * whole burst.
  */
-const fewRuns = 4;
+const minPortion = 4;
 /** The timeout of the request with which a host says that it leaves. */
 const leaveMs = 1000;
 /** A longer conversation does not come with its claim. The host reads what its cache of the thread lacks. */
@@ -51,7 +51,7 @@ export class Claims {
   /** By this name the cluster knows which runs this host has given back. */
   #instance = crypto.randomUUID();
   /** The most runs that the next claim requests. */
-  portion = fewRuns;
+  portion = minPortion;
   #hasClaimed = false;
   /** Ends the requests that follow the last claim. */
   #abandon = new AbortController();
@@ -81,7 +81,7 @@ export class Claims {
    * but throws.
    * @param {AbortSignal} signal
    */
-  async possible(signal) {
+  async waitUntilSupported(signal) {
     for (let warned = false; !signal.aborted; warned = true) {
       try {
         if (this.#aboveChars) await this.#level.need(lifetimesLevel, "summarize", signal, Infinity);
@@ -108,13 +108,13 @@ export class Claims {
       const attemptMs = Math.max(waitMs, 5000) + 2000;
       const claim = this.#send(key, max, waitMs, { signal, patienceMs: Infinity, attemptMs, polls: true });
       const runs = await this.#unlessHurried(key, max, claim);
-      this.portion = Math.min(Math.max(fewRuns, Math.floor(runs.length * 1.5)), maxRuns);
+      this.portion = Math.min(Math.max(minPortion, Math.floor(runs.length * 1.5)), maxRuns);
       return runs;
     } catch (error) {
-      if (!signal.aborted) throw await explained(this.#nodes, error, this.#wanted.prefix);
+      if (!signal.aborted) throw await explainClaimError(this.#nodes, error, this.#wanted.prefix);
       if (max === 0) return [];
       // The response may be on its way. A retry ends the claim, and gets its runs. If it fails, their leases expire.
-      return this.#repeat(key);
+      return this.#retry(key);
     }
   }
 
@@ -147,13 +147,13 @@ export class Claims {
    * @param {Promise<Claimed[]>} claim
    */
   async #unlessHurried(key, max, claim) {
-    const answered = new AbortController();
+    const responded = new AbortController();
     /** @type {Claimed[]} */
     const runs = [];
     const retryUntilResponse = async () => {
-      while (!answered.signal.aborted) {
-        runs.push(...(await this.#repeat(key)));
-        await pause(50, answered.signal);
+      while (!responded.signal.aborted) {
+        runs.push(...(await this.#retry(key)));
+        await pause(50, responded.signal);
       }
     };
     /** @type {Promise<void> | undefined} */
@@ -162,7 +162,7 @@ export class Claims {
       retrying ??= retryUntilResponse();
     };
     this.hurry = max === 0 ? undefined : hurry;
-    runs.push(...(await claim.finally(() => answered.abort())));
+    runs.push(...(await claim.finally(() => responded.abort())));
     await retrying;
     // The claim and its retries return the same runs.
     const runsById = new Map(runs.map((run) => [run.runId, run]));
@@ -173,7 +173,7 @@ export class Claims {
    * Retries a claim, which ends its wait. It returns the claim's runs, or none if it fails.
    * @param {string} key
    */
-  #repeat(key) {
+  #retry(key) {
     return this.#send(key, 0, 0, { signal: this.#abandon.signal, patienceMs: 2000, attemptMs: 5000 }).catch(() => []);
   }
 
@@ -189,8 +189,8 @@ export class Claims {
    */
   async #send(key, max, waitMs, init, confirmed = nothingConfirmed) {
     const sentAt = performance.now();
-    const short = this.#aboveChars ? `&summarized=true&aboveChars=${this.#aboveChars}` : "";
-    const path = `/v1/claims?instance=${this.#instance}&confirmed=${confirmed}&messageBytes=${messageBytes}${short}`;
+    const summaryQuery = this.#aboveChars ? `&summarized=true&aboveChars=${this.#aboveChars}` : "";
+    const path = `/v1/claims?instance=${this.#instance}&confirmed=${confirmed}&messageBytes=${messageBytes}${summaryQuery}`;
     const response = await this.#nodes.json(path, {
       ...init,
       method: "POST",
@@ -199,9 +199,9 @@ export class Claims {
     });
     const { runs, expired, confirmation, waitedMs = 0, stayMs, ...reading } = response;
     if (confirmation) {
-      const own = expired.filter(this.#isOwn);
-      if (!(await this.#renew(own, init.signal))) return [];
-      return this.#send(key, max, 0, init, own.length > 0 ? nothingConfirmed : confirmation);
+      const ownLeases = expired.filter(this.#isOwn);
+      if (!(await this.#renew(ownLeases, init.signal))) return [];
+      return this.#send(key, max, 0, init, ownLeases.length > 0 ? nothingConfirmed : confirmation);
     }
     const clock = new Clock(reading, performance.now() - sentAt - waitedMs);
     const askedAt = max === 0 ? -Infinity : sentAt + waitedMs; // a retry gets the leases of an earlier request

@@ -31,7 +31,7 @@ export class Clock {
    * How far the clocks of the nodes are ahead of this one.
    * @type {number | undefined}
    */
-  #ahead;
+  #nodesAheadMs;
   /**
    * How far tests had advanced the cluster's clock at the time of the reading.
    * @type {number | undefined}
@@ -52,7 +52,7 @@ export class Clock {
   constructor({ now, clock, leaps, skippedMs } = {}, ageMs = 0) {
     this.#skippedBefore = skippedMs;
     this.#skew = now === undefined ? 0 : now - Date.now();
-    if (clock !== undefined) this.#ahead = clock - Date.now();
+    if (clock !== undefined) this.#nodesAheadMs = clock - Date.now();
     if (leaps !== undefined) this.stamp = { skew: this.#skew + Math.ceil(Math.max(ageMs, 0)), leaps };
   }
 
@@ -131,7 +131,7 @@ export class Clock {
    * @param {string | undefined} expiresAt in ISO 8601
    */
   expiry(expiresAt) {
-    const shiftMs = this.#ahead === undefined ? this.#skipped : this.fromWall(this.#ahead);
+    const shiftMs = this.#nodesAheadMs === undefined ? this.#skipped : this.fromWall(this.#nodesAheadMs);
     const converted = new Date(Date.parse(expiresAt ?? "") + shiftMs);
     const needsShift = shiftMs > latencyMs || this.#skipped > 0;
     return needsShift && !Number.isNaN(converted.getTime()) ? converted.toISOString() : expiresAt;

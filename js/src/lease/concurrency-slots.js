@@ -3,13 +3,13 @@
 import { unlessAborted } from "../platform/timers.js";
 
 /** The slots of one call of `serve`. A run that has left its slot gets the next free one, before any new run. */
-export class Seats {
+export class ConcurrencySlots {
   #events;
   /**
    * For each run that waits to get a slot again, the function that gives it one.
    * @type {Set<() => void>}
    */
-  #returning = new Set();
+  #waiting = new Set();
 
   /**
    * @param {number} count
@@ -35,20 +35,20 @@ export class Seats {
    */
   giveBack(count) {
     this.free += count;
-    for (const admit of this.#returning) {
+    for (const admit of this.#waiting) {
       if (this.free === 0) break;
-      this.#returning.delete(admit);
+      this.#waiting.delete(admit);
       admit();
     }
     if (this.free > 0) this.#events.onFree();
   }
 
   /** Assigns a reserved slot to a run. The run frees it with `leave`, and waits for a slot again with `take`. */
-  seat() {
+  assign() {
     let hasSlot = true;
     let admit = () => {};
     const leave = () => {
-      this.#returning.delete(admit);
+      this.#waiting.delete(admit);
       if (!hasSlot) return;
       hasSlot = false;
       this.giveBack(1);
@@ -64,7 +64,7 @@ export class Seats {
         if (this.free > 0) {
           admit();
         } else {
-          this.#returning.add(admit);
+          this.#waiting.add(admit);
           this.#events.onLack();
         }
       });
@@ -74,4 +74,4 @@ export class Seats {
   }
 }
 
-/** @typedef {ReturnType<Seats["seat"]>} Seat */
+/** @typedef {ReturnType<ConcurrencySlots["assign"]>} Slot */

@@ -2,11 +2,11 @@
 import { RunlogError } from "../errors.js";
 
 /** Limits of one append: a node takes 1,000 events, and proxies often take at most 1 MB. */
-const batchEvents = 1000;
-const batchBytes = 900_000;
+const maxBatchEvents = 1000;
+const maxBatchBytes = 900_000;
 /** The largest append that a node takes: a tool result of 16 MiB with its ids, and 1 MiB beside it. */
-const eventBytes = (16 << 20) + (3 << 10);
-const besideBytes = 1 << 20;
+const maxEventBytes = (16 << 20) + (3 << 10);
+const maxOtherEventsBytes = 1 << 20;
 /** A character of a JavaScript string has at most this many bytes in UTF-8. */
 const maxBytesPerChar = 3;
 
@@ -15,7 +15,7 @@ const maxBytesPerChar = 3;
  * @param {any} event
  * @returns {string}
  */
-export function write(event) {
+export function serializeEvent(event) {
   const text = JSON.stringify(event);
   if (typeof event !== "object" || event === null || typeof event.type !== "string") {
     throw new TypeError(`the source sent ${text?.slice(0, 100)}, which is not an AG-UI event`);
@@ -28,13 +28,13 @@ export function write(event) {
  * @param {string[]} events
  * @returns {Generator<string[], void, void>}
  */
-export function* batches(events) {
+export function* splitIntoBatches(events) {
   /** @type {string[]} */
   let batch = [];
   let bytes = 0;
   for (const event of events) {
     const size = bytesOf(event);
-    if (batch.length === batchEvents || (batch.length > 0 && bytes + size > batchBytes)) {
+    if (batch.length === maxBatchEvents || (batch.length > 0 && bytes + size > maxBatchBytes)) {
       yield batch;
       batch = [];
       bytes = 0;
@@ -53,13 +53,13 @@ export function* batches(events) {
 export function checkOneAppend(events) {
   const tooLarge = (/** @type {string} */ what) =>
     new RunlogError("too_large", `the events of a step must fit into one append, but ${what}`);
-  if (events.length > batchEvents)
-    throw tooLarge(`there are ${events.length} of them, and the limit is ${batchEvents}`);
+  if (events.length > maxBatchEvents)
+    throw tooLarge(`there are ${events.length} of them, and the limit is ${maxBatchEvents}`);
   const chars = events.reduce((sum, event) => sum + event.length, 0);
-  if (maxBytesPerChar * chars <= besideBytes) return events;
+  if (maxBytesPerChar * chars <= maxOtherEventsBytes) return events;
   const [largest, ...others] = events.map((event) => new TextEncoder().encode(event).length).sort((a, b) => b - a);
-  if (largest > eventBytes) throw tooLarge(`one has ${largest} bytes of JSON, and the limit is 16 MiB`);
-  if (others.reduce((sum, bytes) => sum + bytes, 0) > besideBytes)
+  if (largest > maxEventBytes) throw tooLarge(`one has ${largest} bytes of JSON, and the limit is 16 MiB`);
+  if (others.reduce((sum, bytes) => sum + bytes, 0) > maxOtherEventsBytes)
     throw tooLarge("those beside the largest one have more than 1 MiB");
   return events;
 }

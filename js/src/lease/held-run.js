@@ -8,12 +8,12 @@ import { pause, settlesWithin, unlessAborted } from "../platform/timers.js";
 import { sharedController } from "../platform/abort-signals.js";
 import { Alignment } from "../event-sources/alignment.js";
 import { Clock } from "./clock.js";
-import { batches } from "./event-batches.js";
+import { splitIntoBatches } from "./event-batches.js";
 /** @import { Init, Nodes, RunInfo } from "../types.js" */
 
 /**
  * @typedef {Object} Claim what a host knows about a run that a claim has assigned to it
- * @property {import("./concurrency-slots.js").Seat} seat the run's concurrency slot
+ * @property {import("./concurrency-slots.js").Slot} seat the run's concurrency slot
  * @property {boolean} limited whether the run has a `limit`
  * @property {string} [callerRunId]
  * @property {boolean} blank whether the run has no step records, and continues no steps of other runs
@@ -30,14 +30,14 @@ import { batches } from "./event-batches.js";
 /** Each epoch has one writer, so all hosts can use the same producer name. */
 const producer = "runlog-js";
 /** The time between two polls of a cancelled run that waits for the functions of its steps. */
-const lookMs = 500;
+const cancelPollMs = 500;
 /** How long the end of a run waits for the functions of its steps. A cancel has the same default. */
 const endWithinMs = 10_000;
 /** The timeout of the requests that follow the end of the work, such as the release. */
 const lastRequestMs = 5000;
 
 /** A run whose lease this process has. It appends events in order and exactly once, even if responses get lost. */
-export class Hold {
+export class HeldRun {
   #nodes;
   #appends;
   #stop = sharedController();
@@ -51,9 +51,9 @@ export class Hold {
    * Settles after the last queued write. The writes of a run follow one another.
    * @type {Promise<unknown>}
    */
-  #last = Promise.resolve();
+  #lastWrite = Promise.resolve();
   /** The number of writes that wait or are in progress. */
-  #requests = 0;
+  #pendingWrites = 0;
   /** The producer number of the next append. */
   #sequence = 0;
   /** When the newest request was sent whose response has confirmed the lease. */
@@ -67,7 +67,7 @@ export class Hold {
    * The append of the events of `onRelease`, which happens only once.
    * @type {Promise<unknown> | undefined}
    */
-  #farewell;
+  #releaseAppend;
   /**
    * What the run waits for after its release.
    * @type {Wake | undefined}
@@ -122,7 +122,7 @@ export class Hold {
 
   /**
    * @param {Nodes} nodes
-   * @param {import("../cluster/append-batching.js").Appends} appends
+   * @param {import("../cluster/append-batching.js").AppendBatcher} appends
    * @param {{ runId: string, threadId: string, holder: string, epoch: number, tail: number, leaseMs: number,
    *   takeoverMs: number, askedAt: number, claim?: Claim }
    *   & Pick<RunInfo, "retryOf" | "firstRunId" | "createdBy" | "scheduledAt" | "agent" | "metadata">} run
@@ -178,7 +178,7 @@ export class Hold {
 
   /** Whether an append is in progress. */
   get writes() {
-    return this.#requests > 0;
+    return this.#pendingWrites > 0;
   }
 
   /** Whether a response has confirmed the lease so recently that no other host can be expected to have the run. */
@@ -221,8 +221,8 @@ export class Hold {
       );
     returned.then(end, end);
     this.awaitsFunctions = true;
-    await this.#storeLast(); // the cluster may end the run before this host does
-    while (!signal.aborted && (await waits())) await pause(lookMs, signal);
+    await this.#appendReleaseEvents(); // the cluster may end the run before this host does
+    while (!signal.aborted && (await waits())) await pause(cancelPollMs, signal);
   }
 
   /**
@@ -288,14 +288,14 @@ export class Hold {
       await this.#nodes.json(runPath(this.runId, "/wait"), { ...init, method: "POST", json: this.wake, patienceMs });
       return;
     }
-    await this.#storeLast();
+    await this.#appendReleaseEvents();
     await this.#nodes.json(runPath(this.runId, `/lease?takeoverMs=${takeoverMs}`), { ...init, method: "DELETE" });
   }
 
   /** Appends the events of `onRelease`, once. It ignores a failure, because the release matters more. */
-  #storeLast() {
-    this.#farewell ??= this.appendLast(this.onRelease?.() ?? []).catch(() => {});
-    return this.#farewell;
+  #appendReleaseEvents() {
+    this.#releaseAppend ??= this.appendLast(this.onRelease?.() ?? []).catch(() => {});
+    return this.#releaseAppend;
   }
 
   /**
@@ -315,18 +315,18 @@ export class Hold {
   /**
    * Sends a request that only the holder of the run may send. A failure stops the work, unless the caller can handle
    * it.
-   * @param {string} below the path below the run
+   * @param {string} subpath the path below the run
    * @param {Init & { json?: unknown }} [init]
    */
-  async request(below, { signal = this.signal, ...init } = {}) {
+  async request(subpath, { signal = this.signal, ...init } = {}) {
     try {
       const headers = { "Run-Epoch": String(this.epoch) };
-      return await this.#nodes.json(runPath(this.runId, below), {
+      return await this.#nodes.json(runPath(this.runId, subpath), {
         method: "POST",
         headers,
         signal,
         patienceMs: Infinity,
-        repeat: isRepeated,
+        repeat: isRetryable,
         ...init,
       });
     } catch (error) {
@@ -370,12 +370,12 @@ export class Hold {
    * @returns {Promise<T>}
    */
   #inOrder(work) {
-    this.#requests++;
-    const done = this.#last.then(work);
+    this.#pendingWrites++;
+    const done = this.#lastWrite.then(work);
     const over = () => {
-      this.#requests--;
+      this.#pendingWrites--;
     };
-    this.#last = done.then(over, over);
+    this.#lastWrite = done.then(over, over);
     return done;
   }
 
@@ -417,7 +417,7 @@ export class Hold {
    * @param {string[]} events
    */
   async #write(events) {
-    for (const batch of batches(events)) {
+    for (const batch of splitIntoBatches(events)) {
       try {
         await this.#send(batch);
       } catch (error) {
@@ -448,15 +448,15 @@ export class Hold {
       this.tail = tail;
     };
     try {
-      const answer = await this.#appends.send(head, `[${batch.join(",")}]`, {
+      const response = await this.#appends.send(head, `[${batch.join(",")}]`, {
         signal,
         patienceMs,
         extraMs,
         onFence: advance,
       });
-      if (answer.cancelRequested) this.stop(cancelled(runId));
+      if (response.cancelRequested) this.stop(cancelledError(runId));
       this.confirm(sentAt);
-      advance(answer.tail);
+      advance(response.tail);
     } catch (error) {
       if (error instanceof RunlogError && !isRefusedEvent(error)) this.stop(error);
       throw error;
@@ -468,7 +468,7 @@ export class Hold {
  * Reports whether a host retries a request after this error.
  * @param {RunlogError} failure
  */
-export const isRepeated = (failure) => isTransient(failure) && failure.code !== "upgrade_pending";
+export const isRetryable = (failure) => isTransient(failure) && failure.code !== "upgrade_pending";
 
 /**
  * Reports whether an event was rejected because of its content. The run itself can continue.
@@ -479,18 +479,18 @@ export const isRefusedEvent = (error) =>
   !(error instanceof CallInDoubt) && hasCode(error, "invalid_event", "too_large", "interrupt_not_pending");
 
 /** @param {string} runId */
-export const cancelled = (runId) =>
+export const cancelledError = (runId) =>
   new RunlogError("cancelled", `somebody requested the end of run ${runId}, or it has timed out`);
 
 /** @param {unknown} cause the reason of the caller's signal */
-export const givenUp = (cause) => new RunlogError("released", "the caller gave the run up", { cause });
+export const givenUpError = (cause) => new RunlogError("released", "the caller gave the run up", { cause });
 
 /**
  * Returns the error of a run that several serverless invocations in a row have cut off.
  * @param {string} what
  * @param {number} times
  */
-export const outlasted = (what, times) =>
+export const tooManyCutOffsError = (what, times) =>
   new RunlogError(
     "too_many_takeovers",
     `${what} was cut off ${times} times in a row. It takes longer than one invocation of the handler.`,

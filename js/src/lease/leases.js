@@ -4,8 +4,8 @@ import { RunlogError, hasCode } from "../errors.js";
 import { pause, settlesWithin } from "../platform/timers.js";
 import { isBoundToRequests } from "../platform/edge-runtime.js";
 import { Clock } from "./clock.js";
-import { Hold } from "./held-run.js";
-import { Upkeep, needsLease } from "./renewal.js";
+import { HeldRun } from "./held-run.js";
+import { LeaseRenewer, needsLease } from "./renewal.js";
 /** @import { Nodes, RecordOptions } from "../types.js" */
 
 const processWide = /** @type {any} */ (globalThis);
@@ -13,9 +13,9 @@ const processWide = /** @type {any} */ (globalThis);
 /**
  * All runs that this process holds. A process may contain several clients, and a bundler can even create several copies
  * of this package. They must know of each other, or one of them waits forever for a run that another one holds.
- * @type {Set<Hold>}
+ * @type {Set<HeldRun>}
  */
-const held = (processWide[Symbol.for("@runlog/client/1/held")] ??= new Set());
+const processHeldRuns = (processWide[Symbol.for("@runlog/client/1/held")] ??= new Set());
 
 /**
  * @typedef {RecordOptions & { retries?: boolean }} Wanted the run to acquire. `retries`: the caller can continue a
@@ -25,13 +25,13 @@ const held = (processWide[Symbol.for("@runlog/client/1/held")] ??= new Set());
  */
 
 /** An acquisition takes no longer than this and its `waitMs`, unless the platform has ended its request. */
-const acquiringMs = 90_000;
+const maxAcquireMs = 90_000;
 /** The time between two checks of a run that somebody else holds. */
 const pollMs = 100;
 
 /** Reports whether a run that this process holds is available for another use. The owner of a lock may also write. */
-const free = (/** @type {Hold} */ hold, /** @type {Use} */ use) =>
-  hold.use === "idle" || (hold.use === "claimed" && use === "written");
+const isAvailableFor = (/** @type {HeldRun} */ heldRun, /** @type {Use} */ use) =>
+  heldRun.use === "idle" || (heldRun.use === "claimed" && use === "written");
 
 /** Acquires and renews the leases of one client. */
 export class Leases {
@@ -45,11 +45,11 @@ export class Leases {
   #acquiring = new Map();
   /**
    * The renewer of all runs. It is not set in runtimes where runs cannot share timers.
-   * @type {Upkeep | undefined}
+   * @type {LeaseRenewer | undefined}
    */
-  #shared;
-  /** @type {WeakMap<Hold, Upkeep>} */
-  #upkeeps = new WeakMap();
+  #sharedRenewer;
+  /** @type {WeakMap<HeldRun, LeaseRenewer>} */
+  #renewers = new WeakMap();
 
   /**
    * @param {Nodes} nodes
@@ -72,34 +72,34 @@ export class Leases {
 
   /** The runs that this client holds. */
   get all() {
-    return this.kept.filter((hold) => !hold.over);
+    return this.kept.filter((heldRun) => !heldRun.over);
   }
 
   /** The runs that this client holds, or is still releasing. */
   get kept() {
-    return [...held].filter((hold) => hold.keeper === this);
+    return [...processHeldRuns].filter((heldRun) => heldRun.keeper === this);
   }
 
   /** Returns the renewer for the runs that the caller will acquire. In a Cloudflare Worker, each call creates one. */
   upkeep() {
-    if (this.#shared) return this.#shared;
-    for (const hold of this.kept) dropIfOrphan(hold);
-    /** @type {Upkeep} */
-    const upkeep = new Upkeep(this.#nodes, {
+    if (this.#sharedRenewer) return this.#sharedRenewer;
+    for (const heldRun of this.kept) dropIfOrphan(heldRun);
+    /** @type {LeaseRenewer} */
+    const renewer = new LeaseRenewer(this.#nodes, {
       holder: this.holder,
-      holds: () => this.all.filter((hold) => this.#upkeeps.get(hold) === upkeep),
-      drop,
+      heldRuns: () => this.all.filter((heldRun) => this.#renewers.get(heldRun) === renewer),
+      drop: dropHeldRun,
     });
-    if (!isBoundToRequests()) this.#shared = upkeep;
-    return upkeep;
+    if (!isBoundToRequests()) this.#sharedRenewer = renewer;
+    return renewer;
   }
 
   /**
    * Reports whether a run is an orphan: a serverless platform has ended the incoming request that worked on it.
-   * @param {Hold} hold
+   * @param {HeldRun} heldRun
    */
-  isOrphan(hold) {
-    return this.#upkeeps.get(hold)?.hasEnded(hold) ?? false;
+  isOrphan(heldRun) {
+    return this.#renewers.get(heldRun)?.hasEnded(heldRun) ?? false;
   }
 
   /**
@@ -108,7 +108,7 @@ export class Leases {
    */
   worksUnder({ runId, epoch }) {
     return this.all.some(
-      (hold) => hold.runId === runId && hold.epoch === epoch && needsLease(hold) && !this.isOrphan(hold),
+      (heldRun) => heldRun.runId === runId && heldRun.epoch === epoch && needsLease(heldRun) && !this.isOrphan(heldRun),
     );
   }
 
@@ -116,22 +116,22 @@ export class Leases {
    * Starts to hold a run that a claim has assigned. If another host had the run meanwhile, this process may still work
    * on it with an older epoch. That work is stopped.
    * @param {import("./claims.js").Claimed} run
-   * @param {import("./concurrency-slots.js").Seat} seat
-   * @param {Upkeep} upkeep
+   * @param {import("./concurrency-slots.js").Slot} slot
+   * @param {LeaseRenewer} renewer
    */
-  adopt(run, seat, upkeep) {
+  adopt(run, slot, renewer) {
     const { runId, threadId, epoch, tail, askedAt, retryOf, firstRunId, createdBy, scheduledAt } = run;
     const { holder } = this;
     const { leaseMs } = this.#defaults;
-    const older = holdOf(runId, holder);
+    const older = findHeldRun(runId, holder);
     if (older) {
       older.stop(new RunlogError("fenced", `this process has got run ${runId} again, after its lease had expired`));
-      drop(older);
+      dropHeldRun(older);
     }
     const takeoverMs = Math.max(run.takeoverMs, this.#defaults.takeoverMs);
     const blank = !retryOf && run.records?.length === 0 && run.earlier?.length === 0;
     const claim = {
-      seat,
+      seat: slot,
       blank,
       limited: Boolean(run.limit),
       callerRunId: run.callerRunId,
@@ -154,35 +154,35 @@ export class Leases {
       scheduledAt,
       claim,
     };
-    return this.#keep(new Hold(this.#nodes, upkeep.appends, facts), "written", upkeep);
+    return this.#adoptLease(new HeldRun(this.#nodes, renewer.appends, facts), "written", renewer);
   }
 
   /**
    * Stops watching a run that this client no longer holds.
-   * @param {Hold} hold
+   * @param {HeldRun} heldRun
    */
-  dropped(hold) {
-    this.#upkeeps.get(hold)?.forget(hold);
+  dropped(heldRun) {
+    this.#renewers.get(heldRun)?.forget(heldRun);
   }
 
   /**
    * Creates a run, or takes over a run whose host is gone.
    * @param {Wanted} wanted
    * @param {Use} [use]
-   * @returns {Promise<Hold>}
+   * @returns {Promise<HeldRun>}
    */
   async acquire(wanted, use = "written") {
     const { runId } = wanted;
-    const upkeep = this.upkeep();
+    const renewer = this.upkeep();
     // Without an id, the cluster creates a new run, so nobody else can hold it.
-    if (runId === undefined) return this.#keep(await this.#create(wanted, upkeep), use, upkeep);
+    if (runId === undefined) return this.#adoptLease(await this.#create(wanted, renewer), use, renewer);
     for (;;) {
       const other = this.#acquiring.get(runId);
       if (!other || Date.now() >= other.until) break;
       await settlesWithin(other.over, other.until - Date.now());
     }
-    const acquisition = this.#acquire({ ...wanted, runId }, use, upkeep);
-    const until = isBoundToRequests() ? Date.now() + (wanted.waitMs ?? 0) + acquiringMs : Infinity;
+    const acquisition = this.#acquire({ ...wanted, runId }, use, renewer);
+    const until = isBoundToRequests() ? Date.now() + (wanted.waitMs ?? 0) + maxAcquireMs : Infinity;
     const over = acquisition.catch(() => {}).then(() => this.#acquiring.delete(runId));
     this.#acquiring.set(runId, { over, until });
     return acquisition;
@@ -192,21 +192,21 @@ export class Leases {
    * Acquires a run by its id. If somebody holds it, this retries for up to `waitMs`.
    * @param {Wanted & { runId: string }} wanted
    * @param {Use} use
-   * @param {Upkeep} upkeep
+   * @param {LeaseRenewer} renewer
    */
-  async #acquire(wanted, use, upkeep) {
+  async #acquire(wanted, use, renewer) {
     const until = Date.now() + (wanted.waitMs ?? 0);
     for (;;) {
-      const here = holdOf(wanted.runId, this.holder);
-      if (here && free(here, use)) return this.#keep(here, use, upkeep);
+      const here = findHeldRun(wanted.runId, this.holder);
+      if (here && isAvailableFor(here, use)) return this.#adoptLease(here, use, renewer);
       try {
-        if (here) throw heldHere(here);
-        return this.#keep(await this.#create(wanted, upkeep), use, upkeep);
+        if (here) throw heldHereError(here);
+        return this.#adoptLease(await this.#create(wanted, renewer), use, renewer);
       } catch (error) {
         if (!hasCode(error, "lease_held")) throw error;
         // The holder can be another client of this process.
-        const other = holdOf(wanted.runId, error.problem?.holder);
-        if (other && free(other, use)) return this.#keep(other, use, upkeep);
+        const other = findHeldRun(wanted.runId, error.problem?.holder);
+        if (other && isAvailableFor(other, use)) return this.#adoptLease(other, use, renewer);
         const left = until - Date.now();
         if (left <= 0) throw error;
         await this.#wait(wanted.runId, left, other, use, wanted.signal);
@@ -217,10 +217,10 @@ export class Leases {
   /**
    * Requests the lease from the cluster, which creates the run if it does not exist.
    * @param {Wanted} wanted
-   * @param {Upkeep} upkeep
-   * @returns {Promise<Hold>}
+   * @param {LeaseRenewer} renewer
+   * @returns {Promise<HeldRun>}
    */
-  async #create(wanted, upkeep) {
+  async #create(wanted, renewer) {
     const { runId, threadId, onBusy, parentRunId, metadata, retries, signal } = wanted;
     const { holder } = this;
     const leaseMs = wanted.leaseMs ?? this.#defaults.leaseMs;
@@ -237,18 +237,25 @@ export class Leases {
       const { createdBy } = run.firstRunId
         ? await this.#nodes.json(runPath(run.firstRunId), { signal, urgent: true })
         : run;
-      const hold = new Hold(this.#nodes, upkeep.appends, { ...run, createdBy, holder, leaseMs, takeoverMs, askedAt });
+      const heldRun = new HeldRun(this.#nodes, renewer.appends, {
+        ...run,
+        createdBy,
+        holder,
+        leaseMs,
+        takeoverMs,
+        askedAt,
+      });
       // Without a claim, step records do not relate their times to the log. So the clock of each such host includes all
       // the time by which tests have advanced the cluster's.
       if (run.skippedMs !== undefined) {
-        hold.clock = new Clock({ skippedMs: 0 });
-        hold.clock.skipTo(run.skippedMs);
+        heldRun.clock = new Clock({ skippedMs: 0 });
+        heldRun.clock.skipTo(run.skippedMs);
       }
-      return hold;
+      return heldRun;
     } catch (error) {
       // A run that is taken over keeps its thread.
       if (threadId !== undefined || !hasCode(error, "run_exists")) throw error;
-      return this.#create({ ...wanted, threadId: error.problem?.run.threadId }, upkeep);
+      return this.#create({ ...wanted, threadId: error.problem?.run.threadId }, renewer);
     }
   }
 
@@ -256,7 +263,7 @@ export class Leases {
    * Waits until a run may be free, but at most `ms`.
    * @param {string} runId
    * @param {number} ms
-   * @param {Hold | undefined} here the run, if this process holds it
+   * @param {HeldRun | undefined} here the run, if this process holds it
    * @param {Use} use
    * @param {AbortSignal | undefined} signal
    */
@@ -266,7 +273,7 @@ export class Leases {
       await pause(Math.min(pollMs, end - Date.now()), signal);
       signal?.throwIfAborted();
       if (here) {
-        if (dropIfOrphan(here) || here.over || free(here, use)) return;
+        if (dropIfOrphan(here) || here.over || isAvailableFor(here, use)) return;
       } else {
         const run = await this.#nodes.json(runPath(runId), { signal });
         if (run.ended || run.lease?.state !== "held") return;
@@ -276,63 +283,68 @@ export class Leases {
 
   /**
    * Makes this client the one that renews a run's lease. Another client of this process may have done so until now.
-   * @param {Hold} hold
+   * @param {HeldRun} heldRun
    * @param {Use} use
-   * @param {Upkeep} upkeep
+   * @param {LeaseRenewer} renewer
    */
-  #keep(hold, use, upkeep) {
-    hold.use = use;
-    hold.shared ||= hold.keeper !== undefined && hold.keeper !== this;
-    if (hold.keeper !== this || this.#upkeeps.get(hold) !== upkeep) keeperOf(hold)?.dropped?.(hold);
-    hold.keeper = this;
-    held.add(hold);
-    this.#upkeeps.set(hold, upkeep);
-    upkeep.watch(hold);
-    return hold;
+  #adoptLease(heldRun, use, renewer) {
+    heldRun.use = use;
+    heldRun.shared ||= heldRun.keeper !== undefined && heldRun.keeper !== this;
+    if (heldRun.keeper !== this || this.#renewers.get(heldRun) !== renewer) keeperOf(heldRun)?.dropped?.(heldRun);
+    heldRun.keeper = this;
+    processHeldRuns.add(heldRun);
+    this.#renewers.set(heldRun, renewer);
+    renewer.watch(heldRun);
+    return heldRun;
   }
 }
 
 /**
  * Forgets a run that is over.
- * @param {Hold} hold
+ * @param {HeldRun} heldRun
  */
-export function drop(hold) {
-  hold.over = true;
-  held.delete(hold);
-  keeperOf(hold)?.dropped?.(hold);
+export function dropHeldRun(heldRun) {
+  heldRun.over = true;
+  processHeldRuns.delete(heldRun);
+  keeperOf(heldRun)?.dropped?.(heldRun);
 }
 
 /**
  * Forgets a run on which nothing works any more, so that this process can take it over. It reports whether it did.
- * @param {Hold} hold
+ * @param {HeldRun} heldRun
  */
-function dropIfOrphan(hold) {
-  if (!keeperOf(hold)?.isOrphan?.(hold)) return false;
-  hold.over = true;
-  return held.delete(hold); // its timers and requests are gone
+function dropIfOrphan(heldRun) {
+  if (!keeperOf(heldRun)?.isOrphan?.(heldRun)) return false;
+  heldRun.over = true;
+  return processHeldRuns.delete(heldRun); // its timers and requests are gone
 }
 
 /**
  * Returns the leases of the client that renews a run. They can be from an older copy of this package, and lack methods.
- * @param {Hold} hold
+ * @param {HeldRun} heldRun
  */
-const keeperOf = (hold) => /** @type {Partial<Leases> | undefined} */ (hold.keeper);
+const keeperOf = (heldRun) => /** @type {Partial<Leases> | undefined} */ (heldRun.keeper);
 
 /**
  * Returns the run with this id that this process holds.
  * @param {string} runId
  * @param {string} [holder]
  */
-export function holdOf(runId, holder) {
-  for (const hold of held) {
-    if (hold.runId === runId && !hold.over && (holder === undefined || hold.holder === holder) && !dropIfOrphan(hold))
-      return hold;
+export function findHeldRun(runId, holder) {
+  for (const heldRun of processHeldRuns) {
+    if (
+      heldRun.runId === runId &&
+      !heldRun.over &&
+      (holder === undefined || heldRun.holder === holder) &&
+      !dropIfOrphan(heldRun)
+    )
+      return heldRun;
   }
   return undefined;
 }
 
-/** @param {Hold} hold */
-const heldHere = ({ runId, holder }) =>
+/** @param {HeldRun} heldRun */
+const heldHereError = ({ runId, holder }) =>
   new RunlogError("lease_held", `this process already records run ${runId}`, {
     problem: { code: "lease_held", status: 409, holder },
   });

@@ -1,18 +1,18 @@
 // Renews the leases of a client's runs in the background, all with one request, four times in each lease time.
-import { Appends } from "../cluster/append-batching.js";
+import { AppendBatcher } from "../cluster/append-batching.js";
 import { RunlogError } from "../errors.js";
 import { isBoundToRequests } from "../platform/edge-runtime.js";
 import { warnOnce } from "../warnings.js";
-import { Cancels } from "./cancel-watch.js";
-import { cancelled } from "./held-run.js";
-import { Skips } from "./test-clock.js";
-/** @import { Hold, Nodes, Timer } from "../types.js" */
+import { CancelWatch } from "./cancel-watch.js";
+import { cancelledError } from "./held-run.js";
+import { TestClockWatch } from "./test-clock.js";
+/** @import { HeldRun, Nodes, Timer } from "../types.js" */
 
 /**
  * Reports whether work on a run goes on, so that its lease must be renewed.
- * @param {Hold} hold
+ * @param {HeldRun} heldRun
  */
-export const needsLease = (hold) => !hold.signal.aborted || hold.awaitsFunctions;
+export const needsLease = (heldRun) => !heldRun.signal.aborted || heldRun.awaitsFunctions;
 
 /**
  * @param {number} lateMs
@@ -30,11 +30,11 @@ function warnOfDelay(lateMs, leaseMs) {
  * Renews the leases of some runs. It also owns what else these runs share: the batcher of their appends, and the polls
  * for cancels and for the test clock.
  */
-export class Upkeep {
+export class LeaseRenewer {
   #nodes;
   #keeper;
   #cancels;
-  #skips;
+  #testClock;
   /** @type {Timer | undefined} */
   #timer;
   /** When the timer of the next renewal fires. */
@@ -42,53 +42,55 @@ export class Upkeep {
 
   /**
    * @param {Nodes} nodes
-   * @param {{ holder: string, holds(): Hold[], drop(hold: Hold): void }} keeper the client. `heldRuns` returns the runs
+   * @param {{ holder: string, heldRuns(): HeldRun[], drop(heldRun: HeldRun): void }} keeper the client. `heldRuns`
+   *   returns the
+   *   runs
    *   to renew
    */
   constructor(nodes, keeper) {
     this.#nodes = nodes;
     this.#keeper = keeper;
-    this.#cancels = new Cancels(nodes, keeper.holder);
-    this.#skips = new Skips(nodes);
-    this.appends = new Appends(nodes);
+    this.#cancels = new CancelWatch(nodes, keeper.holder);
+    this.#testClock = new TestClockWatch(nodes);
+    this.appends = new AppendBatcher(nodes);
   }
 
-  /** @param {Hold} hold */
-  watch(hold) {
-    if (hold.use === "written") this.#cancels.watch(hold);
-    if (hold.clock?.canSkip) this.#skips.watch(hold); // it can be from an older copy of this package
-    if (!this.#timer || this.#due > Date.now() + hold.leaseMs / 4) this.#plan();
+  /** @param {HeldRun} heldRun */
+  watch(heldRun) {
+    if (heldRun.use === "written") this.#cancels.watch(heldRun);
+    if (heldRun.clock?.canSkip) this.#testClock.watch(heldRun); // it can be from an older copy of this package
+    if (!this.#timer || this.#due > Date.now() + heldRun.leaseMs / 4) this.#scheduleRenewal();
   }
 
-  /** @param {Hold} hold */
-  forget(hold) {
-    this.#cancels.forget(hold);
-    this.#skips.forget(hold);
+  /** @param {HeldRun} heldRun */
+  forget(heldRun) {
+    this.#cancels.forget(heldRun);
+    this.#testClock.forget(heldRun);
   }
 
   /**
    * Reports whether a serverless platform has ended the incoming request in which a run was renewed. The only sign is
    * that the timer no longer fires. A renewal takes at most 1.25 times the lease time.
-   * @param {Hold} hold
+   * @param {HeldRun} heldRun
    */
-  hasEnded(hold) {
-    return isBoundToRequests() && Date.now() > this.#due + 1.5 * hold.leaseMs;
+  hasEnded(heldRun) {
+    return isBoundToRequests() && Date.now() > this.#due + 1.5 * heldRun.leaseMs;
   }
 
   /** Makes sure that the next renewal comes after a quarter of the shortest lease. */
-  #plan() {
-    const ms = Math.min(...this.#keeper.holds().map((hold) => hold.leaseMs)) / 4;
+  #scheduleRenewal() {
+    const ms = Math.min(...this.#keeper.heldRuns().map((heldRun) => heldRun.leaseMs)) / 4;
     const due = Date.now() + ms;
     if (ms === Infinity || (this.#timer && this.#due <= due)) return;
     clearTimeout(this.#timer);
     this.#due = due;
-    this.#timer = this.#after(ms, async () => {
+    this.#timer = this.#setWatchedTimer(ms, async () => {
       // This timer only warns, because the event loop can also block during the request.
-      const watch = this.#after(ms, () => {});
+      const watch = this.#setWatchedTimer(ms, () => {});
       await this.#renew(ms);
       clearTimeout(watch);
       this.#timer = undefined;
-      this.#plan();
+      this.#scheduleRenewal();
     });
   }
 
@@ -97,11 +99,11 @@ export class Upkeep {
    * @param {number} ms a quarter of the lease
    * @param {() => unknown} callback
    */
-  #after(ms, callback) {
+  #setWatchedTimer(ms, callback) {
     const due = performance.now() + ms;
     const timer = setTimeout(() => {
       const lateMs = Math.round(performance.now() - due);
-      if (lateMs > 2 * ms && this.#keeper.holds().length > 0) warnOfDelay(lateMs, 4 * ms);
+      if (lateMs > 2 * ms && this.#keeper.heldRuns().length > 0) warnOfDelay(lateMs, 4 * ms);
       callback();
     }, ms);
     /** @type {any} */ (timer).unref?.(); // a process with nothing else to do may exit
@@ -114,24 +116,25 @@ export class Upkeep {
    * @param {number} ms a quarter of the lease
    */
   async #renew(ms) {
-    const holds = this.#keeper.holds().filter(needsLease);
-    if (holds.length === 0) return;
+    const heldRuns = this.#keeper.heldRuns().filter(needsLease);
+    if (heldRuns.length === 0) return;
     const sentAt = performance.now();
     try {
       const { runs } = await this.#nodes.json("/v1/leases", {
         method: "PUT",
         patienceMs: 4 * ms,
         attemptMs: Math.max(500, ms),
-        json: { holder: this.#keeper.holder, runs: holds.map(({ runId, epoch }) => ({ runId, epoch })) },
+        json: { holder: this.#keeper.holder, runs: heldRuns.map(({ runId, epoch }) => ({ runId, epoch })) },
       });
       for (const [i, run] of runs.entries()) {
-        const hold = holds[i];
-        if (run.ok) hold.confirm?.(sentAt); // it can be from an older copy of this package
-        if (run.cancelRequested) hold.stop(cancelled(run.runId));
+        const heldRun = heldRuns[i];
+        if (run.ok) heldRun.confirm?.(sentAt); // it can be from an older copy of this package
+        if (run.cancelRequested) heldRun.stop(cancelledError(run.runId));
         // An append in progress may have ended the run. Its response will tell.
-        if (run.code === "run_ended" && hold.writes) continue;
-        if (!run.ok) hold.stop(new RunlogError(run.code, `this process no longer has run ${run.runId}: ${run.code}`));
-        if (hold.signal.aborted && hold.use === "idle") this.#keeper.drop(hold);
+        if (run.code === "run_ended" && heldRun.writes) continue;
+        if (!run.ok)
+          heldRun.stop(new RunlogError(run.code, `this process no longer has run ${run.runId}: ${run.code}`));
+        if (heldRun.signal.aborted && heldRun.use === "idle") this.#keeper.drop(heldRun);
       }
     } catch {} // the next renewal follows
   }

@@ -1,7 +1,7 @@
 // A test can advance the clock of a temporary node, so that it need not wait for a long sleep. This module lets the
 // clocks of a host follow.
 import { pause } from "../platform/timers.js";
-/** @import { Hold, Nodes } from "../types.js" */
+/** @import { HeldRun, Nodes } from "../types.js" */
 
 /** How long one poll waits for the clock to advance. */
 const waitMs = 20_000;
@@ -10,45 +10,45 @@ const waitMs = 20_000;
  * Keeps a long poll open at a temporary node while a client has runs there. It tells the node which runs only wait, and
  * advances their clocks when a test advances the node's.
  */
-export class Skips {
+export class TestClockWatch {
   #nodes;
-  /** @type {Set<Hold>} */
-  #holds = new Set();
+  /** @type {Set<HeldRun>} */
+  #heldRuns = new Set();
   #skippedMs = 0;
   /** @type {AbortController | undefined} */
-  #following;
+  #polling;
 
   /** @param {Nodes} nodes */
   constructor(nodes) {
     this.#nodes = nodes;
   }
 
-  /** @param {Hold} hold */
-  watch(hold) {
-    this.#holds.add(hold);
+  /** @param {HeldRun} heldRun */
+  watch(heldRun) {
+    this.#heldRuns.add(heldRun);
     // The clock can have advanced before the response that gives the run to this process.
-    hold.clock.skipTo(this.#skippedMs);
-    if (this.#following) return;
-    this.#following = new AbortController();
-    void this.#follow(this.#following.signal);
+    heldRun.clock.skipTo(this.#skippedMs);
+    if (this.#polling) return;
+    this.#polling = new AbortController();
+    void this.#poll(this.#polling.signal);
   }
 
   /**
    * Stops watching a run. The poll ends with the last run, so that the process can exit.
-   * @param {Hold} hold
+   * @param {HeldRun} heldRun
    */
-  forget(hold) {
-    if (!this.#holds.delete(hold) || this.#holds.size > 0) return;
-    this.#following?.abort();
-    this.#following = undefined;
+  forget(heldRun) {
+    if (!this.#heldRuns.delete(heldRun) || this.#heldRuns.size > 0) return;
+    this.#polling?.abort();
+    this.#polling = undefined;
     this.#skippedMs = 0;
   }
 
   /** @param {AbortSignal} signal */
-  async #follow(signal) {
+  async #poll(signal) {
     let round = 0;
     while (!signal.aborted) {
-      const waiting = [...this.#holds]
+      const waiting = [...this.#heldRuns]
         .filter(({ waits }) => waits?.rests)
         .map(({ runId, epoch }) => ({ runId, epoch }));
       try {
@@ -66,7 +66,7 @@ export class Skips {
       } catch {
         await pause(500, signal);
       }
-      for (const { clock, waits } of this.#holds) {
+      for (const { clock, waits } of this.#heldRuns) {
         clock.skipTo(this.#skippedMs);
         waits?.readClock();
       }

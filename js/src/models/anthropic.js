@@ -1,6 +1,6 @@
 // Anthropic's Messages API. A stream is stored as its events, but each content block is one entry with its joined
 // deltas.
-import { parsed } from "../json.js";
+import { tryParseJson } from "../json.js";
 import { isBuiltInBlock } from "./built-in-tools.js";
 import { emptyObject, objectsIn, overlay, sum, textIn } from "./wire.js";
 import { namedEvent } from "./sse.js";
@@ -94,7 +94,7 @@ function blockOf({ content_block, deltas }) {
     else if (delta.citation) block.citations = [...objectsIn(block.citations), delta.citation];
     else for (const [other, value] of Object.entries(delta)) if (value !== null) block[other] = value;
   }
-  return block.json ? { ...block, input: parsed(block.json) } : block;
+  return block.json ? { ...block, input: tryParseJson(block.json) } : block;
 }
 
 /**

@@ -1,5 +1,5 @@
 // Chat Completions, from OpenAI and from the many servers that copy it. A stream is joined into one chunk.
-import { isObject, parsed } from "../json.js";
+import { isObject, tryParseJson } from "../json.js";
 import { emptyObject, objectsIn, outputOf, overlay, textIn } from "./wire.js";
 import { dataEvent, done } from "./sse.js";
 /** @import { Format, Json, Piece } from "../types.js" */
@@ -173,7 +173,7 @@ class ChunkJoiner {
    */
   isComplete(request, isDone) {
     const isCut = [...this.#choices.values()].some(({ calls }) =>
-      calls.some((call) => parsed(textIn(call.function?.arguments) || "{}") === undefined),
+      calls.some((call) => tryParseJson(textIn(call.function?.arguments) || "{}") === undefined),
     );
     const hasEnd = isDone && !isCut && Boolean(this.#head.usage || !request.stream_options?.include_usage);
     return (

@@ -1,4 +1,4 @@
-import { flagOf, wrong } from "../options/value-checks.js";
+import { flagOf, optionError } from "../options/value-checks.js";
 import { checkOptions } from "../options/option-names.js";
 import { turn } from "../platform/timers.js";
 import { followsAwait, isBound } from "../runtime/async-context.js";
@@ -44,7 +44,7 @@ export function createDurableFetch(options) {
  */
 function fetchWith(taker, options) {
   const { fetch: own, retry, timeoutMs: limit, silent, storeInstructions } = checkOptions(taker, options);
-  if (own !== undefined && typeof own !== "function") throw wrong("fetch", "a function", own);
+  if (own !== undefined && typeof own !== "function") throw optionError("fetch", "a function", own);
   if (/** @type {any} */ (retry)?.when !== undefined)
     throw new TypeError(`runlog: the retry of ${taker} takes only attempts and delayMs`);
   const checked = stepOptionsOf("step", { retry, timeoutMs: limit });

@@ -1,9 +1,9 @@
 // Tools of libraries that know nothing of runlog. Not all of them tell a tool the id of its call.
 import { asSent, shortIdOf } from "../conversation/call-ids.js";
-import { approves, refuses } from "../conversation/interrupt-options.js";
+import { approves, denies } from "../conversation/interrupt-options.js";
 import { RunlogError } from "../errors.js";
 import { interruptedResult } from "../events.js";
-import { canonical, parsed } from "../json.js";
+import { canonicalJson, tryParseJson } from "../json.js";
 import { digest } from "../platform/digest.js";
 import { pause } from "../platform/timers.js";
 import { perObject } from "../platform/per-object-cache.js";
@@ -58,7 +58,7 @@ export async function expectCalls(scope, made) {
   const isAhead = (/** @type {Expected} */ other) =>
     durableNames.has(other.name) &&
     performance.now() < other.answer.at + headStartMs &&
-    own.some(({ name, args }) => name === other.name && canonical(args) === canonical(other.args));
+    own.some(({ name, args }) => name === other.name && canonicalJson(args) === canonicalJson(other.args));
   while (calls.expected.some(isAhead) && !scope.isStopped) await pause(5);
   answer.at = performance.now();
   calls.expected.unshift(...own);
@@ -95,7 +95,7 @@ export const durableTool = (/** @type {string} */ name, /** @type {Function} */ 
       return work({ key: crypto.randomUUID(), attempt: 1, signal: new AbortController().signal, [markMember]: null });
     const runner = caller.scope.forUsers();
     const id = context.map(idIn).find((found) => typeof found === "string");
-    const use = { name, args, id, ownStep: `call:${name}:${(await digest(canonical(args))).slice(0, 8)}` };
+    const use = { name, args, id, ownStep: `call:${name}:${(await digest(canonicalJson(args))).slice(0, 8)}` };
     const isOwn =
       id === undefined ||
       caller.steps.hasCall(id) ||
@@ -186,7 +186,8 @@ function showsCall(given, [{ name, args, answer }, ...others]) {
     answer.calls.filter((call) => call.name === name),
   );
   return (
-    others.every((call) => call.answer === answer) && rivals.every((call) => canonical(call.args) === canonical(args))
+    others.every((call) => call.answer === answer) &&
+    rivals.every((call) => canonicalJson(call.args) === canonicalJson(args))
   );
 }
 
@@ -250,7 +251,7 @@ async function takeEarlierByArguments(caller, { name, args: given, ownStep }) {
       caller,
       call,
       ownStep,
-      others.some(({ args }) => canonical(args) !== canonical(call.args)),
+      others.some(({ args }) => canonicalJson(args) !== canonicalJson(call.args)),
     )
   );
 }
@@ -273,7 +274,7 @@ function takeEarlier({ steps, scope }, { id, hasBegun, payloads, question = "app
     );
   steps.toolPlaces.set(id, scope.prefix);
   callsOf(scope).begun.add(id);
-  return { callId: id, isRefused: payloads.some(refuses) };
+  return { callId: id, isRefused: payloads.some(denies) };
 }
 
 /**
@@ -311,7 +312,7 @@ function likeliest(calls, given) {
 }
 
 /** @param {unknown} given */
-const argumentsOf = (given) => (typeof given === "string" ? (parsed(given) ?? given) : given);
+const argumentsOf = (given) => (typeof given === "string" ? (tryParseJson(given) ?? given) : given);
 
 /**
  * Returns the calls whose arguments agree best. The schema of a tool can add, drop and change members.
@@ -322,7 +323,7 @@ const argumentsOf = (given) => (typeof given === "string" ? (parsed(given) ?? gi
 function bestFor(given, calls) {
   const args = argumentsOf(given);
   const scores = calls.map((call) =>
-    canonical(call.args) === canonical(args) ? Infinity : agreement(call.args, args),
+    canonicalJson(call.args) === canonicalJson(args) ? Infinity : agreement(call.args, args),
   );
   return calls.filter((_, at) => scores[at] === Math.max(...scores));
 }

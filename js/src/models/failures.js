@@ -1,6 +1,6 @@
 // Why a request to a model has failed, whether another attempt can help, and what the library gets after the last one.
 import { RunlogError } from "../errors.js";
-import { parsed } from "../json.js";
+import { tryParseJson } from "../json.js";
 import { endedText } from "./run-binding.js";
 import { objectsIn } from "./wire.js";
 import { gemini } from "./gemini.js";
@@ -57,7 +57,7 @@ const isTransient = (status) => status === 408 || status === 409 || status === 4
 export async function refusalOf(response) {
   const { status, headers } = response;
   const body = await response.text().catch(() => "");
-  const error = [parsed(body)].flat()[0]?.error;
+  const error = [tryParseJson(body)].flat()[0]?.error;
   const advice = headers.get("x-should-retry");
   return new ModelError(body, {
     status: status >= 400 && status <= 599 ? status : 502,
@@ -151,7 +151,7 @@ export function refusalFor(failure) {
   const { message, status = 502, retryAfterMs } = failure;
   const headers = new Headers({
     ...requestIdHeaders(failure),
-    "content-type": parsed(message) === undefined ? "text/plain" : "application/json",
+    "content-type": tryParseJson(message) === undefined ? "text/plain" : "application/json",
     "x-should-retry": "false",
   });
   if (retryAfterMs !== undefined) headers.set("retry-after", String(Math.ceil(retryAfterMs / 1000)));
@@ -198,7 +198,7 @@ export function failRun(scope, code, message) {
  * @param {Format} format
  */
 export function errorEventFor({ message, status = 502 }, format) {
-  const found = [parsed(message)].flat()[0]?.error;
+  const found = [tryParseJson(message)].flat()[0]?.error;
   const error = { type: "api_error", code: String(status), message, ...(typeof found === "object" && found) };
   return format === gemini
     ? dataEvent({ error: { ...error, code: status } })

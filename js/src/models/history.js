@@ -1,6 +1,6 @@
 // The conversation for the next request. A node converts it. The host decides what a provider would reject of it.
 import { filesOf, readAhead } from "../conversation/rejected-attachments.js";
-import { flagOf, wrong } from "../options/value-checks.js";
+import { flagOf, optionError } from "../options/value-checks.js";
 import { checkOptions } from "../options/option-names.js";
 import { digest } from "../platform/digest.js";
 import { scopeOf, stepsMember } from "../steps/scope.js";
@@ -34,15 +34,15 @@ export async function historyFor(run, api, options) {
   const scope = scopeOf(run);
   const { maxChars = mostChars, thinking, model } = checkOptions("historyFor", options);
   if (!Object.hasOwn(members, api))
-    throw wrong(
+    throw optionError(
       "the second argument of historyFor",
       '"openai", "responses", "anthropic", "gemini", "openai-agents" or "mastra"',
       api,
     );
   if (!Number.isInteger(maxChars) || maxChars < minChars || maxChars > mostChars)
-    throw wrong("maxChars", `a whole number from ${minChars} to ${mostChars}`, maxChars);
+    throw optionError("maxChars", `a whole number from ${minChars} to ${mostChars}`, maxChars);
   if (model !== undefined && (typeof model !== "string" || model === ""))
-    throw wrong("model", "the name of a model", model);
+    throw optionError("model", "the name of a model", model);
   const withThinking = flagOf("thinking", thinking ?? true) ?? false;
   await scope.ready();
   const steps = /** @type {Steps} */ (/** @type {any} */ (run)[stepsMember]);
@@ -51,7 +51,7 @@ export async function historyFor(run, api, options) {
   const query = { format: api, maxChars, model, resultsHead: end?.runId, resultsAt: end?.at };
   const prompt = await steps.keep(() => asBegun(steps, query, conversation));
   if (prompt.omitted > 0 && prompt.messages.every(({ role }) => role === "system" || role === "developer")) {
-    throw wrong("maxChars", "large enough for the newest message", maxChars);
+    throw optionError("maxChars", "large enough for the newest message", maxChars);
   }
   if (api === "anthropic" && hasThinking(prompt.messages)) {
     if (withThinking && (await isAsSigned(prompt.messages, conversation)))

@@ -1,7 +1,7 @@
 import { markOf } from "../conversation/rejected-attachments.js";
-import { parsed } from "../json.js";
+import { tryParseJson } from "../json.js";
 import { longestTimerMs, pause } from "../platform/timers.js";
-import { abortWith, shared, sharedController } from "../platform/abort-signals.js";
+import { abortWith, sharedSignal, sharedController } from "../platform/abort-signals.js";
 import { withTexts } from "../records/shared-texts.js";
 import { isJob } from "../runtime/async-context.js";
 import { StepFailed, textOf } from "../steps/errors.js";
@@ -103,7 +103,7 @@ export class ModelCall {
 
   /** @returns {Promise<Response>} */
   start() {
-    const unfollow = abortWith(shared(this.#request.signal), this.#unwanted);
+    const unfollow = abortWith(sharedSignal(this.#request.signal), this.#unwanted);
     return new Promise((respond, reject) => {
       this.#respond = respond;
       this.#step()
@@ -305,7 +305,7 @@ export class ModelCall {
     const isNews = answer.background ? answer.background.hasEnded : !this.#request.retrieves;
     const calls = (isNews ? callsIn(this.#request, answer) : []).map((call) => ({
       ...call,
-      args: parsed(call.args),
+      args: tryParseJson(call.args),
       isSilent: this.#isSilent,
     }));
     if (isNews)

@@ -1,10 +1,10 @@
 // A run can end before the tool of a call has run, usually to ask for an approval. A later run then gives that call its
 // result.
 import { asSent, shortIdOf } from "../conversation/call-ids.js";
-import { refuses } from "../conversation/interrupt-options.js";
+import { denies } from "../conversation/interrupt-options.js";
 import { fallback } from "../errors.js";
 import { resultEvent } from "../events.js";
-import { parsed } from "../json.js";
+import { tryParseJson } from "../json.js";
 import { perObject } from "../platform/per-object-cache.js";
 import { workingAgents } from "../runtime/running-agents.js";
 import { StepFailed } from "../steps/errors.js";
@@ -81,7 +81,7 @@ async function readCalls(steps) {
   return open.map((call) => ({
     id: call.id,
     name: call.function?.name,
-    args: parsed(call.function?.arguments),
+    args: tryParseJson(call.function?.arguments),
     question: states.find((state) => asked.some((one) => one.call === call && one.state === state)),
     payloads: asked
       .filter((one) => one.call === call && ["approved", "denied"].includes(one.state))
@@ -120,7 +120,7 @@ export async function unansweredQuestionAbout(steps, id) {
 
 /**
  * Returns the call, the state and this run's payload for each question of the branch.
- * @param {import("../conversation/interrupt-options.js").Asked[]} interrupts
+ * @param {import("../conversation/interrupt-options.js").InterruptEntry[]} interrupts
  * @param {Json[]} answers of this run
  * @param {Json[]} calls the newest first, because a provider can use an id again
  */
@@ -147,7 +147,7 @@ function statesOf(interrupts, answers, calls) {
 function stateOf(status, answer) {
   if (!answer) return status === "pending" || status === "expired" ? status : "closed";
   if (answer.status !== "resolved") return "cancelled";
-  return refuses(answer.payload) ? "denied" : "approved";
+  return denies(answer.payload) ? "denied" : "approved";
 }
 
 /**

@@ -42,7 +42,7 @@
 //   - `history:results`: the log position up to which a history takes results for the calls of earlier runs
 //   - `denial:CALL`: a stored denial
 import { asSent, shortIdOf } from "../conversation/call-ids.js";
-import { canonical, isObject } from "../json.js";
+import { canonicalJson, isObject } from "../json.js";
 import { isUnfinished } from "./background-responses.js";
 import { throwErrorIn, unanswered, understood } from "./failures.js";
 import { objectsIn, sum } from "./wire.js";
@@ -136,7 +136,7 @@ export async function readAnswer(request, response, step, speaker, taken = new S
   const echoed = format.echoes?.filter((name) => (request.body[name] ?? null) !== null && name in body) ?? [];
   if (echoed.length > 0) answer.echoed = echoed;
   setEchoes([body, ...sent.frames.map((frame) => frame.response)], echoed, {});
-  if (!answer.frames || hasNewIds || canonical(sent.frames) === canonical(streamOf(request, answer.frames)))
+  if (!answer.frames || hasNewIds || canonicalJson(sent.frames) === canonicalJson(streamOf(request, answer.frames)))
     return answer;
   return { ...answer, sent: await packed(sent.frames, answer.frames) };
 }

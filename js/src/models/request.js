@@ -1,5 +1,5 @@
 // A call of `fetch`, read as a request to a model.
-import { isObject, parsed } from "../json.js";
+import { isObject, tryParseJson } from "../json.js";
 import { anthropic } from "./anthropic.js";
 import { chat } from "./chat-completions.js";
 import { objectsIn } from "./wire.js";
@@ -66,7 +66,7 @@ export async function readRequest(input, init) {
       ? given
       : await (given === undefined && input.clone ? input.clone() : new Response(given)).arrayBuffer();
   const text = typeof bytes === "string" ? bytes : new TextDecoder().decode(bytes);
-  const body = parsed(text);
+  const body = tryParseJson(text);
   const again = given instanceof Blob || given instanceof URLSearchParams ? init : { ...init, body: bytes };
   if (!isObject(body)) return { init: again };
   if (!format.accepts(body))

@@ -2,7 +2,7 @@
 // result of a tool that is not durable, or that cannot tell which call it answers.
 import { asSent, shortIdOf } from "../conversation/call-ids.js";
 import { resultEvent } from "../events.js";
-import { canonical } from "../json.js";
+import { canonicalJson } from "../json.js";
 import { digest } from "../platform/digest.js";
 import { perObject } from "../platform/per-object-cache.js";
 import { escaped } from "../steps/scope.js";
@@ -46,7 +46,7 @@ export const durableNames = new Set();
  * @param {SentResult[]} results
  */
 export const positionOf = async (results) =>
-  results.length > 0 ? (await digest(canonical([results.length, results.at(-1)?.result]))).slice(0, 8) : undefined;
+  results.length > 0 ? (await digest(canonicalJson([results.length, results.at(-1)?.result]))).slice(0, 8) : undefined;
 
 /**
  * @param {Known[]} calls
@@ -145,7 +145,7 @@ class Pairing {
    * @param {Known} call
    */
   #add(call) {
-    const identity = canonical([call.reply, call.id, call.key]);
+    const identity = canonicalJson([call.reply, call.id, call.key]);
     const known = this.#calls.get(identity) ?? call;
     this.#calls.set(identity, known);
     return known;

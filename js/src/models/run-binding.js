@@ -1,6 +1,6 @@
 // Whose request or tool call this is. A queue begins its next job in the async context of the job that has just ended.
 // If runs share the queue, an answer would go into the conversation of another user. So the program names the run.
-import { wrong } from "../options/value-checks.js";
+import { optionError } from "../options/value-checks.js";
 import { currentMarks, fixedTo, isBound, scopeAt } from "../runtime/async-context.js";
 import { workingAgents } from "../runtime/running-agents.js";
 import { markMember } from "../steps/scope.js";
@@ -27,7 +27,7 @@ const named = new WeakSet();
  */
 export function marksOf(what, owner) {
   if (owner?.[markMember] === undefined)
-    throw wrong(what, "the run that the agent gets, or the step that its function gets", typeof owner);
+    throw optionError(what, "the run that the agent gets, or the step that its function gets", typeof owner);
   return owner[markMember] ? [owner[markMember]] : [];
 }
 
@@ -39,7 +39,7 @@ export function bound(marks, fn) {
 
 /** @type {<F extends (...args: any[]) => any>(fn: F, owner?: unknown) => F} */
 export function bindToRun(fn, owner) {
-  if (typeof fn !== "function") throw wrong("the first argument of bindToRun", "a function", typeof fn);
+  if (typeof fn !== "function") throw optionError("the first argument of bindToRun", "a function", typeof fn);
   if (/Generator/.test(fn.constructor.name))
     throw new TypeError("runlog: bindToRun cannot bind a generator. Bind the function that reads it");
   if (arguments.length > 1 && typeof owner !== "number")

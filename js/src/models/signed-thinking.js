@@ -2,7 +2,7 @@
 // have sent those in another form than the conversation has, for example the error of a tool. Every later run of the
 // thread would then fail. The signature also covers the system prompt and the tools, which a clock or a deploy changes.
 // Only the next request shows those.
-import { canonical } from "../json.js";
+import { canonicalJson } from "../json.js";
 import { digest } from "../platform/digest.js";
 import { perObject } from "../platform/per-object-cache.js";
 import { objectsIn, textIn } from "./wire.js";
@@ -41,7 +41,7 @@ function continued(
   const attachments = objectsIn(content).flatMap((part) => part.source ?? []);
   return digest(
     before +
-      canonical([
+      canonicalJson([
         role,
         type,
         text,
@@ -82,7 +82,7 @@ async function digestOf(scope, { messages, thread }) {
  * @param {Json} request
  */
 const setupOf = ({ system, tools }) =>
-  digest(canonical([textIn(system), objectsIn(tools).map((tool) => ({ ...tool, cache_control: undefined }))]));
+  digest(canonicalJson([textIn(system), objectsIn(tools).map((tool) => ({ ...tool, cache_control: undefined }))]));
 
 /**
  * Returns the digest of the setup that the model gets. A request that continues a thread need not repeat it.

@@ -1,5 +1,5 @@
 // The results of tools in a request, and their form in the conversation.
-import { canonical, isObject, parsed } from "../json.js";
+import { canonicalJson, isObject, tryParseJson } from "../json.js";
 /** @import { Json } from "../types.js" */
 /** @import { Input, Result, SentCall } from "./wire.js" */
 
@@ -16,7 +16,7 @@ import { canonical, isObject, parsed } from "../json.js";
  * @param {{ name: unknown, args: unknown }} call
  */
 export const keyOf = ({ name, args }) =>
-  canonical([name, (typeof args === "string" ? (parsed(args) ?? args) : args) || {}]);
+  canonicalJson([name, (typeof args === "string" ? (tryParseJson(args) ?? args) : args) || {}]);
 
 /**
  * Gives each result of a request its call. Results without ids have the order of their calls.

@@ -1,20 +1,20 @@
 // Finds the option that a programmer has probably meant by a misspelled name.
 
 /** Matches a unit or "id" at the end of a name. */
-const unit =
+const unitSuffix =
   /(?<=[a-z])(?:Ms|MS|Millis|Milliseconds|S|Secs?|Seconds|Minutes|Id|ID|[_-](?:ms|millis|milliseconds|s|secs?|seconds|minutes|id))$/;
 
 /**
  * Makes `thread_id` and `threadID` the same.
  * @param {string} name
  */
-const plain = (name) => name.toLowerCase().replace(/[_-]/g, "");
+const normalize = (name) => name.toLowerCase().replace(/[_-]/g, "");
 
 /**
  * Makes `timeout`, `timeoutMs` and `timeout_seconds` the same, and `thread` and `threadId`.
  * @param {string} name
  */
-export const stem = (name) => plain(name.replace(unit, ""));
+export const stem = (name) => normalize(name.replace(unitSuffix, ""));
 
 /**
  * Returns the one of `names` from which `given` differs only by its style, a unit or a typo.
@@ -22,36 +22,36 @@ export const stem = (name) => plain(name.replace(unit, ""));
  * @param {readonly string[]} names
  */
 export function nearMiss(given, names) {
-  const typed = plain(given);
+  const typed = normalize(given);
   return (
-    names.find((name) => plain(name) === typed) ??
+    names.find((name) => normalize(name) === typed) ??
     names.find((name) => stem(name) === stem(given)) ??
-    names.find((name) => isSlip(1, plain(name), typed) || isSlip(1, stem(name), stem(given))) ??
-    names.find((name) => isSlip(2, plain(name), typed))
+    names.find((name) => isTypo(1, normalize(name), typed) || isTypo(1, stem(name), stem(given))) ??
+    names.find((name) => isTypo(2, normalize(name), typed))
   );
 }
 
 /**
  * Like `isWithin`, but allows only one typo for every four letters, so that the name stays recognizable.
- * @type {(slips: number, name: string, typed: string) => boolean}
+ * @type {(typos: number, name: string, typed: string) => boolean}
  */
-const isSlip = (slips, name, typed) => name.length >= 4 * slips && isWithin(slips, name, typed);
+const isTypo = (typos, name, typed) => name.length >= 4 * typos && isWithin(typos, name, typed);
 
 /**
  * Reports whether two texts are equal after at most so many typos: a letter is missing, added, wrong, or swapped with
  * the next.
- * @param {number} slips
+ * @param {number} typos
  * @param {string} a
  * @param {string} b
  * @returns {boolean}
  */
-function isWithin(slips, a, b) {
+function isWithin(typos, a, b) {
   if (a === b) return true;
-  if (slips === 0 || Math.abs(a.length - b.length) > slips) return false;
+  if (typos === 0 || Math.abs(a.length - b.length) > typos) return false;
   let at = 0;
   while (a[at] === b[at]) at++;
   const matchesAfterSkipping = (/** @type {number} */ inA, /** @type {number} */ inB) =>
-    isWithin(slips - 1, a.slice(at + inA), b.slice(at + inB));
+    isWithin(typos - 1, a.slice(at + inA), b.slice(at + inB));
   const isSwapped = a[at] === b[at + 1] && a[at + 1] === b[at];
   return (
     matchesAfterSkipping(1, 0) || // a letter is missing

@@ -159,12 +159,12 @@ export const optionNames = /** @type {const} */ ({
   historyFor: ["maxChars", "thinking", "model"],
 });
 
-/** @typedef {keyof typeof optionNames} Taker a function with options, or an option with fields */
+/** @typedef {keyof typeof optionNames} OptionsOwner a function with options, or an option with fields */
 
 /**
  * Further names that are no mistakes. The cluster reads those of `ask`, and `connect` gets the second argument of
  * `fetch`.
- * @type {Partial<Record<Taker, string[]>>}
+ * @type {Partial<Record<OptionsOwner, string[]>>}
  */
 const tolerated = { ask: ["grammar"], connect: ["method", "headers", "body", "credentials", "cache", "mode"] };
 
@@ -172,7 +172,7 @@ const tolerated = { ask: ["grammar"], connect: ["method", "headers", "body", "cr
  * What other systems and our other packages call an option. Each key is the advice, which begins with our option. Each
  * value lists the other names. Case and units do not count.
  */
-const foreignNames = {
+const namesElsewhere = {
   key: "idempotencyKey dedupeKey deduplicationKey deduplicationId requestId",
   agent: "name agentName queue queueName taskQueue workflow workflowName",
   "repeat: false": "noRepeat once atMostOnce",
@@ -221,10 +221,10 @@ const invokeMistakes = { "noRepeat: [names of tools]": "repeat", "toolTimeoutMs 
 
 /**
  * The mistakes that are specific to one function: it does the thing in another way, or the name has another meaning
- * there. Keys and values are as in `foreignNames`.
- * @type {Partial<Record<Taker, Record<string, string>>>}
+ * there. Keys and values are as in `namesElsewhere`.
+ * @type {Partial<Record<OptionsOwner, Record<string, string>>>}
  */
-const ownMistakes = {
+const specificMistakes = {
   step: stepMistakes,
   tool: stepMistakes,
   record: { runId: "key idempotencyKey", "ask and serve": "agent startAt delay delayMs" },
@@ -238,19 +238,19 @@ const ownMistakes = {
 /**
  * Throws for an option that was certainly meant as another one, and warns once about other unknown options.
  * @template T
- * @param {Taker} taker
+ * @param {OptionsOwner} owner
  * @param {T} options
  * @returns {NonNullable<T>} `{}` if there are none
  */
-export function checkOptions(taker, options) {
+export function checkOptions(owner, options) {
   if (options === undefined || options === null) return /** @type {any} */ ({});
   if (typeof options !== "object" || Array.isArray(options) || options instanceof AbortSignal) {
-    warnOnce(`the options of ${taker} must be an object with ${listOf(optionNames[taker], "or")}`);
+    warnOnce(`the options of ${owner} must be an object with ${listOf(optionNames[owner], "or")}`);
     return options;
   }
-  refuseMistakes(taker, options);
-  warnOfUnknown(taker, options);
-  warnOfValues(taker, optionNames[taker], options);
+  rejectMistakes(owner, options);
+  warnOfUnknown(owner, options);
+  warnOfValues(owner, optionNames[owner], options);
   return options;
 }
 
@@ -267,71 +267,73 @@ export function warnOfOptions(name, [options], advice = "It ignores them") {
 /**
  * Throws for an option that was certainly meant as another one. It ignores other unknown options, so it also suits
  * functions that pass them on to a framework.
- * @param {Taker} taker
+ * @param {OptionsOwner} owner
  * @param {object} options
  */
-export function refuseMistakes(taker, options) {
-  for (const name of unknownIn(taker, options)) {
-    const advice = adviceFor(taker, name);
+export function rejectMistakes(owner, options) {
+  for (const name of unknownIn(owner, options)) {
+    const advice = adviceFor(owner, name);
     // A program that also gives the right option has passed an object with further fields.
     if (advice && /** @type {any} */ (options)[optionIn(advice)] === undefined)
-      throw new TypeError(`runlog: ${complaint(taker, name)}`);
+      throw new TypeError(`runlog: ${unknownOptionMessage(owner, name)}`);
   }
 }
 
 /**
  * Throws for every unknown option.
- * @param {Taker} taker
+ * @param {OptionsOwner} owner
  * @param {object} options
  */
-export function refuseUnknown(taker, options) {
-  const [name] = unknownIn(taker, options);
-  if (name !== undefined) throw new TypeError(`runlog: ${complaint(taker, name)}`);
+export function rejectUnknown(owner, options) {
+  const [name] = unknownIn(owner, options);
+  if (name !== undefined) throw new TypeError(`runlog: ${unknownOptionMessage(owner, name)}`);
 }
 
 /**
  * Warns about unknown options. It never throws, so it suits functions that are called after an effect.
- * @param {Taker} taker
+ * @param {OptionsOwner} owner
  * @param {object} options
  */
-export function warnOfUnknown(taker, options) {
-  for (const name of unknownIn(taker, options)) warnOnce(complaint(taker, name));
+export function warnOfUnknown(owner, options) {
+  for (const name of unknownIn(owner, options)) warnOnce(unknownOptionMessage(owner, name));
 }
 
 /**
- * @param {Taker} taker
+ * @param {OptionsOwner} owner
  * @param {any} options
  */
-function unknownIn(taker, options) {
-  const names = /** @type {readonly string[]} */ (optionNames[taker]);
+function unknownIn(owner, options) {
+  const names = /** @type {readonly string[]} */ (optionNames[owner]);
   return Object.keys(options).filter(
-    (name) => !names.includes(name) && options[name] !== undefined && !tolerated[taker]?.includes(name),
+    (name) => !names.includes(name) && options[name] !== undefined && !tolerated[owner]?.includes(name),
   );
 }
 
 /**
- * @param {Taker} taker
+ * @param {OptionsOwner} owner
  * @param {string} name
  */
-function complaint(taker, name) {
-  const advice = adviceFor(taker, name);
-  const remedy = advice ? `Use ${advice}` : `It takes only ${listOf(optionNames[taker])}`;
-  return `${taker} has no option ${JSON.stringify(name)}. ${remedy}`;
+function unknownOptionMessage(owner, name) {
+  const advice = adviceFor(owner, name);
+  const remedy = advice ? `Use ${advice}` : `It takes only ${listOf(optionNames[owner])}`;
+  return `${owner} has no option ${JSON.stringify(name)}. ${remedy}`;
 }
 
 /**
  * Returns what to write instead of an unknown option, if that is certain.
- * @param {Taker} taker
+ * @param {OptionsOwner} owner
  * @param {string} name
  */
-function adviceFor(taker, name) {
-  const names = /** @type {readonly string[]} */ (optionNames[taker]);
-  const own = Object.entries(ownMistakes[taker] ?? {}).find(([, wrong]) => wrong.split(" ").includes(name));
-  const foreign = Object.entries(foreignNames).find(
-    ([advice, wrong]) =>
-      names.includes(optionIn(advice)) && wrong.split(" ").some((other) => stem(other) === stem(name)),
+function adviceFor(owner, name) {
+  const names = /** @type {readonly string[]} */ (optionNames[owner]);
+  const specific = Object.entries(specificMistakes[owner] ?? {}).find(([, wrongNames]) =>
+    wrongNames.split(" ").includes(name),
   );
-  return (own ?? foreign)?.[0] ?? nearMiss(name, names);
+  const fromElsewhere = Object.entries(namesElsewhere).find(
+    ([advice, wrongNames]) =>
+      names.includes(optionIn(advice)) && wrongNames.split(" ").some((other) => stem(other) === stem(name)),
+  );
+  return (specific ?? fromElsewhere)?.[0] ?? nearMiss(name, names);
 }
 
 /**

@@ -10,7 +10,7 @@ import { checkOptions } from "./option-names.js";
  */
 export function checkName(option, value) {
   if (value !== undefined && (typeof value !== "string" || value === ""))
-    throw wrong(option, "a string that is not empty", value);
+    throw optionError(option, "a string that is not empty", value);
 }
 
 /**
@@ -19,7 +19,8 @@ export function checkName(option, value) {
  * @param {unknown} value
  */
 export function checkCount(option, value) {
-  if (!Number.isSafeInteger(value) || Number(value) < 1) throw wrong(option, "a whole number that is 1 or more", value);
+  if (!Number.isSafeInteger(value) || Number(value) < 1)
+    throw optionError(option, "a whole number that is 1 or more", value);
 }
 
 /**
@@ -29,7 +30,7 @@ export function checkCount(option, value) {
  */
 export function checkDuration(option, value) {
   if (typeof value !== "number" || !(value >= 0))
-    throw wrong(option, "a number of milliseconds that is 0 or more", value);
+    throw optionError(option, "a number of milliseconds that is 0 or more", value);
 }
 
 /** The longest timeout that the cluster and all packages take: 400 days. */
@@ -43,7 +44,7 @@ const longestTimeoutMs = 400 * 86_400_000;
 export function timeoutOf(option, value) {
   if (value === undefined || value === null) return undefined;
   if (typeof value !== "number" || !(value >= 1 && value <= longestTimeoutMs))
-    throw wrong(option, "a number of milliseconds from 1 to that of 400 days", value);
+    throw optionError(option, "a number of milliseconds from 1 to that of 400 days", value);
   return Math.ceil(value);
 }
 
@@ -55,7 +56,7 @@ export function timeoutOf(option, value) {
 export function retentionOf(value) {
   if (value === Infinity) return -1;
   if (typeof value === "number" && !Number.isFinite(value))
-    throw wrong("retainMs", "a number of milliseconds, or Infinity for ever", value);
+    throw optionError("retainMs", "a number of milliseconds, or Infinity for ever", value);
   return value;
 }
 
@@ -72,7 +73,7 @@ export const timeOfDate = (date) => (date.getTime() < earliestMs ? 0 : date.getT
 /** @param {AskOptions["limit"]} limit */
 export function limitOf(limit) {
   if (limit === undefined) return undefined;
-  if (typeof limit !== "object") throw wrong("limit", "an object with key and max", limit);
+  if (typeof limit !== "object") throw optionError("limit", "an object with key and max", limit);
   checkOptions("limit", limit);
   checkName("limit.key", limit.key ?? null);
   checkCount("limit.max", limit.max);
@@ -85,7 +86,7 @@ export function limitOf(limit) {
  * @param {unknown} value
  */
 export function flagOf(option, value) {
-  if (typeof (value ?? false) !== "boolean") throw wrong(option, "true or false", value);
+  if (typeof (value ?? false) !== "boolean") throw optionError(option, "true or false", value);
   return value ? true : undefined;
 }
 
@@ -95,7 +96,7 @@ export function flagOf(option, value) {
  */
 export function checkTakeover(value) {
   if ((value ?? "replay") !== "replay" && value !== "continue")
-    throw wrong("onTakeover", '"replay" or "continue"', value);
+    throw optionError("onTakeover", '"replay" or "continue"', value);
 }
 
 /**
@@ -104,7 +105,7 @@ export function checkTakeover(value) {
  */
 export function priorityOf(priority) {
   if (!["high", "normal", "low"].includes(priority ?? "normal"))
-    throw wrong("priority", '"high", "normal" or "low"', priority);
+    throw optionError("priority", '"high", "normal" or "low"', priority);
   return priority ?? undefined;
 }
 
@@ -114,10 +115,10 @@ export function priorityOf(priority) {
  * @param {string} expected
  * @param {unknown} value
  */
-export function wrong(option, expected, value) {
-  const shown =
+export function optionError(option, expected, value) {
+  const text =
     typeof value === "string" || Array.isArray(value) || value?.constructor === Object
       ? JSON.stringify(value)
       : String(value);
-  return new TypeError(`runlog: ${option} must be ${expected}, not ${shown}`);
+  return new TypeError(`runlog: ${option} must be ${expected}, not ${text}`);
 }

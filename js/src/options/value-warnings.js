@@ -3,7 +3,7 @@
 import { warnOnce } from "../warnings.js";
 
 /** @type {(value: any) => boolean} */
-const hasMembers = (value) => typeof value === "object" && !(Symbol.iterator in value) && !(value instanceof Date);
+const isPlainObject = (value) => typeof value === "object" && !(Symbol.iterator in value) && !(value instanceof Date);
 
 /**
  * For a pattern of names: what such an option must be, and the test for that. The first row that matches counts.
@@ -23,21 +23,21 @@ const kinds = [
     (value) => typeof value === "string",
   ],
   [/^(?:fetch|onRetry|onEnd|onError|onQueue)$/, "a function", (value) => typeof value === "function"],
-  [/^(?:input|metadata)$/, "a plain object", hasMembers],
-  [/^headers$/, "a plain object or a function", (value) => hasMembers(value) || typeof value === "function"],
+  [/^(?:input|metadata)$/, "a plain object", isPlainObject],
+  [/^headers$/, "a plain object or a function", (value) => isPlainObject(value) || typeof value === "function"],
   [/^access$/, "a string or a function", (value) => typeof value === "string" || typeof value === "function"],
 ];
 
 /**
  * Warns about the options whose values have the wrong type. `null` means absent.
- * @param {string} taker the function that gets the options
+ * @param {string} owner the function that gets the options
  * @param {readonly string[]} names the options that it has
  * @param {Record<string, any>} options
  */
-export function warnOfValues(taker, names, options) {
+export function warnOfValues(owner, names, options) {
   for (const name of names) {
     if (options[name] === undefined || options[name] === null) continue;
     const [, expected, fits] = kinds.find(([pattern]) => pattern.test(name)) ?? [];
-    if (fits && !fits(options[name])) warnOnce(`the option ${name} of ${taker} must be ${expected}`);
+    if (fits && !fits(options[name])) warnOnce(`the option ${name} of ${owner} must be ${expected}`);
   }
 }

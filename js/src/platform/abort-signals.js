@@ -58,5 +58,5 @@ const followerOf = perObject(childController);
  * @param {Signal} signal
  * @returns {Signal}
  */
-export const shared = (signal) =>
+export const sharedSignal = (signal) =>
   !signal || signal.aborted ? signal : /** @type {Signal} */ (followerOf(signal).signal);

@@ -6,7 +6,7 @@ import { hexOf } from "./hex.js";
 export const hasSecureRandom = () => typeof globalThis.crypto?.getRandomValues === "function";
 
 /** The number of weak ids so far. */
-let drawn = 0;
+let weakIdCount = 0;
 
 /**
  * Returns bytes from `Math.random`. They include the time and a counter, because two starts of an app can have the same
@@ -17,7 +17,7 @@ function weakBytes(length) {
   const bytes = Uint8Array.from({ length }, () => Math.random() * 256);
   const view = new DataView(bytes.buffer);
   view.setUint32(0, view.getUint32(0) ^ Date.now());
-  view.setUint16(4, drawn++);
+  view.setUint16(4, weakIdCount++);
   return bytes;
 }
 

@@ -10,7 +10,7 @@ const spanKey = Symbol.for("OpenTelemetry Context Key SPAN");
 const contextManager = () => /** @type {any} */ (globalThis)[apiKey]?.context;
 
 /** A valid W3C `traceparent`. The groups are the trace id and the flags. */
-const form = /^00-(?!0{32})([0-9a-f]{32})-(?!0{16})[0-9a-f]{16}-([0-9a-f]{2})$/;
+const traceparentPattern = /^00-(?!0{32})([0-9a-f]{32})-(?!0{16})[0-9a-f]{16}-([0-9a-f]{2})$/;
 
 /**
  * Returns the header with the program's active span, unless the program has set that header itself.
@@ -21,7 +21,7 @@ export function traceHeader(given) {
   const span = contextManager()?.active().getValue(spanKey)?.spanContext();
   if (!span || Object.keys(given ?? {}).some((name) => name.toLowerCase() === "traceparent")) return undefined;
   const traceparent = `00-${span.traceId}-${span.spanId}-0${span.traceFlags & 1}`;
-  return form.test(traceparent) ? { traceparent } : undefined;
+  return traceparentPattern.test(traceparent) ? { traceparent } : undefined;
 }
 
 /** Computes the ids of the spans that the cluster will export for a run, and runs the program's code inside them. */
@@ -36,7 +36,7 @@ export class Spans {
    * The number of this host's attempts, by step.
    * @type {Map<string, number>}
    */
-  #begun = new Map();
+  #attemptCounts = new Map();
 
   /** @param {{ runId: string, epoch: number }} run */
   constructor(run) {
@@ -51,7 +51,7 @@ export class Spans {
   around(agent) {
     if (!contextManager()) return agent;
     return (run) => {
-      const [, traceId, flags] = form.exec(run.metadata?.["runlog.traceparent"]) ?? [];
+      const [, traceId, flags] = traceparentPattern.exec(run.metadata?.["runlog.traceparent"]) ?? [];
       if (!traceId) return agent(run);
       this.#trace = { traceId, traceFlags: parseInt(flags, 16) & 1 };
       const result = this.#inside(this.#run.runId, () => agent(run));
@@ -73,8 +73,8 @@ export class Spans {
    */
   inAttempt(step, work) {
     if (!this.#trace) return work();
-    const number = (this.#begun.get(step) ?? 0) + 1;
-    this.#begun.set(step, number);
+    const number = (this.#attemptCounts.get(step) ?? 0) + 1;
+    this.#attemptCounts.set(step, number);
     const spanName = [number, this.#run.epoch, step, this.#run.runId].join("\0");
     return this.#inside(spanName, work);
   }

@@ -7,7 +7,7 @@ import { Earlier } from "./unfinished-steps.js";
 import { sums } from "./terminal-event.js";
 import { Past, takeEvents } from "./step-history.js";
 import { retriedRecords } from "./retried-steps.js";
-/** @import { Finished, Hold, Json, Kind, Nodes, Thread, Usage } from "../types.js" */
+/** @import { Finished, HeldRun, Json, Kind, Nodes, Thread, Usage } from "../types.js" */
 
 /**
  * Whether a node refuses step records because it, or another member, has an older version.
@@ -24,7 +24,7 @@ const rowOf = ({ offset, epoch, time, event }) => [offset, epoch, time, event.ev
 /** Reads what the earlier hosts of a run have left in the log. */
 export class Journal {
   #nodes;
-  #hold;
+  #heldRun;
   /**
    * The records that refer to events before them, by the offsets of these.
    * @type {Map<number, Finished>}
@@ -85,17 +85,17 @@ export class Journal {
 
   /**
    * @param {Nodes} nodes
-   * @param {Hold} hold
+   * @param {HeldRun} heldRun
    * @param {boolean} answers as far as the caller knows the input of the run
    * @param {boolean} [again] this host has stored records since it got the run
    */
-  constructor(nodes, hold, answers, again) {
+  constructor(nodes, heldRun, answers, again) {
     this.#nodes = nodes;
-    this.#hold = hold;
+    this.#heldRun = heldRun;
     /** Whether the run answers a question. */
     this.answers = answers;
-    this.#knowsInput = hold.served || !hold.takenOver;
-    if (!again && hold.claim?.blank) this.known = this.#complete = true;
+    this.#knowsInput = heldRun.served || !heldRun.takenOver;
+    if (!again && heldRun.claim?.blank) this.known = this.#complete = true;
   }
 
   /** Whether the run answers a question, or has an input that this host does not know. */
@@ -105,7 +105,7 @@ export class Journal {
 
   /** The number of takeovers in a row without a finished step. */
   get takeovers() {
-    return this.#hold.leases - this.#excused;
+    return this.#heldRun.leases - this.#excused;
   }
 
   /** @param {Usage[] | undefined} usage */
@@ -132,9 +132,9 @@ export class Journal {
       this.#complete ||= await this.#isFirstAnswer();
       if (this.#complete) break;
       this.#nodes.next(); // that node has an older version, and does not know the steps of earlier runs
-      await pause(Math.min(50 * tries, 2000), this.#hold.signal);
+      await pause(Math.min(50 * tries, 2000), this.#heldRun.signal);
     }
-    const withdrawals = this.#hold.tail > 1 || this.earlier.finishedTools.length > 0 ? await this.#readEvents() : [];
+    const withdrawals = this.#heldRun.tail > 1 || this.earlier.finishedTools.length > 0 ? await this.#readEvents() : [];
     const isOwed = (/** @type {Json} */ { toolCallId }) =>
       !this.results.has(toolCallId) && !this.#retriedResults.has(toolCallId);
     return [...withdrawals, ...this.earlier.results.map(({ event }) => event).filter(isOwed)];
@@ -142,14 +142,14 @@ export class Journal {
 
   /** Returns the past with all that this host has stored since it began. */
   async readAgain() {
-    const journal = new Journal(this.#nodes, this.#hold, false, true);
+    const journal = new Journal(this.#nodes, this.#heldRun, false, true);
     await journal.read();
     return journal.past;
   }
 
   /** Reports whether the run directly follows the run whose questions it answers. */
   async #isFirstAnswer() {
-    const { runId, threadId, signal } = this.#hold;
+    const { runId, threadId, signal } = this.#heldRun;
     /** @type {Thread} */
     const { runs, interrupts } = await this.#nodes.json(
       threadPath(threadId, "?messages=false&limit=2&consistency=linearizable"),
@@ -162,7 +162,7 @@ export class Journal {
 
   /** @param {(failure: import("../errors.js").RunlogError) => boolean} repeat */
   async #readRecords(repeat) {
-    const { runId, signal, tail, test } = this.#hold;
+    const { runId, signal, tail, test } = this.#heldRun;
     const joined = !test?.onlyReads; // `tail` can lie between a begin and its outcome
     const pages = [];
     do {
@@ -204,7 +204,7 @@ export class Journal {
     const joined = row.length > 4;
     const time = joined ? row[2] - row[4] : row[2];
     // The run's host goes on, and the events are read up to `tail`.
-    if (this.#hold.test?.onlyReads && offset >= this.#hold.tail) return;
+    if (this.#heldRun.test?.onlyReads && offset >= this.#heldRun.tail) return;
     this.addUsage(record.usage);
     if (record.told && typeof record.instructions === "string") this.told.add(record.digest);
     if (record.shown) this.shown.add(record.shown);
@@ -221,7 +221,7 @@ export class Journal {
   }
 
   async #readEvents() {
-    const { runId, signal, tail } = this.#hold;
+    const { runId, signal, tail } = this.#heldRun;
     /** @type {Map<string, ReturnType<typeof withdrawal>>} */
     const open = new Map();
     for (let from = 0; from < tail;) {

@@ -1,7 +1,7 @@
 // The append that ends a step: the record, and the events that show it.
 import { interruptedResult, resultEvent, stepRecord } from "../events.js";
 import { isRefusedEvent } from "../lease/held-run.js";
-import { write } from "../lease/event-batches.js";
+import { serializeEvent } from "../lease/event-batches.js";
 import { stackOf, textOf } from "../steps/errors.js";
 import { decode, encode, typesKey } from "../value-codec.js";
 import { errorOf, stepFailureOf } from "./failures.js";
@@ -29,7 +29,7 @@ export async function storeValue(outbox, { name, call, recall, exact, notes, con
     const { json, types } = encode(value, exact, `the result of the step ${name}`);
     const emitted = (recall && attempt.emitted) || undefined;
     const record = { step: name, value: JSON.parse(json), types, emitted, notes, context, ...attempt.cost };
-    await outbox.store(() => [...attempt.kept(), write(stepRecord(record))]);
+    await outbox.store(() => [...attempt.kept(), serializeEvent(stepRecord(record))]);
     return decode(record.value, types);
   }
   const result = resultEvent(call.id, value, call.metadata?.(value), exact);
@@ -37,7 +37,7 @@ export async function storeValue(outbox, { name, call, recall, exact, notes, con
   await outbox.store(() => [
     ...attempt.kept(),
     ...withEdit(call, result),
-    write(stepRecord({ step: name, result: isText ? "text" : "json", notes, context, ...attempt.cost })),
+    serializeEvent(stepRecord({ step: name, result: isText ? "text" : "json", notes, context, ...attempt.cost })),
   ]);
   return isText ? value : decode(JSON.parse(result.content), result.metadata?.[typesKey]);
 }
@@ -47,7 +47,7 @@ export async function storeValue(outbox, { name, call, recall, exact, notes, con
  * @param {Call} call
  * @param {object} result
  */
-const withEdit = ({ edit = [] }, result) => [...edit, result].map((event) => write(event));
+const withEdit = ({ edit = [] }, result) => [...edit, result].map((event) => serializeEvent(event));
 
 /**
  * Stores the failure of a step.
@@ -73,7 +73,9 @@ export function storeError(outbox, { name, call, notes, context }, attempt, erro
 export function storeRetry(outbox, attempt, { name, until, clock, error }) {
   return outbox.store(() => [
     ...attempt.withdrawn(),
-    write(stepRecord({ retry: name, until, clock, error: textOf(error), stack: stackOf(error), ...attempt.cost })),
+    serializeEvent(
+      stepRecord({ retry: name, until, clock, error: textOf(error), stack: stackOf(error), ...attempt.cost }),
+    ),
   ]);
 }
 
@@ -102,7 +104,7 @@ export function storeInterruption(outbox, { name, call, notes, context }, attemp
 export async function storeCutOff(outbox, attempt) {
   await outbox.drained();
   const { usage } = attempt.cost;
-  const events = [...attempt.withdrawn(), ...(usage ? [write(stepRecord({ usage }))] : [])];
+  const events = [...attempt.withdrawn(), ...(usage ? [serializeEvent(stepRecord({ usage }))] : [])];
   if (events.length > 0) await outbox.store(() => events);
 }
 
@@ -125,7 +127,7 @@ export async function storeCopy(outbox, begin, { step, value, types, error, caus
     interrupted,
     notes: notes?.filter(({ usage }) => !usage),
   };
-  const events = [outbox.beginEvent(step, begin), write(stepRecord(record))];
+  const events = [outbox.beginEvent(step, begin), serializeEvent(stepRecord(record))];
   await outbox.store(() => events);
   return record;
 }
@@ -139,7 +141,7 @@ export async function storeCopy(outbox, begin, { step, value, types, error, caus
  */
 async function storeFailure(outbox, record, result, attempt) {
   try {
-    await outbox.store(() => [...(attempt?.withdrawn() ?? []), ...(result ?? []), write(stepRecord(record))]);
+    await outbox.store(() => [...(attempt?.withdrawn() ?? []), ...(result ?? []), serializeEvent(stepRecord(record))]);
     return record;
   } catch (error) {
     if (!result || !isRefusedEvent(error)) throw error;

@@ -2,7 +2,7 @@
 // them.
 import { runPath } from "../cluster/nodes.js";
 import { warnOnce } from "../warnings.js";
-/** @import { Hold, Nodes, Note, Task } from "../types.js" */
+/** @import { HeldRun, Nodes, Note, Task } from "../types.js" */
 
 /** @type {((callback: () => void) => void) | undefined} */
 const nextTick =
@@ -65,19 +65,19 @@ export class SharedNames {
  * Warns if a question names a call that the conversation lacks. It reads that only for a call that the run has not
  * made.
  * @param {Nodes} nodes
- * @param {Hold} hold
+ * @param {HeldRun} heldRun
  * @param {Note[]} notes
  * @param {Set<string>} made
  */
-export async function checkQuestions(nodes, hold, notes, made) {
+export async function checkQuestions(nodes, heldRun, notes, made) {
   const doubtful = notes.flatMap(({ interrupt }) =>
     interrupt?.toolCallId && !made.has(String(interrupt.toolCallId)) ? [interrupt] : [],
   );
   if (doubtful.length === 0) return;
-  const path = runPath(hold.runId, "/transcript?scope=branch&consistency=linearizable");
+  const path = runPath(heldRun.runId, "/transcript?scope=branch&consistency=linearizable");
   /** @type {{ messages: Array<{ toolCalls?: Array<{ id: string }> }> } | undefined} */
   // A warning is not worth a failure.
-  const branch = await nodes.json(path, { signal: hold.signal, patienceMs: 0 }).catch(() => undefined);
+  const branch = await nodes.json(path, { signal: heldRun.signal, patienceMs: 0 }).catch(() => undefined);
   const question =
     branch &&
     doubtful.find(

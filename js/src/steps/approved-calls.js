@@ -4,11 +4,11 @@ import { callIn, resolutionOf } from "../cluster/interrupt-calls.js";
 import { hasTrustedEdits } from "../cluster/trusted-edits.js";
 import { readThread } from "../cluster/history.js";
 import { runPath } from "../cluster/nodes.js";
-import { approves, outdatedApproval, refuses } from "../conversation/interrupt-options.js";
+import { approves, outdatedApproval, denies } from "../conversation/interrupt-options.js";
 import { RunlogError, hasCode } from "../errors.js";
-import { canonical, parsed } from "../json.js";
+import { canonicalJson, tryParseJson } from "../json.js";
 import { warnOnce } from "../warnings.js";
-/** @import { History, Hold, Json, Nodes } from "../types.js" */
+/** @import { History, HeldRun, Json, Nodes } from "../types.js" */
 
 /**
  * @typedef {Object} ApprovedCall a call that the run has approved, and whose tool has no result yet
@@ -25,12 +25,12 @@ import { warnOnce } from "../warnings.js";
  * Returns the value of a call's arguments, or their text if that is not JSON.
  * @param {string} args
  */
-export const inputIn = (args) => parsed(args || "{}") ?? args;
+export const inputIn = (args) => tryParseJson(args || "{}") ?? args;
 
 /** Knows the approved calls that a run must execute. An agent can have several loops, so only its end can tell. */
 export class ApprovedCalls {
   #nodes;
-  #hold;
+  #heldRun;
   #path;
   /**
    * By their ids.
@@ -45,12 +45,12 @@ export class ApprovedCalls {
 
   /**
    * @param {Nodes} nodes
-   * @param {Hold} hold
+   * @param {HeldRun} heldRun
    * @param {AbortController} path fails the run
    */
-  constructor(nodes, hold, path) {
+  constructor(nodes, heldRun, path) {
     this.#nodes = nodes;
-    this.#hold = hold;
+    this.#heldRun = heldRun;
     this.#path = path;
   }
 
@@ -69,12 +69,12 @@ export class ApprovedCalls {
           status === "resolved" && isYes(payload) && !known.some((asked) => asked.interruptId === interruptId),
       );
     const deleted =
-      lackedBy(interrupts) && lackedBy((await readThread(this.#nodes, this.#hold.threadId, this.#init)).interrupts);
+      lackedBy(interrupts) && lackedBy((await readThread(this.#nodes, this.#heldRun.threadId, this.#init)).interrupts);
     if (deleted) throw this.#fail(outdatedApproval(deleted.interruptId));
     return interrupts.flatMap((asked) => {
       const { interrupt, toolCall } = asked;
       const { payload } = resolutionOf(asked, run) ?? {};
-      if (!toolCall || !isRequest(interrupt) || refuses(payload)) return [];
+      if (!toolCall || !isRequest(interrupt) || denies(payload)) return [];
       const call = callIn(messages, interrupt.toolCallId);
       const id = call?.id ?? interrupt.toolCallId;
       const result = messages.findLast(({ toolCallId }) => toolCallId === id);
@@ -128,7 +128,7 @@ export class ApprovedCalls {
 
   /** Reports whether a credential with `write` has sent the edits of the run by itself. */
   hasTrustedEdits() {
-    return hasTrustedEdits(this.#nodes, this.#hold);
+    return hasTrustedEdits(this.#nodes, this.#heldRun);
   }
 
   /**
@@ -151,7 +151,7 @@ export class ApprovedCalls {
     const inputs = [...known.map((one) => inputIn(one.arguments)), ...forms];
     if (
       known.some((one) => one.name === name) &&
-      inputs.some((one) => one !== undefined && canonical(one) === canonical(input))
+      inputs.some((one) => one !== undefined && canonicalJson(one) === canonicalJson(input))
     )
       return;
     const advice = `Leave the call as it is, and change its input in the tool. Then approve the interrupt ${call.interrupt.id} again, or cancel it.`;
@@ -167,7 +167,7 @@ export class ApprovedCalls {
     if (left.length === 0) return;
     /** @type {History} */
     const { messages } = await this.#nodes.json(
-      runPath(this.#hold.runId, "/transcript?scope=branch&consistency=linearizable"),
+      runPath(this.#heldRun.runId, "/transcript?scope=branch&consistency=linearizable"),
       this.#init,
     );
     for (const { id, name, interrupt, isClosed } of left) {
@@ -188,6 +188,6 @@ export class ApprovedCalls {
   }
 
   get #init() {
-    return { signal: this.#hold.signal, patienceMs: Infinity };
+    return { signal: this.#heldRun.signal, patienceMs: Infinity };
   }
 }

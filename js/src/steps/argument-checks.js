@@ -1,9 +1,9 @@
 // Checks of what an agent passes to its steps.
 import { agentOf, isDeclared } from "../client/typed-agent.js";
 import { isObject } from "../json.js";
-import { checkCount, checkDuration, checkName, limitOf, timeoutOf, wrong } from "../options/value-checks.js";
-import { checkOptions, listOf, refuseUnknown, warnOfOptions, warnOfUnknown } from "../options/option-names.js";
-import { shared } from "../platform/abort-signals.js";
+import { checkCount, checkDuration, checkName, limitOf, timeoutOf, optionError } from "../options/value-checks.js";
+import { checkOptions, listOf, rejectUnknown, warnOfOptions, warnOfUnknown } from "../options/option-names.js";
+import { sharedSignal } from "../platform/abort-signals.js";
 import { plainJson } from "../value-codec.js";
 /** @import { Attempt, Clock, Json, StepOptions, Usage } from "../types.js" */
 /** @import { Awaited } from "./wait-steps.js" */
@@ -51,7 +51,8 @@ export function stepOptionsOf(method, options) {
   const timeoutMs = timeoutOf("timeoutMs", options?.timeoutMs);
   if ((options?.retry ?? undefined) === undefined) return { repeat, timeoutMs };
   const { attempts, delayMs, when } = optionsOf("the retry of a step", "retry", options?.retry);
-  if ((when ?? undefined) !== undefined && typeof when !== "function") throw wrong("retry.when", "a function", when);
+  if ((when ?? undefined) !== undefined && typeof when !== "function")
+    throw optionError("retry.when", "a function", when);
   if (attempts !== Infinity) checkCount("retry.attempts", attempts);
   return { repeat, timeoutMs, retry: { attempts, when, delayMs: durationOf("retry.delayMs", delayMs ?? 1000) } };
 }
@@ -66,7 +67,7 @@ export function sleepOf(time, clock, extra) {
   warnOfOptions("sleep", extra, "Its time is in milliseconds, and a race ends it early");
   if (typeof time === "number") return { until: clock.after(timeLeftOf("the duration of sleep", time)) };
   if (!(time instanceof Date) || Number.isNaN(time.getTime()))
-    throw wrong("the second argument of sleep", "a number of milliseconds or a Date", time);
+    throw optionError("the second argument of sleep", "a number of milliseconds or a Date", time);
   return { until: Math.max(clock.fromWall(time.getTime()), 0) };
 }
 
@@ -78,8 +79,8 @@ export function sleepOf(time, clock, extra) {
 export function inboxOf(options, clock) {
   const given = optionsOf("inbox", "the second argument of inbox", options ?? {});
   if (given.signal && typeof given.signal.addEventListener !== "function")
-    throw wrong("signal", "an AbortSignal", given.signal);
-  const signal = shared(given.signal || undefined);
+    throw optionError("signal", "an AbortSignal", given.signal);
+  const signal = sharedSignal(given.signal || undefined);
   const waitMs = given.waitMs ?? (signal ? Infinity : 0);
   if (waitMs === Infinity) return { inbox: true, signal, until: waitMs };
   const ms = timeLeftOf("waitMs", waitMs);
@@ -108,7 +109,7 @@ export function deferOf(input, options) {
   const { on: given, ...others } = optionsOf("defer", "the third argument of defer", options ?? {});
   const on = given ?? undefined;
   const isList = Array.isArray(on) && on.length > 0 && on.every((status) => endStatuses.includes(status));
-  if (on !== undefined && !isList) throw wrong("on", `a list with one or more of ${listOf(endStatuses)}`, on);
+  if (on !== undefined && !isList) throw optionError("on", `a list with one or more of ${listOf(endStatuses)}`, on);
   return { call: { ...childOf("defer", input, others), defer: { on: on && [...new Set(on)] } } };
 }
 
@@ -134,14 +135,14 @@ function childOf(method, input, { agent, limit, metadata }) {
 
 /**
  * Refuses unknown options. Otherwise `{ wait: 5000 }` would not wait, and nobody would learn why.
- * @param {import("../options/option-names.js").Taker} taker
+ * @param {import("../options/option-names.js").OptionsOwner} taker
  * @param {string} what
  * @param {unknown} value
  */
 function optionsOf(taker, what, value) {
-  if (value instanceof Date) throw wrong(what, "an object with options", value);
+  if (value instanceof Date) throw optionError(what, "an object with options", value);
   const options = objectOf(what, value);
-  refuseUnknown(taker, options);
+  rejectUnknown(taker, options);
   return options;
 }
 
@@ -151,7 +152,7 @@ function optionsOf(taker, what, value) {
  * @returns {Json}
  */
 function objectOf(what, value) {
-  if (!isObject(value)) throw wrong(what, "an object", value);
+  if (!isObject(value)) throw optionError(what, "an object", value);
   return value;
 }
 
@@ -168,7 +169,7 @@ const timeLeftOf = (what, ms) => (typeof ms === "number" && ms < 0 ? 0 : duratio
  */
 function durationOf(what, ms) {
   checkDuration(what, ms);
-  if (ms >= longestMs) throw wrong(what, "a finite number of milliseconds from now, and no time since 1970", ms);
+  if (ms >= longestMs) throw optionError(what, "a finite number of milliseconds from now, and no time since 1970", ms);
   return ms;
 }
 
@@ -178,12 +179,12 @@ function durationOf(what, ms) {
  * @returns {Usage}
  */
 export function usageOf(usage) {
-  if (!isObject(usage)) throw wrong("the argument of usage", "an object with model and inputTokens", usage);
+  if (!isObject(usage)) throw optionError("the argument of usage", "an object with model and inputTokens", usage);
   const given = Object.entries(usage).filter(([, value]) => value !== undefined && value !== null);
   for (const [name, value] of given) {
     if (name === "provider" || name === "model") checkName(`usage.${name}`, value);
     else if (!Number.isSafeInteger(value) || value < 0)
-      throw wrong(`usage.${name}`, "a whole number that is 0 or more", value);
+      throw optionError(`usage.${name}`, "a whole number that is 0 or more", value);
   }
   warnOfUnknown("usage", usage); // the model has answered, so an error would lose its answer
   return Object.fromEntries(given);
@@ -200,6 +201,6 @@ export function expiryOf(expiresAt) {
   if (expiresAt === undefined || expiresAt === null) return undefined;
   const date = typeof expiresAt === "string" && !misreadDate.test(expiresAt) ? new Date(expiresAt) : expiresAt;
   if (!(date instanceof Date) || Number.isNaN(date.getTime()))
-    throw wrong("expiresAt", "a Date, or a time in ISO 8601", expiresAt);
+    throw optionError("expiresAt", "a Date, or a time in ISO 8601", expiresAt);
   return date.toISOString();
 }

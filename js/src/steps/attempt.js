@@ -1,5 +1,5 @@
 import { callEvents, isStepRecord, stepRecord, withdrawal } from "../events.js";
-import { write } from "../lease/event-batches.js";
+import { serializeEvent } from "../lease/event-batches.js";
 import { digest } from "../platform/digest.js";
 import { sums } from "../records/terminal-event.js";
 import { needsSharing, withReferences } from "../records/shared-texts.js";
@@ -96,7 +96,7 @@ export class Attempt {
         role: kind === "TEXT" ? "assistant" : "reasoning",
         metadata,
       };
-      this.#outbox.stream({ event: write(start), speaker: this, onStored: () => (message.stored = true) });
+      this.#outbox.stream({ event: serializeEvent(start), speaker: this, onStored: () => (message.stored = true) });
     }
     if (delta !== "")
       this.#outbox.say(this, {
@@ -113,7 +113,7 @@ export class Attempt {
   #progress(name, value = null) {
     if (typeof name !== "string") throw new TypeError(`the name of progress must be a string, not ${typeof name}`);
     // A refusal must not fail the step.
-    if (!this.#over) this.#outbox.join(write({ type: "CUSTOM", name, value })).catch(() => {});
+    if (!this.#over) this.#outbox.join(serializeEvent({ type: "CUSTOM", name, value })).catch(() => {});
   }
 
   /**
@@ -124,7 +124,7 @@ export class Attempt {
     const told = toldIn(request);
     const sum = await digest(JSON.stringify(told));
     if (this.#over) return;
-    const event = write(stepRecord({ told: this.#name, digest: sum, ...(!this.#told.has(sum) && told) }));
+    const event = serializeEvent(stepRecord({ told: this.#name, digest: sum, ...(!this.#told.has(sum) && told) }));
     this.#told.add(sum);
     this.#outbox.stream({ event, speaker: {} }); // a refusal must not fail the step
   }
@@ -146,7 +146,7 @@ export class Attempt {
   emit(...events) {
     if (events.some(isStepRecord)) throw new TypeError("emit: a step cannot emit a step record");
     if (this.#over) return;
-    this.#events.push(...events.map(write));
+    this.#events.push(...events.map(serializeEvent));
     for (const { type, toolCallId } of events) if (type === "TOOL_CALL_START") this.#calls.add(toolCallId);
   }
 
@@ -187,7 +187,7 @@ export class Attempt {
 
   #ends() {
     return [...this.#messages].flatMap(([messageId, { kind, metadata, isEnded }]) =>
-      isEnded ? [] : write({ type: `${kind}_MESSAGE_END`, messageId, metadata }),
+      isEnded ? [] : serializeEvent({ type: `${kind}_MESSAGE_END`, messageId, metadata }),
     );
   }
 
@@ -195,6 +195,6 @@ export class Attempt {
   withdrawn() {
     return [...this.#messages]
       .filter(([, { stored }]) => stored)
-      .map(([messageId, { kind }]) => write(withdrawal(kind, messageId)));
+      .map(([messageId, { kind }]) => serializeEvent(withdrawal(kind, messageId)));
   }
 }

@@ -13,14 +13,14 @@ const maxChars = 250_000;
 
 /** Creates the children of a run. Calls that begin together share a request. */
 export class Calls {
-  #hold;
+  #heldRun;
   /** @type {Unsent[]} */
   #unsent = [];
   #sending = false;
 
-  /** @param {import("../lease/held-run.js").Hold} hold */
-  constructor(hold) {
-    this.#hold = hold;
+  /** @param {import("../lease/held-run.js").HeldRun} heldRun */
+  constructor(heldRun) {
+    this.#heldRun = heldRun;
   }
 
   /**
@@ -45,10 +45,10 @@ export class Calls {
       const batch = this.#unsent.splice(0, end < 0 ? maxCalls : Math.max(end, 1));
       try {
         const lookUp = lookUpCalls(
-          (init) => this.#hold.request("/calls", init),
+          (init) => this.#heldRun.request("/calls", init),
           batch.map(({ key }) => key),
         );
-        const { calls } = await this.#hold.request("/calls", {
+        const { calls } = await this.#heldRun.request("/calls", {
           body: `{"calls":[${batch.map(({ json }) => json).join(",")}]}`,
           lookUp,
         });

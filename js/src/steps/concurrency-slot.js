@@ -6,23 +6,23 @@ import { pause } from "../platform/timers.js";
  * waits for children, because these may need them.
  */
 export class Place {
-  #hold;
+  #heldRun;
   #left = false;
   /** @type {Promise<void>} */
   #last = Promise.resolve();
 
-  /** @param {import("../lease/held-run.js").Hold} hold */
-  constructor(hold) {
-    this.#hold = hold;
+  /** @param {import("../lease/held-run.js").HeldRun} heldRun */
+  constructor(heldRun) {
+    this.#heldRun = heldRun;
   }
 
   leave() {
-    const { claim } = this.#hold;
+    const { claim } = this.#heldRun;
     if (this.#left || !claim) return;
     this.#left = true;
     this.#inOrder(async () => {
       claim.seat.leave();
-      if (claim.limited) await this.#hold.request("/place", { method: "DELETE" });
+      if (claim.limited) await this.#heldRun.request("/place", { method: "DELETE" });
     });
   }
 
@@ -31,7 +31,7 @@ export class Place {
    * host before it can end.
    */
   take() {
-    const { claim, signal } = this.#hold;
+    const { claim, signal } = this.#heldRun;
     if (!this.#left || !claim) return this.#last;
     this.#left = false;
     return this.#inOrder(async () => {
@@ -42,11 +42,11 @@ export class Place {
   }
 
   #takeInLimit() {
-    return this.#hold.request("/place").then(() => true, fallback(false, "not_ready"));
+    return this.#heldRun.request("/place").then(() => true, fallback(false, "not_ready"));
   }
 
   /** @param {() => Promise<void>} change */
   #inOrder(change) {
-    return (this.#last = this.#last.then(change).catch((error) => this.#hold.stop(error)));
+    return (this.#last = this.#last.then(change).catch((error) => this.#heldRun.stop(error)));
   }
 }

@@ -1,12 +1,12 @@
 import { onAbort } from "../platform/abort-signals.js";
-/** @import { Hold, Task } from "../types.js" */
+/** @import { HeldRun, Task } from "../types.js" */
 
 /**
  * Decides whether a step may begin. During a drain, only a step that a running step waits for may. When the agent
  * has called another one, the run is given up as soon as no step runs.
  */
 export class Admission {
-  #hold;
+  #heldRun;
   #activity;
   #draining;
   /**
@@ -21,12 +21,12 @@ export class Admission {
   #refusal;
 
   /**
-   * @param {Hold} hold
+   * @param {HeldRun} heldRun
    * @param {import("./open-steps.js").Activity} activity
    * @param {AbortSignal} draining
    */
-  constructor(hold, activity, draining) {
-    this.#hold = hold;
+  constructor(heldRun, activity, draining) {
+    this.#heldRun = heldRun;
     this.#activity = activity;
     this.#draining = draining;
   }
@@ -39,7 +39,7 @@ export class Admission {
    */
   async admit(task, work) {
     if (this.#draining.aborted && !this.#isAwaited(task)) {
-      const { signal } = this.#hold;
+      const { signal } = this.#heldRun;
       signal.throwIfAborted();
       this.#activity.refuse(task);
       return (this.#refusal ??= new Promise((_, reject) => onAbort(signal, reject)));

@@ -1,4 +1,4 @@
-import { readInput, readQuestion } from "../cluster/history.js";
+import { readInput, readRunHistory } from "../cluster/history.js";
 import { jobsLevel, lifetimesLevel, retriesLevel } from "../cluster/levels.js";
 import { readRun } from "../cluster/nodes.js";
 import { readPrompt } from "../cluster/prompt.js";
@@ -6,17 +6,17 @@ import { readRejected } from "../conversation/rejected-attachments.js";
 import { EarlierRecords } from "../conversation/earlier-records.js";
 import {
   decisionsIn,
-  expecting,
+  withExpects,
   expectsApproval,
   isRestricted,
   needsOf,
-  restricted,
+  withNeeds,
 } from "../conversation/interrupt-options.js";
 import { RunlogError, hasCode } from "../errors.js";
 import { cancelledResult, resultEvent, stepRecord } from "../events.js";
 import { Clock } from "../lease/clock.js";
-import { outlasted } from "../lease/held-run.js";
-import { write } from "../lease/event-batches.js";
+import { tooManyCutOffsError } from "../lease/held-run.js";
+import { serializeEvent } from "../lease/event-batches.js";
 import { checkOptions, warnOfOptions } from "../options/option-names.js";
 import { pause, turn } from "../platform/timers.js";
 import { onAbort, sharedController } from "../platform/abort-signals.js";
@@ -50,12 +50,14 @@ import { summarize } from "./summary.js";
 import { Waiter } from "./wait-steps.js";
 import { Waits } from "./waits.js";
 /**
- * @import { Finished, History, Hold, Json, Level, Nodes, PlainRunner, Position, RecordContext, Summarize, Task, Tenant
+ * @import { Finished, History, HeldRun, Json, Level, Nodes, PlainRunner, Position, RecordContext, Summarize, Task,
+ *   Tenant
  *   } from "../types.js"
  */
 
 /**
- * @typedef {{ steps: Steps, hold: Hold, journal: Journal, outbox: Outbox, path: AbortController, admission: Admission,
+ * @typedef {{ steps: Steps, hold: HeldRun, journal: Journal, outbox: Outbox, path: AbortController, admission:
+ *   Admission,
  *   place: Place, waits: Waits,
  *   level: Level, tenant: Tenant }} Parts what the performers of a run's steps share
  */
@@ -66,7 +68,7 @@ const warnAfterMs = 10_000;
 /** The work of one host in a run with steps, from the reading of the journal to the end of the last step. */
 export class Steps {
   #nodes;
-  #hold;
+  #heldRun;
   #options;
   #journal;
   #outbox;
@@ -136,39 +138,39 @@ export class Steps {
 
   /**
    * @param {Nodes} nodes
-   * @param {Hold} hold
+   * @param {HeldRun} heldRun
    * @param {{ input?: Json, maxTakeovers: number, maxCutOffs?: number, globalHooks: boolean, draining: AbortSignal,
    *   level: Level, tenant: Tenant }} options
    */
-  constructor(nodes, hold, options) {
+  constructor(nodes, heldRun, options) {
     this.#nodes = nodes;
-    this.#hold = hold;
-    this.approved = new ApprovedCalls(nodes, hold, this.#path);
+    this.#heldRun = heldRun;
+    this.approved = new ApprovedCalls(nodes, heldRun, this.#path);
     this.executions = new Executions(this);
     this.#options = options;
-    this.runId = hold.runId;
+    this.runId = heldRun.runId;
     this.remains = remainsOf(this);
     this.globalHooks = options.globalHooks;
-    this.spans = new Spans(hold);
-    this.earlierRecords = new EarlierRecords(nodes, hold);
-    this.#root = new Scope(this, hold.signal);
+    this.spans = new Spans(heldRun);
+    this.earlierRecords = new EarlierRecords(nodes, heldRun);
+    this.#root = new Scope(this, heldRun.signal);
     const { input, draining, level, tenant } = options;
     const path = this.#path;
     this.#root.crash = (error) => path.abort(error);
     /** Aborts when no step of the run may begin. */
     this.halted = path.signal;
-    this.clock = hold.clock ??= new Clock(); // the hold can be from an older copy of this package
-    const journal = (this.#journal = new Journal(nodes, hold, input?.resume?.length > 0));
-    const outbox = (this.#outbox = new Outbox(hold));
-    const place = new Place(hold);
-    this.#activity = new Activity(hold, outbox, place, draining);
-    const waits = (this.#waits = hold.waits = new Waits(hold, path, this.#activity, place));
-    hold.onDrain = () => this.#activity.review();
-    const admission = new Admission(hold, this.#activity, draining);
-    const parts = { steps: this, hold, journal, outbox, path, admission, place, waits, level, tenant };
+    this.clock = heldRun.clock ??= new Clock(); // it can be from an older copy of this package
+    const journal = (this.#journal = new Journal(nodes, heldRun, input?.resume?.length > 0));
+    const outbox = (this.#outbox = new Outbox(heldRun));
+    const place = new Place(heldRun);
+    this.#activity = new Activity(heldRun, outbox, place, draining);
+    const waits = (this.#waits = heldRun.waits = new Waits(heldRun, path, this.#activity, place));
+    heldRun.onDrain = () => this.#activity.review();
+    const admission = new Admission(heldRun, this.#activity, draining);
+    const parts = { steps: this, hold: heldRun, journal, outbox, path, admission, place, waits, level, tenant };
     this.#runner = new Runner(parts);
     this.#performer = new Performer({ ...parts, runner: this.#runner, waiter: new Waiter(parts) });
-    onAbort(hold.signal, (reason) => {
+    onAbort(heldRun.signal, (reason) => {
       workingAgents.delete(this); // an agent that was stopped need not end
       path.abort(reason);
     });
@@ -239,18 +241,20 @@ export class Steps {
    * @param {Json[]} conversation the same as AG-UI messages
    */
   prompt(query, conversation) {
-    return readPrompt(this.#nodes, this.#hold, query, conversation);
+    return readPrompt(this.#nodes, this.#heldRun, query, conversation);
   }
 
   /** Returns the messages, the questions and the answers with which the run has begun, as the log has them. */
   history() {
-    return (this.#history ??= readQuestion(this.#nodes, this.#hold, { forAdapter: true }).then(async (history) => ({
-      ...history,
-      resume:
-        history.interrupts.length > 0 && this.#journal.mayAnswer
-          ? (await readInput(this.#nodes, this.#hold))?.resume
-          : [],
-    })));
+    return (this.#history ??= readRunHistory(this.#nodes, this.#heldRun, { forAdapter: true }).then(
+      async (history) => ({
+        ...history,
+        resume:
+          history.interrupts.length > 0 && this.#journal.mayAnswer
+            ? (await readInput(this.#nodes, this.#heldRun))?.resume
+            : [],
+      }),
+    ));
   }
 
   /**
@@ -258,7 +262,7 @@ export class Steps {
    * @returns {Promise<Position>}
    */
   async position() {
-    const { tail } = await readRun(this.#nodes, this.runId, { signal: this.#hold.signal, patienceMs: Infinity });
+    const { tail } = await readRun(this.#nodes, this.runId, { signal: this.#heldRun.signal, patienceMs: Infinity });
     return { runId: this.runId, at: tail };
   }
 
@@ -274,7 +278,7 @@ export class Steps {
 
   /** Returns what the run was created with. Call it after `ready`. */
   input() {
-    return this.keep(() => readInput(this.#nodes, this.#hold));
+    return this.keep(() => readInput(this.#nodes, this.#heldRun));
   }
 
   /**
@@ -287,7 +291,7 @@ export class Steps {
 
   /** Whether the cluster is known to hide step records from readers. An old one would show them. */
   get hidesRecords() {
-    return this.#hold.served || this.#journal.known;
+    return this.#heldRun.served || this.#journal.known;
   }
 
   /** The tokens that the run has used so far. */
@@ -305,7 +309,7 @@ export class Steps {
       step: (name, fn, options) => runner().step(name, fn, options),
       tool: (callId, fn, options) => runner().tool(callId, fn, options),
       changed: (name) => runner().changed(name),
-      isReplaying: () => this.#hold.test?.onlyReads === true || (currentScope(this) ?? this.#root).isReplaying,
+      isReplaying: () => this.#heldRun.test?.onlyReads === true || (currentScope(this) ?? this.#root).isReplaying,
       sleep: (...given) => runner().sleep(...given),
       inbox: (name, options) => runner().inbox(name, options),
       call: (name, input, options) => runner().call(name, input, options),
@@ -332,7 +336,7 @@ export class Steps {
         if (this.#closed && !this.halted.aborted) throw new TypeError(this.#closed);
         const scope = this.scope();
         const question = { id, reason, message, toolCallId, expiresAt: this.clock.expiry(expiryOf(expiresAt)) };
-        scope.note({ interrupt: expecting(restricted(question, needsOf("needs", needs)), expects) });
+        scope.note({ interrupt: withExpects(withNeeds(question, needsOf("needs", needs)), expects) });
       },
     });
   }
@@ -346,7 +350,7 @@ export class Steps {
    */
   async call(agent, contextOf) {
     this.hasAgent = true;
-    if ((this.#hold.takenOver && this.#hold.leases > 1) || this.#hold.retryOf !== undefined) {
+    if ((this.#heldRun.takenOver && this.#heldRun.leases > 1) || this.#heldRun.retryOf !== undefined) {
       await this.#journal.peek();
       if (this.#journal.hasRecords) await this.ready();
     }
@@ -368,11 +372,15 @@ export class Steps {
    * @param {Json[]} [claimed]
    */
   async summarize(options, claimed) {
-    const hold = this.#hold;
+    const heldRun = this.#heldRun;
     await this.ready();
-    hold.view = { summarized: true };
+    heldRun.view = { summarized: true };
     const messages = await this.completed(
-      await summarize({ steps: this, nodes: this.#nodes, hold, answers: this.#journal.answers }, options, claimed),
+      await summarize(
+        { steps: this, nodes: this.#nodes, hold: heldRun, answers: this.#journal.answers },
+        options,
+        claimed,
+      ),
     );
     this.halted.throwIfAborted();
     workingAgents.set(this, messages.slice());
@@ -411,7 +419,7 @@ export class Steps {
       const [, id] = /^(?:result|interrupted):(.*)#1$/.exec(name.slice(prefix.length)) ?? [];
       return id !== undefined && ![...calls].some((made) => escaped(made) === id);
     };
-    const { test } = this.#hold;
+    const { test } = this.#heldRun;
     const onReplayed =
       scope.outer || test
         ? undefined
@@ -437,7 +445,7 @@ export class Steps {
 
   /** Says that the agent uses steps. It resolves when the first one can begin. */
   ready() {
-    if (this.#closed) throw this.#hold.signal.reason ?? new TypeError(this.#closed);
+    if (this.#closed) throw this.#heldRun.signal.reason ?? new TypeError(this.#closed);
     if (!this.#ready) (this.#ready = this.#begin()).catch((error) => this.#path.abort(error));
     return this.#ready;
   }
@@ -495,7 +503,7 @@ export class Steps {
     const value = this.answers.has(result) ? await this.answers.get(result)?.() : result;
     return value === undefined
       ? undefined
-      : plainJson(this.#hold.claim?.callerRunId ? "the result of a child" : "the result of the agent", value);
+      : plainJson(this.#heldRun.claim?.callerRunId ? "the result of a child" : "the result of the agent", value);
   }
 
   /**
@@ -514,35 +522,35 @@ export class Steps {
     } finally {
       this.#closed = "the run has ended, so no step can begin";
     }
-    if (this.#hold.probe) await this.#hold.probe.ends();
-    if (returned && !this.#hold.test)
-      await checkQuestions(this.#nodes, this.#hold, this.#root.notes, this.#journal.calls);
-    if (returned && !this.#hold.test?.onlyReads)
+    if (this.#heldRun.probe) await this.#heldRun.probe.ends();
+    if (returned && !this.#heldRun.test)
+      await checkQuestions(this.#nodes, this.#heldRun, this.#root.notes, this.#journal.calls);
+    if (returned && !this.#heldRun.test?.onlyReads)
       await this.approved.check((id) => this.toolPlaces.has(id) || (this.asksAbout(id) && !this.hasCall(id)));
     const asked = returned ? this.#root.notes.map(({ interrupt }) => interrupt) : [];
-    if (returned && !this.#hold.test?.onlyReads) for (const check of this.lastChecks) check(asked.some(Boolean));
+    if (returned && !this.#heldRun.test?.onlyReads) for (const check of this.lastChecks) check(asked.some(Boolean));
     if (asked.some(expectsApproval))
       await this.#options.level.need(
         lifetimesLevel,
         "an interrupt that expects an approval",
-        this.#hold.signal,
+        this.#heldRun.signal,
         Infinity,
       );
     if (asked.some(isRestricted))
       // An older node lets everybody answer.
-      await this.#options.level.need(retriesLevel, "an interrupt that needs write", this.#hold.signal, Infinity);
-    return finishedEvent(this.#hold, this.#root.notes, this.usage);
+      await this.#options.level.need(retriesLevel, "an interrupt that needs write", this.#heldRun.signal, Infinity);
+    return finishedEvent(this.#heldRun, this.#root.notes, this.usage);
   }
 
   /** Leaves the run to the other hosts if this one cannot follow its records. It reports whether it has done so. */
   async giveBack() {
-    const hold = this.#hold;
+    const heldRun = this.#heldRun;
     const { reason } = this.halted;
-    if (!hasCode(reason, "steps_diverged") || !hold.served || hold.test) return false;
-    if (!(await this.#options.level.has(jobsLevel, hold.signal, Infinity))) return false;
-    await hold.appendWhole([write(stepRecord({ released: true }))]);
-    if (!(await hold.giveBack(reason.message))) return false;
-    hold.stop(new RunlogError("released", "this host cannot follow the records of the run", { cause: reason }));
+    if (!hasCode(reason, "steps_diverged") || !heldRun.served || heldRun.test) return false;
+    if (!(await this.#options.level.has(jobsLevel, heldRun.signal, Infinity))) return false;
+    await heldRun.appendWhole([serializeEvent(stepRecord({ released: true }))]);
+    if (!(await heldRun.giveBack(reason.message))) return false;
+    heldRun.stop(new RunlogError("released", "this host cannot follow the records of the run", { cause: reason }));
     return true;
   }
 
@@ -593,7 +601,7 @@ export class Steps {
     const signal = task.awaited?.signal;
     const refusal = this.refusal(scope);
     if (refusal) return refusal;
-    const stored = this.#isReady && !this.#hold.test ? scope.past.recordOf(name) : undefined;
+    const stored = this.#isReady && !this.#heldRun.test ? scope.past.recordOf(name) : undefined;
     if (stored && !scope.past.isCancelled(name)) return this.#replay(task, stored);
     const late = scope.ended === "failed" || undefined;
     const performed = this.ready().then(() => {
@@ -604,7 +612,7 @@ export class Steps {
         record ? this.#recall(task, record) : this.#performer.perform(task, called),
       );
     });
-    const outcome = this.#hold.probe?.step(task, performed) ?? performed;
+    const outcome = this.#heldRun.probe?.step(task, performed) ?? performed;
     this.#sharedNames.watch(task, outcome);
     const ended = this.track(outcome, task);
     // An abandoned step never returns, and the end of the run does not wait for it. But a bound job must leave its
@@ -676,7 +684,7 @@ export class Steps {
    * @param {unknown} event
    */
   stream(event) {
-    this.#outbox.stream({ event: write(event), speaker: {} });
+    this.#outbox.stream({ event: serializeEvent(event), speaker: {} });
   }
 
   /**
@@ -689,10 +697,10 @@ export class Steps {
   async storeOnce(key, events) {
     const { shown, calls } = this.#journal;
     if (shown.has(key)) return "stored";
-    if (events.length === 0 || this.#hold.test?.onlyReads) return undefined;
+    if (events.length === 0 || this.#heldRun.test?.onlyReads) return undefined;
     shown.add(key);
     const outcome = await this.#outbox
-      .store(() => [...events, stepRecord({ shown: key })].map(write))
+      .store(() => [...events, stepRecord({ shown: key })].map(serializeEvent))
       .then(
         () => "stored",
         (error) => (hasCode(error, "invalid_event", "too_large") ? error.code : Promise.reject(error)),
@@ -711,18 +719,20 @@ export class Steps {
 
   async #begin() {
     if (this.globalHooks) containStrays(this.remains);
-    const hold = this.#hold;
+    const heldRun = this.#heldRun;
     const { input, maxTakeovers, maxCutOffs = Infinity } = this.#options;
-    hold.onRelease = () => [
+    heldRun.onRelease = () => [
       ...this.#outbox.takeUnsent(),
-      ...[...this.#stoppedUsage(), ...this.#lastEvents()].map(write),
+      ...[...this.#stoppedUsage(), ...this.#lastEvents()].map(serializeEvent),
     ];
-    if (hold.tail === 0)
-      await hold.append([write({ type: "RUN_STARTED", threadId: hold.threadId, runId: hold.runId, input })]);
+    if (heldRun.tail === 0)
+      await heldRun.append([
+        serializeEvent({ type: "RUN_STARTED", threadId: heldRun.threadId, runId: heldRun.runId, input }),
+      ]);
     const events = await this.#journal.read();
-    if (events.length > 0) await hold.append(events.map(write));
+    if (events.length > 0) await heldRun.append(events.map(serializeEvent));
     const { takeovers, cutOffs } = this.#journal;
-    if (cutOffs > maxCutOffs) throw outlasted("A step", cutOffs);
+    if (cutOffs > maxCutOffs) throw tooManyCutOffsError("A step", cutOffs);
     if (takeovers > maxTakeovers) {
       throw new RunlogError(
         "too_many_takeovers",
@@ -744,11 +754,11 @@ export class Steps {
    * that this run has made. An approved call is from an earlier run, so the host answers the calls of its tools.
    */
   #lastEvents() {
-    const { reason } = this.#hold.signal;
+    const { reason } = this.#heldRun.signal;
     if (hasCode(reason, "cancelled"))
       return [...this.#runner.calls].map((id) => resultEvent(id, cancelledResult, { interrupted: true }));
     return hasCode(reason, "released") && this.#journal.known
-      ? [stepRecord({ released: true, cutOff: this.#hold.isCutOff || undefined })]
+      ? [stepRecord({ released: true, cutOff: this.#heldRun.isCutOff || undefined })]
       : [];
   }
 }

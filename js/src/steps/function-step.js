@@ -54,11 +54,12 @@ export class Performer {
    */
   async perform(task, called) {
     const { name, scope, awaited } = task;
-    const { admission, hold, place, runner, waiter } = this.#parts;
+    const { admission, hold: heldRun, place, runner, waiter } = this.#parts;
     scope.throwIfStopped();
     const earlier = this.#earlierOf(task);
     await scope.order.replayed();
-    if (hold.test?.onlyReads) hold.stop(new RunlogError("released", "the check has reached the end of the records"));
+    if (heldRun.test?.onlyReads)
+      heldRun.stop(new RunlogError("released", "the check has reached the end of the records"));
     await place.take();
     scope.throwIfStopped();
     if (scope.ended === "retried") throw new Abandoned();

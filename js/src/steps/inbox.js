@@ -1,28 +1,28 @@
 import { hasCode } from "../errors.js";
 import { stepRecord } from "../events.js";
-import { write } from "../lease/event-batches.js";
+import { serializeEvent } from "../lease/event-batches.js";
 import { turn } from "../platform/timers.js";
 import { onAbort } from "../platform/abort-signals.js";
 import { warnOnce } from "../warnings.js";
 import { Abandoned } from "./errors.js";
-/** @import { Hold, Outbox, Task } from "../types.js" */
+/** @import { HeldRun, Outbox, Task } from "../types.js" */
 
 /** Says that nobody listens to an inbox any more. */
 class Unheard extends Error {}
 
 /** Takes the messages of the runs that are queued behind a run, for one step after another. */
 export class Inbox {
-  #hold;
+  #heldRun;
   #outbox;
   /** @type {Promise<unknown>} */
   #last = Promise.resolve();
 
   /**
-   * @param {Hold} hold
+   * @param {HeldRun} heldRun
    * @param {Outbox} outbox
    */
-  constructor(hold, outbox) {
-    this.#hold = hold;
+  constructor(heldRun, outbox) {
+    this.#heldRun = heldRun;
     this.#outbox = outbox;
   }
 
@@ -44,12 +44,12 @@ export class Inbox {
    */
   async #take(task) {
     for (let refused; ;) {
-      const { inputs, events } = await this.#hold.request("/inbox", { json: {} });
+      const { inputs, events } = await this.#heldRun.request("/inbox", { json: {} });
       if (!inputs?.length) return [];
       try {
         await this.#outbox.storeUnchecked(async () => {
           await checkWanted(task);
-          return [...events, write(stepRecord({ step: task.name, value: inputs }))];
+          return [...events, serializeEvent(stepRecord({ step: task.name, value: inputs }))];
         });
         return inputs;
       } catch (error) {

@@ -2,7 +2,7 @@ import { RunlogError } from "../errors.js";
 import { turn } from "../platform/timers.js";
 import { warnOnce } from "../warnings.js";
 import { Count } from "./wait-group.js";
-/** @import { Hold, Outbox, Task, Timer } from "../types.js" */
+/** @import { HeldRun, Outbox, Task, Timer } from "../types.js" */
 /** @import { Wait } from "./waits.js" */
 
 /** @typedef {Pick<Task, "name" | "repeat">} Work */
@@ -20,7 +20,7 @@ const longestMs = 400 * 86_400_000 - 60_000;
 
 /** Knows whether the steps of a run work or only wait. When they only wait, it frees the run or its place. */
 export class Activity {
-  #hold;
+  #heldRun;
   #outbox;
   #place;
   #draining;
@@ -48,13 +48,13 @@ export class Activity {
   #timer;
 
   /**
-   * @param {Hold} hold
+   * @param {HeldRun} heldRun
    * @param {Outbox} outbox
    * @param {import("./concurrency-slot.js").Place} place
    * @param {AbortSignal} draining
    */
-  constructor(hold, outbox, place, draining) {
-    this.#hold = hold;
+  constructor(heldRun, outbox, place, draining) {
+    this.#heldRun = heldRun;
     this.#outbox = outbox;
     this.#place = place;
     this.#draining = draining;
@@ -148,7 +148,7 @@ export class Activity {
       .then(() => this.#outbox.drained())
       .then(() => {
         this.#planned = false;
-        if (!this.#hold.signal.aborted && this.#onlyWaits()) this.#decide();
+        if (!this.#heldRun.signal.aborted && this.#onlyWaits()) this.#decide();
       });
   }
 
@@ -164,9 +164,9 @@ export class Activity {
 
   #decide() {
     const waits = [...this.#waits.values()];
-    const { claim } = this.#hold;
+    const { claim } = this.#heldRun;
     const until = waits.reduce((first, wait) => Math.min(first, wait.until ?? Infinity), Infinity);
-    const isLong = until - this.#hold.clock.now() > shortMs;
+    const isLong = until - this.#heldRun.clock.now() > shortMs;
     const { aborted: drains } = this.#draining;
     const hasChildren = waits.some(({ call }) => call);
     // Code outside steps may be about to abort.
@@ -192,7 +192,7 @@ export class Activity {
         until:
           until === Infinity
             ? undefined
-            : this.#hold.clock.toLog(Math.ceil(Math.min(until, this.#hold.clock.now() + longestMs))),
+            : this.#heldRun.clock.toLog(Math.ceil(Math.min(until, this.#heldRun.clock.now() + longestMs))),
         message: waits.some(({ message }) => message) || undefined,
         calls: calls.length > 0 ? calls : undefined,
       });
@@ -207,7 +207,7 @@ export class Activity {
    * @param {import("../lease/held-run.js").Wake} [wake]
    */
   #release(why, wake) {
-    this.#hold.wake = wake;
-    this.#hold.stop(new RunlogError("released", why));
+    this.#heldRun.wake = wake;
+    this.#heldRun.stop(new RunlogError("released", why));
   }
 }

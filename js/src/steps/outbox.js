@@ -1,6 +1,6 @@
 import { stepRecord } from "../events.js";
 import { isRefusedEvent } from "../lease/held-run.js";
-import { batches, checkOneAppend, write } from "../lease/event-batches.js";
+import { splitIntoBatches, checkOneAppend, serializeEvent } from "../lease/event-batches.js";
 /** @import { Timer } from "../types.js" */
 
 /**
@@ -21,7 +21,7 @@ const deltaChars = 100_000;
 
 /** Writes the events of all steps of a run in order. Live events that wait together share an append. */
 export class Outbox {
-  #hold;
+  #heldRun;
   /** @type {Promise<unknown>} */
   #last = Promise.resolve();
   /**
@@ -51,9 +51,9 @@ export class Outbox {
   /** The number of deferred records that have joined the line, and are not in the log. */
   #underway = 0;
 
-  /** @param {import("../lease/held-run.js").Hold} hold */
-  constructor(hold) {
-    this.#hold = hold;
+  /** @param {import("../lease/held-run.js").HeldRun} heldRun */
+  constructor(heldRun) {
+    this.#heldRun = heldRun;
   }
 
   /**
@@ -62,9 +62,9 @@ export class Outbox {
    * @param {object} members
    */
   beginEvent(name, members) {
-    const host = this.hasBegun ? undefined : this.#hold.holder;
+    const host = this.hasBegun ? undefined : this.#heldRun.holder;
     this.hasBegun = true;
-    return write(stepRecord({ begin: name, ...members, host }));
+    return serializeEvent(stepRecord({ begin: name, ...members, host }));
   }
 
   /**
@@ -88,7 +88,7 @@ export class Outbox {
 
   #streamOverdue = () => {
     this.#timer = undefined;
-    if (this.#deferred.length === 0 || this.#hold.signal.aborted) return;
+    if (this.#deferred.length === 0 || this.#heldRun.signal.aborted) return;
     const leftMs = this.#deferredAt + deferMs - performance.now();
     if (leftMs >= 1) this.#timer = setTimeout(this.#streamOverdue, leftMs);
     else this.#streamDeferred();
@@ -152,7 +152,7 @@ export class Outbox {
     const waiting = (this.#waiting = [live]);
     const ticket = (this.#ticket = isText ? {} : undefined);
     void this.#inOrder(async () => {
-      const { pace } = this.#hold;
+      const { pace } = this.#heldRun;
       if (ticket && ticket === this.#ticket) await pace.enter(ticket);
       if (this.#waiting === waiting) this.#waiting = this.#ticket = undefined;
       try {
@@ -165,7 +165,7 @@ export class Outbox {
 
   /** Lets the waiting text pass the text of other runs, because something else waits for it. */
   #hurry() {
-    if (this.#ticket) this.#hold.pace.leave(this.#ticket);
+    if (this.#ticket) this.#heldRun.pace.leave(this.#ticket);
     this.#ticket = undefined;
   }
 
@@ -179,7 +179,7 @@ export class Outbox {
     let stored = false;
     this.stream({ event: checkOneAppend([event])[0], speaker, onStored: () => (stored = true) });
     await this.#last;
-    if (!stored) throw speaker.refused ?? this.#hold.signal.reason;
+    if (!stored) throw speaker.refused ?? this.#heldRun.signal.reason;
   }
 
   /**
@@ -194,10 +194,10 @@ export class Outbox {
       try {
         const own = checkOneAppend(events());
         if (begins.length > 0 && !fitTogether([...begins, ...own])) await this.#send(this.#asLive(begins.splice(0)));
-        await this.#hold.appendWhole([...begins, ...own]);
+        await this.#heldRun.appendWhole([...begins, ...own]);
         this.#underway -= begins.length;
       } catch (error) {
-        if (!this.#hold.signal.aborted) await this.#send(this.#asLive(begins)); // the steps have begun all the same
+        if (!this.#heldRun.signal.aborted) await this.#send(this.#asLive(begins)); // the steps have begun all the same
         throw error;
       }
     });
@@ -211,7 +211,7 @@ export class Outbox {
     this.#streamDeferred();
     this.#hurry();
     this.#waiting = undefined;
-    return this.#inOrder(async () => this.#hold.appendWhole(await events()));
+    return this.#inOrder(async () => this.#heldRun.appendWhole(await events()));
   }
 
   /** Resolves when all that was given so far is written or refused. */
@@ -224,7 +224,7 @@ export class Outbox {
   /** @param {() => Promise<void>} work */
   #inOrder(work) {
     const done = this.#last.then(work);
-    this.#last = done.catch(() => {}); // a refusal reaches its step, and any other error stops the hold
+    this.#last = done.catch(() => {}); // a refusal reaches its step, and any other error stops the held run
     return done;
   }
 
@@ -232,12 +232,12 @@ export class Outbox {
   async #send(lives) {
     let rest = lives.map((live) => ({
       ...live,
-      event: typeof live.event === "string" ? live.event : write(live.event),
+      event: typeof live.event === "string" ? live.event : serializeEvent(live.event),
     }));
     while ((rest = rest.filter(({ speaker }) => !speaker.refused)).length > 0) {
-      const [batch] = batches(rest.map(({ event }) => event));
+      const [batch] = splitIntoBatches(rest.map(({ event }) => event));
       try {
-        await this.#hold.appendWhole(batch);
+        await this.#heldRun.appendWhole(batch);
         for (const { onStored } of rest.splice(0, batch.length)) onStored?.();
       } catch (error) {
         if (!isRefusedEvent(error)) throw error;

@@ -1,4 +1,4 @@
-import { wrong } from "../options/value-checks.js";
+import { optionError } from "../options/value-checks.js";
 
 /**
  * The property of an error that has its public `code` and `message`. A bundler can make several copies of this package.
@@ -16,9 +16,9 @@ export class PublicError extends Error {
    */
   constructor(code, message, options) {
     if (typeof code !== "string" || code === "")
-      throw wrong("the code of a PublicError", 'a string such as "chat_too_long"', code);
+      throw optionError("the code of a PublicError", 'a string such as "chat_too_long"', code);
     if (typeof message !== "string" || message === "")
-      throw wrong("the message of a PublicError", "a text for the user", message);
+      throw optionError("the message of a PublicError", "a text for the user", message);
     super(message, options);
     this.code = code;
     // A library can add private details to `message`.

@@ -103,11 +103,12 @@ export class Runner {
    * @param {number} attempt
    */
   #mustWaitForBegin({ scope, name, repeat, callId }, attempt) {
-    const { hold, journal, outbox } = this.#parts;
-    if (!repeat || !hold.isConfirmed || name.length > longName || scope.order.replies.actsOnReply(name)) return true;
+    const { hold: heldRun, journal, outbox } = this.#parts;
+    if (!repeat || !heldRun.isConfirmed || name.length > longName || scope.order.replies.actsOnReply(name)) return true;
     // If the question opens again, the next run learns from these records what has begun, and with which keys.
     if (journal.mayAnswer || (callId !== undefined && !journal.calls.has(callId))) return true;
-    return attempt > 1 || (hold.leases > 1 && !outbox.hasBegun); // so `attempt` grows if a step kills each of its hosts
+    // So `attempt` grows if a step kills each of its hosts.
+    return attempt > 1 || (heldRun.leases > 1 && !outbox.hasBegun);
   }
 
   /**
@@ -166,7 +167,7 @@ export class Runner {
       inner,
       timeout,
     } = one;
-    const { steps, hold, journal, place } = this.#parts;
+    const { steps, hold: heldRun, journal, place } = this.#parts;
     watch?.context.begin(name, repeat);
     this.working++;
     this.unrecorded.add(attempt);
@@ -182,8 +183,8 @@ export class Runner {
       timeout?.stop();
       if (!inner.ended) steps.end(inner, "failed");
       this.working--;
-      if (call && !hold.signal.aborted) this.calls.delete(call.id);
-      if (!hold.signal.aborted) this.unrecorded.delete(attempt);
+      if (call && !heldRun.signal.aborted) this.calls.delete(call.id);
+      if (!heldRun.signal.aborted) this.unrecorded.delete(attempt);
       attempt.close();
       journal.addUsage(attempt.cost.usage);
       await place.take();
@@ -228,8 +229,8 @@ export class Runner {
    * @returns {Promise<never>}
    */
   async #cutOff({ task, attempt }) {
-    const { hold, outbox } = this.#parts;
-    if (!hold.signal.aborted) await storeCutOff(outbox, attempt); // no takeover will withdraw its text
+    const { hold: heldRun, outbox } = this.#parts;
+    if (!heldRun.signal.aborted) await storeCutOff(outbox, attempt); // no takeover will withdraw its text
     throw task.scope.stopReason;
   }
 

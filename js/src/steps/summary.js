@@ -2,7 +2,7 @@
 // covers.
 import { readSummarized } from "../cluster/history.js";
 import { summaryType } from "../events.js";
-/** @import { Attempt, Hold, Json, Nodes, Steps, Summarize } from "../types.js" */
+/** @import { Attempt, HeldRun, Json, Nodes, Steps, Summarize } from "../types.js" */
 
 const prefix = "%summary#";
 
@@ -14,11 +14,11 @@ export const isOfSummary = (name) => name.startsWith(prefix);
 
 /**
  * Repeats the summaries of earlier hosts, writes those that are due, and returns the short conversation.
- * @param {{ steps: Steps, nodes: Nodes, hold: Hold, answers: boolean }} run whose steps are ready
+ * @param {{ steps: Steps, nodes: Nodes, hold: HeldRun, answers: boolean }} run whose steps are ready
  * @param {Summarize} options
  * @param {Json[]} [claimed] the short conversation, if the claim had it. No summary is due then
  */
-export async function summarize({ steps, nodes, hold, answers }, { aboveChars, keepChars, write }, claimed) {
+export async function summarize({ steps, nodes, hold: heldRun, answers }, { aboveChars, keepChars, write }, claimed) {
   const scope = steps.scope();
   const begun = steps.past.records.flatMap(({ begin, step }) => begin ?? step ?? []);
   const limits = { aboveChars, keepChars };
@@ -31,13 +31,13 @@ export async function summarize({ steps, nodes, hold, answers }, { aboveChars, k
     if (!begun.includes(prefix + n)) {
       if (claimed && !newest) return claimed;
       const { messages, nextSummary } = await steps.keep(() =>
-        readSummarized(nodes, hold, newest, mayBegin ? limits : {}),
+        readSummarized(nodes, heldRun, newest, mayBegin ? limits : {}),
       );
       if (!nextSummary) return messages;
       due = nextSummary;
     }
     const work = async (/** @type {Attempt} */ { step }) => {
-      due ??= (await readSummarized(nodes, hold, newest, limits)).nextSummary;
+      due ??= (await readSummarized(nodes, heldRun, newest, limits)).nextSummary;
       if (!due) return null; // a host with a lower limit has begun this step
       const text = await write(/** @type {any[]} */ (due.messages), step);
       const messageId = crypto.randomUUID();
@@ -49,7 +49,7 @@ export async function summarize({ steps, nodes, hold, answers }, { aboveChars, k
         activityType: summaryType,
         content: { text, before: due.before },
       });
-      return { runId: hold.runId, messageId };
+      return { runId: heldRun.runId, messageId };
     };
     newest = (await steps.perform({ scope, name: prefix + n, work, repeat: true })) ?? newest;
   }

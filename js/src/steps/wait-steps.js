@@ -2,7 +2,7 @@ import { endingsLevel, jobsLevel } from "../cluster/levels.js";
 import { hasCode } from "../errors.js";
 import { stepRecord } from "../events.js";
 import { isRefusedEvent } from "../lease/held-run.js";
-import { write } from "../lease/event-batches.js";
+import { serializeEvent } from "../lease/event-batches.js";
 import { storeError } from "../records/step-outcome.js";
 import { Calls } from "./child-calls.js";
 import { Inbox } from "./inbox.js";
@@ -72,11 +72,11 @@ export class Waiter {
    * @param {Child} call
    */
   #needLevel({ defer, timeoutMs, metadata }) {
-    const { hold, level } = this.#parts;
-    if (metadata) return level.need(jobsLevel, "the metadata of a child", hold.signal, Infinity);
+    const { hold: heldRun, level } = this.#parts;
+    if (metadata) return level.need(jobsLevel, "the metadata of a child", heldRun.signal, Infinity);
     return (
       (defer || timeoutMs !== undefined) &&
-      level.need(endingsLevel, defer ? "defer" : "timeoutMs of call", hold.signal, Infinity)
+      level.need(endingsLevel, defer ? "defer" : "timeoutMs of call", heldRun.signal, Infinity)
     );
   }
 
@@ -139,7 +139,7 @@ export class Waiter {
     task.isDecided = !signal?.aborted;
     if (task.isDecided) return this.#store(task, { value: [] });
     task.scope.throwIfStopped();
-    await outbox.join(write(stepRecord({ cancelled: task.name })));
+    await outbox.join(serializeEvent(stepRecord({ cancelled: task.name })));
     throw signal?.reason;
   }
 
@@ -149,7 +149,7 @@ export class Waiter {
    */
   async #store({ name, scope }, outcome) {
     const record = { step: name, ...outcome };
-    await this.#parts.outbox.join(write(stepRecord(record)));
+    await this.#parts.outbox.join(serializeEvent(stepRecord(record)));
     await scope.order.live();
     return record;
   }

@@ -1,6 +1,6 @@
 import { pause, turn } from "../platform/timers.js";
 import { Abandoned } from "./errors.js";
-/** @import { Clock, Hold, Task, Timer } from "../types.js" */
+/** @import { Clock, HeldRun, Task, Timer } from "../types.js" */
 /** @import { Child } from "./child-calls.js" */
 
 /**
@@ -22,7 +22,7 @@ const rereadMs = 10_000;
 
 /** Ends the waits of a run that this host has. It needs one timer and one request for all of them. */
 export class Waits {
-  #hold;
+  #heldRun;
   #activity;
   #place;
   /** @type {Set<Open>} */
@@ -44,13 +44,13 @@ export class Waits {
   #watching;
 
   /**
-   * @param {Hold} hold
+   * @param {HeldRun} heldRun
    * @param {AbortController} path
    * @param {import("./open-steps.js").Activity} activity
    * @param {import("./concurrency-slot.js").Place} place
    */
-  constructor(hold, path, activity, place) {
-    this.#hold = hold;
+  constructor(heldRun, path, activity, place) {
+    this.#heldRun = heldRun;
     this.#activity = activity;
     this.#place = place;
     path.signal.addEventListener("abort", () => this.abandon(), { once: true });
@@ -58,7 +58,7 @@ export class Waits {
 
   /** Whether the run only waits, and the log has all its records. */
   get rests() {
-    return this.#activity.rests && !this.#hold.writes && !this.#hold.signal.aborted;
+    return this.#activity.rests && !this.#heldRun.writes && !this.#heldRun.signal.aborted;
   }
 
   /** The open waits. */
@@ -76,10 +76,10 @@ export class Waits {
   wait(task, wait, end) {
     return new Promise((resolve, reject) => {
       if (isDropped(task)) throw whyDropped(task);
-      this.#hold.probe?.waits(task);
+      this.#heldRun.probe?.waits(task);
       const open = { task, wait, resolve, reject };
       const { until = Infinity } = wait;
-      if (end || until <= this.#hold.clock.now()) return this.#end(open, end ?? { at: until });
+      if (end || until <= this.#heldRun.clock.now()) return this.#end(open, end ?? { at: until });
       this.#open.add(open);
       this.#activity.rest(task, wait);
       if (until < this.#timerAt) this.#setTimer(until);
@@ -147,12 +147,12 @@ export class Waits {
   /** Asks for messages and children before a time wins against them. The open request may be at a silent node. */
   async lookAtWatched() {
     const watched = [...this.#open].filter(isWatched);
-    if (watched.length > 0) await this.#ask(watched, 0).catch((error) => this.#hold.stop(error));
+    if (watched.length > 0) await this.#ask(watched, 0).catch((error) => this.#heldRun.stop(error));
   }
 
   /** Ends the waits whose time has come, and sets the timer for the next one. */
   readClock() {
-    const now = this.#hold.clock.now();
+    const now = this.#heldRun.clock.now();
     let next = Infinity;
     for (const open of this.#open) {
       const { until = Infinity } = open.wait;
@@ -167,13 +167,13 @@ export class Waits {
     clearTimeout(this.#timer);
     this.#timerAt = until;
     if (until < Infinity)
-      this.#timer = setTimeout(() => this.readClock(), Math.min(until - this.#hold.clock.now(), rereadMs));
+      this.#timer = setTimeout(() => this.readClock(), Math.min(until - this.#heldRun.clock.now(), rereadMs));
   }
 
   #watchAgain() {
     if (this.#watching?.signal.aborted) return; // the next request is planned
     if (this.#watching) return this.#watching.abort();
-    this.#watch().catch((error) => this.#hold.stop(error));
+    this.#watch().catch((error) => this.#heldRun.stop(error));
   }
 
   /** Keeps a request open while a step waits for a message or a child. */
@@ -205,11 +205,11 @@ export class Waits {
       waitMs,
     };
     /** @type {{ message?: boolean, calls?: Child[] }} */
-    const { message, calls } = await this.#hold.request("/wait", { json, signal, heldMs: waitMs, polls: true });
+    const { message, calls } = await this.#heldRun.request("/wait", { json, signal, heldMs: waitMs, polls: true });
     const children = new Map(calls?.map((child) => [child.key, child]));
     for (const open of this.#open) {
       const child = children.get(open.wait.call ?? "");
-      if (child) this.#end(open, endOf(child, this.#hold.clock));
+      if (child) this.#end(open, endOf(child, this.#heldRun.clock));
       else if (message && open.wait.message) this.#end(open, { at: 0, message });
     }
     this.readClock();

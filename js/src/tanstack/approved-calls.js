@@ -1,5 +1,5 @@
 // How `chat` gets the calls that a run has approved, and what it has done with them.
-import { parsed } from "../json.js";
+import { tryParseJson } from "../json.js";
 import { inputIn } from "../steps/approved-calls.js";
 /** @import { ApprovedCall, ApprovedCalls } from "../steps/approved-calls.js" */
 /** @import { Json } from "../types.js" */
@@ -34,7 +34,7 @@ function locate(messages, id) {
 export function checkGivenCall(approved, call, messages) {
   const { first, result } = locate(messages, askedId(call.interrupt));
   // Model messages have an approval as such a result.
-  if (!first || (result && !parsed(result.content)?.pendingExecution)) return;
+  if (!first || (result && !tryParseJson(result.content)?.pendingExecution)) return;
   const { name, arguments: args } = first.function ?? first;
   approved.checkGiven(call, { name, input: inputIn(args) }, [call.interrupt.metadata?.input, call.editedArgs]);
 }

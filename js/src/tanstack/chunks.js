@@ -1,10 +1,10 @@
 // What steps store, in the form that TanStack AI reads.
-import { copiesOf } from "../cluster/conversation-cache.js";
+import { conversationCacheOf } from "../cluster/conversation-cache.js";
 import { isRetry, isTaken } from "../cluster/history.js";
 import { readRun, runPath } from "../cluster/nodes.js";
 import { forModel } from "../conversation/untrusted-instructions.js";
 import { isWithdrawal } from "../events.js";
-import { parsed } from "../json.js";
+import { tryParseJson } from "../json.js";
 import { checkOptions } from "../options/option-names.js";
 import { decode, typesKey } from "../value-codec.js";
 /** @import { Client, Json } from "../types.js" */
@@ -24,7 +24,7 @@ const partsKey = "runlog.parts";
  */
 export async function* tailChunks(log, runId, options) {
   const { signal } = checkOptions("tailChunks", options);
-  const copies = copiesOf(log._nodes);
+  const copies = conversationCacheOf(log._nodes);
   const id = log._tenant.inCluster(runId);
   let threadId;
   for await (const { offset, event: stored } of copies.tail(id, { signal })) {
@@ -80,7 +80,7 @@ function inOrderOfCalls(messages) {
  */
 export function withJsonArguments(message) {
   const whole = (/** @type {string} */ text) =>
-    parsed(text) === undefined ? JSON.stringify(text ? { incomplete: text } : {}) : text;
+    tryParseJson(text) === undefined ? JSON.stringify(text ? { incomplete: text } : {}) : text;
   const toolCalls = message.toolCalls?.map((/** @type {any} */ call) => ({
     ...call,
     function: { ...call.function, arguments: whole(call.function.arguments) },
@@ -116,7 +116,7 @@ function withParts(message) {
   const { content, metadata } = message;
   if (typeof content !== "string" || !content.startsWith("[{") || metadata?.tanstack?.toolResultKind === "text")
     return message;
-  const parts = parsed(content);
+  const parts = tryParseJson(content);
   return parts?.every(isPart) ? { ...message, content: parts } : message;
 }
 
@@ -157,6 +157,6 @@ function asChatWrites(content, types) {
 
 /** @param {string} content */
 function errorOf(content) {
-  const error = parsed(content)?.error;
+  const error = tryParseJson(content)?.error;
   return typeof error === "string" ? error : content;
 }

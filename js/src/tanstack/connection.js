@@ -2,7 +2,7 @@
 import { convertMessagesToModelMessages, modelMessagesToUIMessages, uiMessagesToWire } from "@tanstack/ai/client";
 import { askedBy } from "../conversation/interrupt-options.js";
 import { hasCode } from "../errors.js";
-import { wrong } from "../options/value-checks.js";
+import { optionError } from "../options/value-checks.js";
 import { tailChunks, toChatMessages } from "./chunks.js";
 /** @import { RunlogConnection } from "../../tanstack-page.js" */
 /** @import { Client, Json } from "../types.js" */
@@ -13,7 +13,7 @@ import { tailChunks, toChatMessages } from "./chunks.js";
  */
 export function runlogConnection(log) {
   if (typeof log?.submit !== "function")
-    throw wrong("the argument of runlogConnection", "a client such as runlog(nodes)", log);
+    throw optionError("the argument of runlogConnection", "a client such as runlog(nodes)", log);
   const connection = new Connection(log);
   return {
     // TanStack AI calls some of them without `this`

@@ -1,7 +1,7 @@
 // The loop of TanStack's `chat` with steps. A new host runs the loop from its start, and finished steps return their
 // results.
 import { callIn } from "../cluster/interrupt-calls.js";
-import { withNewestAnswers } from "../cluster/history.js";
+import { withoutOverruledDenials } from "../cluster/history.js";
 import { withNotes } from "../conversation/rejected-attachments.js";
 import { findCall, openCallIds } from "../conversation/call-ids.js";
 import { forModel } from "../conversation/untrusted-instructions.js";
@@ -11,10 +11,10 @@ import {
   isRestricted,
   needsOf,
   onlyClosesOlder,
-  restricted,
+  withNeeds,
 } from "../conversation/interrupt-options.js";
 import { callEvents, resultEvent } from "../events.js";
-import { refuseMistakes } from "../options/option-names.js";
+import { rejectMistakes } from "../options/option-names.js";
 import { withResults } from "../records/unfinished-steps.js";
 import { LoopSteps } from "../steps/agent-loop-steps.js";
 import { scopeOf, stepsMember } from "../steps/scope.js";
@@ -44,14 +44,14 @@ export async function invoke(run, chat, given) {
   const scope = scopeOf(run); // from here on an error fails the run, so that no other host tries it
   if (typeof chat !== "function" || !options.adapter)
     throw new TypeError("invoke: give the function chat of TanStack AI, and its options");
-  refuseMistakes("invoke of TanStack AI", given);
+  rejectMistakes("invoke of TanStack AI", given);
   for (const name of ["outputSchema", "subagents"])
     if (options[name]) throw new TypeError(`invoke: ${name} does not work with steps. Call chat inside of a step`);
   const steps = new LoopSteps(scope, "TanStack AI", { toolTimeoutMs, storeInstructions });
   const loop = new Loop(steps, run.takenOver || run.retryOf !== undefined, options, noRepeat);
   await scope.ready();
   const runSteps = /** @type {Steps} */ (/** @type {any} */ (run)[stepsMember]);
-  const history = withIdsOfBranch(withNewestAnswers(await runSteps.approved.historyOf(run), run.runId));
+  const history = withIdsOfBranch(withoutOverruledDenials(await runSteps.approved.historyOf(run), run.runId));
   scope.restoreEarlier(loop.tools.context);
   loop.restrict(needsOf("approvalsNeed", approvalsNeed), history.interrupts, run.runId);
   const approved = await approvedCallsOf(runSteps, history, run.runId, options);
@@ -336,7 +336,7 @@ class Loop {
     const { outcome, metadata } = this.#finished ?? {};
     for (const interrupt of outcome?.interrupts ?? [])
       this.#steps.scope.note({
-        interrupt: interrupt.metadata?.kind === "approval" ? restricted(interrupt, this.#needs) : interrupt,
+        interrupt: interrupt.metadata?.kind === "approval" ? withNeeds(interrupt, this.#needs) : interrupt,
       });
     const { usage: _, ...tanstack } = metadata?.tanstack ?? {}; // it is only that of the last call
     this.#steps.scope.note({

@@ -1,5 +1,5 @@
 import { RunlogError, fallback, hasCode } from "../errors.js";
-import { drop } from "../lease/leases.js";
+import { dropHeldRun } from "../lease/leases.js";
 /** @import { Client, Timer } from "../types.js" */
 
 /** TanStack claims a run with a lock of this name before it writes the run. */
@@ -15,15 +15,15 @@ const claimOf = "run-driver:";
 export function lockStore(log, prefix) {
   return {
     async withLock(key, work) {
-      const hold = key.startsWith(claimOf) ? await claim(log, key.slice(claimOf.length)) : null;
-      if (!hold) return new Lock(log, prefix + key).during(work);
+      const heldRun = key.startsWith(claimOf) ? await claim(log, key.slice(claimOf.length)) : null;
+      if (!heldRun) return new Lock(log, prefix + key).during(work);
       try {
-        return await work(hold.signal);
+        return await work(heldRun.signal);
       } finally {
-        if (!hold.over && hold.use === "claimed") {
+        if (!heldRun.over && heldRun.use === "claimed") {
           // nobody has written the run
-          await hold.release().catch(() => {});
-          drop(hold);
+          await heldRun.release().catch(() => {});
+          dropHeldRun(heldRun);
         }
       }
     },
@@ -40,8 +40,8 @@ async function claim(log, runId) {
     const run = await log.run(runId);
     if (!run || run.ended) return null;
     const wanted = log._tenant.sent({ runId, threadId: run.threadId, waitMs: 60_000 });
-    const hold = await log._leases.acquire(wanted, "claimed").catch(fallback(null, "lease_held", "run_ended"));
-    if (hold) return hold;
+    const heldRun = await log._leases.acquire(wanted, "claimed").catch(fallback(null, "lease_held", "run_ended"));
+    if (heldRun) return heldRun;
   }
 }
 

@@ -1,9 +1,9 @@
 import { rowsOf } from "../cluster/lists.js";
 import { runPath } from "../cluster/nodes.js";
 import { hasCode } from "../errors.js";
-import { drop, holdOf } from "../lease/leases.js";
-import { write } from "../lease/event-batches.js";
-/** @import { Client, Hold, RunInfo } from "../types.js" */
+import { dropHeldRun, findHeldRun } from "../lease/leases.js";
+import { serializeEvent } from "../lease/event-batches.js";
+/** @import { Client, HeldRun, RunInfo } from "../types.js" */
 
 /**
  * TanStack's record of a run is in the run's metadata: each field as JSON text, because metadata is merged and a field
@@ -81,21 +81,23 @@ export function runStore(log) {
 
   /**
    * Ends a run in the log that only has a record, so that the cluster does not take its host for lost.
-   * @param {Hold} hold
+   * @param {HeldRun} heldRun
    * @param {any} record
    */
-  async function end(hold, { status, error }) {
-    const { runId, threadId } = hold;
+  async function end(heldRun, { status, error }) {
+    const { runId, threadId } = heldRun;
     const last =
       status === "failed"
         ? { type: "RUN_ERROR", message: error?.message ?? "the run failed", code: error?.code }
         : { type: "RUN_FINISHED", threadId, runId, ...(status === "aborted" && { outcome: { type: "cancelled" } }) };
     try {
-      await hold.append([...(hold.tail === 0 ? [{ type: "RUN_STARTED", threadId, runId }] : []), last].map(write));
+      await heldRun.append(
+        [...(heldRun.tail === 0 ? [{ type: "RUN_STARTED", threadId, runId }] : []), last].map(serializeEvent),
+      );
     } catch {
-      await hold.release().catch(() => {});
+      await heldRun.release().catch(() => {});
     }
-    drop(hold);
+    dropHeldRun(heldRun);
   }
 
   return {
@@ -124,8 +126,8 @@ export function runStore(log) {
       let changes = fields;
       let mine;
       if (fields.status && fields.status !== "running" && !run.ended) {
-        const hold = holdOf(tenant.inCluster(runId), run.lease?.holder);
-        if (hold && (hold.keeper === log._leases || hold.shared)) mine = hold;
+        const heldRun = findHeldRun(tenant.inCluster(runId), run.lease?.holder);
+        if (heldRun && (heldRun.keeper === log._leases || heldRun.shared)) mine = heldRun;
         if (!mine && run.lease?.state === "held") {
           // a host that has lost the run does not end it for the next one
           const { status: _status, finishedAt: _finishedAt, error: _error, ...others } = fields;

@@ -1,13 +1,13 @@
 import { RunlogError, hasCode } from "../errors.js";
-import { drop, holdOf } from "../lease/leases.js";
-import { write } from "../lease/event-batches.js";
+import { dropHeldRun, findHeldRun } from "../lease/leases.js";
+import { serializeEvent } from "../lease/event-batches.js";
 import { pause } from "../platform/timers.js";
 import { withAllUsage } from "../event-sources/token-usage.js";
-/** @import { Client, Hold } from "../types.js" */
+/** @import { Client, HeldRun } from "../types.js" */
 
 /**
  * Several logs of one run in one process write through one writer.
- * @type {WeakMap<Hold, Writer>}
+ * @type {WeakMap<HeldRun, Writer>}
  */
 const writers = new WeakMap();
 
@@ -34,15 +34,15 @@ export function runLog(log, run, { attach = false, offset }) {
 
   /** @param {string | undefined} threadId */
   async function open(threadId) {
-    const here = holdOf(log._tenant.inCluster(runId));
+    const here = findHeldRun(log._tenant.inCluster(runId));
     const known = here && writers.get(here);
     if (known) return known;
     const existing = await log.run(runId);
-    const hold = await log._leases.acquire(
+    const heldRun = await log._leases.acquire(
       log._tenant.sent({ runId, threadId: existing?.threadId ?? threadId, waitMs: 30_000 }),
     );
-    const opened = new Writer(log, hold);
-    writers.set(hold, opened);
+    const opened = new Writer(log, heldRun);
+    writers.set(heldRun, opened);
     return opened;
   }
 
@@ -62,7 +62,7 @@ export function runLog(log, run, { attach = false, offset }) {
     },
 
     async close() {
-      const here = holdOf(log._tenant.inCluster(runId));
+      const here = findHeldRun(log._tenant.inCluster(runId));
       await (writer ?? (here && writers.get(here)))?.close();
     },
 
@@ -106,7 +106,7 @@ const isNotice = (/** @type {any} */ { type }) => type === "CUSTOM" || type === 
 /** Writes the chunks of a chat as one run. */
 class Writer {
   #log;
-  #hold;
+  #heldRun;
   #begun = false;
   #ended = false;
   /**
@@ -124,11 +124,11 @@ class Writer {
 
   /**
    * @param {Client} log
-   * @param {Hold} hold
+   * @param {HeldRun} heldRun
    */
-  constructor(log, hold) {
+  constructor(log, heldRun) {
     this.#log = log;
-    this.#hold = hold;
+    this.#heldRun = heldRun;
   }
 
   /**
@@ -138,7 +138,7 @@ class Writer {
    * @returns {Promise<string[]>}
    */
   async append(chunks, notices) {
-    const { runId, threadId } = this.#hold;
+    const { runId, threadId } = this.#heldRun;
     const ids = { threadId, runId };
     /** @type {any[]} */
     const events = [];
@@ -146,8 +146,8 @@ class Writer {
       this.#begun = true;
       const first = chunks.find((chunk) => !isNotice(chunk));
       const whole = first?.type === "RUN_STARTED";
-      if (whole) this.#hold.replay();
-      if (whole || !this.#hold.takenOver)
+      if (whole) this.#heldRun.replay();
+      if (whole || !this.#heldRun.takenOver)
         events.push({ type: "RUN_STARTED", ...(whole && this.#log._tenant.sent(first)), ...ids });
       events.push(...notices);
     }
@@ -163,7 +163,7 @@ class Writer {
     });
     const first = await this.#write(events);
     return places.map((place) => {
-      if (place < 0 || first === undefined) return `${this.#last}+${this.#hold.epoch}.${++this.#unstored}`;
+      if (place < 0 || first === undefined) return `${this.#last}+${this.#heldRun.epoch}.${++this.#unstored}`;
       this.#last = first + place;
       return String(this.#last);
     });
@@ -175,7 +175,7 @@ class Writer {
    */
   async #write(events) {
     if (events.length === 0) return undefined;
-    const { tail, exact } = await this.#hold.append(events.map(write));
+    const { tail, exact } = await this.#heldRun.append(events.map(serializeEvent));
     if (exact) return tail - events.length;
     this.#last = tail - 1;
     return undefined;
@@ -183,21 +183,21 @@ class Writer {
 
   /** Ends the run. If the last chunk is not a RUN_FINISHED, somebody has stopped the chat. */
   async close() {
-    const hold = this.#hold;
-    if (hold.over) return;
+    const heldRun = this.#heldRun;
+    if (heldRun.over) return;
     try {
-      hold.signal.throwIfAborted();
-      if (this.#finished) await hold.append([write(this.#finished)]);
-      await hold.flush();
+      heldRun.signal.throwIfAborted();
+      if (this.#finished) await heldRun.append([serializeEvent(this.#finished)]);
+      await heldRun.flush();
       if (!this.#finished && !this.#ended) {
-        await this.#log.cancel(hold.runId, { withinMs: 0 });
-        await hold.release(0);
+        await this.#log.cancel(heldRun.runId, { withinMs: 0 });
+        await heldRun.release(0);
       }
     } catch (error) {
-      if (hasCode(error, "cancelled")) await hold.release(0).catch(() => {});
+      if (hasCode(error, "cancelled")) await heldRun.release(0).catch(() => {});
       else if (!hasCode(error, "fenced", "run_ended", "released")) throw error;
     } finally {
-      drop(hold);
+      dropHeldRun(heldRun);
     }
   }
 }

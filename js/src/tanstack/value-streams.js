@@ -6,7 +6,7 @@ const offsetOf = (/** @type {number} */ count) => String(count).padStart(20, "0"
 
 /**
  * Returns the offset behind an answer of a stream. Each answer of runlog has it.
- * @param {import("../cluster/nodejs-http.js").Answer} response
+ * @param {import("../cluster/nodejs-http.js").HttpResponse} response
  */
 async function nextOf(response) {
   const next = response.headers.get("Stream-Next-Offset");

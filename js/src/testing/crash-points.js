@@ -2,7 +2,7 @@ import { RunlogError } from "../errors.js";
 import { unlessAborted } from "../platform/timers.js";
 import { StepFailed } from "../steps/errors.js";
 import { Line } from "./call-site.js";
-/** @import { Attempt, Hold, Steps, Task } from "../types.js" */
+/** @import { Attempt, HeldRun, Steps, Task } from "../types.js" */
 
 /**
  * @typedef {Object} Point where a host can die
@@ -18,7 +18,7 @@ import { Line } from "./call-site.js";
  * dead.
  */
 export class Probe {
-  #hold;
+  #heldRun;
   #steps;
   #reached;
   #crashed = false;
@@ -41,15 +41,15 @@ export class Probe {
   keys = [];
 
   /**
-   * @param {Hold} hold
+   * @param {HeldRun} heldRun
    * @param {Steps} steps
    * @param {(point: Point) => void} reached may call `crash`
    */
-  constructor(hold, steps, reached) {
-    this.#hold = hold;
+  constructor(heldRun, steps, reached) {
+    this.#heldRun = heldRun;
     this.#steps = steps;
     this.#reached = reached;
-    hold.probe = this;
+    heldRun.probe = this;
     // A release for a sleep would repeat the agent's code, and so a run without a crash would have the same mistakes.
     steps.loop();
   }
@@ -59,12 +59,12 @@ export class Probe {
    * release.
    */
   crash() {
-    const hold = this.#hold;
+    const heldRun = this.#heldRun;
     this.#crashed = true;
-    if (hold.over) return;
+    if (heldRun.over) return;
     void this.#steps.drained().then(() => {
-      hold.onRelease = undefined;
-      hold.stop(new RunlogError("released", "the crash test has ended this host"));
+      heldRun.onRelease = undefined;
+      heldRun.stop(new RunlogError("released", "the crash test has ended this host"));
     });
   }
 
@@ -132,7 +132,7 @@ export class Probe {
    */
   async #pass(kind, task, line) {
     this.#tell(kind, task, line);
-    if (this.#crashed) await unlessAborted(new Promise(() => {}), this.#hold.signal);
+    if (this.#crashed) await unlessAborted(new Promise(() => {}), this.#heldRun.signal);
   }
 
   /**
@@ -141,6 +141,6 @@ export class Probe {
    * @param {Line} [line]
    */
   #tell(kind, task, line = task && this.open.get(task)) {
-    if (!this.#crashed && !this.#hold.signal.aborted) this.#reached({ kind, step: task?.name ?? "", line });
+    if (!this.#crashed && !this.#heldRun.signal.aborted) this.#reached({ kind, step: task?.name ?? "", line });
   }
 }

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { checkSummarize } from "../hosting/summarize-option.js";
-import { checkCount, checkDuration, wrong } from "../options/value-checks.js";
+import { checkCount, checkDuration, optionError } from "../options/value-checks.js";
 import { Bench } from "./trial-scheduler.js";
 import { jump, testCluster } from "./test-cluster.js";
 import { differenceOf, keysIn } from "./trial-diff.js";
@@ -38,17 +38,17 @@ const rulesAdvice =
  */
 export async function crashTest(create, options = {}) {
   if (typeof create !== "function")
-    throw wrong("the first argument of crashTest", "a function that returns the agent", create);
+    throw optionError("the first argument of crashTest", "a function that returns the agent", create);
   if (
     typeof options !== "object" ||
     options === null ||
     Object.keys(options).some((name) => !optionNames.includes(name))
   )
-    throw wrong("the second argument of crashTest", `an object with only ${optionNames.join(", ")}`, options);
+    throw optionError("the second argument of crashTest", `an object with only ${optionNames.join(", ")}`, options);
   const { status, answer, concurrency = 8, timeoutMs = 30_000 } = options;
   if (status !== undefined && !statuses.includes(status))
-    throw wrong("status", `one of ${statuses.join(", ")}`, status);
-  if (answer !== undefined && typeof answer !== "function") throw wrong("answer", "a function", answer);
+    throw optionError("status", `one of ${statuses.join(", ")}`, status);
+  if (answer !== undefined && typeof answer !== "function") throw optionError("answer", "a function", answer);
   checkSummarize(options.summarize);
   checkCount("concurrency", concurrency);
   checkDuration("timeoutMs", timeoutMs);

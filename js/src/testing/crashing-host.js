@@ -1,4 +1,4 @@
-import { holdOf } from "../lease/leases.js";
+import { findHeldRun } from "../lease/leases.js";
 import { stepsMember } from "../steps/scope.js";
 import { Probe } from "./crash-points.js";
 /** @import { RecordContext, Task } from "../types.js" */
@@ -44,11 +44,11 @@ export class Host {
    */
   take(run, holder, agent) {
     const steps = /** @type {any} */ (run)[stepsMember];
-    const hold = holdOf(steps.runId, holder);
+    const heldRun = findHeldRun(steps.runId, holder);
     run.signal.throwIfAborted();
-    if (!hold) throw new TypeError(`${holder} does not have run ${run.runId}`);
-    hold.test = { earlierMs: performance.now() - this.#since };
-    const probe = new Probe(hold, steps, (point) => this.#diesAt({ ...point, agent }) && this.#die());
+    if (!heldRun) throw new TypeError(`${holder} does not have run ${run.runId}`);
+    heldRun.test = { earlierMs: performance.now() - this.#since };
+    const probe = new Probe(heldRun, steps, (point) => this.#diesAt({ ...point, agent }) && this.#die());
     this.probes.set(run.runId, probe);
     if (this.signal.aborted) probe.crash();
   }

@@ -5,7 +5,7 @@ import process from "node:process";
 import { createInterface } from "node:readline";
 import { runlog } from "../../index.js";
 import { problemOf } from "../cluster/proxy-responses.js";
-import { wrong } from "../options/value-checks.js";
+import { optionError } from "../options/value-checks.js";
 import { directFetch } from "./direct-fetch.js";
 import { needRealTimers, watchTimers } from "./fake-timer-check.js";
 
@@ -95,7 +95,7 @@ async function startNode(binary) {
  */
 async function skip(url, ms) {
   if (typeof ms !== "number" || !(ms >= 0 && ms <= longestSkipMs))
-    throw wrong("the argument of skip", "a number of milliseconds from 0 to that of 400 days", ms);
+    throw optionError("the argument of skip", "a number of milliseconds from 0 to that of 400 days", ms);
   await needRealTimers();
   await jump(url, Math.ceil(ms));
 }

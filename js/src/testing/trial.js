@@ -1,9 +1,9 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { inspect } from "node:util";
 import { Runlog } from "../../index.js";
-import { completed } from "../hosting/run-inputs.js";
+import { withFirstInput } from "../hosting/run-inputs.js";
 import { summarizing } from "../hosting/summarize-option.js";
-import { wrong } from "../options/value-checks.js";
+import { optionError } from "../options/value-checks.js";
 import { isSource } from "../event-sources/iteration.js";
 import { textOf } from "../steps/errors.js";
 import { stepsMember } from "../steps/scope.js";
@@ -120,19 +120,19 @@ export class Trial {
     if (this.stillRests) return this.#rest;
     if (!this.#hostRests) return undefined;
     const changes = this.changes;
-    const holds = this.log._leases.all;
+    const heldRuns = this.log._leases.all;
     const runs = await this.#runs();
     const open = runs.filter(({ ended }) => !ended);
     if (
       open.some((run) =>
-        holds.some(({ runId }) => runId === run.runId) ? run.cancelRequested : this.#getsHost(run),
+        heldRuns.some(({ runId }) => runId === run.runId) ? run.cancelRequested : this.#getsHost(run),
       ) ||
       (await this.#answer(runs))
     )
       return undefined;
-    await Promise.all(holds.map(({ waits }) => waits?.lookAtWatched()));
+    await Promise.all(heldRuns.map(({ waits }) => waits?.lookAtWatched()));
     const since = performance.now();
-    const sleeps = holds.flatMap(
+    const sleeps = heldRuns.flatMap(
       ({ waits, clock }) => waits?.open.map(({ until = Infinity }) => until - clock.now()) ?? [],
     );
     const timeouts = open.map(({ timeoutAt = Infinity }) => timeoutAt - since - aheadMs);
@@ -221,7 +221,7 @@ export class Trial {
       (typeof agents === "function" ? await current.run({ trial: this, host }, async () => agents(effect)) : agents) ??
       {};
     if (typeof children !== "object" || Symbol.iterator in children)
-      throw wrong("agents", "an object with an agent for each name", children);
+      throw optionError("agents", "an object with an agent for each name", children);
     const all = new Map([
       [/** @type {string | undefined} */ (undefined), summarizing(agent, summarize)],
       ...Object.entries(children),
@@ -243,7 +243,7 @@ export class Trial {
     host.take(run, this.log.holder, name);
     const seen = this.seen.get(run.runId) ?? { input: structuredClone(run.input) };
     this.seen.set(run.runId, seen);
-    if (this.#subject.declared) Object.assign(run, { input: completed(run.input, run.firstInput) });
+    if (this.#subject.declared) Object.assign(run, { input: withFirstInput(run.input, run.firstInput) });
     const result = await current.run({ trial: this, host }, /** @type {Agent} */ (agents.get(name)), run);
     if (typeof result === "function" && name !== undefined)
       this.#broken ??= { error: new TypeError(`crashTest: agents.${name} returns a function. ${childUsage}`) };
