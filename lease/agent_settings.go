@@ -8,37 +8,37 @@ import (
 // agents has the settings of the agents, their places, and the excuses that follow from both.
 type agents struct {
 	settings *event.Agents
-	places   places.Count
+	slots    places.Count
 
-	pauseOfAll       excuse
-	pauseOfUnoffered excuse                      // for the runs that no claim gets. They count as runs without a name
-	heldBack         map[event.AgentName]*excuse // it is paused, keeps its runs waiting, or has no free place
+	pauseOfAll       windowPause
+	pauseOfUnoffered windowPause                      // for the runs that no claim gets. They count as runs without a name
+	agentPauses      map[event.AgentName]*windowPause // it is paused, keeps its runs waiting, or has no free place
 }
 
-func (a *agents) gate() *places.Gate { return a.places.Gate(a.settings) }
+func (a *agents) gate() *places.Gate { return a.slots.Gate(a.settings) }
 
 // Agents returns the settings of agents that the Lessor follows, or nil.
-func (l *Lessor) Agents() *event.Agents { return l.board.settings }
+func (l *Lessor) Agents() *event.Agents { return l.readyRuns.settings }
 
 // configure takes new settings.
-func (b *board) configure(settings *event.Agents, level event.Level) {
-	b.settings, b.places.Level = settings, level
-	b.excuses.set(&b.pauseOfAll, settings.Paused, 0)
-	b.excuses.set(&b.pauseOfUnoffered, settings.Of("").Paused, 0)
+func (rr *readyRuns) configure(settings *event.Agents, level event.Level) {
+	rr.settings, rr.slots.Level = settings, level
+	rr.windowPauses.set(&rr.pauseOfAll, settings.Paused, 0)
+	rr.windowPauses.set(&rr.pauseOfUnoffered, settings.Of("").Paused, 0)
 	for agent := range settings.Named {
-		if b.heldBack[agent] == nil {
-			b.heldBack[agent] = &excuse{until: never}
+		if rr.agentPauses[agent] == nil {
+			rr.agentPauses[agent] = &windowPause{until: never}
 		}
 	}
-	for agent := range b.heldBack {
-		b.reviewAgent(agent)
+	for agent := range rr.agentPauses {
+		rr.reviewAgent(agent)
 	}
-	b.stirAll()
+	rr.markAllDirty()
 }
 
-func (b *board) reviewAgent(agent event.AgentName) {
-	if e := b.heldBack[agent]; e != nil {
-		b.excuses.set(e, b.keepsWaiting(agent) || b.gate().Free(agent) <= 0, 0)
+func (rr *readyRuns) reviewAgent(agent event.AgentName) {
+	if e := rr.agentPauses[agent]; e != nil {
+		rr.windowPauses.set(e, rr.keepsWaiting(agent) || rr.gate().Free(agent) <= 0, 0)
 	}
 }
 
@@ -48,30 +48,30 @@ func (a *agents) keepsWaiting(agent event.AgentName) bool {
 	return s.Paused || s.KeepWaiting
 }
 
-// excuseOf returns the excuse of its agent that a run has longest.
-func (a *agents) excuseOf(it *item) *excuse {
+// pauseOf returns the excuse of its agent that a run has longest.
+func (a *agents) pauseOf(it *leaseItem) *windowPause {
 	if it.offer == nil {
 		return &a.pauseOfUnoffered
 	}
-	if own := a.heldBack[it.offer.agent()]; own != nil && own.until >= a.pauseOfAll.until {
-		return own
+	if ofAgent := a.agentPauses[it.offer.agent()]; ofAgent != nil && ofAgent.until >= a.pauseOfAll.until {
+		return ofAgent
 	}
 	return &a.pauseOfAll
 }
 
-// count changes how a run counts in the places of its agent. It changes no tree: see [board.recount].
-func (b *board) count(o *offer, state places.State) {
-	b.places.Move(o.run(), o.counted, state)
+// count changes how a run counts in the places of its agent. It changes no tree: see [readyRuns.recount].
+func (rr *readyRuns) count(o *offer, state places.State) {
+	rr.slots.Move(o.run(), o.counted, state)
 	o.counted = state
 }
 
 // recount is count, and draws the consequences.
-func (b *board) recount(o *offer, state places.State) {
-	b.count(o, state)
-	b.rerank(o.agent(), event.Tenant(o.name))
-	if b.settings.Of(o.agent()).Concurrency > 0 {
-		b.reviewAgent(o.agent())
-		b.stirred[o.agent()] = struct{}{}
+func (rr *readyRuns) recount(o *offer, state places.State) {
+	rr.count(o, state)
+	rr.rerank(o.agent(), event.Tenant(o.name))
+	if rr.settings.Of(o.agent()).Concurrency > 0 {
+		rr.reviewAgent(o.agent())
+		rr.dirtyAgents[o.agent()] = struct{}{}
 	}
 }
 
@@ -79,22 +79,22 @@ func (b *board) recount(o *offer, state places.State) {
 // keeps. A change of one agent can bring another one into this state.
 //
 // The cluster knows only of calls. It cannot help a run that waits for another run in a different way.
-func (b *board) breakDeadlock() {
-	gate := b.gate()
-	for agent, all := range b.ready {
+func (rr *readyRuns) breakDeadlock() {
+	gate := rr.gate()
+	for agent, all := range rr.byAgent {
 		if gate.Free(agent) > 0 {
 			continue
 		}
-		for o := range all.keepers {
+		for o := range all.slotHolders {
 			if gate.Unblocks(o.run()) {
-				b.stirred[agent] = struct{}{}
+				rr.dirtyAgents[agent] = struct{}{}
 			}
 		}
 	}
-	if len(b.heldBack) < 2 {
+	if len(rr.agentPauses) < 2 {
 		return
 	}
 	for _, agent := range gate.Deadlock() {
-		b.stirred[agent] = struct{}{}
+		rr.dirtyAgents[agent] = struct{}{}
 	}
 }

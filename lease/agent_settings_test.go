@@ -97,7 +97,7 @@ func TestWindowDoesNotCountBehindTheConcurrency(t *testing.T) {
 	want(t, "lost after it", s.lost, "b:second")
 }
 
-func TestOneChildAtATimeUsesThePlaceOfItsCaller(t *testing.T) {
+func TestOneChildAtATimeUsesTheSlotOfItsCaller(t *testing.T) {
 	t.Parallel()
 	s := newStage()
 	s.set(settings{"": {Concurrency: 1}})

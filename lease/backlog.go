@@ -31,31 +31,31 @@ func (b Backlog) AgeMs(now event.Time) int64 {
 }
 
 // atMost returns the backlog if only that many of its runs have a place.
-func (b Backlog) atMost(places int) Backlog {
-	b.Runs, b.Unserved = min(b.Runs, places), min(b.Unserved, places)
+func (b Backlog) atMost(slots int) Backlog {
+	b.Runs, b.Unserved = min(b.Runs, slots), min(b.Unserved, slots)
 	return b
 }
 
 // Backlogs returns the backlog of each agent that has ready runs or a live host.
 func (cs *Claims) Backlogs() map[event.AgentName]Backlog {
 	all := make(map[event.AgentName]Backlog)
-	for h, p := range cs.excuses.holders {
-		if p.until > cs.excuses.now() {
+	for h, p := range cs.windowPauses.holders {
+		if p.until > cs.windowPauses.now() {
 			all[h.agent] = all[h.agent].With(Backlog{Hosts: 1})
 		}
 	}
-	for agent := range cs.board.ready {
+	for agent := range cs.readyRuns.byAgent {
 		unserved := anyRun
 		if all[agent].Hosts > 0 {
-			unserved = cs.excuses.unserved()
+			unserved = cs.windowPauses.unserved()
 		}
-		all[agent] = all[agent].With(cs.board.backlog(agent, unserved))
+		all[agent] = all[agent].With(cs.readyRuns.backlog(agent, unserved))
 	}
 	return all
 }
 
-func (b *board) backlog(agent event.AgentName, unserved func(*offer) bool) Backlog {
-	if b.settings.Of(agent).Paused {
+func (rr *readyRuns) backlog(agent event.AgentName, unserved func(*offer) bool) Backlog {
+	if rr.settings.Of(agent).Paused {
 		return Backlog{}
 	}
 	ofRun := func(o *offer) Backlog {
@@ -71,7 +71,7 @@ func (b *board) backlog(agent event.AgentName, unserved func(*offer) bool) Backl
 			case *tenant:
 				sum = sum.With(ofTree(of.runs))
 			case *cohort:
-				sum = sum.With(ofTree(of.runs).atMost(of.max - of.limit.placed))
+				sum = sum.With(ofTree(of.runs).atMost(of.max - of.limit.usedSlots))
 			case *offer:
 				sum = sum.With(ofRun(of))
 			}
@@ -79,25 +79,25 @@ func (b *board) backlog(agent event.AgentName, unserved func(*offer) bool) Backl
 		return sum
 	}
 	var borrowed Backlog
-	if b.settings.Of(agent).Concurrency > 0 {
-		for _, o := range b.search(agent, everything, anyRun).findBorrowers() {
+	if rr.settings.Of(agent).Concurrency > 0 {
+		for _, o := range rr.search(agent, everything, anyRun).findBorrowers() {
 			borrowed = borrowed.With(ofRun(o))
 		}
 	}
-	free := b.gate().Free(agent)
+	free := rr.gate().Free(agent)
 	if free <= 0 {
 		return borrowed
 	}
-	return ofTree(b.ready[agent].tree).atMost(free + borrowed.Runs)
+	return ofTree(rr.byAgent[agent].tree).atMost(free + borrowed.Runs)
 }
 
 // Unserved reports whether a run is ready, and all hosts that claim it are dead or have left. It takes long if many runs are
 // ready, and their hosts claim longer prefixes.
 func (cs *Claims) Unserved(runs event.ReadyRuns) bool {
-	if cs.excuses.coverAll(runs, cs.excuses.now()) {
+	if cs.windowPauses.coverAll(runs, cs.windowPauses.now()) {
 		return false
 	}
-	return cs.board.search(runs.Agent, []event.Reach{{Threads: runs.Prefix}}, cs.excuses.unserved()).first() != nil
+	return cs.readyRuns.search(runs.Agent, []event.Reach{{Threads: runs.Prefix}}, cs.windowPauses.unserved()).first() != nil
 }
 
 // Unclaimed reports whether a run is ready. A claim gets such a run at once, so its hosts have no room for it. A run that was
@@ -105,11 +105,11 @@ func (cs *Claims) Unserved(runs event.ReadyRuns) bool {
 //
 // newestHost grows when a further host of that run gets its first run.
 func (cs *Claims) Unclaimed(runs event.ReadyRuns) (newestHost uint64, ok bool) {
-	o := cs.board.search(runs.Agent, []event.Reach{{Threads: runs.Prefix}}, func(o *offer) bool { return len(o.refusers()) == 0 }).first()
+	o := cs.readyRuns.search(runs.Agent, []event.Reach{{Threads: runs.Prefix}}, func(o *offer) bool { return len(o.givenBackBy()) == 0 }).first()
 	if o == nil {
 		return 0, false
 	}
-	for p := range cs.excuses.covering(o) {
+	for p := range cs.windowPauses.covering(o) {
 		for _, instance := range p.instances {
 			newestHost = max(newestHost, instance.number)
 		}

@@ -11,10 +11,10 @@ import (
 // search finds the runs of one agent that a claim can get, in the order of claims. Runs can be promised meanwhile, but the
 // trees must not change. A promise only moves a tenant back, so the ranks in the trees say how early a tenant can come.
 type search struct {
-	board   *board
-	agent   event.AgentName
-	reach   []event.Reach
-	accepts func(*offer) bool // a run that it refuses once is not offered again
+	readyRuns *readyRuns
+	agent     event.AgentName
+	reach     []event.Reach
+	accepts   func(*offer) bool // a run that it refuses once is not offered again
 
 	tenants  walk
 	upcoming *node // the first tenant that is not open yet
@@ -24,16 +24,16 @@ type search struct {
 	borrowers []*offer
 }
 
-func (b *board) search(agent event.AgentName, reach []event.Reach, accepts func(*offer) bool) *search {
-	s := &search{board: b, agent: agent, reach: reach, accepts: accepts}
-	all := b.ready[agent]
-	if all == nil || b.settings.Of(agent).Paused {
+func (rr *readyRuns) search(agent event.AgentName, reach []event.Reach, accepts func(*offer) bool) *search {
+	s := &search{readyRuns: rr, agent: agent, reach: reach, accepts: accepts}
+	all := rr.byAgent[agent]
+	if all == nil || rr.settings.Of(agent).Paused {
 		return s
 	}
 	for i, r := range reach {
 		name := event.Tenant(r.Threads)
 		if name == "" && !r.OneThread {
-			s.tenants.add(part{reach: &reach[i]}, all.tree)
+			s.tenants.add(walkPart{reach: &reach[i]}, all.tree)
 		}
 		if r.Threads != "" { // it can want a part of the runs without a tenant, too
 			s.openTenant(all.tenants[name])
@@ -45,7 +45,7 @@ func (b *board) search(agent event.AgentName, reach []event.Reach, accepts func(
 
 // first returns the run that the claim gets next, or nil. It returns the same run until that is promised.
 func (s *search) first() *offer {
-	if s.board.gate().Free(s.agent) <= 0 {
+	if s.readyRuns.gate().Free(s.agent) <= 0 {
 		return s.firstBorrower()
 	}
 	for {
@@ -98,18 +98,18 @@ func (s *search) advance(c *cursor) {
 }
 
 func (s *search) available(o *offer) bool {
-	return o.promised == nil && !(o.needsPlace() && s.board.cohortOf(o).full()) && s.accepts(o)
+	return o.promised == nil && !(o.needsSlot() && s.readyRuns.cohortOf(o).full()) && s.accepts(o)
 }
 
 func (s *search) fairRank(o *offer) rank {
-	return s.board.tenantRank(s.agent, event.Tenant(o.name), o.rank)
+	return s.readyRuns.tenantRank(s.agent, event.Tenant(o.name), o.rank)
 }
 
 func (s *search) firstBorrower() *offer {
 	if !s.borrowing {
 		s.borrowing, s.borrowers = true, s.findBorrowers()
 	}
-	for gate := s.board.gate(); len(s.borrowers) > 0; s.borrowers = s.borrowers[1:] {
+	for gate := s.readyRuns.gate(); len(s.borrowers) > 0; s.borrowers = s.borrowers[1:] {
 		if o := s.borrowers[0]; s.available(o) && gate.Admits(o.run()) {
 			return o
 		}
@@ -120,13 +120,13 @@ func (s *search) firstBorrower() *offer {
 // findBorrowers returns the runs that can use the place of another one: the first descendant of each lender, and then the runs
 // that can keep others from their limit.
 func (s *search) findBorrowers() []*offer {
-	b, all := s.board, s.board.ready[s.agent]
-	if all == nil || b.settings.Of(s.agent).Paused {
+	rr, all := s.readyRuns, s.readyRuns.byAgent[s.agent]
+	if all == nil || rr.settings.Of(s.agent).Paused {
 		return nil
 	}
-	var children, keepers []*offer
+	var children, slotHolders []*offer
 	stuck := make(map[string]bool) // by tenant
-	gate := b.gate()
+	gate := rr.gate()
 	for _, lender := range gate.Lenders(s.agent) {
 		t := all.tenants[event.Tenant(lender)]
 		if t == nil {
@@ -142,16 +142,16 @@ func (s *search) findBorrowers() []*offer {
 			stuck[t.name] = true
 		}
 	}
-	for o := range all.keepers {
+	for o := range all.slotHolders {
 		blocks := stuck[event.Tenant(o.name)] || gate.Unblocks(o.run())
 		if blocks && slices.ContainsFunc(s.reach, func(r event.Reach) bool { return r.Covers(o.thread(), o.item.id) }) {
-			keepers = append(keepers, o)
+			slotHolders = append(slotHolders, o)
 		}
 	}
 	fairly := func(x, y *offer) int { return s.fairRank(x).compare(s.fairRank(y)) }
 	slices.SortFunc(children, fairly)
-	slices.SortFunc(keepers, fairly)
-	return append(children, keepers...)
+	slices.SortFunc(slotHolders, fairly)
+	return append(children, slotHolders...)
 }
 
 // within returns the part of a reach whose threads begin with prefix.
@@ -177,7 +177,7 @@ type cursor struct {
 func newCursor(t *tenant, reach []event.Reach) *cursor {
 	c := new(cursor)
 	for i := range reach {
-		c.runs.add(part{reach: &reach[i]}, t.runs)
+		c.runs.add(walkPart{reach: &reach[i]}, t.runs)
 	}
 	return c
 }

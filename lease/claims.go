@@ -14,15 +14,15 @@ const promiseTime = 2 * time.Second
 
 // Waiter is a claim that the leader knows.
 type Waiter struct {
-	claim   event.Claim
-	host    hostID
-	present []*presence   // nil after [Claims.Leave]
-	inLine  *list.Element // nil: it waits no longer
-	done    chan struct{}
-	picks   []event.Pick
-	expired []event.Pick        // those of the picks that are takeovers
-	kept    map[*offer]struct{} // the picked runs that have not changed since
-	until   time.Duration       // how long they are kept
+	claim      event.Claim
+	host       hostID
+	present    []*presence   // nil after [Claims.Leave]
+	queueEntry *list.Element // nil: it waits no longer
+	done       chan struct{}
+	picks      []event.Pick
+	expired    []event.Pick        // those of the picks that are takeovers
+	promised   map[*offer]struct{} // the picked runs that have not changed since
+	until      time.Duration       // how long they are kept
 	// reserved counts the runs that are being created for it: see [Claims.Reserve].
 	reserved int
 }
@@ -41,17 +41,17 @@ func (w *Waiter) Done() <-chan struct{} { return w.done }
 // Its picks are only a choice: the state machine checks them again. They are kept for the claim meanwhile, so that two
 // claims never compete in the log.
 type Claims struct {
-	board   *board
-	excuses *excuses
-	lines   map[event.AgentName]*list.List // of waiters, in order of arrival
-	open    map[event.IdempotencyKey]*Waiter
-	dealt   map[*Waiter]struct{} // those for which runs are kept
+	readyRuns    *readyRuns
+	windowPauses *windowPauses
+	waiting      map[event.AgentName]*list.List // of waiters, in order of arrival
+	open         map[event.IdempotencyKey]*Waiter
+	withPicks    map[*Waiter]struct{} // those for which runs are kept
 }
 
-func newClaims(b *board, e *excuses) *Claims {
+func newClaims(b *readyRuns, e *windowPauses) *Claims {
 	return &Claims{
-		board: b, excuses: e, lines: make(map[event.AgentName]*list.List),
-		open: make(map[event.IdempotencyKey]*Waiter), dealt: make(map[*Waiter]struct{}),
+		readyRuns: b, windowPauses: e, waiting: make(map[event.AgentName]*list.List),
+		open: make(map[event.IdempotencyKey]*Waiter), withPicks: make(map[*Waiter]struct{}),
 	}
 }
 
@@ -59,15 +59,15 @@ func newClaims(b *board, e *excuses) *Claims {
 // if it still waits.
 func (cs *Claims) Enter(c event.Claim) *Waiter {
 	w := &Waiter{claim: c, host: hostOf(&c), done: make(chan struct{})}
-	if cs.excuses.holders[host{c.Agent, w.host}] == nil {
-		cs.board.recognize(w)
-		cs.deal()
+	if cs.windowPauses.holders[host{c.Agent, w.host}] == nil {
+		cs.readyRuns.moveRunsToTenantHost(w)
+		cs.assign()
 	}
-	w.present = cs.excuses.arrive(&c)
-	again := slices.Clone(cs.board.byKey[c.Key])
+	w.present = cs.windowPauses.arrive(&c)
+	again := slices.Clone(cs.readyRuns.byKey[c.Key])
 	if earlier := cs.open[c.Key]; earlier != nil {
 		cs.stopWaiting(earlier)
-		for o := range earlier.kept {
+		for o := range earlier.promised {
 			again = append(again, o)
 		}
 	}
@@ -78,17 +78,17 @@ func (cs *Claims) Enter(c event.Claim) *Waiter {
 		}
 	}
 	if c.Leaves {
-		cs.dismiss(c.Agent)
+		cs.endWaitsOfLeftHosts(c.Agent)
 	}
 	if len(w.picks) > 0 || w.hasLeft() {
 		close(w.done)
 		return w
 	}
-	if cs.lines[c.Agent] == nil {
-		cs.lines[c.Agent] = list.New()
+	if cs.waiting[c.Agent] == nil {
+		cs.waiting[c.Agent] = list.New()
 	}
-	cs.open[c.Key], w.inLine = w, cs.lines[c.Agent].PushBack(w)
-	cs.dealTo(c.Agent, w.inLine, true) // the others in the line can take none of the ready runs
+	cs.open[c.Key], w.queueEntry = w, cs.waiting[c.Agent].PushBack(w)
+	cs.assignFrom(c.Agent, w.queueEntry, true) // the others in the line can take none of the ready runs
 	return w
 }
 
@@ -97,12 +97,12 @@ func (w *Waiter) hasLeft() bool {
 	return slices.ContainsFunc(w.present, func(p *presence) bool { return p.left })
 }
 
-// dismiss ends the waits of hosts that have left. A node or a proxy can keep a claim open after its host has aborted it.
-func (cs *Claims) dismiss(agent event.AgentName) {
-	if cs.lines[agent] == nil {
+// endWaitsOfLeftHosts ends the waits of hosts that have left. A node or a proxy can keep a claim open after its host has aborted it.
+func (cs *Claims) endWaitsOfLeftHosts(agent event.AgentName) {
+	if cs.waiting[agent] == nil {
 		return
 	}
-	for e := cs.lines[agent].Front(); e != nil; {
+	for e := cs.waiting[agent].Front(); e != nil; {
 		w := e.Value.(*Waiter)
 		if e = e.Next(); w.hasLeft() {
 			cs.stopWaiting(w)
@@ -113,9 +113,9 @@ func (cs *Claims) dismiss(agent event.AgentName) {
 // Leave ends a claim, and returns its picks.
 func (cs *Claims) Leave(w *Waiter) []event.Pick {
 	if len(w.picks) > 0 {
-		cs.excuses.noteWork(w.present)
+		cs.windowPauses.recordFirstRun(w.present)
 	}
-	cs.excuses.depart(w.present, ms(w.claim.LeaseMs))
+	cs.windowPauses.depart(w.present, ms(w.claim.LeaseMs))
 	w.present = nil
 	cs.stopWaiting(w)
 	return w.picks
@@ -126,12 +126,12 @@ func (cs *Claims) Withdraw(key event.IdempotencyKey) {
 	if w := cs.open[key]; w != nil {
 		cs.stopWaiting(w)
 		cs.putBack(w)
-		cs.deal()
+		cs.assign()
 	}
 }
 
 // HasRuns reports whether the claim with this key has got leases.
-func (cs *Claims) HasRuns(key event.IdempotencyKey) bool { return len(cs.board.byKey[key]) > 0 }
+func (cs *Claims) HasRuns(key event.IdempotencyKey) bool { return len(cs.readyRuns.byKey[key]) > 0 }
 
 // Reserve chooses a waiting claim for a run that is about to be created, or returns nil. It takes only claims whose
 // credential was checked at the log entry keysChanged or later. The claim gets no picks until [Claims.Settle].
@@ -139,11 +139,11 @@ func (cs *Claims) HasRuns(key event.IdempotencyKey) bool { return len(cs.board.b
 // The run passes no older one, because a claim waits only while it can take none of the ready runs. An agent with a
 // concurrency gets only picks, because those count in its places at once.
 func (cs *Claims) Reserve(c *event.CreateRun, keysChanged uint64) (chosen *Waiter) {
-	line, settings := cs.lines[c.Agent], cs.board.settings.Of(c.Agent)
-	if line == nil || settings.Paused || settings.Concurrency > 0 {
+	queue, settings := cs.waiting[c.Agent], cs.readyRuns.settings.Of(c.Agent)
+	if queue == nil || settings.Paused || settings.Concurrency > 0 {
 		return nil
 	}
-	for e := line.Front(); e != nil && (chosen == nil || chosen.reserved > 0); e = e.Next() {
+	for e := queue.Front(); e != nil && (chosen == nil || chosen.reserved > 0); e = e.Next() {
 		w := e.Value.(*Waiter)
 		hasTurn := w.reserved < w.claim.Max && (chosen == nil || w.reserved < chosen.reserved)
 		if hasTurn && w.claim.Checked >= max(keysChanged, 1) && w.claim.Covers(c.Thread, c.Run) {
@@ -160,9 +160,9 @@ func (cs *Claims) Reserve(c *event.CreateRun, keysChanged uint64) (chosen *Waite
 func (cs *Claims) Settle(w *Waiter, over bool) {
 	if w.reserved = 0; over {
 		cs.stopWaiting(w)
-	} else if w.inLine != nil {
-		cs.board.stirred[w.claim.Agent] = struct{}{}
-		cs.deal()
+	} else if w.queueEntry != nil {
+		cs.readyRuns.dirtyAgents[w.claim.Agent] = struct{}{}
+		cs.assign()
 	}
 }
 
@@ -175,129 +175,129 @@ func (w *Waiter) pick(o *offer) {
 }
 
 func (cs *Claims) stopWaiting(w *Waiter) {
-	if w.inLine == nil {
+	if w.queueEntry == nil {
 		return
 	}
-	line := cs.lines[w.claim.Agent]
-	if line.Remove(w.inLine); line.Len() == 0 {
-		delete(cs.lines, w.claim.Agent)
+	queue := cs.waiting[w.claim.Agent]
+	if queue.Remove(w.queueEntry); queue.Len() == 0 {
+		delete(cs.waiting, w.claim.Agent)
 	}
-	w.inLine = nil
+	w.queueEntry = nil
 	close(w.done)
 	cs.forget(w)
 }
 
 // forget drops a claim that waits no longer, if no run is kept for it.
 func (cs *Claims) forget(w *Waiter) {
-	if len(w.kept) > 0 {
+	if len(w.promised) > 0 {
 		return
 	}
-	delete(cs.dealt, w)
+	delete(cs.withPicks, w)
 	if cs.open[w.claim.Key] == w {
 		delete(cs.open, w.claim.Key)
 	}
 }
 
-// deal gives the runs that have become ready to the waiting claims. The claim of a paused or cut-off host can still wait.
+// assign gives the runs that have become ready to the waiting claims. The claim of a paused or cut-off host can still wait.
 // So a run goes back to the holder whose lease has expired only if no other claim takes it.
-func (cs *Claims) deal() {
-	for agent := range cs.board.stirred {
-		for _, back := range [...]bool{false, true} {
-			if line := cs.lines[agent]; line != nil {
-				cs.dealTo(agent, line.Front(), back)
+func (cs *Claims) assign() {
+	for agent := range cs.readyRuns.dirtyAgents {
+		for _, allowSameHolder := range [...]bool{false, true} {
+			if queue := cs.waiting[agent]; queue != nil {
+				cs.assignFrom(agent, queue.Front(), allowSameHolder)
 			}
 		}
 	}
-	clear(cs.board.stirred)
+	clear(cs.readyRuns.dirtyAgents)
 }
 
-// hand is a waiting claim while deal distributes runs.
-type hand struct {
+// searchingClaim is a waiting claim while deal distributes runs.
+type searchingClaim struct {
 	*Waiter
 	search *search
 }
 
-// handOf begins the search of a claim. With back, it may get the runs on which the lease of its holder has expired.
-func (cs *Claims) handOf(w *Waiter, back bool) hand {
+// searchFor begins the search of a claim. With back, it may get the runs on which the lease of its holder has expired.
+func (cs *Claims) searchFor(w *Waiter, allowSameHolder bool) searchingClaim {
 	c := &w.claim
-	return hand{w, cs.board.search(c.Agent, c.Reach, func(o *offer) bool {
-		return (back || o.lease == nil || o.lease.holder != c.Holder) && cs.board.holders.admits(w.host, o.suspicion()) &&
-			!o.refusers().Has(c.Instance)
+	return searchingClaim{w, cs.readyRuns.search(c.Agent, c.Reach, func(o *offer) bool {
+		return (allowSameHolder || o.lease == nil || o.lease.holder != c.Holder) && cs.readyRuns.holders.admits(w.host, o.suspicion()) &&
+			!o.givenBackBy().Has(c.Instance)
 	})}
 }
 
-// dealTo gives one run to each claim from first on, then a second one, and so on. It does not look at the rest of the line
+// assignFrom gives one run to each claim from first on, then a second one, and so on. It does not look at the rest of the line
 // when no run is left.
-func (cs *Claims) dealTo(agent event.AgentName, first *list.Element, back bool) {
-	var served []hand
-	left := cs.board.search(agent, everything, anyRun)
+func (cs *Claims) assignFrom(agent event.AgentName, first *list.Element, allowSameHolder bool) {
+	var served []searchingClaim
+	left := cs.readyRuns.search(agent, everything, anyRun)
 	for e := first; e != nil && left.first() != nil; e = e.Next() {
 		if w := e.Value.(*Waiter); w.wantsMore() {
-			if h := cs.handOf(w, back); cs.draw(h) {
+			if h := cs.searchFor(w, allowSameHolder); cs.pickNext(h) {
 				served = append(served, h)
 			}
 		}
 	}
 	for more := slices.Clone(served); len(more) > 0; {
-		more = slices.DeleteFunc(more, func(h hand) bool { return !h.wantsMore() || !cs.draw(h) })
+		more = slices.DeleteFunc(more, func(h searchingClaim) bool { return !h.wantsMore() || !cs.pickNext(h) })
 	}
 	for _, h := range served { // only now may the trees change
-		for o := range h.kept {
-			cs.board.unfile(o, places.OnHost)
+		for o := range h.promised {
+			cs.readyRuns.dequeue(o, places.OnHost)
 		}
-		h.until, cs.dealt[h.Waiter] = cs.excuses.now()+promiseTime, struct{}{}
+		h.until, cs.withPicks[h.Waiter] = cs.windowPauses.now()+promiseTime, struct{}{}
 		cs.stopWaiting(h.Waiter)
 	}
 }
 
 func (w *Waiter) wantsMore() bool { return len(w.picks) < w.claim.Max && w.reserved == 0 }
 
-// draw promises one more run to a claim. It reports whether there was one.
-func (cs *Claims) draw(h hand) bool {
+// pickNext promises one more run to a claim. It reports whether there was one.
+func (cs *Claims) pickNext(h searchingClaim) bool {
 	o := h.search.first()
 	if o == nil {
 		return false
 	}
-	if h.kept == nil {
-		h.kept = make(map[*offer]struct{})
+	if h.promised == nil {
+		h.promised = make(map[*offer]struct{})
 	}
-	o.promised, h.kept[o] = h.Waiter, struct{}{}
+	o.promised, h.promised[o] = h.Waiter, struct{}{}
 	h.pick(o)
-	cs.board.holders.add(h.host, o, o.suspicion())
-	cs.board.count(o, places.OnHost)
-	cs.board.turns.of(o.agent()).serve(event.Tenant(o.name))
-	if o.needsPlace() {
-		cs.board.limitOf(o).placed++ // unfile reviews the limit
+	cs.readyRuns.holders.add(h.host, o, o.suspicion())
+	cs.readyRuns.count(o, places.OnHost)
+	cs.readyRuns.turns.of(o.agent()).serve(event.Tenant(o.name))
+	if o.needsSlot() {
+		cs.readyRuns.limitOf(o).usedSlots++ // unfile reviews the limit
 	}
 	return true
 }
 
-// free ends the promise of a run.
-func (cs *Claims) free(o *offer) {
+// endPromise ends the promise of a run.
+func (cs *Claims) endPromise(o *offer) {
 	w := o.promised
 	if w == nil {
 		return
 	}
 	o.promised = nil
-	delete(w.kept, o)
+	delete(w.promised, o)
 	cs.forget(w)
-	cs.board.leaveHolder(w.host, o)
-	if o.needsPlace() {
-		cs.board.place(o, -1)
+	cs.readyRuns.leaveHolder(w.host, o)
+	if o.needsSlot() {
+		cs.readyRuns.addUsedSlots(o, -1)
 	}
 }
 
 // putBack makes the runs that are kept for a claim ready again.
 func (cs *Claims) putBack(w *Waiter) {
-	for o := range w.kept {
-		cs.free(o)
-		cs.board.file(o)
+	for o := range w.promised {
+		cs.endPromise(o)
+		cs.readyRuns.enqueue(o)
 	}
 }
 
 // expire puts back the runs of claims whose command has not come.
 func (cs *Claims) expire(now time.Duration) {
-	for w := range cs.dealt {
+	for w := range cs.withPicks {
 		if w.until <= now {
 			cs.putBack(w)
 		}

@@ -143,8 +143,8 @@ func TestLeasesWithoutAKeyAreNotListed(t *testing.T) {
 	s := newStage()
 	s.offer("r", nil)
 	s.change("r", func(v *event.LeaseView) { v.Epoch, v.State, v.Holder = 1, event.LeaseStateHeld, "h" })
-	if len(s.board.byKey) > 0 {
-		t.Errorf("listed: %v", s.board.byKey)
+	if len(s.readyRuns.byKey) > 0 {
+		t.Errorf("listed: %v", s.readyRuns.byKey)
 	}
 	s.end("r")
 }

@@ -4,113 +4,113 @@ import "github.com/runlog/runlog/event"
 
 // limit counts the runs with one key that have a place or are promised one.
 type limit struct {
-	placed   int
-	reviewed int                                 // what placed was at the last review
-	cohorts  map[int]map[event.AgentName]*cohort // by their max. Each has runs
+	usedSlots int
+	reviewed  int                                 // what placed was at the last review
+	cohorts   map[int]map[event.AgentName]*cohort // by their max. Each has runs
 }
 
 // cohort has the runs of one agent that need a place in the same limit. It is in the tree of its tenant only while the limit
 // has a place. So the runs of a full limit cost a claim nothing, and a place that gets free moves only one node.
 type cohort struct {
 	node
-	agent  event.AgentName
-	limit  *limit
-	max    int
-	runs   *node
-	listed bool // it is in the tree of its tenant
-	excuse      // lasts while the limit is full
+	agent       event.AgentName
+	limit       *limit
+	max         int
+	runs        *node
+	listed      bool // it is in the tree of its tenant
+	windowPause      // lasts while the limit is full
 }
 
-func (l *cohort) full() bool { return l.limit.placed >= l.max }
+func (c *cohort) full() bool { return c.limit.usedSlots >= c.max }
 
 func (o *offer) limitKey() event.LimitKey { return o.dispatch.Limit.In(o.thread()) }
 
-// needsPlace reports whether the run must get a place in a limit before it gets a host.
-func (o *offer) needsPlace() bool {
+// needsSlot reports whether the run must get a place in a limit before it gets a host.
+func (o *offer) needsSlot() bool {
 	return o.dispatch.Limited() && !o.dispatch.PlacedWith(o.item.state)
 }
 
-// hasPlace reports whether the run counts in a limit.
-func (o *offer) hasPlace() bool {
-	return o.dispatch.Limited() && !o.needsPlace() && o.dispatch.PlaceWith(o.item.state) != event.PlaceYielded
+// hasSlot reports whether the run counts in a limit.
+func (o *offer) hasSlot() bool {
+	return o.dispatch.Limited() && !o.needsSlot() && o.dispatch.PlaceWith(o.item.state) != event.PlaceYielded
 }
 
-func (b *board) unlistCohort(l *cohort) {
-	if l.listed {
-		b.unlist(l.agent, &l.node)
-		l.listed = false
+func (rr *readyRuns) unlistCohort(c *cohort) {
+	if c.listed {
+		rr.removeFromTenant(c.agent, &c.node)
+		c.listed = false
 	}
 }
 
-func (b *board) limitOf(o *offer) *limit {
-	if b.limits[o.limitKey()] == nil {
-		b.limits[o.limitKey()] = &limit{cohorts: make(map[int]map[event.AgentName]*cohort)}
+func (rr *readyRuns) limitOf(o *offer) *limit {
+	if rr.limits[o.limitKey()] == nil {
+		rr.limits[o.limitKey()] = &limit{cohorts: make(map[int]map[event.AgentName]*cohort)}
 	}
-	return b.limits[o.limitKey()]
+	return rr.limits[o.limitKey()]
 }
 
 // cohortOf returns the cohort for a run that needs a place. It can be nil unless the run is filed.
-func (b *board) cohortOf(o *offer) *cohort {
-	if of := b.limits[o.limitKey()]; of != nil {
-		return of.cohorts[o.dispatch.Limit.Max][o.agent()]
+func (rr *readyRuns) cohortOf(o *offer) *cohort {
+	if lim := rr.limits[o.limitKey()]; lim != nil {
+		return lim.cohorts[o.dispatch.Limit.Max][o.agent()]
 	}
 	return nil
 }
 
 // joinCohort files a run that needs a place.
-func (b *board) joinCohort(o *offer) {
-	l := b.cohortOf(o)
-	if l == nil {
-		l = &cohort{agent: o.agent(), limit: b.limitOf(o), max: o.dispatch.Limit.Max, excuse: excuse{until: never}}
-		if l.limit.cohorts[l.max] == nil {
-			l.limit.cohorts[l.max] = make(map[event.AgentName]*cohort)
+func (rr *readyRuns) joinCohort(o *offer) {
+	c := rr.cohortOf(o)
+	if c == nil {
+		c = &cohort{agent: o.agent(), limit: rr.limitOf(o), max: o.dispatch.Limit.Max, windowPause: windowPause{until: never}}
+		if c.limit.cohorts[c.max] == nil {
+			c.limit.cohorts[c.max] = make(map[event.AgentName]*cohort)
 		}
-		l.limit.cohorts[l.max][l.agent] = l
+		c.limit.cohorts[c.max][c.agent] = c
 	}
-	b.unlistCohort(l)
-	l.runs = l.runs.with(&o.node)
-	b.reviewCohort(l)
+	rr.unlistCohort(c)
+	c.runs = c.runs.with(&o.node)
+	rr.reviewCohort(c)
 }
 
 // leaveCohort undoes joinCohort.
-func (b *board) leaveCohort(o *offer) {
-	l := b.cohortOf(o)
-	b.unlistCohort(l)
-	if l.runs = l.runs.without(&o.node); l.runs == nil {
-		if delete(l.limit.cohorts[l.max], l.agent); len(l.limit.cohorts[l.max]) == 0 {
-			delete(l.limit.cohorts, l.max)
+func (rr *readyRuns) leaveCohort(o *offer) {
+	c := rr.cohortOf(o)
+	rr.unlistCohort(c)
+	if c.runs = c.runs.without(&o.node); c.runs == nil {
+		if delete(c.limit.cohorts[c.max], c.agent); len(c.limit.cohorts[c.max]) == 0 {
+			delete(c.limit.cohorts, c.max)
 		}
 	}
-	b.reviewCohort(l)
-	b.review(o.limitKey())
+	rr.reviewCohort(c)
+	rr.review(o.limitKey())
 }
 
-// place changes the count of the run's limit.
-func (b *board) place(o *offer, by int) {
-	b.limitOf(o).placed += by
-	b.review(o.limitKey())
+// addUsedSlots changes the count of the run's limit.
+func (rr *readyRuns) addUsedSlots(o *offer, by int) {
+	rr.limitOf(o).usedSlots += by
+	rr.review(o.limitKey())
 }
 
 // review looks at the cohorts whose max the count of a limit has passed, and forgets a limit that is empty.
-func (b *board) review(key event.LimitKey) {
-	of := b.limits[key]
-	for passed := min(of.reviewed, of.placed) + 1; passed <= max(of.reviewed, of.placed); passed++ {
-		for _, l := range of.cohorts[passed] {
-			b.reviewCohort(l)
+func (rr *readyRuns) review(key event.LimitKey) {
+	lim := rr.limits[key]
+	for passed := min(lim.reviewed, lim.usedSlots) + 1; passed <= max(lim.reviewed, lim.usedSlots); passed++ {
+		for _, c := range lim.cohorts[passed] {
+			rr.reviewCohort(c)
 		}
 	}
-	if of.reviewed = of.placed; len(of.cohorts) == 0 && of.placed == 0 {
-		delete(b.limits, key)
+	if lim.reviewed = lim.usedSlots; len(lim.cohorts) == 0 && lim.usedSlots == 0 {
+		delete(rr.limits, key)
 	}
 }
 
 // reviewCohort lists a cohort if it has runs and a place.
-func (b *board) reviewCohort(l *cohort) {
-	b.excuses.set(&l.excuse, l.full() && l.runs != nil, 0) // a promised run can still be parked at an empty cohort
-	if l.full() {
-		b.unlistCohort(l)
-	} else if !l.listed && l.runs != nil {
-		l.node, l.listed = node{name: l.runs.leftmost().name, last: l.runs.end, rank: l.runs.first, of: l}, true
-		b.list(l.agent, &l.node)
+func (rr *readyRuns) reviewCohort(c *cohort) {
+	rr.windowPauses.set(&c.windowPause, c.full() && c.runs != nil, 0) // a promised run can still be parked at an empty cohort
+	if c.full() {
+		rr.unlistCohort(c)
+	} else if !c.listed && c.runs != nil {
+		c.node, c.listed = node{name: c.runs.leftmost().name, last: c.runs.end, rank: c.runs.first, of: c}, true
+		rr.addToTenant(c.agent, &c.node)
 	}
 }

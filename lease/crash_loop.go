@@ -17,8 +17,8 @@ type holders map[hostID]*holder
 // firstProbe is the length of a probe, until a death has come after one.
 const firstProbe = 3 * time.Second
 
-// unclear is the company of a suspect whose host has died after its probe.
-const unclear = -1
+// companyUnknown is the company of a suspect whose host has died after its probe.
+const companyUnknown = -1
 
 type holder struct {
 	runs     map[*offer]event.Suspicion
@@ -70,9 +70,9 @@ func (hs holders) admits(id hostID, s event.Suspicion) bool {
 	return !full(s.AtOnce)
 }
 
-// died notes the company of all runs of a host. It is called when the first lease expires, because the others follow one by
+// recordDeath notes the company of all runs of a host. It is called when the first lease expires, because the others follow one by
 // one.
-func (hs holders) died(id hostID) {
+func (hs holders) recordDeath(id hostID) {
 	h, takenOver := hs[id], 0
 	for o := range h.runs {
 		if o.dispatch.OrZero().TakenOver {
@@ -82,10 +82,10 @@ func (hs holders) died(id hostID) {
 	for o, s := range h.runs {
 		switch {
 		case o.company != 0 || o.promised != nil:
-		case o.gaveWay() && takenOver == 1:
+		case o.passedProbe() && takenOver == 1:
 			o.company = 1
-		case o.gaveWay():
-			o.company = unclear
+		case o.passedProbe():
+			o.company = companyUnknown
 		case s.Deaths > 0:
 			o.company = int32(h.suspects)
 		default:
@@ -103,28 +103,28 @@ func (o *offer) suspicion() event.Suspicion {
 	return s
 }
 
-// gaveWay reports whether the run is a suspect that has passed its probe on its present host.
-func (o *offer) gaveWay() bool { return o.item.probed && o.dispatch.OrZero().Deaths > 0 }
+// passedProbe reports whether the run is a suspect that has passed its probe on its present host.
+func (o *offer) passedProbe() bool { return o.item.probed && o.dispatch.OrZero().Deaths > 0 }
 
-// watched returns the suspicion with which a run counts on its present host.
-func (o *offer) watched() event.Suspicion {
-	if o.gaveWay() {
+// suspicionOnHost returns the suspicion with which a run counts on its present host.
+func (o *offer) suspicionOnHost() event.Suspicion {
+	if o.passedProbe() {
 		return event.Suspicion{}
 	}
 	return o.dispatch.OrZero().Suspicion
 }
 
-// alive is called when the host of a run has shown that it lives. That can end the probe of a suspect.
-func (b *board) alive(it *item, now time.Duration) {
+// recordAlive is called when the host of a run has shown that it lives. That can end the probe of a suspect.
+func (rr *readyRuns) recordAlive(it *leaseItem, now time.Duration) {
 	it.deferred = false
 	o := it.offer
 	if o == nil || it.probed || it.state != event.LeaseStateHeld {
 		return
 	}
-	if s := o.watched(); s.Deaths > 0 && now-it.since >= firstProbe && now-it.since >= b.probeOf(o) {
-		b.leaveHolder(o.host(), o)
+	if s := o.suspicionOnHost(); s.Deaths > 0 && now-it.since >= firstProbe && now-it.since >= rr.probeOf(o) {
+		rr.leaveHolder(o.host(), o)
 		it.probed = true
-		b.holders.add(o.host(), o, o.watched())
+		rr.holders.add(o.host(), o, o.suspicionOnHost())
 	}
 }
 
@@ -133,15 +133,15 @@ func (b *board) alive(it *item, now time.Duration) {
 // A caller dies with its child, so its probe would double with each death that the child causes. But it needs only to be long
 // enough to tell the two apart. If a death has counted against the child, it came within both probes. So one probe of twice the
 // length shows whether the caller crashes by itself. If the next death counts against the child again, it does not.
-func (b *board) probeOf(o *offer) time.Duration {
-	own := o.watched().LateDeaths
-	child := b.suspects.first(o.thread())
+func (rr *readyRuns) probeOf(o *offer) time.Duration {
+	lateDeaths := o.suspicionOnHost().LateDeaths
+	child := rr.suspects.first(o.thread())
 	if child == nil {
-		return firstProbe << own
+		return firstProbe << lateDeaths
 	}
 	switch s := child.suspicion(); s.Strikes {
 	case 0:
-		return firstProbe << min(own, s.LateDeaths)
+		return firstProbe << min(lateDeaths, s.LateDeaths)
 	case 1:
 		return 2 * firstProbe << s.LateDeaths
 	}
@@ -181,10 +181,10 @@ func (below suspectsBelow) first(caller event.ThreadID) (first *offer) {
 	return first
 }
 
-// deferLapse lets the lease of a suspect that gave way expire after those that are still probed on its host. It reports whether
+// deferExpiry lets the lease of a suspect that gave way expire after those that are still probed on its host. It reports whether
 // it has extended the lease. Otherwise the suspect would get the next host first, and hold up the more likely cause again.
-func (hs holders) deferLapse(it *item) bool {
-	if it.offer == nil || !it.offer.gaveWay() || it.deferred {
+func (hs holders) deferExpiry(it *leaseItem) bool {
+	if it.offer == nil || !it.offer.passedProbe() || it.deferred {
 		return false
 	}
 	it.deferred = true

@@ -2,28 +2,28 @@ package lease
 
 import "container/heap"
 
-// queue is a heap of the items that will get a verdict, sorted by key. A renewal only moves a deadline back, so
+// deadlineHeap is a heap of the items that will get a verdict, sorted by key. A renewal only moves a deadline back, so
 // it does not change the queue. Due checks the real deadline when the key is reached. So a renewal costs only a
 // map lookup, however many leases there are.
-type queue []*item
+type deadlineHeap []*leaseItem
 
-func (q queue) Len() int           { return len(q) }
-func (q queue) Less(i, j int) bool { return q[i].key < q[j].key }
+func (q deadlineHeap) Len() int           { return len(q) }
+func (q deadlineHeap) Less(i, j int) bool { return q[i].key < q[j].key }
 
-func (q queue) Swap(i, j int) {
+func (q deadlineHeap) Swap(i, j int) {
 	q[i], q[j] = q[j], q[i]
 	q[i].index, q[j].index = i, j
 }
 
 // Push implements heap.Interface.
-func (q *queue) Push(x any) {
-	it := x.(*item)
+func (q *deadlineHeap) Push(x any) {
+	it := x.(*leaseItem)
 	it.index = len(*q)
 	*q = append(*q, it)
 }
 
 // Pop implements heap.Interface.
-func (q *queue) Pop() any {
+func (q *deadlineHeap) Pop() any {
 	old := *q
 	it := old[len(old)-1]
 	old[len(old)-1] = nil
@@ -33,30 +33,30 @@ func (q *queue) Pop() any {
 }
 
 // schedule updates the queue after the deadlines of an item have changed.
-func (l *Lessor) schedule(it *item) {
-	_, at, ok := it.judge()
+func (l *Lessor) schedule(it *leaseItem) {
+	_, at, ok := it.nextVerdict()
 	at = max(at, it.notBefore)
 	switch {
 	case !ok:
 		l.unschedule(it)
 	case it.index < 0:
 		it.key = at
-		heap.Push(l.queueOf(it), it)
+		heap.Push(l.heapOf(it), it)
 	case at < it.key:
 		it.key = at
-		heap.Fix(l.queueOf(it), it.index)
+		heap.Fix(l.heapOf(it), it.index)
 	}
 }
 
-func (l *Lessor) unschedule(it *item) {
+func (l *Lessor) unschedule(it *leaseItem) {
 	if it.index >= 0 {
-		heap.Remove(l.queueOf(it), it.index)
+		heap.Remove(l.heapOf(it), it.index)
 	}
 }
 
-func (l *Lessor) queueOf(it *item) *queue {
+func (l *Lessor) heapOf(it *leaseItem) *deadlineHeap {
 	if it.sleeps() {
 		return &l.sleepers
 	}
-	return &l.queue
+	return &l.deadlines
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
-func (s *stage) setPlace(id event.RunID, place event.Place) {
+func (s *stage) setSlot(id event.RunID, place event.Place) {
 	s.change(id, func(v *event.LeaseView) {
 		d := *v.Offer.Dispatch
 		d.Place = place
@@ -57,8 +57,8 @@ func (c *callers) awaitsChild(id event.RunID) bool {
 	return slices.ContainsFunc(c.children[id], func(child event.RunID) bool { return !c.runs[child].Ended })
 }
 
-// nextPlace returns the place that the host of a run gets if it asks now.
-func (c *callers) nextPlace(id event.RunID) event.Place {
+// nextSlot returns the place that the host of a run gets if it asks now.
+func (c *callers) nextSlot(id event.RunID) event.Place {
 	d := c.runs[id].Offer.Dispatch
 	taken := c.where(func(other event.RunID) bool {
 		v := c.runs[other]
@@ -75,13 +75,13 @@ func (c *callers) nextPlace(id event.RunID) event.Place {
 
 func (c *callers) canGoOn(id event.RunID) bool {
 	place := c.runs[id].Offer.Dispatch.Place
-	return c.hasHost(id) && (place != c.nextPlace(id) || place == event.PlaceTaken && !c.awaitsChild(id))
+	return c.hasHost(id) && (place != c.nextSlot(id) || place == event.PlaceTaken && !c.awaitsChild(id))
 }
 
 func (c *callers) goOn(id event.RunID) {
-	switch place := c.nextPlace(id); {
+	switch place := c.nextSlot(id); {
 	case place != c.runs[id].Offer.Dispatch.Place:
-		c.setPlace(id, place)
+		c.setSlot(id, place)
 	case c.open[id] || len(c.runs) > 30:
 		c.end(id)
 		delete(c.open, id)
@@ -106,19 +106,19 @@ func (c *callers) claim() {
 			if len(got) == 0 {
 				break
 			}
-			c.setPlace(got[0], event.PlaceTaken)
+			c.setSlot(got[0], event.PlaceTaken)
 		}
 	}
 }
 
 func (c *callers) killHost(id event.RunID) {
 	if c.change(id, lapsed); c.runs[id].Offer.Dispatch.Place != event.PlaceTaken {
-		c.setPlace(id, event.PlaceLeft)
+		c.setSlot(id, event.PlaceLeft)
 	}
 }
 
 // The agents call each other in any way, with any limits. Meanwhile hosts die, and an operator changes the concurrency.
-func TestCallsNeverWaitForEverForAPlace(t *testing.T) {
+func TestCallsNeverWaitForEverForASlot(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -172,12 +172,12 @@ func TestRunThatKeepsAWantedLimitGetsAHost(t *testing.T) {
 	limit := event.Limit{Key: "k", Max: 1}
 	for name, wait := range map[string]func(*stage){
 		"for a child of another agent": func(s *stage) { s.call("caller", "2", event.Dispatch{Agent: "other", Limit: limit}) },
-		"for its own place":            func(s *stage) { s.setPlace("caller", event.PlaceWanted) },
+		"for its own place":            func(s *stage) { s.setSlot("caller", event.PlaceWanted) },
 	} {
 		s := newStage()
 		s.offer("caller", &event.Dispatch{Limit: limit})
 		s.take(s.enter("alive", "", 1))
-		s.setPlace("caller", event.PlaceYielded)
+		s.setSlot("caller", event.PlaceYielded)
 		s.offer("unwanted", &event.Dispatch{Limit: event.Limit{Key: "another", Max: 1}})
 		s.offer("keeper", &event.Dispatch{Limit: limit})
 		for _, id := range s.take(s.enter("dead", "", 2)) {
@@ -195,8 +195,8 @@ func TestRunThatKeepsAWantedLimitGetsAHost(t *testing.T) {
 	}
 }
 
-// behindKeepers returns a stage on which a caller has the only place, and two runs keep the limit that its child needs.
-func behindKeepers(level event.Level, child event.Dispatch) *stage {
+// behindSlotHolders returns a stage on which a caller has the only place, and two runs keep the limit that its child needs.
+func behindSlotHolders(level event.Level, child event.Dispatch) *stage {
 	s := newStage()
 	s.offer("caller", nil)
 	s.take(s.enter("alive", "", 1))
@@ -213,9 +213,9 @@ func behindKeepers(level event.Level, child event.Dispatch) *stage {
 
 func TestKeepersExceedTheConcurrencyOnlyAsNeeded(t *testing.T) {
 	t.Parallel()
-	s := behindKeepers(event.LevelCurrent, event.Dispatch{Agent: "other", Limit: event.Limit{Key: "k", Max: 3}})
+	s := behindSlotHolders(event.LevelCurrent, event.Dispatch{Agent: "other", Limit: event.Limit{Key: "k", Max: 3}})
 	want(t, "if the limit has a place", s.take(s.enterFor("", 10)))
-	s = behindKeepers(event.LevelCurrent, event.Dispatch{Agent: "other", Limit: event.Limit{Key: "k", Max: 1}})
+	s = behindSlotHolders(event.LevelCurrent, event.Dispatch{Agent: "other", Limit: event.Limit{Key: "k", Max: 1}})
 	want(t, "if it has none", s.take(s.enterFor("", 10)), "first")
 	s.end("first")
 	want(t, "if it still has none", s.take(s.enterFor("", 10)), "second")
@@ -225,9 +225,9 @@ func TestKeepersExceedTheConcurrencyOnlyAsNeeded(t *testing.T) {
 func TestPicksFollowTheLevel(t *testing.T) {
 	t.Parallel()
 	limit := event.Limit{Key: "k", Max: 2}
-	s := behindKeepers(event.LevelLifetimes-1, event.Dispatch{Limit: limit})
+	s := behindSlotHolders(event.LevelLifetimes-1, event.Dispatch{Limit: limit})
 	want(t, "for a child of the same agent", s.take(s.enterFor("", 10)), "first")
-	s = behindKeepers(event.LevelLifetimes-1, event.Dispatch{Agent: "other", Limit: limit})
+	s = behindSlotHolders(event.LevelLifetimes-1, event.Dispatch{Agent: "other", Limit: limit})
 	want(t, "for a child of another agent", s.take(s.enterFor("", 10)))
 	waiting := s.enterFor("", 10)
 	s.configureAt(event.LevelLifetimes, s.Agents())
@@ -236,7 +236,7 @@ func TestPicksFollowTheLevel(t *testing.T) {
 
 func TestNewLeaderEndsADeadlock(t *testing.T) {
 	t.Parallel()
-	s := behindKeepers(event.LevelCurrent, event.Dispatch{Agent: "other", Limit: event.Limit{Key: "k", Max: 2}})
+	s := behindSlotHolders(event.LevelCurrent, event.Dispatch{Agent: "other", Limit: event.Limit{Key: "k", Max: 2}})
 	s.Restart(slices.AppendSeq(views(event.LeaseView{Ended: true, Agents: s.Agents(), Level: event.LevelCurrent}), maps.Values(s.runs)))
 	want(t, "after the election", s.take(s.enterFor("", 10)), "first")
 }

@@ -22,40 +22,40 @@ func hostOf(c *event.Claim) hostID {
 
 // host returns the host of a run whose lease is held or has expired.
 func (o *offer) host() hostID {
-	if o.item.ownHost {
+	if o.item.tenantHost {
 		return hostID{o.lease.holder, event.Tenant(o.name)}
 	}
 	return hostID{holder: o.lease.holder}
 }
 
-// noteHost is called with the first view of each epoch, before the run returns to the board. picked is the claim to which the run
+// recordHost is called with the first view of each epoch, before the run returns to the board. picked is the claim to which the run
 // was promised, or nil.
-func (cs *Claims) noteHost(it *item, v *event.LeaseView, picked *Waiter) {
+func (cs *Claims) recordHost(it *leaseItem, v *event.LeaseView, picked *Waiter) {
 	if v.Offer.Order == 0 || v.State != event.LeaseStateHeld {
 		return
 	}
-	agent, own := v.Offer.Dispatch.OrZero().Agent, hostID{v.Holder, event.Tenant(v.Offer.Thread)}
+	agent, ofTenant := v.Offer.Dispatch.OrZero().Agent, hostID{v.Holder, event.Tenant(v.Offer.Thread)}
 	if picked != nil && picked.host.holder == v.Holder {
-		it.ownHost = picked.host == own
+		it.tenantHost = picked.host == ofTenant
 		return
 	}
-	p := cs.excuses.holders[host{agent, own}]
-	it.ownHost = p != nil && p.until > cs.excuses.now()
-	cs.board.turns.of(agent).serve(own.tenant)
+	p := cs.windowPauses.holders[host{agent, ofTenant}]
+	it.tenantHost = p != nil && p.until > cs.windowPauses.now()
+	cs.readyRuns.turns.of(agent).serve(ofTenant.tenant)
 }
 
-// recognize is called at the first claim of a host. If the host belongs to a tenant, it takes along the runs that it already has.
+// moveRunsToTenantHost is called at the first claim of a host. If the host belongs to a tenant, it takes along the runs that it already has.
 // The log has only their holder, so a new leader cannot know this earlier.
-func (b *board) recognize(w *Waiter) {
+func (rr *readyRuns) moveRunsToTenantHost(w *Waiter) {
 	unknown := hostID{holder: w.host.holder}
-	if w.host == unknown || b.holders[unknown] == nil {
+	if w.host == unknown || rr.holders[unknown] == nil {
 		return
 	}
-	for o, s := range b.holders[unknown].runs {
+	for o, s := range rr.holders[unknown].runs {
 		if o.promised == nil && o.agent() == w.claim.Agent && event.Tenant(o.name) == w.host.tenant {
-			b.leaveHolder(unknown, o)
-			o.item.ownHost = true
-			b.holders.add(w.host, o, s)
+			rr.leaveHolder(unknown, o)
+			o.item.tenantHost = true
+			rr.holders.add(w.host, o, s)
 		}
 	}
 }

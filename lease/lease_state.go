@@ -7,8 +7,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// item is one run or lock. All times are the Lessor's.
-type item struct {
+// leaseItem is one run or lock. All times are the Lessor's.
+type leaseItem struct {
 	name
 	epoch    event.Epoch
 	tail     event.Offset
@@ -18,12 +18,12 @@ type item struct {
 	cancel   bool
 	withinMs int64
 	offer    *offer // nil: no claim can get it
-	parked   *excuse
+	parked   *windowPause
 
-	since    time.Duration // when the epoch began
-	probed   bool          // as a suspect, it has passed its probe in this epoch: see [holders]
-	ownHost  bool          // the host of this epoch serves only the run's tenant: see [hostID]
-	deferred bool          // since the last renewal: see [holders.deferLapse]
+	since      time.Duration // when the epoch began
+	probed     bool          // as a suspect, it has passed its probe in this epoch: see [holders]
+	tenantHost bool          // the host of this epoch serves only the run's tenant: see [hostID]
+	deferred   bool          // since the last renewal: see [holders.deferExpiry]
 
 	leaseEnd  time.Duration // valid while the lease is held
 	windowEnd time.Duration // valid while the lease is not held and windowMs is not nil
@@ -39,8 +39,8 @@ type item struct {
 func ms(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
 
 // newItem returns an item whose lease and windows start at now. Each lasts at least the time in least.
-func newItem(v *event.LeaseView, now, least time.Duration) *item {
-	it := &item{name: name{v.Run, v.Lock}, since: now, index: -1}
+func newItem(v *event.LeaseView, now, least time.Duration) *leaseItem {
+	it := &leaseItem{name: name{v.Run, v.Lock}, since: now, index: -1}
 	it.set(v)
 	it.leaseEnd = now + max(ms(it.leaseMs), least)
 	if it.windowMs != nil {
@@ -52,13 +52,13 @@ func newItem(v *event.LeaseView, now, least time.Duration) *item {
 	return it
 }
 
-func (it *item) set(v *event.LeaseView) {
+func (it *leaseItem) set(v *event.LeaseView) {
 	it.epoch, it.tail, it.leaseMs, it.state, it.windowMs = v.Epoch, v.Tail, v.LeaseMs, v.State, v.TakeoverMs
 	it.cancel, it.withinMs = v.CancelRequested, v.CancelWithinMs
 }
 
 // change applies a new view of the item.
-func (it *item) change(v *event.LeaseView, now time.Duration) {
+func (it *leaseItem) change(v *event.LeaseView, now time.Duration) {
 	was := *it
 	it.set(v)
 	it.changed, it.notBefore = it.pending, 0
@@ -81,27 +81,27 @@ func (it *item) change(v *event.LeaseView, now time.Duration) {
 
 // renewable reports whether the holder of the current epoch may renew. It may if it holds the lease or if the
 // lease has expired, but not if it has released the lease.
-func (it *item) renewable() bool {
+func (it *leaseItem) renewable() bool {
 	return it.state == event.LeaseStateHeld || (it.state == event.LeaseStateLapsed && !it.lock)
 }
 
 // renew extends the lease and returns its duration. An expired lease stays expired until the log says
 // otherwise. Until then the takeover window is extended to the time at which the renewed lease would end.
-func (it *item) renew(leaseMs int64, now time.Duration) time.Duration {
-	term := ms(leaseMs)
+func (it *leaseItem) renew(leaseMs int64, now time.Duration) time.Duration {
+	duration := ms(leaseMs)
 	if leaseMs == 0 {
-		term = ms(it.leaseMs)
+		duration = ms(it.leaseMs)
 	}
 	if it.state == event.LeaseStateHeld {
-		it.leaseEnd = now + term
+		it.leaseEnd = now + duration
 	} else {
-		it.windowEnd = max(it.windowEnd, now+term)
+		it.windowEnd = max(it.windowEnd, now+duration)
 	}
-	return term
+	return duration
 }
 
-// heard extends the lease, or the window, to at least one full lease time from now.
-func (it *item) heard(now time.Duration) {
+// extend extends the lease, or the window, to at least one full lease time from now.
+func (it *leaseItem) extend(now time.Duration) {
 	end := &it.leaseEnd
 	if it.state != event.LeaseStateHeld {
 		end = &it.windowEnd
@@ -109,8 +109,8 @@ func (it *item) heard(now time.Duration) {
 	*end = max(*end, now+ms(it.leaseMs))
 }
 
-// judge returns the next verdict and its time. false means that no verdict will come unless the item changes.
-func (it *item) judge() (verdict event.Kind, at time.Duration, ok bool) {
+// nextVerdict returns the next verdict and its time. false means that no verdict will come unless the item changes.
+func (it *leaseItem) nextVerdict() (verdict event.Kind, at time.Duration, ok bool) {
 	held := it.state == event.LeaseStateHeld
 	switch {
 	case it.pending, it.parked != nil:
@@ -134,7 +134,7 @@ func (it *item) judge() (verdict event.Kind, at time.Duration, ok bool) {
 }
 
 // command returns the verdict as a command, with the epoch and tail that it is based on.
-func (it *item) command(verdict event.Kind) event.Command {
+func (it *leaseItem) command(verdict event.Kind) event.Command {
 	switch verdict {
 	case event.KindLapseLock:
 		return event.LapseLock{Name: event.LockName(it.id), Epoch: it.epoch}

@@ -8,9 +8,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// minTerm is the minimum time of every lease and window after a change of leader. The holders must first find
+// minTimeAfterElection is the minimum time of every lease and window after a change of leader. The holders must first find
 // the new leader before they can renew.
-const minTerm = 2 * time.Second
+const minTimeAfterElection = 2 * time.Second
 
 // ErrJudged is the error of a renewal while a verdict about the lease has no answer yet. Try again when the
 // answer is known.
@@ -19,17 +19,17 @@ var ErrJudged = errors.New("the cluster is just deciding about this lease")
 // Lessor keeps the leases during one leader's tenure. Its methods never block. It is not safe for concurrent
 // use.
 type Lessor struct {
-	now       time.Duration // only grows, and only by sound time; see Advance
-	ahead     time.Duration // time that has passed since Advance and is not counted yet
-	items     map[name]*item
-	queue     queue
-	sleepers  queue  // the runs that wait for a time; their keys are log times
-	looks     []look // at the ready runs that were given back, the earliest first
-	undecided int    // verdicts without an answer
+	now             time.Duration // only grows, and only by sound time; see Advance
+	ahead           time.Duration // time that has passed since Advance and is not counted yet
+	items           map[name]*leaseItem
+	deadlines       deadlineHeap
+	sleepers        deadlineHeap     // the runs that wait for a time; their keys are log times
+	givenBackChecks []givenBackCheck // at the ready runs that were given back, the earliest first
+	undecided       int              // verdicts without an answer
 
-	board   *board
-	excuses *excuses
-	claims  *Claims
+	readyRuns    *readyRuns
+	windowPauses *windowPauses
+	claims       *Claims
 }
 
 // name identifies a run or a lock.
@@ -49,21 +49,21 @@ func New() *Lessor {
 // run and lock gets its full time from now on, at least two seconds, because the new leader does not know how much time
 // has already passed. The claims of the last tenure are forgotten.
 func (l *Lessor) Restart(views []event.LeaseView) {
-	*l = Lessor{now: l.now, items: make(map[name]*item, len(views)), excuses: newExcuses(l.start)}
-	l.board = newBoard(l.excuses)
-	l.claims = newClaims(l.board, l.excuses)
+	*l = Lessor{now: l.now, items: make(map[name]*leaseItem, len(views)), windowPauses: newWindowPauses(l.start)}
+	l.readyRuns = newReadyRuns(l.windowPauses)
+	l.claims = newClaims(l.readyRuns, l.windowPauses)
 	for i := range views {
 		v := &views[i]
 		if v.Agents != nil {
-			l.board.configure(v.Agents, v.Level)
+			l.readyRuns.configure(v.Agents, v.Level)
 		}
 		if !v.Judged() {
 			continue
 		}
-		it := newItem(v, l.start(), minTerm)
+		it := newItem(v, l.start(), minTimeAfterElection)
 		l.items[it.name] = it
 		l.offer(it, v, 0)
-		l.watchGivenBack(it.offer, max(ms(it.leaseMs), minTerm))
+		l.watchGivenBack(it.offer, max(ms(it.leaseMs), minTimeAfterElection))
 		l.schedule(it)
 	}
 }
@@ -76,10 +76,10 @@ func (l *Lessor) Advance(elapsed time.Duration, sound bool) {
 	if sound && elapsed > 0 {
 		l.now += elapsed
 	}
-	l.excuses.expire(l.now, l.schedule)
+	l.windowPauses.expire(l.now, l.schedule)
 	l.claims.expire(l.now)
-	l.board.breakDeadlock()
-	l.claims.deal()
+	l.readyRuns.breakDeadlock()
+	l.claims.assign()
 }
 
 // Passed tells the Lessor how much time has passed since the last Advance or Restart. This time is not counted
@@ -95,8 +95,8 @@ func (l *Lessor) Changed(views []event.LeaseView) {
 	for i := range views {
 		l.change(&views[i])
 	}
-	if len(l.board.stirred) > 0 {
-		l.claims.deal()
+	if len(l.readyRuns.dirtyAgents) > 0 {
+		l.claims.assign()
 	}
 }
 
@@ -105,7 +105,7 @@ func (l *Lessor) change(v *event.LeaseView) {
 	it := l.items[n]
 	switch {
 	case v.Agents != nil:
-		l.board.configure(v.Agents, v.Level)
+		l.readyRuns.configure(v.Agents, v.Level)
 		return
 	case !v.Judged() && it != nil:
 		l.retract(it, v)
@@ -117,7 +117,7 @@ func (l *Lessor) change(v *event.LeaseView) {
 	case it == nil:
 		it = newItem(v, l.start(), 0)
 		l.items[n] = it
-		l.claims.noteHost(it, v, nil)
+		l.claims.recordHost(it, v, nil)
 		l.offer(it, v, 0)
 		l.watchGivenBack(it.offer, 0)
 	case it.describes(v):
@@ -126,7 +126,7 @@ func (l *Lessor) change(v *event.LeaseView) {
 		slept, picked := it.sleeps(), it.promised()
 		company := l.retract(it, v)
 		if v.Epoch != it.epoch {
-			l.claims.noteHost(it, v, picked)
+			l.claims.recordHost(it, v, picked)
 		}
 		if it.change(v, l.start()); slept && it.windowMs != nil {
 			it.windowEnd = l.start() + ms(*it.windowMs)
@@ -135,7 +135,7 @@ func (l *Lessor) change(v *event.LeaseView) {
 		l.watchGivenBack(it.offer, 0)
 	}
 	if v.Renewed {
-		l.board.alive(it, l.start())
+		l.readyRuns.recordAlive(it, l.start())
 	}
 	l.schedule(it)
 }
@@ -176,7 +176,7 @@ func (l *Lessor) renew(n name, epoch event.Epoch, leaseMs int64) (Renewal, error
 		return Renewal{}, ErrJudged
 	}
 	left := it.renew(leaseMs, l.start())
-	l.board.alive(it, l.start())
+	l.readyRuns.recordAlive(it, l.start())
 	l.schedule(it)
 	return Renewal{
 		Left: left, CancelRequested: it.cancel,
@@ -188,7 +188,7 @@ func (l *Lessor) renew(n name, epoch event.Epoch, leaseMs int64) (Renewal, error
 // or the window of an expired lease, then lasts for at least one more lease time.
 func (l *Lessor) Heard(run event.RunID, epoch event.Epoch) {
 	if it := l.items[name{id: run}]; it != nil && it.epoch == epoch && it.renewable() {
-		it.heard(l.start())
+		it.extend(l.start())
 	}
 }
 
@@ -221,23 +221,23 @@ func (l *Lessor) DueAnyway(limit int) []event.Command { return l.due(limit, 0) }
 // due returns verdicts whose time is not after now.
 func (l *Lessor) due(limit int, now time.Duration) []event.Command {
 	var due []event.Command
-	for len(due) < limit && len(l.queue) > 0 && l.queue[0].key <= now {
-		it := l.queue[0]
-		verdict, at, ok := it.judge()
+	for len(due) < limit && len(l.deadlines) > 0 && l.deadlines[0].key <= now {
+		it := l.deadlines[0]
+		verdict, at, ok := it.nextVerdict()
 		at = max(at, it.notBefore)
 		switch {
 		case !ok:
-			heap.Pop(&l.queue)
+			heap.Pop(&l.deadlines)
 		case at > now: // the lease was renewed after it was queued
 			it.key = at
-			heap.Fix(&l.queue, 0)
+			heap.Fix(&l.deadlines, 0)
 		case verdict == event.KindExpireRun && l.postpone(it): // the item stays first, and is judged again
-		case verdict == event.KindLapseLease && l.board.holders.deferLapse(it): // the same
+		case verdict == event.KindLapseLease && l.readyRuns.holders.deferExpiry(it): // the same
 		default:
-			if verdict == event.KindExpireRun && it.state == event.LeaseStateHeld && l.awaited(it) {
+			if verdict == event.KindExpireRun && it.state == event.LeaseStateHeld && l.wouldPause(it) {
 				verdict = event.KindLapseLease // even without a window
 			}
-			heap.Pop(&l.queue)
+			heap.Pop(&l.deadlines)
 			it.pending = true
 			due = append(due, it.command(verdict))
 		}
@@ -265,7 +265,7 @@ func (l *Lessor) Answered(verdict event.Command, again time.Duration) {
 
 // Idle reports whether time has no effect until something changes, except for [Lessor.NextStart].
 func (l *Lessor) Idle() bool {
-	return len(l.queue) == 0 && len(l.looks) == 0 && l.undecided == 0 && len(l.excuses.fading) == 0 && len(l.claims.dealt) == 0
+	return len(l.deadlines) == 0 && len(l.givenBackChecks) == 0 && l.undecided == 0 && len(l.windowPauses.ending) == 0 && len(l.claims.withPicks) == 0
 }
 
 // Len returns how many runs and locks are known.

@@ -41,7 +41,7 @@ func windowOf(ms *int64) func(*event.LeaseView) {
 // step is one event for a Lessor. After it exactly the verdicts in want are due.
 type step struct {
 	pass    time.Duration // sound time
-	gap     time.Duration // time that does not count
+	stall   time.Duration // time that does not count
 	changed []event.LeaseView
 	renew   int64 // ms; 0: no renewal
 	answer  event.Command
@@ -80,8 +80,8 @@ func TestVerdicts(t *testing.T) {
 		"a renewal renews":                       {sees(r), pass(9 * second), {renew: 10_000}, pass(10*second - 1), pass(1, expire)},
 		"a renewal may shorten":                  {sees(r), {renew: 1000}, pass(second, expire)},
 		"an append does not shorten":             {sees(r), {renew: 60_000}, sees(with(r, appended)), pass(59 * second)},
-		"gaps are added":                         {sees(r), {gap: time.Hour}, pass(10*second - 1), {gap: second}, pass(1, expire)},
-		"gaps are added to windows":              {sees(with(with(r, released), windowOf(window(1000)))), {gap: time.Hour}, pass(second, expire)},
+		"gaps are added":                         {sees(r), {stall: time.Hour}, pass(10*second - 1), {stall: second}, pass(1, expire)},
+		"gaps are added to windows":              {sees(with(with(r, released), windowOf(window(1000)))), {stall: time.Hour}, pass(second, expire)},
 		"an acquisition is a new lease":          {sees(r), pass(9 * second), sees(with(r, func(v *event.LeaseView) { v.Epoch++ })), pass(9 * second)},
 		"a released run has its window":          {sees(r), pass(9 * second), sees(with(with(r, released), windowOf(window(2000)))), pass(2*second - 1), pass(1, expire)},
 		"a released run with window 0 ends":      {sees(r), sees(with(r, released), expire)},
@@ -114,7 +114,7 @@ func TestVerdicts(t *testing.T) {
 			l := New()
 			for i, s := range steps {
 				l.Advance(s.pass, true)
-				l.Advance(s.gap, false)
+				l.Advance(s.stall, false)
 				l.Changed(s.changed)
 				if s.answer != nil {
 					l.Answered(s.answer, second)
@@ -248,7 +248,7 @@ func TestDueIsLimitedAndOrdered(t *testing.T) {
 	}
 }
 
-func TestTermsBeginAfterTimeNotYetJudged(t *testing.T) {
+func TestLeasesBeginAfterTimeNotYetCounted(t *testing.T) {
 	t.Parallel()
 	l := New()
 	l.Changed(views(held("a"), held("b")))

@@ -130,8 +130,8 @@ func (m *model) settle(t *rapid.T) {
 	}
 }
 
-// judge answers a pending verdict like the state machine, or loses it.
-func (m *model) judge(t *rapid.T) {
+// applyVerdict answers a pending verdict like the state machine, or loses it.
+func (m *model) applyVerdict(t *rapid.T) {
 	r := m.pick(t)
 	if r.pending == nil {
 		t.Skip("nothing pending")
@@ -255,7 +255,7 @@ func TestLessorAgainstModel(t *testing.T) {
 			},
 			"gap":   func(t *rapid.T) { m.l.Advance(passing.Draw(t, "time"), false) },
 			"renew": m.renew,
-			"judge": m.judge,
+			"judge": m.applyVerdict,
 			"restart": func(t *rapid.T) {
 				var all []event.LeaseView
 				for _, r := range m.runs {

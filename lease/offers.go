@@ -13,7 +13,7 @@ import (
 func (l *Lessor) Claims() *Claims { return l.claims }
 
 // describes reports whether the offer of an item is still right. Most views come from appends, and change nothing.
-func (it *item) describes(v *event.LeaseView) bool {
+func (it *leaseItem) describes(v *event.LeaseView) bool {
 	if it.offer == nil {
 		return v.Offer.Order == 0 && it.parked == nil
 	}
@@ -21,27 +21,27 @@ func (it *item) describes(v *event.LeaseView) bool {
 }
 
 // retract takes an item from the board before it changes to v. It returns the run's company if its host has died.
-func (l *Lessor) retract(it *item, v *event.LeaseView) (company int32) {
-	l.excuses.unpark(it)
+func (l *Lessor) retract(it *leaseItem, v *event.LeaseView) (company int32) {
+	l.windowPauses.unpark(it)
 	o := it.offer
 	if o == nil {
 		return 0
 	}
 	if v.State == event.LeaseStateLapsed && v.Epoch == it.epoch && !v.Ended {
 		if it.state == event.LeaseStateHeld && o.company == 0 {
-			l.board.holders.died(o.host())
+			l.readyRuns.holders.recordDeath(o.host())
 		}
 		company = o.company
 	}
 	l.unschedule(it) // it may be in the other queue afterwards
-	l.claims.free(o)
-	l.board.remove(o)
+	l.claims.endPromise(o)
+	l.readyRuns.remove(o)
 	it.offer = nil
 	return company
 }
 
 // offer puts an item on the board if claims can get its run.
-func (l *Lessor) offer(it *item, v *event.LeaseView, company int32) {
+func (l *Lessor) offer(it *leaseItem, v *event.LeaseView, company int32) {
 	if v.Offer.Order == 0 {
 		return
 	}
@@ -55,14 +55,14 @@ func (l *Lessor) offer(it *item, v *event.LeaseView, company int32) {
 		o.rank.class = separated
 	}
 	if v.State.Placed() {
-		o.lease = &tenancy{v.Holder, v.Offer.Key}
+		o.lease = &leaseOwner{v.Holder, v.Offer.Key}
 	}
 	it.offer = o
-	l.board.add(o)
+	l.readyRuns.add(o)
 }
 
 // promised returns the claim for which the run is kept, or nil.
-func (it *item) promised() *Waiter {
+func (it *leaseItem) promised() *Waiter {
 	if it.offer == nil {
 		return nil
 	}
@@ -70,14 +70,14 @@ func (it *item) promised() *Waiter {
 }
 
 // sleeps reports whether the run waits for a time, a message or a call. Its deadline is then on the log's clock.
-func (it *item) sleeps() bool { return it.offer != nil && it.offer.dispatch.Deferred() }
+func (it *leaseItem) sleeps() bool { return it.offer != nil && it.offer.dispatch.Deferred() }
 
 // postpone is called when a run's window seems over. It reports whether the window is not, because it has or had an excuse.
-func (l *Lessor) postpone(it *item) bool {
+func (l *Lessor) postpone(it *leaseItem) bool {
 	o := it.offer
-	if o != nil && o.givenUp && l.board.keepsWaiting(o.agent()) {
+	if o != nil && o.givenUp && l.readyRuns.keepsWaiting(o.agent()) {
 		if o.givenUp = false; o.claimable() {
-			l.board.file(o)
+			l.readyRuns.enqueue(o)
 		}
 	}
 	switch {
@@ -87,42 +87,42 @@ func (l *Lessor) postpone(it *item) bool {
 		it.windowEnd = l.now + promiseTime
 		return true
 	}
-	switch e, window := l.excuseOf(it), ms(*it.windowMs); {
+	switch e, window := l.pauseOf(it), ms(*it.windowMs); {
 	case e.until+window <= l.now:
 		return false
 	case e.until == forever:
-		l.excuses.park(it, e, window)
+		l.windowPauses.park(it, e, window)
 	default:
 		it.windowEnd = e.until + window
 	}
 	return true
 }
 
-// excuseOf returns the excuse of a live host, or else the one that a run has longest. The others can end and begin again with
+// pauseOf returns the excuse of a live host, or else the one that a run has longest. The others can end and begin again with
 // each place that gets free.
-func (l *Lessor) excuseOf(it *item) *excuse {
-	e, o := l.board.excuseOf(it), it.offer
+func (l *Lessor) pauseOf(it *leaseItem) *windowPause {
+	e, o := l.readyRuns.pauseOf(it), it.offer
 	if o == nil {
 		return e
 	}
-	if o.needsPlace() {
-		if cohort := l.board.cohortOf(o); cohort != nil && cohort.until > e.until {
-			e = &cohort.excuse
+	if o.needsSlot() {
+		if cohort := l.readyRuns.cohortOf(o); cohort != nil && cohort.until > e.until {
+			e = &cohort.windowPause
 		}
 	}
-	if p := l.excuses.ofHosts(o); p != nil && (p.until > l.now || p.until > e.until) {
-		return &p.excuse
+	if p := l.windowPauses.ofHosts(o); p != nil && (p.until > l.now || p.until > e.until) {
+		return &p.windowPause
 	}
 	return e
 }
 
-// awaited reports whether a held run would have an excuse if its lease expired now.
-func (l *Lessor) awaited(it *item) bool { return l.excuseOf(it).until > l.now }
+// wouldPause reports whether a held run would have an excuse if its lease expired now.
+func (l *Lessor) wouldPause(it *leaseItem) bool { return l.pauseOf(it).until > l.now }
 
 // Starts returns at most limit [event.StartRun] verdicts that are due at that log time, like [Lessor.Due].
 func (l *Lessor) Starts(now event.Time, limit int) (due []event.Command) {
 	for len(due) < limit && len(l.sleepers) > 0 && l.sleepers[0].key <= ms(int64(now)) {
-		it := heap.Pop(&l.sleepers).(*item)
+		it := heap.Pop(&l.sleepers).(*leaseItem)
 		it.pending = true
 		due = append(due, it.command(event.KindStartRun))
 	}

@@ -50,8 +50,8 @@ func (n *node) compare(other *node) int {
 	return cmp.Or(strings.Compare(n.name, other.name), cmp.Compare(n.rank.order, other.rank.order))
 }
 
-// height is a hash of the order, with the last steps of SplitMix64.
-func (n *node) height() uint64 {
+// heapPriority is a hash of the order, with the last steps of SplitMix64.
+func (n *node) heapPriority() uint64 {
 	x := (n.rank.order ^ n.rank.order>>30) * 0xbf58476d1ce4e5b9
 	x = (x ^ x>>27) * 0x94d049bb133111eb
 	return x ^ x>>31
@@ -73,7 +73,7 @@ func (n *node) recount() *node {
 // with returns the tree after adding a node.
 func (n *node) with(added *node) *node {
 	switch {
-	case n == nil || added.height() > n.height():
+	case n == nil || added.heapPriority() > n.heapPriority():
 		added.left, added.right = n.split(added)
 		return added.recount()
 	case added.compare(n) < 0:
@@ -115,7 +115,7 @@ func join(before, after *node) *node {
 	switch {
 	case before == nil || after == nil:
 		return cmp.Or(before, after)
-	case before.height() > after.height():
+	case before.heapPriority() > after.heapPriority():
 		before.right = join(before.right, after)
 		return before.recount()
 	}
@@ -141,17 +141,17 @@ func (n *node) each(f func(*node)) {
 
 // walk yields the runs or tenants of a tree whose names are in some sets of threads, the first in rank first. The tree must not
 // change meanwhile. It is a heap of the parts of the tree that were not looked at yet.
-type walk []part
+type walk []walkPart
 
-// part is a subtree, or only its root.
-type part struct {
+// walkPart is a subtree, or only its root.
+type walkPart struct {
 	*node
 	rootOnly bool
 	reach    *event.Reach
 	in       *cohort // nil outside cohorts
 }
 
-func (p part) least() rank {
+func (p walkPart) least() rank {
 	if p.rootOnly {
 		return p.rank
 	}
@@ -163,7 +163,7 @@ func (w walk) Less(i, j int) bool { return w[i].least().before(w[j].least()) }
 func (w walk) Swap(i, j int)      { w[i], w[j] = w[j], w[i] }
 
 // Push implements heap.Interface.
-func (w *walk) Push(x any) { *w = append(*w, x.(part)) }
+func (w *walk) Push(x any) { *w = append(*w, x.(walkPart)) }
 
 // Pop implements heap.Interface.
 func (w *walk) Pop() any {
@@ -173,31 +173,31 @@ func (w *walk) Pop() any {
 }
 
 // add lets the walk look at a subtree, unless all of it comes before the reach.
-func (w *walk) add(like part, subtree *node) {
+func (w *walk) add(like walkPart, subtree *node) {
 	if like.node = subtree; subtree != nil && subtree.end >= like.reach.Threads {
 		heap.Push(w, like)
 	}
 }
 
 // next returns the next tenant, or the next run whose limit has a place. The node is nil at the end.
-func (w *walk) next() part {
+func (w *walk) next() walkPart {
 	for w.Len() > 0 {
-		p := heap.Pop(w).(part)
+		p := heap.Pop(w).(walkPart)
 		switch c, isCohort := p.of.(*cohort); {
 		case p.in != nil && p.in.full():
 		case !p.rootOnly:
 			w.open(p)
 		case isCohort:
-			w.add(part{reach: p.reach, in: c}, c.runs)
+			w.add(walkPart{reach: p.reach, in: c}, c.runs)
 		default:
 			return p
 		}
 	}
-	return part{}
+	return walkPart{}
 }
 
 // open replaces a subtree by those of its three parts that can have what is wanted.
-func (w *walk) open(p part) {
+func (w *walk) open(p walkPart) {
 	wanted := p.reach.Threads
 	w.add(p, p.left)
 	if p.name > wanted && (p.reach.OneThread || !strings.HasPrefix(p.name, wanted)) {

@@ -14,7 +14,7 @@ func (s *stage) serveOne() event.RunID {
 	return id
 }
 
-func TestNewTenantGetsTheNextFreePlace(t *testing.T) {
+func TestNewTenantGetsTheNextFreeSlot(t *testing.T) {
 	t.Parallel()
 	s := newStage()
 	s.set(settings{"": {Concurrency: 2}})
@@ -62,7 +62,7 @@ func TestTurnsOfIdleAgentsAreForgotten(t *testing.T) {
 		s.offer("r", &event.Dispatch{Agent: event.AgentName(fmt.Sprint(n))})
 		s.end("r")
 	}
-	if n := len(s.board.turns.agents); n > idleAgents {
+	if n := len(s.readyRuns.turns.agents); n > idleAgents {
 		t.Errorf("%d agents are known", n)
 	}
 }

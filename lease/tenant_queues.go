@@ -2,12 +2,12 @@ package lease
 
 import "github.com/runlog/runlog/event"
 
-// tenants has the ready runs of one agent. Each tenant has a tree of its runs, and is itself a node in the agent's tree. So a run
+// tenantQueues has the ready runs of one agent. Each tenant has a tree of its runs, and is itself a node in the agent's tree. So a run
 // that gets or loses a host moves only one node, however many runs of its tenant wait.
-type tenants struct {
-	tree    *node
-	tenants map[string]*tenant
-	keepers map[*offer]struct{} // the runs that keep a place in their limit
+type tenantQueues struct {
+	tree        *node
+	tenants     map[string]*tenant
+	slotHolders map[*offer]struct{} // the runs that keep a place in their limit
 }
 
 // tenant has the ready runs of one agent and one tenant. It exists only while it has some.
@@ -17,54 +17,54 @@ type tenant struct {
 }
 
 // tenantRank returns the rank of a tenant whose next run has the rank next.
-func (b *board) tenantRank(agent event.AgentName, name string, next rank) rank {
+func (rr *readyRuns) tenantRank(agent event.AgentName, name string, next rank) rank {
 	if next.class == ordinary {
-		next.weight, next.served = int32(b.places.Working(agent, name)), b.turns.of(agent).lastOf(name)
+		next.weight, next.served = int32(rr.slots.Working(agent, name)), rr.turns.of(agent).lastOf(name)
 	}
 	return next
 }
 
-// list adds a run or a cohort to the tree of its tenant.
-func (b *board) list(agent event.AgentName, n *node) {
-	all, name := b.ready[agent], event.Tenant(n.name)
+// addToTenant adds a run or a cohort to the tree of its tenant.
+func (rr *readyRuns) addToTenant(agent event.AgentName, n *node) {
+	all, name := rr.byAgent[agent], event.Tenant(n.name)
 	if all == nil {
-		all = &tenants{tenants: make(map[string]*tenant), keepers: make(map[*offer]struct{})}
-		b.ready[agent] = all
+		all = &tenantQueues{tenants: make(map[string]*tenant), slotHolders: make(map[*offer]struct{})}
+		rr.byAgent[agent] = all
 	}
-	b.stirred[agent] = struct{}{}
+	rr.dirtyAgents[agent] = struct{}{}
 	t := all.tenants[name]
 	if t != nil {
 		t.runs = t.runs.with(n)
-		b.rerank(agent, name)
+		rr.rerank(agent, name)
 		return
 	}
 	t = new(tenant)
-	t.runs, t.node = t.runs.with(n), node{name: name, last: name, rank: b.tenantRank(agent, name, n.rank), of: t}
+	t.runs, t.node = t.runs.with(n), node{name: name, last: name, rank: rr.tenantRank(agent, name, n.rank), of: t}
 	all.tenants[name], all.tree = t, all.tree.with(&t.node)
 }
 
-// unlist undoes list.
-func (b *board) unlist(agent event.AgentName, n *node) {
-	all := b.ready[agent]
+// removeFromTenant undoes list.
+func (rr *readyRuns) removeFromTenant(agent event.AgentName, n *node) {
+	all := rr.byAgent[agent]
 	t := all.tenants[event.Tenant(n.name)]
 	if t.runs = t.runs.without(n); t.runs != nil {
-		b.rerank(agent, t.name)
+		rr.rerank(agent, t.name)
 		return
 	}
 	delete(all.tenants, t.name)
 	if all.tree = all.tree.without(&t.node); all.tree == nil {
-		delete(b.ready, agent)
+		delete(rr.byAgent, agent)
 	}
 }
 
 // rerank moves a tenant after its first run, its turn, or the number of its runs on hosts, may have changed.
-func (b *board) rerank(agent event.AgentName, name string) {
-	all := b.ready[agent]
+func (rr *readyRuns) rerank(agent event.AgentName, name string) {
+	all := rr.byAgent[agent]
 	if all == nil || all.tenants[name] == nil {
 		return
 	}
 	t := all.tenants[name]
-	if now := b.tenantRank(agent, name, t.runs.first); now != t.rank {
+	if now := rr.tenantRank(agent, name, t.runs.first); now != t.rank {
 		all.tree = all.tree.without(&t.node)
 		t.rank = now
 		all.tree = all.tree.with(&t.node)

@@ -91,7 +91,7 @@ func tcpCluster(t testing.TB, store string, state func() State) []*Node {
 		t.Cleanup(func() { n.Close() })
 	}
 	leader := await.Value(t, "a node leads", func() int {
-		return slices.IndexFunc(nodes, func(n *Node) bool { return n.leadership.tenure.Load() != nil })
+		return slices.IndexFunc(nodes, func(n *Node) bool { return n.leadership.leaderTerm.Load() != nil })
 	}, func(i int) bool { return i >= 0 })
 	nodes[0], nodes[leader] = nodes[leader], nodes[0]
 	return nodes

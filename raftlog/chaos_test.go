@@ -96,7 +96,7 @@ func causeElections(t *testing.T, nodes *running, rnd *rand.Rand) {
 		case 1:
 			c.fabric.Heal(a.server().Address)
 		case 2:
-			a.handover.nominate(t.Context(), b.server())
+			a.leaderTransfer.nominate(t.Context(), b.server())
 		}
 	}
 	for _, n := range c.nodes {

@@ -27,12 +27,12 @@ type Picked struct {
 
 // Claims brings the claims of this node's clients to the leader.
 type Claims struct {
-	leases *leases
-	dealer *dealer
+	lessorClient *lessorClient
+	assigner     *assigner
 }
 
 // Claims returns the node's way to the claims on the leader.
-func (n *Node) Claims() Claims { return Claims{n.leases, n.dealer} }
+func (n *Node) Claims() Claims { return Claims{n.lessorClient, n.assigner} }
 
 // Pick asks the leader which ready runs a claim gets. It waits for the first one up to wait, also across elections, and
 // writes nothing. The leader keeps the runs for a short time: propose an [event.ClaimRuns], or call [Claims.Withdraw].
@@ -42,13 +42,13 @@ func (n *Node) Claims() Claims { return Claims{n.leases, n.dealer} }
 // Config.HoldFor.
 func (cs Claims) Pick(ctx context.Context, c event.Claim, wait time.Duration) (Picked, error) {
 	c.Checked = 0
-	return cs.ask(ctx, c, wait)
+	return cs.request(ctx, c, wait)
 }
 
 // Take is [Claims.Pick], but the leader can also acquire runs that are created while the claim waits. It checks the
 // [Permit] in ctx first. After ErrOutcomeUnknown, a repetition of the claim gets the runs if there are any.
 func (cs Claims) Take(ctx context.Context, c event.Claim, wait time.Duration) (Picked, error) {
-	state := cs.dealer.state
+	state := cs.assigner.state
 	if wait <= 0 || c.Max == 0 || state.Roster().Level < event.KindClaimNewRuns.Level() {
 		return cs.Pick(ctx, c, wait)
 	}
@@ -56,27 +56,27 @@ func (cs Claims) Take(ctx context.Context, c event.Claim, wait time.Duration) (P
 	if err := checkPermit(ctx); err != nil {
 		return Picked{}, err
 	}
-	return cs.ask(ctx, c, wait)
+	return cs.request(ctx, c, wait)
 }
 
-// ask repeats a claim until a leader answers it.
-func (cs Claims) ask(ctx context.Context, c event.Claim, wait time.Duration) (Picked, error) {
-	l, end, doubt := cs.leases, time.Now().Add(wait), false
-	for giveUp := time.Now().Add(l.holdFor); ; {
+// request repeats a claim until a leader answers it.
+func (cs Claims) request(ctx context.Context, c event.Claim, wait time.Duration) (Picked, error) {
+	l, end, maybeAcquired := cs.lessorClient, time.Now().Add(wait), false
+	for giveUp := time.Now().Add(l.leaderWait); ; {
 		changed, began := l.leadership.changed.C(), time.Now()
-		picked, err := cs.askOnce(ctx, changed, &PickArgs{c, time.Until(end)})
+		picked, err := cs.requestOnce(ctx, changed, &PickArgs{c, time.Until(end)})
 		if err == nil {
 			return picked, nil
 		}
-		doubt = doubt || errors.Is(err, ErrOutcomeUnknown)
+		maybeAcquired = maybeAcquired || errors.Is(err, ErrOutcomeUnknown)
 		giveUp = giveUp.Add(time.Since(began)) // it has waited at a leader
-		switch over := l.leadership.pause(ctx, changed); {
-		case over != nil:
-			err = over
-		case time.Now().Before(giveUp) && time.Since(end) <= l.holdFor:
+		switch stopErr := l.leadership.pause(ctx, changed); {
+		case stopErr != nil:
+			err = stopErr
+		case time.Now().Before(giveUp) && time.Since(end) <= l.leaderWait:
 			continue
 		}
-		if doubt && !cs.gotNothing(ctx, c.Key) {
+		if maybeAcquired && !cs.gotNothing(ctx, c.Key) {
 			return Picked{}, fmt.Errorf("%w: claim: %w", ErrOutcomeUnknown, err)
 		}
 		if errors.Is(err, ErrOutcomeUnknown) {
@@ -86,17 +86,17 @@ func (cs Claims) ask(ctx context.Context, c event.Claim, wait time.Duration) (Pi
 	}
 }
 
-// askOnce is one attempt. It ends when the leader changes.
-func (cs Claims) askOnce(ctx context.Context, changed <-chan struct{}, args *PickArgs) (picked Picked, err error) {
-	l := cs.leases
-	if ten := l.leadership.tenure.Load(); ten != nil {
-		return cs.dealer.pick(ctx, ten, args)
+// requestOnce is one attempt. It ends when the leader changes.
+func (cs Claims) requestOnce(ctx context.Context, changed <-chan struct{}, args *PickArgs) (picked Picked, err error) {
+	l := cs.lessorClient
+	if lt := l.leadership.leaderTerm.Load(); lt != nil {
+		return cs.assigner.pick(ctx, lt, args)
 	}
-	leader, ok := l.leadership.other()
+	leader, ok := l.leadership.remoteLeader()
 	if !ok {
 		return picked, errNotReady
 	}
-	ctx, cancel := context.WithTimeout(ctx, max(args.Wait, 0)+l.holdFor)
+	ctx, cancel := context.WithTimeout(ctx, max(args.Wait, 0)+l.leaderWait)
 	watched := make(chan struct{})
 	go func() {
 		defer close(watched)
@@ -106,7 +106,7 @@ func (cs Claims) askOnce(ctx context.Context, changed <-chan struct{}, args *Pic
 		case <-ctx.Done():
 		}
 	}()
-	err = l.questions.Call(ctx, leader, "Pick", args, &picked)
+	err = l.requests.Call(ctx, leader, "Pick", args, &picked)
 	cancel()
 	<-watched
 	switch {
@@ -125,37 +125,37 @@ func (cs Claims) Withdraw(ctx context.Context, key event.IdempotencyKey) {
 }
 
 func (cs Claims) withdraw(ctx context.Context, key event.IdempotencyKey) (reply WithdrawReply) {
-	l := cs.leases
-	if ten := l.leadership.tenure.Load(); ten != nil {
-		reply.NoRuns = cs.dealer.withdraw(ten, key)
-	} else if leader, ok := l.leadership.other(); ok {
-		_ = l.questions.Call(ctx, leader, "Withdraw", &key, &reply)
+	l := cs.lessorClient
+	if lt := l.leadership.leaderTerm.Load(); lt != nil {
+		reply.NoRuns = cs.assigner.withdraw(lt, key)
+	} else if leader, ok := l.leadership.remoteLeader(); ok {
+		_ = l.requests.Call(ctx, leader, "Withdraw", &key, &reply)
 	}
 	return reply
 }
 
-// lastQuestionTime is how long a claim that has failed tries to learn whether it has got runs.
-const lastQuestionTime = time.Second
+// withdrawTimeout is how long a claim that has failed tries to learn whether it has got runs.
+const withdrawTimeout = time.Second
 
 // gotNothing withdraws a claim, and reports whether it has certainly got no runs.
 func (cs Claims) gotNothing(ctx context.Context, key event.IdempotencyKey) bool {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastQuestionTime)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), withdrawTimeout)
 	defer cancel()
 	return cs.withdraw(ctx, key).NoRuns
 }
 
 // Unserved reports whether one of these runs is ready, and no host for it is alive. It is false unless this node is the leader.
 func (cs Claims) Unserved(runs event.ReadyRuns) (unserved bool) {
-	if ten := cs.leases.leadership.tenure.Load(); ten != nil {
-		cs.leases.lessor.withClaims(ten, func(cs *lease.Claims) { unserved = cs.Unserved(runs) })
+	if lt := cs.lessorClient.leadership.leaderTerm.Load(); lt != nil {
+		cs.lessorClient.lessor.withClaims(lt, func(cs *lease.Claims) { unserved = cs.Unserved(runs) })
 	}
 	return unserved
 }
 
 // Unclaimed is [lease.Claims.Unclaimed]. ok is false unless this node is the leader.
 func (cs Claims) Unclaimed(runs event.ReadyRuns) (newestHost uint64, ok bool) {
-	if ten := cs.leases.leadership.tenure.Load(); ten != nil {
-		cs.leases.lessor.withClaims(ten, func(cs *lease.Claims) { newestHost, ok = cs.Unclaimed(runs) })
+	if lt := cs.lessorClient.leadership.leaderTerm.Load(); lt != nil {
+		cs.lessorClient.lessor.withClaims(lt, func(cs *lease.Claims) { newestHost, ok = cs.Unclaimed(runs) })
 	}
 	return newestHost, ok
 }
@@ -174,13 +174,13 @@ type WithdrawReply struct {
 
 // Pick answers the claim of a follower. The claim ends with the follower's process, so that it gets no runs afterwards.
 func (s *connection) Pick(args *PickArgs, reply *Picked) (err error) {
-	ten := s.tenure()
-	if ten == nil {
+	lt := s.leaderTerm()
+	if lt == nil {
 		return errNotReady
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, max(args.Wait, 0)+s.n.cfg.HoldFor)
 	defer cancel()
-	if *reply, err = s.n.dealer.pick(ctx, ten, args); errors.Is(err, ErrOutcomeUnknown) {
+	if *reply, err = s.n.assigner.pick(ctx, lt, args); errors.Is(err, ErrOutcomeUnknown) {
 		reply.Unknown, err = true, nil
 	}
 	return err
@@ -188,22 +188,22 @@ func (s *connection) Pick(args *PickArgs, reply *Picked) (err error) {
 
 // Withdraw ends the claim of a follower.
 func (s *service) Withdraw(key *event.IdempotencyKey, reply *WithdrawReply) error {
-	if ten := s.tenure(); ten != nil {
-		reply.NoRuns = s.n.dealer.withdraw(ten, *key)
+	if lt := s.leaderTerm(); lt != nil {
+		reply.NoRuns = s.n.assigner.withdraw(lt, *key)
 	}
 	return nil
 }
 
 // withClaims calls f with the claims after the judge has learnt all that was applied. It reports false, and does not call f,
 // if the judge does not serve that tenure.
-func (l *lessor) withClaims(ten *tenure, f func(*lease.Claims)) bool {
+func (l *lessor) withClaims(lt *leaderTerm, f func(*lease.Claims)) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.ten != ten || l.leadership.tenure.Load() != ten {
+	if l.servedTerm != lt || l.leadership.leaderTerm.Load() != lt {
 		return false
 	}
-	l.take()
-	f(l.judge.Claims())
-	l.stopResting()
+	l.updateCore()
+	f(l.core.Claims())
+	l.wakeIfNeeded()
 	return true
 }

@@ -12,21 +12,21 @@ import (
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
-type answered struct {
+type claimResult struct {
 	Picked
 	err error
 }
 
 // runs returns the runs that the leader has acquired.
-func (a answered) runs() (ids []event.RunID) {
+func (a claimResult) runs() (ids []event.RunID) {
 	for _, r := range (event.Result{Claim: a.Acquired}).Claimed() {
 		ids = append(ids, r.RunID)
 	}
 	return ids
 }
 
-// withDeals runs f when all nodes are at the level of deals.
-func withDeals(t *testing.T, f func(t *testing.T, l *leasing)) {
+// withAssignments runs f when all nodes are at the level of deals.
+func withAssignments(t *testing.T, f func(t *testing.T, l *leasing)) {
 	t.Parallel()
 	withLeases(t, func(t *testing.T, l *leasing) {
 		l.must(event.RaiseLevel{Level: event.LevelCurrent})
@@ -40,18 +40,18 @@ func withDeals(t *testing.T, f func(t *testing.T, l *leasing)) {
 }
 
 // claim begins a claim for threads with a prefix, and returns when it waits. The holder's name is also its key.
-func (l *leasing) claim(ctx context.Context, via int, holder, prefix string, most int) <-chan answered {
+func (l *leasing) claim(ctx context.Context, via int, holder, prefix string, most int) <-chan claimResult {
 	c := event.Claim{
 		Holder: event.HolderID(holder), Reach: []event.Reach{{Threads: prefix}}, Max: most, LeaseMs: 60_000, TakeoverMs: 7000,
 		Key: event.HashKey("claim", holder),
 	}
-	answer, claims := make(chan answered, 1), l.nodes[via].Claims()
+	pending, claims := make(chan claimResult, 1), l.nodes[via].Claims()
 	go func() {
 		picked, err := claims.Take(ctx, c, 10*time.Second)
-		answer <- answered{picked, err}
+		pending <- claimResult{picked, err}
 	}()
 	time.Sleep(50 * time.Millisecond) // virtual time
-	return answer
+	return pending
 }
 
 func (l *leasing) asking(id event.RunID, thread event.ThreadID) event.CreateRun {
@@ -69,9 +69,9 @@ func (l *leasing) together(commands ...event.CreateRun) {
 	}
 }
 
-func (l *leasing) gets(answer <-chan answered, want ...event.RunID) answered {
+func (l *leasing) gets(pending <-chan claimResult, want ...event.RunID) claimResult {
 	l.t.Helper()
-	got := <-answer
+	got := <-pending
 	if got.err != nil || !slices.Equal(got.runs(), want) {
 		l.t.Fatalf("the claim gets %v, the picks %v and the error %v, want %v", got.runs(), got.Picks, got.err, want)
 	}
@@ -79,11 +79,11 @@ func (l *leasing) gets(answer <-chan answered, want ...event.RunID) answered {
 }
 
 func TestWaitingClaimGetsARunInTheEntryThatCreatesIt(t *testing.T) {
-	withDeals(t, func(t *testing.T, l *leasing) {
+	withAssignments(t, func(t *testing.T, l *leasing) {
 		for name, via := range map[string]int{"leader": l.leader(), "follower": l.follower()} {
-			id, answer := event.RunID(name), l.claim(t.Context(), via, name, "", 5)
+			id, pending := event.RunID(name), l.claim(t.Context(), via, name, "", 5)
 			created := l.must(l.asking(id, "t"))
-			got := l.gets(answer, id)
+			got := l.gets(pending, id)
 			if r := l.run(id); got.Index != created.Index || r.Epoch != 1 || string(r.Lease.Holder) != name || *r.TakeoverMs != 7000 {
 				t.Errorf("%s: entry %d creates the run, and entry %d makes it %+v", name, created.Index, got.Index, r)
 			}
@@ -94,8 +94,8 @@ func TestWaitingClaimGetsARunInTheEntryThatCreatesIt(t *testing.T) {
 	})
 }
 
-func TestDealsGoInTurn(t *testing.T) {
-	withDeals(t, func(t *testing.T, l *leasing) {
+func TestAssignmentsGoInTurn(t *testing.T) {
+	withAssignments(t, func(t *testing.T, l *leasing) {
 		other := l.claim(t.Context(), l.leader(), "other", "u", 5)
 		first, second := l.claim(t.Context(), l.follower(), "first", "t", 1), l.claim(t.Context(), l.leader(), "second", "t", 2)
 		l.together(l.asking("a", "t1"), l.asking("b", "t2"), l.asking("c", "t3"), l.asking("d", "t4"))
@@ -108,9 +108,9 @@ func TestDealsGoInTurn(t *testing.T) {
 	})
 }
 
-func TestDealWithoutARunKeepsTheClaimWaiting(t *testing.T) {
+func TestAssignmentWithoutARunKeepsTheClaimWaiting(t *testing.T) {
 	tier.Long(t)
-	withDeals(t, func(t *testing.T, l *leasing) {
+	withAssignments(t, func(t *testing.T, l *leasing) {
 		l.must(l.asking("older", "foreign"))
 		l.create("busy", 60_000, 0)
 		first, second := l.claim(t.Context(), l.follower(), "first", "b", 5), l.claim(t.Context(), l.leader(), "second", "b", 5)
@@ -124,8 +124,8 @@ func TestDealWithoutARunKeepsTheClaimWaiting(t *testing.T) {
 	})
 }
 
-func TestRepetitionDuringADealGetsItsRun(t *testing.T) {
-	withDeals(t, func(t *testing.T, l *leasing) {
+func TestRetryDuringAnAssignmentGetsItsRun(t *testing.T) {
+	withAssignments(t, func(t *testing.T, l *leasing) {
 		lost, giveUp := context.WithCancel(t.Context())
 		first := l.claim(lost, l.follower(), "h", "", 5)
 		stuck := make(chan struct{})
@@ -145,8 +145,8 @@ func TestRepetitionDuringADealGetsItsRun(t *testing.T) {
 	})
 }
 
-func TestClaimThatHasEndedGetsNoDeal(t *testing.T) {
-	withDeals(t, func(t *testing.T, l *leasing) {
+func TestClaimThatHasEndedGetsNoAssignment(t *testing.T) {
+	withAssignments(t, func(t *testing.T, l *leasing) {
 		ctx, giveUp := context.WithCancel(t.Context())
 		left := l.claim(ctx, l.follower(), "left", "", 5)
 		giveUp()
@@ -166,11 +166,11 @@ func TestClaimThatHasEndedGetsNoDeal(t *testing.T) {
 }
 
 func TestClaimGetsOnlyPicksAfterAChangeOfKeys(t *testing.T) {
-	withDeals(t, func(t *testing.T, l *leasing) {
-		answer := l.claim(t.Context(), l.follower(), "h", "", 5)
+	withAssignments(t, func(t *testing.T, l *leasing) {
+		pending := l.claim(t.Context(), l.follower(), "h", "", 5)
 		l.must(&event.CreateKey{ID: "k", Public: event.PublicKey{1}})
 		l.must(l.asking("a", "t"))
-		if got := l.gets(answer); len(got.Picks) != 1 {
+		if got := l.gets(pending); len(got.Picks) != 1 {
 			t.Errorf("the claim gets %+v", got)
 		}
 	})

@@ -42,15 +42,15 @@ type ServiceReply struct {
 // Service asks the leader about the agents with ready runs or a live host. The error is ErrUnavailable if no leader has answered
 // within Config.HoldFor.
 func (cs Claims) Service(ctx context.Context) (map[event.AgentName]AgentService, error) {
-	l := cs.leases
-	ctx, cancel := context.WithTimeout(ctx, l.holdFor)
+	l := cs.lessorClient
+	ctx, cancel := context.WithTimeout(ctx, l.leaderWait)
 	defer cancel()
 	for {
 		changed := l.leadership.changed.C()
 		var reply ServiceReply
 		var err error
-		if leader, ok := l.leadership.other(); ok {
-			err = l.questions.Ask(ctx, leader, "AgentService", &Empty{}, &reply)
+		if leader, ok := l.leadership.remoteLeader(); ok {
+			err = l.requests.Ask(ctx, leader, "AgentService", &Empty{}, &reply)
 		} else {
 			reply.Agents, err = l.lessor.service()
 		}
@@ -85,11 +85,11 @@ func (l *lessor) service() (map[event.AgentName]AgentService, error) {
 
 // backlogs returns the backlog of each agent, and the log's time.
 func (l *lessor) backlogs() (all map[event.AgentName]lease.Backlog, now event.Time, leads bool) {
-	ten := l.leadership.tenure.Load()
-	if ten == nil || !l.withClaims(ten, func(cs *lease.Claims) { all = cs.Backlogs() }) {
+	lt := l.leadership.leaderTerm.Load()
+	if lt == nil || !l.withClaims(lt, func(cs *lease.Claims) { all = cs.Backlogs() }) {
 		return nil, 0, false
 	}
-	return all, ten.now(), true
+	return all, lt.now(), true
 }
 
 // backlogMetrics reports the ready runs while this node is the leader.
@@ -108,15 +108,15 @@ func (m backlogMetrics) Collect(to chan<- prometheus.Metric) {
 	if !leads {
 		return
 	}
-	for agent, b := range fewNames(all) {
+	for agent, b := range limitAgentLabels(all) {
 		to <- prometheus.MustNewConstMetric(readyRuns, prometheus.GaugeValue, float64(b.Runs), string(agent))
 		to <- prometheus.MustNewConstMetric(readyAge, prometheus.GaugeValue, float64(b.AgeMs(now))/1000, string(agent))
 		to <- prometheus.MustNewConstMetric(unservedRuns, prometheus.GaugeValue, float64(b.Unserved), string(agent))
 	}
 }
 
-// fewNames bounds the number of names. The empty name is always there, so that a query finds something.
-func fewNames(all map[event.AgentName]lease.Backlog) map[event.AgentName]lease.Backlog {
+// limitAgentLabels bounds the number of names. The empty name is always there, so that a query finds something.
+func limitAgentLabels(all map[event.AgentName]lease.Backlog) map[event.AgentName]lease.Backlog {
 	few := map[event.AgentName]lease.Backlog{"": all[""]}
 	delete(all, "")
 	names := slices.SortedFunc(maps.Keys(all), func(a, b event.AgentName) int {

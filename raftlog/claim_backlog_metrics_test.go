@@ -6,7 +6,7 @@ import (
 )
 
 func TestEachNodeLearnsHowAgentsAreServed(t *testing.T) {
-	withDeals(t, func(t *testing.T, l *leasing) {
+	withAssignments(t, func(t *testing.T, l *leasing) {
 		l.must(l.asking("r", "t"))
 		answer := l.claim(t.Context(), 0, "host", "other", 1)
 		time.Sleep(time.Second) // virtual time

@@ -30,17 +30,17 @@ func NewSkipper(n *Node) *Skipper {
 
 // Skip moves the log's time forward, and returns when the state has the new time.
 func (s *Skipper) Skip(ctx context.Context, ms int64) error {
-	ten := s.leadership.tenure.Load()
-	if ten == nil {
+	lt := s.leadership.leaderTerm.Load()
+	if lt == nil {
 		return fmt.Errorf("%w: skip: %w", ErrUnavailable, errNotReady)
 	}
 	s.mu.Lock()
-	next := skip{to: ten.now() + event.Time(ms), sumMs: ms}
+	next := skip{to: lt.now() + event.Time(ms), sumMs: ms}
 	if n := len(s.skips); n > 0 {
 		next.sumMs += s.skips[n-1].sumMs
 	}
 	s.skips = append(s.skips, next)
-	ten.skippedMs.Add(ms)
+	lt.skippedMs.Add(ms)
 	s.mu.Unlock()
 	defer s.leadership.changed.Notify() // the loops of the leader set their timers again
 	_, err := s.propose(context.WithoutCancel(ctx), event.SetClock{AheadMs: s.state.Clock().AheadMs})

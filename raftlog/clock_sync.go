@@ -19,44 +19,44 @@ const (
 	correctionMs = 1000
 )
 
-// timekeeper decides what time it is; see [event.Clock]. It believes the majority of the members. If a leader believed only
+// clockSync decides what time it is; see [event.Clock]. It believes the majority of the members. If a leader believed only
 // its own clock, one wrong clock would end all waits.
-type timekeeper struct {
-	wallClock func() time.Time
-	skips     bool // see [Config.Skips]
-	raft      *raft.Raft
-	survey    *survey
-	state     interface {
+type clockSync struct {
+	wallClock    func() time.Time
+	skips        bool // see [Config.Skips]
+	raft         *raft.Raft
+	statusPoller *statusPoller
+	state        interface {
 		Applied() uint64
 		Clock() event.Clock
 		Roster() *event.Roster
 	}
 }
 
-// opening returns the log's time at the start of a term, and the commands that its first entry needs for that. It asks the
+// termStart returns the log's time at the start of a term, and the commands that its first entry needs for that. It asks the
 // other members only if this node's clock differs from the log's, so a usual change of leader does not wait for them.
-func (k *timekeeper) opening(ctx context.Context) (event.Time, []event.Command) {
+func (s *clockSync) termStart(ctx context.Context) (event.Time, []event.Command) {
 	var replies []memberReply
-	if distance(k.state.Clock().TimeOfDay(), k.own()) > sameClockMs {
-		replies = k.askMajority(ctx)
+	if distance(s.state.Clock().TimeOfDay(), s.wallTime()) > sameClockMs {
+		replies = s.askMajority(ctx)
 	}
-	was := k.state.Clock()
-	agreed := k.own()
+	was := s.state.Clock()
+	agreed := s.wallTime()
 	if readings := readClocks(replies); len(readings) > 0 {
 		agreed = median(readings, was.TimeOfDay())
 	}
 	now := max(was.Now, agreed)
-	if ahead := aheadMs(now, agreed); ahead != was.AheadMs && k.state.Roster().Level >= event.LevelEndings {
+	if ahead := aheadMs(now, agreed); ahead != was.AheadMs && s.state.Roster().Level >= event.LevelEndings {
 		return now, []event.Command{event.SetClock{AheadMs: ahead}}
 	}
 	return now, nil
 }
 
 // askMajority asks the members until most of them answer, for about a second. A node votes before it answers questions.
-func (k *timekeeper) askMajority(ctx context.Context) (replies []memberReply) {
-	conf, err := configuration(k.raft)
+func (s *clockSync) askMajority(ctx context.Context) (replies []memberReply) {
+	conf, err := configuration(s.raft)
 	for began := time.Now(); err == nil && time.Since(began) < statusTimeout; err = sleep.For(ctx, retryEvery) {
-		replies = slices.DeleteFunc(k.survey.ask(ctx, conf.Servers), func(r memberReply) bool { return r.status == nil })
+		replies = slices.DeleteFunc(s.statusPoller.ask(ctx, conf.Servers), func(r memberReply) bool { return r.status == nil })
 		if len(replies) > len(conf.Servers)/2 {
 			break
 		}
@@ -66,9 +66,9 @@ func (k *timekeeper) askMajority(ctx context.Context) (replies []memberReply) {
 
 // correction returns the command that a leader must propose after these replies of all members, if there is one. now is the
 // log's time.
-func (k *timekeeper) correction(now event.Time, replies []memberReply) (_ event.SetClock, needed bool) {
-	stored, readings := k.state.Clock().AheadMs, readClocks(replies)
-	if k.skips || k.state.Roster().Level < event.LevelEndings || len(readings) <= len(replies)/2 {
+func (s *clockSync) correction(now event.Time, replies []memberReply) (_ event.SetClock, needed bool) {
+	stored, readings := s.state.Clock().AheadMs, readClocks(replies)
+	if s.skips || s.state.Roster().Level < event.LevelEndings || len(readings) <= len(replies)/2 {
 		return event.SetClock{}, false
 	}
 	if ahead := aheadMs(now, median(readings, now-event.Time(stored))); max(ahead-stored, stored-ahead) > correctionMs {
@@ -76,17 +76,17 @@ func (k *timekeeper) correction(now event.Time, replies []memberReply) (_ event.
 	}
 	// A node counts the log's time from the moment at which it applied the last entry. After a restart, that is too late.
 	return event.SetClock{AheadMs: stored}, slices.ContainsFunc(replies, func(r memberReply) bool {
-		return r.hasClocks() && r.status.Applied == k.state.Applied() && now-r.byNow(r.status.LogTime) > correctionMs
+		return r.hasClocks() && r.status.Applied == s.state.Applied() && now-r.advanceToNow(r.status.LogTime) > correctionMs
 	})
 }
 
-func (k *timekeeper) own() event.Time { return event.Time(k.wallClock().UnixMilli()) }
+func (s *clockSync) wallTime() event.Time { return event.Time(s.wallClock().UnixMilli()) }
 
 // readClocks returns what the clocks of the members show now.
 func readClocks(replies []memberReply) (readings []event.Time) {
 	for _, r := range replies {
 		if r.hasClocks() {
-			readings = append(readings, r.byNow(r.status.WallTime))
+			readings = append(readings, r.advanceToNow(r.status.WallTime))
 		}
 	}
 	return readings
@@ -97,8 +97,8 @@ func (r memberReply) hasClocks() bool {
 	return r.status != nil && r.status.WallTime != 0 && r.took < correctionMs*time.Millisecond/2
 }
 
-// byNow adds the time since the reply to one of its clocks.
-func (r memberReply) byNow(clock event.Time) event.Time {
+// advanceToNow adds the time since the reply to one of its clocks.
+func (r memberReply) advanceToNow(clock event.Time) event.Time {
 	return clock + event.Time(time.Since(r.at).Milliseconds())
 }
 

@@ -128,7 +128,7 @@ func (c *cluster) leader() (leader int) {
 	c.t.Helper()
 	await.Within(c.t, 10*time.Second, "a node leads", func() bool {
 		leader = slices.IndexFunc(c.nodes[:], func(n *testNode) bool {
-			return n.Node != nil && n.leadership.tenure.Load() != nil && !c.fabric.Isolated(raft.ServerAddress(n.id))
+			return n.Node != nil && n.leadership.leaderTerm.Load() != nil && !c.fabric.Isolated(raft.ServerAddress(n.id))
 		})
 		return leader >= 0
 	})

@@ -42,24 +42,24 @@ type compactor struct {
 	log                          *trimming.Log
 	reader                       *applied.Log  // of the continuous backup
 	growth                       *guard.Growth // of the log
-	survey                       *survey
+	statusPoller                 *statusPoller
 	disk                         func() diskspace.Reading // this node's
 	diskLow                      <-chan struct{}          // see space.low
 	snapshotBytes, trailingBytes int64
 	logger                       *slog.Logger
 
-	members map[raft.ServerID]position // only run uses it
+	members map[raft.ServerID]memberProgress // only run uses it
 }
 
-// position is what the compactor knows about a member.
-type position struct {
+// memberProgress is what the compactor knows about a member.
+type memberProgress struct {
 	index        uint64    // the member needs this entry and those after it. 0: all, or unknown
 	silentSince  time.Time // zero: it has answered the last question
 	starvedSince time.Time // zero: it gets entries or a snapshot
 }
 
 // lost reports whether the leader has waited long enough for the member.
-func (p position) lost() bool {
+func (p memberProgress) lost() bool {
 	return !p.silentSince.IsZero() && time.Since(p.silentSince) >= lostAfter ||
 		!p.starvedSince.IsZero() && time.Since(p.starvedSince) >= starvedAfter
 }
@@ -112,8 +112,8 @@ func (c *compactor) needed(ctx context.Context) uint64 {
 		c.members = nil
 		return first
 	}
-	members := map[raft.ServerID]position{}
-	for i, r := range c.survey.ask(ctx, conf.Servers) {
+	members := map[raft.ServerID]memberProgress{}
+	for i, r := range c.statusPoller.ask(ctx, conf.Servers) {
 		id := conf.Servers[i].ID
 		p := c.members[id]
 		switch {
@@ -121,8 +121,8 @@ func (c *compactor) needed(ctx context.Context) uint64 {
 			continue
 		case r.status != nil:
 			// A snapshot's state can be newer than its index, and the end of a log can differ from the leader's.
-			p = position{index: min(r.status.Applied, r.status.LastIndex)}
-			if r.status.Starved && !c.survey.status().Exporting {
+			p = memberProgress{index: min(r.status.Applied, r.status.LastIndex)}
+			if r.status.Starved && !c.statusPoller.status().Exporting {
 				p.starvedSince = cmp.Or(c.members[id].starvedSince, time.Now())
 			}
 		case p.silentSince.IsZero():

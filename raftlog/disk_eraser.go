@@ -21,13 +21,13 @@ import (
 const pendingFile = "erasure-pending"
 
 const (
-	// looksPerDelay is how often the eraser looks for deletions within Config.EraseAfter: once a minute by default.
-	looksPerDelay = 360
+	// checksPerDelay is how often the eraser looks for deletions within Config.EraseAfter: once a minute by default.
+	checksPerDelay = 360
 	// spreadShare is the part of Config.EraseAfter that a node adds at most, at random. So the nodes rarely erase at once.
 	spreadShare = 6
 	// The pauses after failed attempts double.
 	firstErasePause = 100 * time.Millisecond
-	mostErasePause  = time.Minute
+	maxErasePause   = time.Minute
 )
 
 // eraser removes deleted content from the node's files: first from the state, then from the log and the snapshots. It does
@@ -64,8 +64,8 @@ func (e *eraser) now() erasurePoint {
 	return erasurePoint{applied, e.state.Deletions()}
 }
 
-// includes reports whether the files have nothing that was deleted up to index. The caller holds mu.
-func (e *eraser) includes(index uint64) bool {
+// erasedUpTo reports whether the files have nothing that was deleted up to index. The caller holds mu.
+func (e *eraser) erasedUpTo(index uint64) bool {
 	now := e.now()
 	return index <= e.erased.applied || index <= now.applied && now.deletions == e.erased.deletions
 }
@@ -74,7 +74,7 @@ func (e *eraser) includes(index uint64) bool {
 func (e *eraser) progress(index uint64, start bool) event.ErasureProgress {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.includes(index) {
+	if e.erasedUpTo(index) {
 		return event.ErasureProgress{State: event.ErasureDone}
 	}
 	if start && index > e.wanted {
@@ -103,7 +103,7 @@ func (e *eraser) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		e.mu.Lock()
 		now, wanted := e.now(), e.wanted
-		pending, requested := now.deletions != e.erased.deletions, !e.includes(wanted)
+		pending, requested := now.deletions != e.erased.deletions, !e.erasedUpTo(wanted)
 		e.mu.Unlock()
 		if pending && since.IsZero() {
 			since = e.writePending(time.Now())
@@ -120,7 +120,7 @@ func (e *eraser) run(ctx context.Context) {
 			since = e.writePending(began)
 			continue
 		}
-		pause := e.after / looksPerDelay
+		pause := e.after / checksPerDelay
 		if requested { // the node is catching up
 			pause = min(pause, firstErasePause)
 		}
@@ -136,7 +136,7 @@ func (e *eraser) run(ctx context.Context) {
 func (e *eraser) erase(ctx context.Context, upTo erasurePoint) bool {
 	began := time.Now()
 	// The state takes longer. Meanwhile the followers and the continuous backup get the entries with the deletions.
-	if !e.insist(ctx, "rewriting the state", e.state.Erase) || !e.insist(ctx, "replacing the log", e.log.erase) {
+	if !e.retryStep(ctx, "rewriting the state", e.state.Erase) || !e.retryStep(ctx, "replacing the log", e.log.erase) {
 		return false
 	}
 	e.mu.Lock()
@@ -146,15 +146,15 @@ func (e *eraser) erase(ctx context.Context, upTo erasurePoint) bool {
 	return true
 }
 
-// insist repeats a step until it succeeds. It returns false if ctx ends before.
-func (e *eraser) insist(ctx context.Context, step string, do func(context.Context) error) bool {
-	for pause := firstErasePause; ; pause = min(2*pause, mostErasePause) {
-		e.note(step, nil)
+// retryStep repeats a step until it succeeds. It returns false if ctx ends before.
+func (e *eraser) retryStep(ctx context.Context, step string, do func(context.Context) error) bool {
+	for pause := firstErasePause; ; pause = min(2*pause, maxErasePause) {
+		e.setStep(step, nil)
 		err := do(ctx)
 		if err == nil || ctx.Err() != nil {
 			return err == nil
 		}
-		e.note(step, err)
+		e.setStep(step, err)
 		e.logger.Warn("cannot erase deleted content yet", "step", step, "error", err)
 		select {
 		case <-time.After(pause):
@@ -165,7 +165,7 @@ func (e *eraser) insist(ctx context.Context, step string, do func(context.Contex
 	}
 }
 
-func (e *eraser) note(step string, failure error) {
+func (e *eraser) setStep(step string, failure error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.step, e.failure = step, failure

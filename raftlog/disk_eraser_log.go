@@ -20,7 +20,7 @@ import (
 // It uses the usual way: a snapshot, and then the compactor trims the log. So a leader keeps the entries that a member or
 // the continuous backup needs. The log never becomes empty, because Raft would then take snapshots again and again.
 type logEraser struct {
-	ending
+	closeSignals
 	raft  *raft.Raft
 	state interface {
 		Applied() uint64
@@ -30,8 +30,8 @@ type logEraser struct {
 	files     *logstore.Log
 	log       *trimming.Log
 	snapshots *snapshot.Store
-	// patience is how long a leader waits for a member or the backup. After that, they need a snapshot or a base.
-	patience time.Duration
+	// maxWait is how long a leader waits for a member or the backup. After that, they need a snapshot or a base.
+	maxWait time.Duration
 }
 
 // emptyCommand changes nothing, because no run has the empty id. Nodes of all versions can apply it.
@@ -102,7 +102,7 @@ func (e *logEraser) trim(ctx context.Context, index uint64) error {
 		if err != nil || first == 0 || first > index {
 			return err
 		}
-		if time.Since(began) > e.patience {
+		if time.Since(began) > e.maxWait {
 			e.log.Trim(func() uint64 { return index + 1 })
 		}
 		if err := sleep.For(ctx, trimEvery/10); err != nil {

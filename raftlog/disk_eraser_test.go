@@ -77,8 +77,8 @@ func TestErasureWaitsForASlowFollower(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				const patience = 20 * time.Second
-				c := newCluster(t, func(_ string, cfg *Config) { cfg.EraseAfter = spreadShare * patience })
+				const maxWait = 20 * time.Second
+				c := newCluster(t, func(_ string, cfg *Config) { cfg.EraseAfter = spreadShare * maxWait })
 				defer c.close()
 				c.writeEntries(1)
 				c.settle()
@@ -92,15 +92,15 @@ func TestErasureWaitsForASlowFollower(t *testing.T) {
 				state := func() event.ErasureState { return c.nodes[leader].eraser.progress(index, true).State }
 
 				state()
-				time.Sleep(patience / 2)
+				time.Sleep(maxWait / 2)
 				if state() != event.ErasureRunning || c.firstEntry(leader) > index-4 {
 					t.Fatalf("the erasure is %s, and the log begins at %d", state(), c.firstEntry(leader))
 				}
 				if recovers {
 					release()
-					time.Sleep(patience / 4)
+					time.Sleep(maxWait / 4)
 				} else {
-					time.Sleep(patience)
+					time.Sleep(maxWait)
 				}
 				if state() != event.ErasureDone || c.firstEntry(leader) <= index {
 					t.Fatalf("the erasure is %s, and the log begins at %d", state(), c.firstEntry(leader))

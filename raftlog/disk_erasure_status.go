@@ -46,7 +46,7 @@ func (n *Node) Erasure(ctx context.Context, index uint64, start bool) ([]event.N
 		}
 		asked.Go(func() {
 			var reply event.NodeErasure
-			err := n.questions.Ask(ctx, srv.Address, "Erasure", &ErasureArgs{index, start}, &reply)
+			err := n.requests.Ask(ctx, srv.Address, "Erasure", &ErasureArgs{index, start}, &reply)
 			nodes[i].ErasureProgress = progressOf(srv, reply, err)
 		})
 	}
@@ -56,9 +56,9 @@ func (n *Node) Erasure(ctx context.Context, index uint64, start bool) ([]event.N
 
 // progressOf returns what the reply of a member, or the error of the question, means.
 func progressOf(srv raft.Server, reply event.NodeErasure, err error) event.ErasureProgress {
-	refused, _ := errors.AsType[rpc.ServerError](err)
+	serverErr, _ := errors.AsType[rpc.ServerError](err)
 	switch {
-	case strings.Contains(string(refused), "can't find method"):
+	case strings.Contains(string(serverErr), "can't find method"):
 		return event.ErasureProgress{State: event.ErasureBlocked, Detail: "its version cannot erase: upgrade the node"}
 	case err != nil:
 		return event.ErasureProgress{State: event.ErasureUnreachable, Detail: err.Error()}

@@ -21,7 +21,7 @@ const (
 // fileWatch stops a node whose log was deleted while it runs. The state in memory still has all acknowledged writes, so
 // the node saves it first. On a single node, this is the only copy.
 type fileWatch struct {
-	ending
+	closeSignals
 	log      *logstore.Log
 	raft     *raft.Raft
 	pauses   chan<- (<-chan struct{}) // see committer

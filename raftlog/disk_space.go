@@ -17,8 +17,8 @@ const (
 	// silentFor is how long the last report of a silent member counts. A late answer is common, but a member that is
 	// gone has no disk space for the cluster.
 	silentFor = 10 * time.Second
-	// yieldEvery is the pause between the attempts of a leader with a low disk to give leadership away.
-	yieldEvery = 5 * time.Second
+	// lowDiskTransferEvery is the pause between the attempts of a leader with a low disk to give leadership away.
+	lowDiskTransferEvery = 5 * time.Second
 )
 
 // memberSpace is the last report of a member about its disk, and its time.
@@ -27,27 +27,27 @@ type memberSpace struct {
 	at    time.Time
 }
 
-// space checks this node's disk and, on the leader, the disks of the other members. If no majority of the voters has
+// spaceMonitor checks this node's disk and, on the leader, the disks of the other members. If no majority of the voters has
 // enough space, the leader rejects commands that make the log grow (ErrNoSpace), before the first disk is full. If
 // only this node lacks space, it gives leadership to a node that has enough.
-type space struct {
-	raft       *raft.Raft
-	leadership *leadership
-	handover   *handover
-	survey     *survey
-	disk       func() diskspace.Reading // this node's
-	logger     *slog.Logger
+type spaceMonitor struct {
+	raft           *raft.Raft
+	leadership     *leadership
+	leaderTransfer *leaderTransfer
+	statusPoller   *statusPoller
+	disk           func() diskspace.Reading // this node's
+	logger         *slog.Logger
 
 	short atomic.Bool   // this node is the leader and rejects commands that make the log grow
 	low   chan struct{} // has a token after this node's disk has become low
 }
 
 // run checks the disk space regularly until ctx ends.
-func (s *space) run(ctx context.Context) {
+func (s *spaceMonitor) run(ctx context.Context) {
 	tick := time.NewTicker(spaceEvery)
 	defer tick.Stop()
-	heard := map[raft.ServerID]memberSpace{}
-	var yielded time.Time
+	reports := map[raft.ServerID]memberSpace{}
+	var lastTransfer time.Time
 	was := diskspace.Ample
 	for {
 		if level := s.disk().Level; level != was {
@@ -55,13 +55,13 @@ func (s *space) run(ctx context.Context) {
 			s.shrinkLog(level)
 		}
 		changed := s.leadership.changed.C()
-		if s.leadership.tenure.Load() == nil {
-			clear(heard)
+		if s.leadership.leaderTerm.Load() == nil {
+			clear(reports)
 			s.short.Store(false)
-		} else if to := s.weigh(ctx, heard); to != nil && time.Since(yielded) >= yieldEvery {
-			yielded = time.Now()
+		} else if to := s.checkMembers(ctx, reports); to != nil && time.Since(lastTransfer) >= lowDiskTransferEvery {
+			lastTransfer = time.Now()
 			s.logger.Warn("this leader's disk is low: transferring leadership", "to", string(to.ID))
-			if err := s.handover.transferTo(ctx, []raft.Server{*to}); err != nil {
+			if err := s.leaderTransfer.transferTo(ctx, []raft.Server{*to}); err != nil {
 				s.logger.Warn("cannot transfer leadership", "to", string(to.ID), "error", err)
 			}
 		}
@@ -77,7 +77,7 @@ func (s *space) run(ctx context.Context) {
 // shrinkLog starts a compaction of the log when the disk becomes low. Followers that are far behind then need a copy
 // of the state, but the space of the old log is free at once. This can be many segments, because the WAL starts a new
 // one, with 64 MiB of disk, each time that it removes the end of its log.
-func (s *space) shrinkLog(level diskspace.Level) {
+func (s *spaceMonitor) shrinkLog(level diskspace.Level) {
 	if level != diskspace.Low {
 		return
 	}
@@ -87,9 +87,9 @@ func (s *space) shrinkLog(level diskspace.Level) {
 	}
 }
 
-// weigh asks the members about their disks and decides whether the cluster has enough space. It returns the voter
+// checkMembers asks the members about their disks and decides whether the cluster has enough space. It returns the voter
 // that should become the leader instead of this node, or nil.
-func (s *space) weigh(ctx context.Context, heard map[raft.ServerID]memberSpace) *raft.Server {
+func (s *spaceMonitor) checkMembers(ctx context.Context, reports map[raft.ServerID]memberSpace) *raft.Server {
 	conf, err := configuration(s.raft)
 	if err != nil {
 		return nil // Raft is shutting down
@@ -98,19 +98,19 @@ func (s *space) weigh(ctx context.Context, heard map[raft.ServerID]memberSpace) 
 	var voters []memberSpace
 	now := time.Now()
 	commit := s.raft.CommitIndex()
-	replies := s.survey.ask(ctx, conf.Servers)
+	replies := s.statusPoller.ask(ctx, conf.Servers)
 	if ctx.Err() != nil {
 		return nil // the node is closing and got no answers
 	}
 	for i, r := range replies {
 		server := conf.Servers[i]
 		if r.status != nil {
-			heard[server.ID] = memberSpace{r.status.Disk, now}
+			reports[server.ID] = memberSpace{r.status.Disk, now}
 		}
 		if server.Suffrage != raft.Voter {
 			continue
 		}
-		voters = append(voters, heard[server.ID])
+		voters = append(voters, reports[server.ID])
 		if r.status != nil && r.status.Disk == diskspace.Ample && r.status.Applied+promoteLag >= commit {
 			better = &server
 		}

@@ -149,7 +149,7 @@ func TestExportStopsBeforeTheDiskIsFull(t *testing.T) {
 		t.Error(err)
 	}
 	free = 700
-	if _, err := w.Write([]byte("cd")); !errors.Is(err, errTight) || file.String() != "ab" {
+	if _, err := w.Write([]byte("cd")); !errors.Is(err, errExportNoSpace) || file.String() != "ab" {
 		t.Errorf("%v, written %q", err, &file)
 	}
 }

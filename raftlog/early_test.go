@@ -28,7 +28,7 @@ func TestLogEndIncludesEntriesThatWereSent(t *testing.T) {
 }
 
 // The leader's write fails while both followers still write the entry. The one that has it first takes over.
-func TestSuccessorHasTheFailedEntry(t *testing.T) {
+func TestNextLeaderHasTheFailedEntry(t *testing.T) {
 	t.Parallel()
 	for _, fast := range []int{1, 2} {
 		t.Run(fmt.Sprint(fast), func(t *testing.T) {
@@ -41,7 +41,7 @@ func TestSuccessorHasTheFailedEntry(t *testing.T) {
 				}
 				go c.nodes[l].Propose(t.Context(), appendOf("r", `1`))
 				time.Sleep(200 * time.Millisecond) // much less than an election timeout
-				if next := c.nodes[(l+fast)%3]; !next.handover.leads() {
+				if next := c.nodes[(l+fast)%3]; !next.leaderTransfer.leads() {
 					t.Errorf("%s is %s", next.id, next.raft.State())
 				}
 			})

@@ -124,7 +124,7 @@ func (n *testNode) write(raw string) error {
 func (c *cluster) handOver(t *testing.T, to int) {
 	t.Helper()
 	if from := c.leader(); from != to {
-		if err := c.nodes[from].handover.transferTo(t.Context(), []raft.Server{c.nodes[to].server()}); err != nil {
+		if err := c.nodes[from].leaderTransfer.transferTo(t.Context(), []raft.Server{c.nodes[to].server()}); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(10 * time.Millisecond)
@@ -203,9 +203,9 @@ func heartbeatDuringVote(t *testing.T, loseOldLeader func(*cluster)) {
 		}
 		writeOfVoter.Store(&write)
 		nominated.Store(true)
-		old.handover.nominate(t.Context(), next.server())
+		old.leaderTransfer.nominate(t.Context(), next.server())
 		time.Sleep(100 * time.Millisecond)
-		if !next.handover.leads() || !old.handover.leads() {
+		if !next.leaderTransfer.leads() || !old.leaderTransfer.leads() {
 			t.Fatalf("n2 was to be elected unnoticed: n1 is %s, n2 is %s", old.raft.State(), next.raft.State())
 		}
 		elected.Store(true)

@@ -46,7 +46,7 @@ func TestDeadLeaderIsReplacedAtOnce(t *testing.T) {
 			if took := time.Since(died); err != nil || took > next.cfg.HeartbeatTimeout/5 {
 				t.Errorf("with %q behind, the next write came after %v: %v", behind, took, err)
 			}
-			if got := next.fake.raws("r"); !next.handover.leads() || next.raft.CurrentTerm() != term+1 || len(got) != 2 {
+			if got := next.fake.raws("r"); !next.leaderTransfer.leads() || next.raft.CurrentTerm() != term+1 || len(got) != 2 {
 				t.Errorf("with %q behind, %s is %s in term %d after %d, and has %s", behind, next.id, next.raft.State(), next.raft.CurrentTerm(), term, got)
 			}
 		})
@@ -159,12 +159,12 @@ func TestBusyWritersCauseNoAnnouncements(t *testing.T) {
 	}, func(t *testing.T, c *cluster) {
 		time.Sleep(5 * time.Second)
 		leader := c.nodes[c.leader()]
-		const writers, rounds = 4, 2 * gatherPause
+		const writers, sharedRounds = 4, 2 * undelayedGroups
 		before := empty.Load()
 		var writing sync.WaitGroup
 		for i := range writers {
 			writing.Go(func() {
-				for range rounds {
+				for range sharedRounds {
 					time.Sleep(time.Duration(i+1) * 3 * time.Millisecond / writers)
 					if err := leader.write(`1`); err != nil {
 						t.Error(err)
@@ -173,8 +173,8 @@ func TestBusyWritersCauseNoAnnouncements(t *testing.T) {
 			})
 		}
 		writing.Wait()
-		if sent := empty.Load() - before; sent > rounds/8 {
-			t.Errorf("%d messages without entries in %d rounds", sent, rounds)
+		if sent := empty.Load() - before; sent > sharedRounds/8 {
+			t.Errorf("%d messages without entries in %d rounds", sent, sharedRounds)
 		}
 	})
 }

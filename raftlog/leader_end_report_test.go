@@ -141,7 +141,7 @@ func TestQuietTimeIsNoGap(t *testing.T) {
 			t.Error("the lease is not known")
 		}
 		time.Sleep(5 * time.Second)
-		if gap := counted(n.metrics.leaseGap); gap != 0 {
+		if gap := counted(n.metrics.leaseStall); gap != 0 {
 			t.Errorf("%v s of gaps", gap)
 		}
 	})

@@ -22,7 +22,7 @@ const (
 // node's clock only decides when to ask.
 type expiry struct {
 	leadership *leadership
-	rivalry    *rivalry
+	splitBrain *splitBrain
 	state      interface {
 		Overdue(limit int) (due []event.Command, unreadable []error)
 		OverdueWakes() []event.LapseWake
@@ -42,7 +42,7 @@ func (e *expiry) run(ctx context.Context) {
 	purged := purgeLog{logger: e.logger}
 	for {
 		changed := e.leadership.changed.C()
-		if e.leadership.tenure.Load() == nil {
+		if e.leadership.leaderTerm.Load() == nil {
 			select {
 			case <-changed:
 				continue
@@ -55,7 +55,7 @@ func (e *expiry) run(ctx context.Context) {
 			began := time.Now()
 			runs := e.expire(e.overdue())
 			e.metrics.purged.Add(float64(runs))
-			purged.note(runs)
+			purged.record(runs)
 			// The pause after a round is as long as the round. So fewer items end at a time if the cluster is busy.
 			// Schedules do not count in this, because people wait for their runs.
 			pause := max(expiryEvery, time.Since(began))
@@ -95,25 +95,25 @@ func (e *expiry) dueSchedules() []event.Command {
 // expire proposes ends, waits for the answers, and returns how many runs were purged. The proposals do not need
 // admission, like verdicts about leases. They are not forwarded, because a new leader searches for itself.
 func (e *expiry) expire(due []event.Command) (purged int) {
-	if len(due) == 0 || e.rivalry.err() != nil {
+	if len(due) == 0 || e.splitBrain.err() != nil {
 		return 0
 	}
 	commands := make([][]byte, len(due))
 	for i, c := range due {
 		commands[i] = event.AppendCommand(nil, c)
 	}
-	places, err := e.queue.add(make([]place, 0, len(commands)), true, commands...)
+	queued, err := e.queue.add(make([]queuedCommand, 0, len(commands)), true, commands...)
 	if err != nil {
 		return 0 // the node closes
 	}
 	failed, failure := 0, error(nil)
-	for i, t := range places {
+	for i, qc := range queued {
 		select {
-		case <-t.group.done:
+		case <-qc.group.done:
 		case <-e.abort:
 			return purged
 		}
-		switch o := t.outcome(); {
+		switch o := qc.outcome(); {
 		case o.err != nil:
 			failed, failure = failed+1, o.err
 		case o.result.Refusal != nil && !errors.Is(o.result.Refusal, event.ErrStaleVerdict):
@@ -139,7 +139,7 @@ type purgeLog struct {
 // purgeLogEvery is how often a long purge is logged.
 const purgeLogEvery = time.Minute
 
-func (p *purgeLog) note(purged int) {
+func (p *purgeLog) record(purged int) {
 	if p.runs == 0 {
 		p.began = time.Now()
 	}

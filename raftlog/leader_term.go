@@ -9,9 +9,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// tenure is the time in which this node is the leader in one term. It begins when the term's LeaderStart is applied.
+// leaderTerm is the time in which this node is the leader in one term. It begins when the term's LeaderStart is applied.
 // Outside a tenure, a node proposes only LeaderStart.
-type tenure struct {
+type leaderTerm struct {
 	term  uint64
 	base  event.Time
 	since time.Time
@@ -22,16 +22,16 @@ type tenure struct {
 	skippedMs atomic.Int64 // see [Skipper]
 }
 
-// beginTenure begins a tenure. Its log time starts at base.
-func beginTenure(term uint64, base event.Time, asleep func() time.Duration) *tenure {
-	return &tenure{term: term, base: base, since: time.Now(), asleep: asleep, slept: asleep()}
+// beginLeaderTerm begins a tenure. Its log time starts at base.
+func beginLeaderTerm(term uint64, base event.Time, asleep func() time.Duration) *leaderTerm {
+	return &leaderTerm{term: term, base: base, since: time.Now(), asleep: asleep, slept: asleep()}
 }
 
 // now returns the log time. Within a term, it follows this node's monotonic clock, so a change of the wall clock
 // neither stops nor shortens leases. The monotonic clock stops while the machine is suspended. If all members are
 // suspended together, no other node takes over, so this time is added. It is exact only to about a second, because
 // the two clocks that measure it cannot be read at the same moment.
-func (t *tenure) now() event.Time {
+func (t *leaderTerm) now() event.Time {
 	passed := time.Since(t.since) + (t.asleep() - t.slept).Truncate(time.Second)
 	return t.base + event.Time(passed.Milliseconds()+t.skippedMs.Load())
 }

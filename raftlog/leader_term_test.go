@@ -13,7 +13,7 @@ import (
 func TestLogTimeCountsSleep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		slept := 5 * time.Hour // before the tenure
-		ten := beginTenure(1, 1_000_000, func() time.Duration { return slept })
+		lt := beginLeaderTerm(1, 1_000_000, func() time.Duration { return slept })
 		for _, c := range []struct {
 			awake, asleep time.Duration
 			want          event.Time
@@ -26,7 +26,7 @@ func TestLogTimeCountsSleep(t *testing.T) {
 		} {
 			time.Sleep(c.awake)
 			slept += c.asleep
-			if got := ten.now(); got != c.want {
+			if got := lt.now(); got != c.want {
 				t.Errorf("awake for %s more, asleep for %s more: %d, want %d", c.awake, c.asleep, got, c.want)
 			}
 		}

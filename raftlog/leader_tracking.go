@@ -27,17 +27,17 @@ type leadership struct {
 		LeaderTerm() uint64
 		LogTime() event.Time
 	}
-	level    func() event.Level // of a cluster that this node creates
-	time     *timekeeper
-	ends     *endReport         // learns of a term before its tenure begins
-	announce func(index uint64) // see Node.announce
-	ending
+	level     func() event.Level // of a cluster that this node creates
+	clockSync *clockSync
+	ends      *endReport         // learns of a term before its tenure begins
+	announce  func(index uint64) // see Node.announce
+	closeSignals
 	metrics *metrics
 	logger  *slog.Logger
 
 	observations chan raft.Observation
-	tenure       atomic.Pointer[tenure] // nil: this node is not the leader, or not yet
-	changed      signal                 // the tenure or the known leader has changed
+	leaderTerm   atomic.Pointer[leaderTerm] // nil: this node is not the leader, or not yet
+	changed      signal                     // the tenure or the known leader has changed
 }
 
 // observe makes Raft report changes of its state and of the known leader. The content of the reports is not used.
@@ -66,7 +66,7 @@ func (l *leadership) run(ctx context.Context) {
 		case <-l.raft.LeaderCh():
 		case <-retry:
 		case <-ctx.Done():
-			l.tenure.Store(nil)
+			l.leaderTerm.Store(nil)
 			return
 		}
 		retry = nil
@@ -82,21 +82,21 @@ func (l *leadership) run(ctx context.Context) {
 func (n *Node) Lead(ctx context.Context, work func(ctx context.Context, term uint64)) {
 	l := n.leadership
 	for l.awaitOtherThan(ctx, nil) {
-		ten := l.tenure.Load()
-		if ten == nil {
+		lt := l.leaderTerm.Load()
+		if lt == nil {
 			continue
 		}
 		during, end := context.WithCancel(ctx)
 		var working sync.WaitGroup
-		working.Go(func() { work(during, ten.term) })
-		l.awaitOtherThan(ctx, ten)
+		working.Go(func() { work(during, lt.term) })
+		l.awaitOtherThan(ctx, lt)
 		end()
 		working.Wait()
 	}
 }
 
 // awaitOtherThan waits until the tenure is not ten. It returns false if ctx ends or the node closes.
-func (l *leadership) awaitOtherThan(ctx context.Context, ten *tenure) bool {
+func (l *leadership) awaitOtherThan(ctx context.Context, lt *leaderTerm) bool {
 	for {
 		changed := l.changed.C()
 		select {
@@ -104,7 +104,7 @@ func (l *leadership) awaitOtherThan(ctx context.Context, ten *tenure) bool {
 			return false
 		default:
 		}
-		if ctx.Err() != nil || l.tenure.Load() != ten {
+		if ctx.Err() != nil || l.leaderTerm.Load() != lt {
 			return ctx.Err() == nil
 		}
 		select {
@@ -115,18 +115,18 @@ func (l *leadership) awaitOtherThan(ctx context.Context, ten *tenure) bool {
 	}
 }
 
-// other returns the Raft address of the leader if it is known and is another node.
-func (l *leadership) other() (addr raft.ServerAddress, ok bool) {
+// remoteLeader returns the Raft address of the leader if it is known and is another node.
+func (l *leadership) remoteLeader() (addr raft.ServerAddress, ok bool) {
 	addr, id := l.raft.LeaderWithID()
 	return addr, addr != "" && id != l.self
 }
 
-// routed reports whether a command can be sent to a leader now.
-func (l *leadership) routed() bool {
-	if l.tenure.Load() != nil {
+// hasLeader reports whether a command can be sent to a leader now.
+func (l *leadership) hasLeader() bool {
+	if l.leaderTerm.Load() != nil {
 		return true
 	}
-	_, ok := l.other()
+	_, ok := l.remoteLeader()
 	return ok
 }
 
@@ -152,18 +152,18 @@ func (l *leadership) pause(ctx context.Context, changed <-chan struct{}) error {
 // ends.
 func (l *leadership) reconcile(ctx context.Context) bool {
 	leads, term := l.raft.State() == raft.Leader, l.raft.CurrentTerm()
-	switch ten := l.tenure.Load(); {
+	switch lt := l.leaderTerm.Load(); {
 	case !leads:
-		if ten != nil {
-			l.tenure.Store(nil)
-			l.logger.Info("leadership lost", "term", ten.term)
+		if lt != nil {
+			l.leaderTerm.Store(nil)
+			l.logger.Info("leadership lost", "term", lt.term)
 		}
 		return true
-	case ten != nil && ten.term == term:
+	case lt != nil && lt.term == term:
 		return true
 	}
-	l.tenure.Store(nil)
-	ten, err := l.startTerm(ctx, term)
+	l.leaderTerm.Store(nil)
+	lt, err := l.startTerm(ctx, term)
 	if err != nil {
 		if ctx.Err() == nil {
 			l.logger.Warn("leader start failed", "term", term, "error", err)
@@ -174,8 +174,8 @@ func (l *leadership) reconcile(ctx context.Context) bool {
 		return false
 	}
 	l.ends.term.Store(term)
-	ten.base += max(l.state.LogTime()-ten.now(), 0) // an earlier leader may have written a later time
-	l.tenure.Store(ten)
+	lt.base += max(l.state.LogTime()-lt.now(), 0) // an earlier leader may have written a later time
+	l.leaderTerm.Store(lt)
 	l.metrics.leaderships.Inc()
 	l.logger.Info("leadership gained", "term", term, "index", l.state.Applied())
 	return true
@@ -184,7 +184,7 @@ func (l *leadership) reconcile(ctx context.Context) bool {
 // startTerm proposes LeaderStart and waits until it is applied. Then everything that earlier leaders committed is
 // applied, too. Only this entry lets the log's time leap. Apply never lets it go back. The time of the returned
 // tenure counts from the entry's time, however long the commit takes.
-func (l *leadership) startTerm(ctx context.Context, term uint64) (*tenure, error) {
+func (l *leadership) startTerm(ctx context.Context, term uint64) (*leaderTerm, error) {
 	c := event.LeaderStart{Term: term, ClusterID: l.state.ClusterID()}
 	commands := []event.Command{c}
 	if c.ClusterID == "" {
@@ -194,9 +194,9 @@ func (l *leadership) startTerm(ctx context.Context, term uint64) (*tenure, error
 			commands = append(commands, event.RaiseLevel{Level: level})
 		}
 	}
-	now, clock := l.time.opening(ctx)
-	ten := beginTenure(term, now, asleep)
-	return ten, l.commit(ctx, event.AppendEntry(nil, event.Entry{Time: now, Commands: append(commands, clock...)}))
+	now, clock := l.clockSync.termStart(ctx)
+	lt := beginLeaderTerm(term, now, asleep)
+	return lt, l.commit(ctx, event.AppendEntry(nil, event.Entry{Time: now, Commands: append(commands, clock...)}))
 }
 
 // commit writes an entry without the queue, and waits until it is applied.

@@ -22,9 +22,9 @@ func (n *Node) TransferLeadership(ctx context.Context) error {
 	case leader == "":
 		return ErrUnavailable
 	case id == n.id:
-		err = n.handover.transfer(ctx)
+		err = n.leaderTransfer.transfer(ctx)
 	default:
-		err = n.questions.Ask(ctx, leader, "Transfer", &Empty{}, &Empty{})
+		err = n.requests.Ask(ctx, leader, "Transfer", &Empty{}, &Empty{})
 	}
 	if err != nil {
 		return fmt.Errorf("%w: transfer leadership: %w", ErrUnavailable, err)
@@ -32,41 +32,41 @@ func (n *Node) TransferLeadership(ctx context.Context) error {
 	return nil
 }
 
-// handover gives this node's leadership to another voter, so that the cluster need not wait for an election timeout
+// leaderTransfer gives this node's leadership to another voter, so that the cluster need not wait for an election timeout
 // (Ongaro's thesis, 3.10). It tells a voter with a complete log to stand for election at once. This is always safe: the
 // voter wins only if its log is as complete as a majority's.
 //
 // Raft's own transfer is not used. After two of them have timed out, the node can refuse all writes until it restarts
 // (hashicorp/raft#696). It can also choose a voter that is down.
-type handover struct {
-	self      raft.ServerID
-	raft      *raft.Raft
-	transport raft.Transport
-	survey    *survey
-	early     *transport.Early         // nil: entries are sent after their write
-	pauses    chan<- (<-chan struct{}) // see committer.pauses
-	timeout   time.Duration            // for a voter to catch up, and again for its election
+type leaderTransfer struct {
+	self         raft.ServerID
+	raft         *raft.Raft
+	transport    raft.Transport
+	statusPoller *statusPoller
+	early        *transport.Early         // nil: entries are sent after their write
+	pauses       chan<- (<-chan struct{}) // see committer.pauses
+	timeout      time.Duration            // for a voter to catch up, and again for its election
 }
 
-// lookEvery is how often a leader looks how far its handover has come.
-const lookEvery = 2 * time.Millisecond
+// transferPollEvery is how often a leader looks how far its handover has come.
+const transferPollEvery = 2 * time.Millisecond
 
 // leads reports whether Raft says that this node is the leader, even if its tenure has not begun.
-func (h *handover) leads() bool { return h.raft.State() == raft.Leader }
+func (t *leaderTransfer) leads() bool { return t.raft.State() == raft.Leader }
 
 // others returns the other voters.
-func (h *handover) others() []raft.Server {
-	conf, _ := configuration(h.raft) // after an error, there are none
-	return slices.DeleteFunc(slices.Clone(conf.Servers), func(s raft.Server) bool { return s.ID == h.self || s.Suffrage != raft.Voter })
+func (t *leaderTransfer) others() []raft.Server {
+	conf, _ := configuration(t.raft) // after an error, there are none
+	return slices.DeleteFunc(slices.Clone(conf.Servers), func(s raft.Server) bool { return s.ID == t.self || s.Suffrage != raft.Voter })
 }
 
 // transfer gives leadership to any other voter. It returns nil when this node is not the leader any more.
-func (h *handover) transfer(ctx context.Context) error { return h.transferTo(ctx, h.others()) }
+func (t *leaderTransfer) transfer(ctx context.Context) error { return t.transferTo(ctx, t.others()) }
 
 // transferTo gives leadership to the first of the voters that has the whole log. Meanwhile, commands wait in the queue. So
 // the change of the leader makes no outcome unknown.
-func (h *handover) transferTo(ctx context.Context, voters []raft.Server) error {
-	if !h.leads() {
+func (t *leaderTransfer) transferTo(ctx context.Context, voters []raft.Server) error {
+	if !t.leads() {
 		return nil
 	}
 	if len(voters) == 0 {
@@ -74,57 +74,57 @@ func (h *handover) transferTo(ctx context.Context, voters []raft.Server) error {
 	}
 	var asking sync.WaitGroup
 	defer asking.Wait()
-	preparing, cancel := context.WithTimeout(ctx, h.timeout)
+	preparing, cancel := context.WithTimeout(ctx, t.timeout)
 	defer cancel()
 	resume := make(chan struct{})
 	defer close(resume)
 	select {
-	case h.pauses <- resume:
+	case t.pauses <- resume:
 	case <-preparing.Done():
-		return h.failed("the last write has not finished")
+		return t.failed("the last write has not finished")
 	}
 	complete := make(chan raft.Server, len(voters))
 	for _, v := range voters {
 		asking.Go(func() {
-			if poll(preparing, func() bool { return !h.leads() || h.hasAll(preparing, v) }) {
+			if poll(preparing, func() bool { return !t.leads() || t.hasWholeLog(preparing, v) }) {
 				complete <- v
 			}
 		})
 	}
 	select {
 	case next := <-complete:
-		electing, cancel := context.WithTimeout(ctx, h.timeout)
+		electing, cancel := context.WithTimeout(ctx, t.timeout)
 		defer cancel()
-		if h.leads() {
-			h.nominate(electing, next)
+		if t.leads() {
+			t.nominate(electing, next)
 		}
-		poll(electing, func() bool { return !h.leads() })
-		return h.failed(fmt.Sprintf("node %s was not elected in time", next.ID))
+		poll(electing, func() bool { return !t.leads() })
+		return t.failed(fmt.Sprintf("node %s was not elected in time", next.ID))
 	case <-preparing.Done():
-		return h.failed("no other voter has caught up in time")
+		return t.failed("no other voter has caught up in time")
 	}
 }
 
 // failed returns why as an error if this node is still the leader, and otherwise nil.
-func (h *handover) failed(why string) error {
-	if !h.leads() {
+func (t *leaderTransfer) failed(why string) error {
+	if !t.leads() {
 		return nil
 	}
 	return errors.New(why)
 }
 
-// hasAll reports whether the leader's whole log is committed, and the voter has it.
-func (h *handover) hasAll(ctx context.Context, voter raft.Server) bool {
-	theirs := h.survey.ask(ctx, []raft.Server{voter})[0].status
-	last := h.raft.LastIndex()
-	return theirs != nil && theirs.Term == h.raft.CurrentTerm() && theirs.LastIndex >= last && h.raft.CommitIndex() >= last
+// hasWholeLog reports whether the leader's whole log is committed, and the voter has it.
+func (t *leaderTransfer) hasWholeLog(ctx context.Context, voter raft.Server) bool {
+	remote := t.statusPoller.ask(ctx, []raft.Server{voter})[0].status
+	last := t.raft.LastIndex()
+	return remote != nil && remote.Term == t.raft.CurrentTerm() && remote.LastIndex >= last && t.raft.CommitIndex() >= last
 }
 
 // poll returns true as soon as so does, or false when ctx ends.
-func poll(ctx context.Context, so func() bool) bool {
-	for !so() {
+func poll(ctx context.Context, condition func() bool) bool {
+	for !condition() {
 		select {
-		case <-time.After(lookEvery):
+		case <-time.After(transferPollEvery):
 		case <-ctx.Done():
 			return false
 		}
@@ -133,12 +133,12 @@ func poll(ctx context.Context, so func() bool) bool {
 }
 
 // nominate tells a voter to stand for election at once. It returns when the voter has answered, or when ctx ends.
-func (h *handover) nominate(ctx context.Context, next raft.Server) {
-	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(h.self), Addr: h.transport.EncodePeer(h.self, h.transport.LocalAddr())}
+func (t *leaderTransfer) nominate(ctx context.Context, next raft.Server) {
+	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(t.self), Addr: t.transport.EncodePeer(t.self, t.transport.LocalAddr())}
 	sent := make(chan struct{})
 	go func() { // this is not awaited, because only the transport's own timeout ends the call
 		defer close(sent)
-		_ = h.transport.TimeoutNow(next.ID, next.Address, &raft.TimeoutNowRequest{RPCHeader: header}, &raft.TimeoutNowResponse{})
+		_ = t.transport.TimeoutNow(next.ID, next.Address, &raft.TimeoutNowRequest{RPCHeader: header}, &raft.TimeoutNowResponse{})
 	}()
 	select {
 	case <-sent:
@@ -149,27 +149,27 @@ func (h *handover) nominate(ctx context.Context, next raft.Server) {
 // abandonTimeout limits how long a failing node tries to leave its cluster in order.
 const abandonTimeout = time.Second
 
-// yield nominates the voter with the longest log. Unlike a transfer, it does not wait for this node's log, which may hang.
-func (h *handover) yield() {
+// nominateBest nominates the voter with the longest log. Unlike a transfer, it does not wait for this node's log, which may hang.
+func (t *leaderTransfer) nominateBest() {
 	ctx, cancel := context.WithTimeout(context.Background(), abandonTimeout/2)
 	defer cancel()
-	if next := h.successor(ctx, h.others()); next != nil {
-		h.nominate(ctx, *next)
+	if next := t.bestCandidate(ctx, t.others()); next != nil {
+		t.nominate(ctx, *next)
 	}
 }
 
 // arrivalTimeout limits how long a failing leader waits until its last entry has reached another voter.
 const arrivalTimeout = 100 * time.Millisecond
 
-// successor returns the voter with the longest log, or nil if none answers. The entry that this node could not write
+// bestCandidate returns the voter with the longest log, or nil if none answers. The entry that this node could not write
 // may be on its way to them. successor waits for it, because a voter that gets it would not elect one that lacks it.
-func (h *handover) successor(ctx context.Context, voters []raft.Server) (next *raft.Server) {
+func (t *leaderTransfer) bestCandidate(ctx context.Context, voters []raft.Server) (next *raft.Server) {
 	var sent, longest uint64
-	if h.early != nil {
-		sent = h.early.Unwritten()
+	if t.early != nil {
+		sent = t.early.Unwritten()
 	}
 	for began := time.Now(); ; time.Sleep(arrivalTimeout / 20) {
-		for i, r := range h.survey.ask(ctx, voters) {
+		for i, r := range t.statusPoller.ask(ctx, voters) {
 			if r.status != nil && r.status.LastIndex >= longest {
 				next, longest = &voters[i], r.status.LastIndex
 			}
@@ -180,26 +180,26 @@ func (h *handover) successor(ctx context.Context, voters []raft.Server) (next *r
 	}
 }
 
-// successionTimeout limits how long a closing leader waits until the others have the next leader.
-const successionTimeout = 500 * time.Millisecond
+// newLeaderTimeout limits how long a closing leader waits until the others have the next leader.
+const newLeaderTimeout = 500 * time.Millisecond
 
-// awaitSuccession returns when no answering member thinks that this node is the leader. Until then, they send it
+// awaitNewLeader returns when no answering member thinks that this node is the leader. Until then, they send it
 // commands, and it rejects them. If the connection ended instead, they would not know whether the commands were
 // written.
-func (h *handover) awaitSuccession() {
-	ctx, cancel := context.WithTimeout(context.Background(), successionTimeout)
+func (t *leaderTransfer) awaitNewLeader() {
+	ctx, cancel := context.WithTimeout(context.Background(), newLeaderTimeout)
 	defer cancel()
-	conf, err := configuration(h.raft)
+	conf, err := configuration(t.raft)
 	for err == nil && ctx.Err() == nil {
 		followed := false
-		for i, r := range h.survey.ask(ctx, conf.Servers) {
-			followed = followed || conf.Servers[i].ID != h.self && r.status != nil && r.status.LeaderID == string(h.self)
+		for i, r := range t.statusPoller.ask(ctx, conf.Servers) {
+			followed = followed || conf.Servers[i].ID != t.self && r.status != nil && r.status.LeaderID == string(t.self)
 		}
 		if !followed {
 			return
 		}
 		select {
-		case <-time.After(successionTimeout / 20):
+		case <-time.After(newLeaderTimeout / 20):
 		case <-ctx.Done():
 		}
 	}

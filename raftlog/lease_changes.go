@@ -10,10 +10,10 @@ import (
 
 type leaseView = event.LeaseView
 
-// changes collects what the state machine reports about leases while this node is the leader. The state machine's
+// leaseChanges collects what the state machine reports about leases while this node is the leader. The state machine's
 // goroutine must not wait for the lessor. For each run, only the last view is kept, so the number of runs limits what
 // is collected.
-type changes struct {
+type leaseChanges struct {
 	mu    sync.Mutex
 	on    bool
 	views []leaseView
@@ -30,16 +30,16 @@ type lockOrRun struct {
 	lock bool
 }
 
-func newChanges() *changes { return &changes{wake: make(chan struct{}, 1)} }
+func newLeaseChanges() *leaseChanges { return &leaseChanges{wake: make(chan struct{}, 1)} }
 
 // applied adds what an entry changed, and wakes the lessor if the change is urgent.
-func (c *changes) applied(views []leaseView) {
+func (c *leaseChanges) applied(views []leaseView) {
 	if c.add(views) && (c.idle.Load() || slices.ContainsFunc(views, c.urgent)) {
 		c.wakeLessor()
 	}
 }
 
-func (c *changes) wakeLessor() {
+func (c *leaseChanges) wakeLessor() {
 	select {
 	case c.wake <- struct{}{}:
 	default:
@@ -47,7 +47,7 @@ func (c *changes) wakeLessor() {
 }
 
 // urgent reports whether a verdict can be due now, or a waiting claim can get a run.
-func (c *changes) urgent(v leaseView) bool {
+func (c *leaseChanges) urgent(v leaseView) bool {
 	if v.Ended {
 		return v.Agents != nil || v.Offer.Dispatch.Limited() || c.agents.Load().Of(v.Offer.Dispatch.OrZero().Agent).Concurrency > 0
 	}
@@ -57,20 +57,20 @@ func (c *changes) urgent(v leaseView) bool {
 	return v.CancelRequested || v.Offer.Order != 0
 }
 
-func (c *changes) start() {
+func (c *leaseChanges) start() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.on, c.views, c.at = true, nil, make(map[lockOrRun]int)
 }
 
-func (c *changes) stop() {
+func (c *leaseChanges) stop() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.on, c.views, c.at = false, nil, nil
 }
 
 // add reports whether the lessor needs these views. A renewal in an older view is kept when a newer view replaces it.
-func (c *changes) add(views []leaseView) bool {
+func (c *leaseChanges) add(views []leaseView) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.on {
@@ -91,8 +91,8 @@ func (c *changes) add(views []leaseView) bool {
 	return true
 }
 
-// take returns what was collected, in the order of the first change.
-func (c *changes) take() []leaseView {
+// drain returns what was collected, in the order of the first change.
+func (c *leaseChanges) drain() []leaseView {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(c.views) == 0 {

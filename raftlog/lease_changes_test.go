@@ -10,9 +10,9 @@ import (
 
 func TestChangesKeepTheLastViewAndTheRenewal(t *testing.T) {
 	t.Parallel()
-	var c changes
+	var c leaseChanges
 	v := event.LeaseView{Run: "r", Epoch: 1, Tail: 1, Renewed: true}
-	if c.add([]event.LeaseView{v}) || c.take() != nil {
+	if c.add([]event.LeaseView{v}) || c.drain() != nil {
 		t.Error("gathered while nobody leads")
 	}
 	c.start()
@@ -24,24 +24,24 @@ func TestChangesKeepTheLastViewAndTheRenewal(t *testing.T) {
 	c.add([]event.LeaseView{asked})
 	want := asked
 	want.Renewed = true
-	if got := c.take(); !reflect.DeepEqual(got, []event.LeaseView{want, lock}) {
+	if got := c.drain(); !reflect.DeepEqual(got, []event.LeaseView{want, lock}) {
 		t.Errorf("%+v", got)
 	}
 	c.add([]event.LeaseView{v})
 	c.add([]event.LeaseView{next})
-	if got := c.take(); !reflect.DeepEqual(got, []event.LeaseView{next}) || c.take() != nil {
+	if got := c.drain(); !reflect.DeepEqual(got, []event.LeaseView{next}) || c.drain() != nil {
 		t.Errorf("another epoch: %+v", got)
 	}
 	c.add([]event.LeaseView{v})
 	c.stop()
-	if c.take() != nil {
+	if c.drain() != nil {
 		t.Error("kept after the tenure")
 	}
 }
 
 // BenchmarkChanges measures the additional cost of an append to a leased run for the state machine's goroutine.
 func BenchmarkChanges(b *testing.B) {
-	var c changes
+	var c leaseChanges
 	c.start()
 	views := make([]event.LeaseView, 1000)
 	for i := range views {
@@ -52,7 +52,7 @@ func BenchmarkChanges(b *testing.B) {
 	for b.Loop() {
 		c.add(views[i%1000 : i%1000+1])
 		if i++; i%500 == 0 {
-			c.take()
+			c.drain()
 		}
 	}
 }

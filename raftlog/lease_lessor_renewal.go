@@ -12,54 +12,54 @@ import (
 
 // remaining implements [Node.LeaseRemaining], and [Node.LockRemaining] for a lock.
 func (l *lessor) remaining(name event.RunID, lock bool) (time.Duration, bool) {
-	ten := l.leadership.tenure.Load()
-	if ten == nil {
+	lt := l.leadership.leaderTerm.Load()
+	if lt == nil {
 		return 0, false
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.ten != ten {
+	if l.servedTerm != lt {
 		return 0, false
 	}
-	l.take()
+	l.updateCore()
 	if lock {
-		return l.judge.RemainingLock(event.LockName(name))
+		return l.core.RemainingLock(event.LockName(name))
 	}
-	return l.judge.Remaining(name)
+	return l.core.Remaining(name)
 }
 
 // renew answers renewals during one tenure.
-func (l *lessor) renew(ctx context.Context, ten *tenure, renewals []Renewal) ([]RenewResult, error) {
+func (l *lessor) renew(ctx context.Context, lt *leaderTerm, renewals []Renewal) ([]RenewResult, error) {
 	results := make([]RenewResult, len(renewals))
 	todo := make([]int, len(renewals))
 	for i := range todo {
 		todo[i] = i
 	}
 	for len(todo) > 0 {
-		answered := l.answered.C()
-		judged, write, err := l.extend(ctx, ten, renewals, results, todo)
+		verdictDone := l.verdictDone.C()
+		awaitingVerdict, write, err := l.extend(ctx, lt, renewals, results, todo)
 		if err != nil {
 			return nil, err
 		}
 		if err := l.write(ctx, renewals, results, write); err != nil {
 			return nil, err
 		}
-		if todo = judged; len(todo) == 0 {
+		if todo = awaitingVerdict; len(todo) == 0 {
 			break
 		}
 		select {
-		case <-answered:
+		case <-verdictDone:
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
 	}
-	if err := shareRound(ctx); err != nil {
+	if err := awaitNextRound(ctx); err != nil {
 		return nil, err
 	}
-	if _, err := l.verified.thorough.await(ctx); err != nil {
+	if _, err := l.quorumCheck.thorough.await(ctx); err != nil {
 		return nil, err
 	}
-	if l.leadership.tenure.Load() != ten {
+	if l.leadership.leaderTerm.Load() != lt {
 		return nil, errNotReady
 	}
 	return results, nil
@@ -69,9 +69,9 @@ func (l *lessor) renew(ctx context.Context, ten *tenure, renewals []Renewal) ([]
 // would keep a majority of the nodes busy.
 const roundEvery = 20 * time.Millisecond
 
-// shareRound waits for the next multiple of roundEvery. Then all renewals since the last one ask for one common
+// awaitNextRound waits for the next multiple of roundEvery. Then all renewals since the last one ask for one common
 // confirmation.
-func shareRound(ctx context.Context) error {
+func awaitNextRound(ctx context.Context) error {
 	now := time.Now()
 	next := time.NewTimer(now.Truncate(roundEvery).Add(roundEvery).Sub(now))
 	defer next.Stop()
@@ -85,20 +85,20 @@ func shareRound(ctx context.Context) error {
 
 // extend extends the leases of the renewals in todo. It returns the renewals that must wait for a verdict, and those
 // that must be written to the log.
-func (l *lessor) extend(ctx context.Context, ten *tenure, renewals []Renewal, results []RenewResult, todo []int) (judged, write []int, err error) {
+func (l *lessor) extend(ctx context.Context, lt *leaderTerm, renewals []Renewal, results []RenewResult, todo []int) (awaitingVerdict, write []int, err error) {
 	var unknown []int
 	l.mu.Lock()
-	if l.ten != ten {
+	if l.servedTerm != lt {
 		l.mu.Unlock()
 		return nil, nil, errNotReady
 	}
-	l.take()
+	l.updateCore()
 	for _, i := range todo {
 		r, err := l.extendOne(&renewals[i])
 		var refusal event.Refusal
 		switch {
 		case errors.Is(err, lease.ErrJudged):
-			judged = append(judged, i)
+			awaitingVerdict = append(awaitingVerdict, i)
 			continue
 		case errors.Is(err, event.ErrRunNotFound):
 			unknown = append(unknown, i)
@@ -118,14 +118,14 @@ func (l *lessor) extend(ctx context.Context, ten *tenure, renewals []Renewal, re
 			return nil, nil, err
 		}
 	}
-	return judged, write, nil
+	return awaitingVerdict, write, nil
 }
 
 func (l *lessor) extendOne(r *Renewal) (lease.Renewal, error) {
 	if r.Lock {
-		return l.judge.RenewLock(event.LockName(r.Run), r.Epoch, r.LeaseMs)
+		return l.core.RenewLock(event.LockName(r.Run), r.Epoch, r.LeaseMs)
 	}
-	return l.judge.Renew(r.Run, r.Epoch, r.LeaseMs)
+	return l.core.Renew(r.Run, r.Epoch, r.LeaseMs)
 }
 
 // unrenewable returns why the lessor does not know a run or lock.
@@ -157,19 +157,19 @@ func (l *lessor) write(ctx context.Context, renewals []Renewal, results []RenewR
 		r := &renewals[i]
 		commands[k] = event.AppendCommand(nil, event.ReviveLease{Run: r.Run, Epoch: r.Epoch, LeaseMs: r.LeaseMs})
 	}
-	places, err := l.queue.add(make([]place, 0, len(which)), true, commands...)
+	queued, err := l.queue.add(make([]queuedCommand, 0, len(which)), true, commands...)
 	if err != nil {
 		return err
 	}
-	for k, t := range places {
+	for k, qc := range queued {
 		select {
-		case <-t.group.done:
+		case <-qc.group.done:
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-l.abort:
 			return ErrClosed
 		}
-		o := t.outcome()
+		o := qc.outcome()
 		if o.err != nil {
 			return o.err
 		}

@@ -362,11 +362,11 @@ func TestDeposedLeaderConfirmsNothing(t *testing.T) {
 	withLeases(t, func(t *testing.T, l *leasing) {
 		l.create("r", 1500, 60_000)
 		old := l.lead()
-		ten := old.leadership.tenure.Load()
+		lt := old.leadership.leaderTerm.Load()
 		l.fabric.Isolate(raft.ServerAddress(old.id))
 		for range 40 {
 			ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
-			if got, err := old.lessor.renew(ctx, ten, []Renewal{{Run: "r", Epoch: 1}}); err == nil {
+			if got, err := old.lessor.renew(ctx, lt, []Renewal{{Run: "r", Epoch: 1}}); err == nil {
 				t.Fatalf("confirmed %+v", got)
 			}
 			cancel()
@@ -557,7 +557,7 @@ func TestUnreadableRunBlocksNoOther(t *testing.T) {
 	})
 }
 
-func TestLocksLapse(t *testing.T) {
+func TestLocksExpire(t *testing.T) {
 	t.Parallel()
 	withLeases(t, func(t *testing.T, l *leasing) {
 		first := l.must(event.AcquireLock{Name: "k", Holder: "h", LeaseMs: 1000})

@@ -11,16 +11,16 @@ import (
 // The limits for open verdicts, so that the end of many runs at once neither fills an entry nor delays the probes,
 // and the times after which failed verdicts are repeated.
 const (
-	maxVerdicts     = 256
-	verdictAgain    = time.Second
-	unreadableAgain = 30 * time.Second
+	maxVerdicts          = 256
+	verdictRetryAfter    = time.Second
+	unreadableRetryAfter = 30 * time.Second
 	// closingSlack is how much more an end may write than was computed before it was proposed.
 	closingSlack = 1 << 10
 )
 
 // propose proposes the verdicts that are due. They do not need admission, because runs must end even if the node is
 // overloaded. They are never forwarded, because another leader decides for itself.
-func (l *lessor) propose(ten *tenure, find func(limit int) []event.Command) {
+func (l *lessor) propose(lt *leaderTerm, find func(limit int) []event.Command) {
 	l.mu.Lock()
 	due := find(maxVerdicts - int(l.pending.Load()))
 	l.mu.Unlock()
@@ -30,25 +30,25 @@ func (l *lessor) propose(ten *tenure, find func(limit int) []event.Command) {
 	var commands [][]byte
 	sent := due[:0]
 	for _, verdict := range due {
-		ready, err := l.complete(verdict)
+		ready, err := l.withMaxBytes(verdict)
 		if err != nil {
 			l.metrics.unreadable.Inc()
 			l.logger.Error("a run cannot be read, so it is not ended", "run", verdictRun(verdict), "error", err)
-			l.settle(ten, unreadableAgain, verdict)
+			l.finishVerdicts(lt, unreadableRetryAfter, verdict)
 			continue
 		}
 		sent = append(sent, verdict)
 		commands = append(commands, event.AppendCommand(nil, ready))
 	}
-	places, err := l.queue.add(make([]place, 0, len(commands)), true, commands...)
+	queued, err := l.queue.add(make([]queuedCommand, 0, len(commands)), true, commands...)
 	if err != nil { // the node is closing
-		l.settle(ten, verdictAgain, sent...)
+		l.finishVerdicts(lt, verdictRetryAfter, sent...)
 		return
 	}
 	l.pending.Add(int64(len(sent)))
 	l.waiting.Go(func() {
-		for i, t := range places {
-			l.await(ten, sent[i], t)
+		for i, qc := range queued {
+			l.awaitVerdict(lt, sent[i], qc)
 			l.pending.Add(-1)
 		}
 	})
@@ -56,21 +56,21 @@ func (l *lessor) propose(ten *tenure, find func(limit int) []event.Command) {
 
 // startRuns proposes the start of the runs whose time has come, and sets the alarm for the next one. Starts get half of the
 // open verdicts, so that leases still expire while very many runs start.
-func (l *lessor) startRuns(ten *tenure, alarm *time.Timer) {
-	l.propose(ten, func(limit int) []event.Command { return l.judge.Starts(ten.now(), limit-maxVerdicts/2) })
+func (l *lessor) startRuns(lt *leaderTerm, alarm *time.Timer) {
+	l.propose(lt, func(limit int) []event.Command { return l.core.Starts(lt.now(), limit-maxVerdicts/2) })
 	l.mu.Lock()
-	next, ok := l.judge.NextStart()
-	l.stopResting() // a start that fails changes nothing, so only a tick repeats it
+	next, ok := l.core.NextStart()
+	l.wakeIfNeeded() // a start that fails changes nothing, so only a tick repeats it
 	l.mu.Unlock()
 	if alarm.Stop(); ok {
 		// The timer stands still while the machine is suspended, and the log's time does not.
-		alarm.Reset(min(max(time.Duration(next-ten.now())*time.Millisecond, minTick), time.Minute))
+		alarm.Reset(min(max(time.Duration(next-lt.now())*time.Millisecond, minTick), time.Minute))
 	}
 }
 
-// complete adds how much an end would write. This also checks that the run can be read. Otherwise its end in the log
+// withMaxBytes adds how much an end would write. This also checks that the run can be read. Otherwise its end in the log
 // would stop every node.
-func (l *lessor) complete(verdict event.Command) (event.Command, error) {
+func (l *lessor) withMaxBytes(verdict event.Command) (event.Command, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	switch c := verdict.(type) {
@@ -90,35 +90,35 @@ func (l *lessor) complete(verdict event.Command) (event.Command, error) {
 	return verdict, nil
 }
 
-// await handles the answer to a verdict. A stale verdict is dropped, because the judge already knows the change that
+// awaitVerdict handles the answer to a verdict. A stale verdict is dropped, because the judge already knows the change that
 // made it stale.
-func (l *lessor) await(ten *tenure, verdict event.Command, t place) {
+func (l *lessor) awaitVerdict(lt *leaderTerm, verdict event.Command, qc queuedCommand) {
 	select {
-	case <-t.group.done:
+	case <-qc.group.done:
 	case <-l.abort:
 		return
 	}
-	o := t.outcome()
+	o := qc.outcome()
 	switch {
 	case o.err != nil:
 		l.logger.Warn("a verdict was not carried out", "run", verdictRun(verdict), "error", o.err)
 	case o.result.Refusal != nil && !errors.Is(o.result.Refusal, event.ErrStaleVerdict):
 		l.logger.Error("a verdict was refused", "run", verdictRun(verdict), "error", o.result.Refusal)
 	}
-	l.settle(ten, verdictAgain, verdict)
+	l.finishVerdicts(lt, verdictRetryAfter, verdict)
 }
 
-// settle tells the judge that verdicts have an answer.
-func (l *lessor) settle(ten *tenure, again time.Duration, verdicts ...event.Command) {
+// finishVerdicts tells the judge that verdicts have an answer.
+func (l *lessor) finishVerdicts(lt *leaderTerm, again time.Duration, verdicts ...event.Command) {
 	l.mu.Lock()
-	if l.ten == ten {
-		l.take()
+	if l.servedTerm == lt {
+		l.updateCore()
 		for _, v := range verdicts {
-			l.judge.Answered(v, again)
+			l.core.Answered(v, again)
 		}
 	}
 	l.mu.Unlock()
-	l.answered.Notify()
+	l.verdictDone.Notify()
 }
 
 // verdictRun returns the run or lock of a verdict, for the log.

@@ -39,7 +39,7 @@ type RenewResult struct {
 // During an election it waits, up to Config.HoldFor or until ctx ends, and then returns ErrUnavailable. Then the
 // leases may or may not have been renewed, and the call can be repeated without harm.
 func (n *Node) Renew(ctx context.Context, renewals []Renewal) ([]RenewResult, error) {
-	return n.leases.renew(ctx, renewals)
+	return n.lessorClient.renew(ctx, renewals)
 }
 
 // LeaseRemaining returns how long the run's lease lasts from now, if this node is the leader and the run has a live
@@ -53,20 +53,20 @@ func (n *Node) LockRemaining(name event.LockName) (time.Duration, bool) {
 	return n.lessor.remaining(event.RunID(name), true)
 }
 
-// leases asks the lessor of the leader, which can be another node.
-type leases struct {
+// lessorClient asks the lessor of the leader, which can be another node.
+type lessorClient struct {
 	leadership *leadership
 	lessor     *lessor // of this node
-	questions  *peer.Client
-	holdFor    time.Duration
+	requests   *peer.Client
+	leaderWait time.Duration
 }
 
 // renew implements [Node.Renew].
-func (l *leases) renew(ctx context.Context, renewals []Renewal) ([]RenewResult, error) {
-	if err := l.lessor.rivalry.err(); err != nil {
+func (l *lessorClient) renew(ctx context.Context, renewals []Renewal) ([]RenewResult, error) {
+	if err := l.lessor.splitBrain.err(); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, l.holdFor)
+	ctx, cancel := context.WithTimeout(ctx, l.leaderWait)
 	defer cancel()
 	for {
 		changed := l.leadership.changed.C()
@@ -84,16 +84,16 @@ func (l *leases) renew(ctx context.Context, renewals []Renewal) ([]RenewResult, 
 }
 
 // renewOnce is one attempt.
-func (l *leases) renewOnce(ctx context.Context, renewals []Renewal) ([]RenewResult, error) {
-	if ten := l.leadership.tenure.Load(); ten != nil {
-		return l.lessor.renew(ctx, ten, renewals)
+func (l *lessorClient) renewOnce(ctx context.Context, renewals []Renewal) ([]RenewResult, error) {
+	if lt := l.leadership.leaderTerm.Load(); lt != nil {
+		return l.lessor.renew(ctx, lt, renewals)
 	}
-	leader, ok := l.leadership.other()
+	leader, ok := l.leadership.remoteLeader()
 	if !ok {
 		return nil, errNotReady
 	}
 	var reply RenewReply
-	if err := l.questions.Ask(ctx, leader, "Renew", &RenewArgs{renewals}, &reply); err != nil {
+	if err := l.requests.Ask(ctx, leader, "Renew", &RenewArgs{renewals}, &reply); err != nil {
 		return nil, err
 	}
 	if len(reply.Answers) != len(renewals) {
@@ -128,13 +128,13 @@ type RenewAnswer struct {
 
 // Renew answers the renewals of a follower. It does not wait for a leader: the follower does.
 func (s *service) Renew(args *RenewArgs, reply *RenewReply) error {
-	ten := s.tenure()
-	if ten == nil {
+	lt := s.leaderTerm()
+	if lt == nil {
 		return errNotReady
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), s.n.cfg.HoldFor)
 	defer cancel()
-	results, err := s.n.lessor.renew(ctx, ten, args.Renewals)
+	results, err := s.n.lessor.renew(ctx, lt, args.Renewals)
 	if err != nil {
 		return err
 	}
@@ -157,7 +157,7 @@ func (s *service) Renew(args *RenewArgs, reply *RenewReply) error {
 //
 // The leader does not confirm that it is still the leader. So the answer can be out of date after a change of leader.
 func (n *Node) Expiring(ctx context.Context, within time.Duration) (map[event.RunID]event.Epoch, error) {
-	soon, err := n.leases.expiring(ctx, within)
+	soon, err := n.lessorClient.expiring(ctx, within)
 	if err != nil {
 		return nil, fmt.Errorf("%w: expiring leases: %w", ErrUnavailable, err)
 	}
@@ -168,27 +168,27 @@ func (n *Node) Expiring(ctx context.Context, within time.Duration) (map[event.Ru
 	return runs, nil
 }
 
-func (l *leases) expiring(ctx context.Context, within time.Duration) ([]lease.Expiring, error) {
-	if ten := l.leadership.tenure.Load(); ten != nil {
-		return l.lessor.expiring(ten, within)
+func (l *lessorClient) expiring(ctx context.Context, within time.Duration) ([]lease.Expiring, error) {
+	if lt := l.leadership.leaderTerm.Load(); lt != nil {
+		return l.lessor.expiring(lt, within)
 	}
-	leader, ok := l.leadership.other()
+	leader, ok := l.leadership.remoteLeader()
 	if !ok {
 		return nil, errNotReady
 	}
 	var reply ExpiringReply
-	err := l.questions.Ask(ctx, leader, "Expiring", &ExpiringArgs{within}, &reply)
+	err := l.requests.Ask(ctx, leader, "Expiring", &ExpiringArgs{within}, &reply)
 	return reply.Runs, err
 }
 
-func (l *lessor) expiring(ten *tenure, within time.Duration) ([]lease.Expiring, error) {
+func (l *lessor) expiring(lt *leaderTerm, within time.Duration) ([]lease.Expiring, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.ten != ten {
+	if l.servedTerm != lt {
 		return nil, errNotReady
 	}
-	l.take()
-	return l.judge.Expiring(within), nil
+	l.updateCore()
+	return l.core.Expiring(within), nil
 }
 
 // ExpiringArgs asks the leader for leases that end within a time.
@@ -199,11 +199,11 @@ type ExpiringReply struct{ Runs []lease.Expiring }
 
 // Expiring answers a follower's question.
 func (s *service) Expiring(args *ExpiringArgs, reply *ExpiringReply) error {
-	ten := s.tenure()
-	if ten == nil {
+	lt := s.leaderTerm()
+	if lt == nil {
 		return errNotReady
 	}
 	var err error
-	reply.Runs, err = s.n.lessor.expiring(ten, args.Within)
+	reply.Runs, err = s.n.lessor.expiring(lt, args.Within)
 	return err
 }

@@ -13,7 +13,7 @@ import (
 // storeOwnAddress stores this node's present address, if it is the only member. In a larger cluster, a node must ask
 // with [Node.AddNode], because its directory could be the copy of one that is in use. The caller has the lock.
 func (m *membership) storeOwnAddress(ctx context.Context) error {
-	conf, index, err := m.decide()
+	conf, index, err := m.currentConfiguration()
 	if err != nil || len(conf.Servers) != 1 || conf.Servers[0].Address == m.address || address.Any(string(m.address)) {
 		return err
 	}
@@ -27,27 +27,27 @@ func (m *membership) storeOwnAddress(ctx context.Context) error {
 // checkMove rejects the new address of a member while another process answers for that member at the old one. moved is
 // the greeting from the new address. Both addresses can lead to one process, as a name and its IP address do.
 func (m *membership) checkMove(ctx context.Context, old raft.ServerAddress, moved *Greeting) error {
-	there, err := m.greeter.meet(ctx, old)
+	there, err := m.peerIdentity.identify(ctx, old)
 	if err != nil || there.DirID != moved.DirID || there.Instance == moved.Instance {
 		return nil
 	}
-	return refused("node %s still runs at %s, with another copy of this data directory. To move a node, stop it before you copy its directory. "+
+	return rejectChange("node %s still runs at %s, with another copy of this data directory. To move a node, stop it before you copy its directory. "+
 		"To add a node, give it a new id and an empty directory", moved.NodeID, old)
 }
 
-// checkWayBack rejects a new node that cannot reach this one at its stored address. The cluster would look healthy
+// checkReachableFrom rejects a new node that cannot reach this one at its stored address. The cluster would look healthy
 // until this node is no longer the leader.
-func (m *membership) checkWayBack(ctx context.Context, conf raft.Configuration, spec NodeSpec) error {
+func (m *membership) checkReachableFrom(ctx context.Context, conf raft.Configuration, spec NodeSpec) error {
 	self, _ := serverOf(conf, string(m.self))
 	var found Greeting
-	err := m.questions.Call(ctx, raft.ServerAddress(spec.Raft), "GreetAt", &self.Address, &found)
+	err := m.requests.Call(ctx, raft.ServerAddress(spec.Raft), "GreetAt", &self.Address, &found)
 	switch {
 	case errors.As(err, new(rpc.ServerError)):
 		return nil // an older version does not know the call
-	case err != nil || found.Instance == m.greeter.instance:
+	case err != nil || found.Instance == m.peerIdentity.instance:
 		return err
 	case self.Address != m.address:
-		return refused("node %s cannot reach node %s at %s, the address that the cluster has stored. Restart node %[2]s with --join instead of --bootstrap, "+
+		return rejectChange("node %s cannot reach node %s at %s, the address that the cluster has stored. Restart node %[2]s with --join instead of --bootstrap, "+
 			"so that the cluster stores %[4]s", spec.ID, m.self, self.Address, m.address)
 	}
 	return unreachable("node %s cannot reach node %s at %s. Check the firewall, or restart node %[2]s with a --raft or --advertise-raft that other machines can reach",
@@ -56,6 +56,6 @@ func (m *membership) checkWayBack(ctx context.Context, conf raft.Configuration, 
 
 // GreetAt tells a leader who answers this node at an address. The reply is empty if nobody does.
 func (s *service) GreetAt(addr *raft.ServerAddress, reply *Greeting) error {
-	*reply, _ = s.n.greeter.meet(context.Background(), *addr)
+	*reply, _ = s.n.peerIdentity.identify(context.Background(), *addr)
 	return nil
 }

@@ -12,40 +12,40 @@ import (
 	"github.com/runlog/runlog/raftlog/datadir"
 )
 
-// tendEvery is how often a leader checks the membership.
-const tendEvery = 500 * time.Millisecond
+// autopilotEvery is how often a leader checks the membership.
+const autopilotEvery = 500 * time.Millisecond
 
 // autopilot manages the membership on the leader, as Consul's autopilot does. It stores who the members are. It
 // raises the level when all members support it. It gives a vote to each member that should have one and has caught
 // up. It also compares the clocks of the members.
 type autopilot struct {
-	ending
+	closeSignals
 	members *membership
 	raft    *raft.Raft
 	state   interface {
 		Roster() *event.Roster
 	}
-	leadership *leadership
-	survey     *survey
-	time       *timekeeper
-	propose    func(context.Context, event.Command) (event.Result, error)
-	level      event.Level   // the newest one that this node supports
-	holdFor    time.Duration // how long a round can take
-	peers      *peerNote
-	logger     *slog.Logger
+	leadership   *leadership
+	statusPoller *statusPoller
+	clockSync    *clockSync
+	propose      func(context.Context, event.Command) (event.Result, error)
+	level        event.Level   // the newest one that this node supports
+	leaderWait   time.Duration // how long a round can take
+	peers        *memberListFile
+	logger       *slog.Logger
 }
 
 // run makes rounds while this node is the leader, until ctx ends. Every node stores the note of the members.
 func (a *autopilot) run(ctx context.Context) {
-	tick := time.NewTicker(tendEvery)
+	tick := time.NewTicker(autopilotEvery)
 	defer tick.Stop()
 	caughtUp := map[string]int{}
 	for {
 		changed := a.leadership.changed.C()
 		a.peers.update()
-		if a.leadership.tenure.Load() == nil {
+		if a.leadership.leaderTerm.Load() == nil {
 			clear(caughtUp)
-		} else if err := a.tend(ctx, caughtUp); err != nil {
+		} else if err := a.reconcile(ctx, caughtUp); err != nil {
 			a.logger.Debug("tending the membership", "error", err)
 		}
 		select {
@@ -57,9 +57,9 @@ func (a *autopilot) run(ctx context.Context) {
 	}
 }
 
-// tend makes one round. caughtUp counts in how many rounds a member had caught up.
-func (a *autopilot) tend(ctx context.Context, caughtUp map[string]int) error {
-	ctx, cancel := context.WithTimeout(ctx, a.holdFor)
+// reconcile makes one round. caughtUp counts in how many rounds a member had caught up.
+func (a *autopilot) reconcile(ctx context.Context, caughtUp map[string]int) error {
+	ctx, cancel := context.WithTimeout(ctx, a.leaderWait)
 	defer cancel()
 	unlock, err := a.members.lock(ctx)
 	if err != nil {
@@ -69,11 +69,11 @@ func (a *autopilot) tend(ctx context.Context, caughtUp map[string]int) error {
 	if err := a.members.storeOwnAddress(ctx); err != nil {
 		return err
 	}
-	conf, index, err := a.members.decide()
+	conf, index, err := a.members.currentConfiguration()
 	if err != nil {
 		return err
 	}
-	replies := a.survey.ask(ctx, conf.Servers)
+	replies := a.statusPoller.ask(ctx, conf.Servers)
 	if err := a.raiseLevel(ctx, replies); err != nil || a.state.Roster().Level < event.LevelMembers {
 		return err
 	}
@@ -81,7 +81,7 @@ func (a *autopilot) tend(ctx context.Context, caughtUp map[string]int) error {
 		return err
 	}
 	for i, s := range conf.Servers {
-		if err := a.remember(ctx, s, replies[i].status); err != nil {
+		if err := a.updateRoster(ctx, s, replies[i].status); err != nil {
 			return err
 		}
 	}
@@ -114,11 +114,11 @@ func (a *autopilot) raiseLevel(ctx context.Context, replies []memberReply) error
 
 // correctClock follows the clocks of the members if they were set during this term.
 func (a *autopilot) correctClock(ctx context.Context, replies []memberReply) error {
-	ten := a.leadership.tenure.Load()
-	if ten == nil {
-		return errMoved
+	lt := a.leadership.leaderTerm.Load()
+	if lt == nil {
+		return errNotLeader
 	}
-	c, needed := a.time.correction(ten.now(), replies)
+	c, needed := a.clockSync.correction(lt.now(), replies)
 	if !needed {
 		return nil
 	}
@@ -126,8 +126,8 @@ func (a *autopilot) correctClock(ctx context.Context, replies []memberReply) err
 	return err
 }
 
-// remember updates a member's entry in the roster with what the member says about itself.
-func (a *autopilot) remember(ctx context.Context, s raft.Server, status *Status) error {
+// updateRoster updates a member's entry in the roster with what the member says about itself.
+func (a *autopilot) updateRoster(ctx context.Context, s raft.Server, status *Status) error {
 	if status == nil || status.DirID == "" {
 		return nil
 	}
@@ -141,7 +141,7 @@ func (a *autopilot) remember(ctx context.Context, s raft.Server, status *Status)
 	if record.DirID != status.DirID {
 		return nil
 	}
-	return a.members.enter(ctx, record)
+	return a.members.storeMember(ctx, record)
 }
 
 // promote gives a vote to one member that should have one, if it had caught up in this round and in the last one.
@@ -168,28 +168,28 @@ const promoteLag = 100
 
 // applyNow proposes a command as its own entry, without the queue.
 func (a *autopilot) applyNow(ctx context.Context, c event.Command) error {
-	ten := a.leadership.tenure.Load()
-	if ten == nil {
-		return errMoved
+	lt := a.leadership.leaderTerm.Load()
+	if lt == nil {
+		return errNotLeader
 	}
-	entry := event.AppendEntry(nil, event.Entry{Time: ten.now(), Commands: []event.Command{c}})
+	entry := event.AppendEntry(nil, event.Entry{Time: lt.now(), Commands: []event.Command{c}})
 	return a.leadership.commit(ctx, entry)
 }
 
-// peerNote keeps the list of the members on disk up to date. Every node has one.
-type peerNote struct {
-	dir     string // the node's data directory
-	raft    *raft.Raft
-	greeter *greeter
-	logger  *slog.Logger
+// memberListFile keeps the list of the members on disk up to date. Every node has one.
+type memberListFile struct {
+	dir          string // the node's data directory
+	raft         *raft.Raft
+	peerIdentity *peerIdentity
+	logger       *slog.Logger
 
 	last string // the last list that was written
 }
 
 // update writes the list if the members have changed.
-func (p *peerNote) update() {
+func (p *memberListFile) update() {
 	conf, err := configuration(p.raft)
-	now := datadir.Cluster{ClusterID: p.greeter.clusterID()}
+	now := datadir.Cluster{ClusterID: p.peerIdentity.clusterID()}
 	if err != nil || now.ClusterID == "" || len(conf.Servers) == 0 {
 		return
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
-// askListEvery is how often a node greets the others of its bootstrap list, as long as their answers matter.
-const askListEvery = 500 * time.Millisecond
+// pollListEvery is how often a node greets the others of its bootstrap list, as long as their answers matter.
+const pollListEvery = 500 * time.Millisecond
 
 // bootstrap writes the first configuration on a node without a history. Every member does this with the same list, so
 // that any majority of them can elect a leader. If the cluster exists already, the node waits for its leader's log.
@@ -30,10 +30,10 @@ func (n *Node) bootstrap(rc *raft.Config) error {
 	if !has && n.state.Applied() > 0 {
 		return errors.New("the state is not empty but there is no log")
 	}
-	if err := n.newcomer.look(context.Background()); err != nil {
+	if err := n.bootstrapGuard.checkListed(context.Background()); err != nil {
 		return err
 	}
-	if has || n.newcomer.expected.Load() {
+	if has || n.bootstrapGuard.expected.Load() {
 		return nil
 	}
 	var c raft.Configuration
@@ -47,19 +47,19 @@ func (n *Node) bootstrap(rc *raft.Config) error {
 	return nil
 }
 
-// newcomer keeps an empty node from creating a cluster while a node of its bootstrap list answers for an existing one.
-type newcomer struct {
-	list      []Member
-	greeter   *greeter
-	log       raft.LogStore
-	snapshots raft.SnapshotStore
+// bootstrapGuard keeps an empty node from creating a cluster while a node of its bootstrap list answers for an existing one.
+type bootstrapGuard struct {
+	list         []Member
+	peerIdentity *peerIdentity
+	log          raft.LogStore
+	snapshots    raft.SnapshotStore
 
 	expected atomic.Bool // an existing cluster has this node as a member
 }
 
 // empty reports whether this node has at most its first configuration. So it has never led or followed a leader.
-func (w *newcomer) empty() bool {
-	if last, err := w.log.LastIndex(); err != nil || last > 1 || w.greeter.state.Applied() > 0 {
+func (w *bootstrapGuard) empty() bool {
+	if last, err := w.log.LastIndex(); err != nil || last > 1 || w.peerIdentity.state.Applied() > 0 {
 		return false
 	}
 	snapshots, err := w.snapshots.List()
@@ -67,24 +67,24 @@ func (w *newcomer) empty() bool {
 }
 
 // run looks again as long as this node is empty, because the node with the cluster can start later.
-func (w *newcomer) run(ctx context.Context) {
-	for len(w.list) > 1 && w.empty() && sleep.For(ctx, askListEvery) == nil {
-		if err := w.look(ctx); err != nil && ctx.Err() == nil && w.empty() {
-			w.greeter.failure.fatal(err)
+func (w *bootstrapGuard) run(ctx context.Context) {
+	for len(w.list) > 1 && w.empty() && sleep.For(ctx, pollListEvery) == nil {
+		if err := w.checkListed(ctx); err != nil && ctx.Err() == nil && w.empty() {
+			w.peerIdentity.failure.fatal(err)
 			return
 		}
 	}
 }
 
-// look asks the listed nodes, if this node is empty. It returns an error if a cluster exists without this node, or knows
+// checkListed asks the listed nodes, if this node is empty. It returns an error if a cluster exists without this node, or knows
 // it with another data directory.
-func (w *newcomer) look(ctx context.Context) error {
+func (w *bootstrapGuard) checkListed(ctx context.Context) error {
 	if !w.empty() {
 		return nil
 	}
 	var existing []listedNode
-	for _, other := range w.greeter.meetListed(ctx, w.list) {
-		if err := w.greeter.greeted(&other.Greeting); other.Stranger {
+	for _, other := range w.peerIdentity.identifyListed(ctx, w.list) {
+		if err := w.peerIdentity.checkResponse(&other.Greeting); other.Stranger {
 			return err
 		}
 		if other.ClusterID != "" {
@@ -98,7 +98,7 @@ func (w *newcomer) look(ctx context.Context) error {
 		return nil
 	}
 	return fmt.Errorf("cluster %s exists and node %s is not in it: start it with --join instead of --bootstrap, and give it the URL of node %s at %s",
-		existing[0].ClusterID, w.greeter.nodeID, existing[0].NodeID, existing[0].entry.HTTP)
+		existing[0].ClusterID, w.peerIdentity.nodeID, existing[0].NodeID, existing[0].entry.HTTP)
 }
 
 // listedNode is a node that has answered at the address of an entry of the bootstrap list.
@@ -107,8 +107,8 @@ type listedNode struct {
 	entry Member
 }
 
-// meetListed greets the other nodes of a bootstrap list, and returns those that answer.
-func (g *greeter) meetListed(ctx context.Context, list []Member) []listedNode {
+// identifyListed greets the other nodes of a bootstrap list, and returns those that answer.
+func (g *peerIdentity) identifyListed(ctx context.Context, list []Member) []listedNode {
 	nodes := make([]listedNode, len(list))
 	var asked sync.WaitGroup
 	for i, m := range list {
@@ -116,8 +116,8 @@ func (g *greeter) meetListed(ctx context.Context, list []Member) []listedNode {
 			continue
 		}
 		asked.Go(func() {
-			if theirs, err := g.meet(ctx, raft.ServerAddress(m.Raft)); err == nil {
-				nodes[i] = listedNode{theirs, m}
+			if remote, err := g.identify(ctx, raft.ServerAddress(m.Raft)); err == nil {
+				nodes[i] = listedNode{remote, m}
 			}
 		})
 	}

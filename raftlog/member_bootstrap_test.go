@@ -35,7 +35,7 @@ func TestLateMemberWaitsForTheLog(t *testing.T) {
 		m.must(n2.Close())
 		await.Until(t, "there is no leader", func() bool { return n1.Status().LeaderID == "" })
 		n3 := m.start("n3", "n1", "n2", "n3")
-		if !n3.newcomer.expected.Load() {
+		if !n3.bootstrapGuard.expected.Load() {
 			t.Error("the node could begin an election")
 		}
 		await.NoError(t, "it makes the majority", func() error { return m.write(n3) })

@@ -36,7 +36,7 @@ type MembershipError struct{ Code, Reason string }
 // Error returns the reason.
 func (e *MembershipError) Error() string { return e.Reason }
 
-func refused(format string, args ...any) error {
+func rejectChange(format string, args ...any) error {
 	return &MembershipError{MemberRefused, fmt.Sprintf(format, args...)}
 }
 
@@ -83,7 +83,7 @@ func (n *Node) RemoveNode(ctx context.Context, id string) error {
 
 // membership changes the members of the cluster, on the leader.
 type membership struct {
-	ending
+	closeSignals
 	self    raft.ServerID
 	address raft.ServerAddress // this node's address for other nodes
 	dir     string             // its data directory
@@ -92,31 +92,31 @@ type membership struct {
 	state   interface {
 		Roster() *event.Roster
 	}
-	configured *configured
-	leadership *leadership
-	handover   *handover
-	greeter    *greeter
-	survey     *survey
-	questions  *peer.Client
-	forget     func(raft.ServerAddress) // closes the connections to a node
-	propose    func(context.Context, event.Command) (event.Result, error)
-	holdFor    time.Duration // how long a change can take
-	logger     *slog.Logger
+	configIndex    *configIndex
+	leadership     *leadership
+	leaderTransfer *leaderTransfer
+	peerIdentity   *peerIdentity
+	statusPoller   *statusPoller
+	requests       *peer.Client
+	forget         func(raft.ServerAddress) // closes the connections to a node
+	propose        func(context.Context, event.Command) (event.Result, error)
+	leaderWait     time.Duration // how long a change can take
+	logger         *slog.Logger
 
 	free chan struct{} // has a token while nobody changes the membership
 }
 
-// errMoved says that this node is not the leader, or will soon not be.
-var errMoved = errors.New("another node is the leader")
+// errNotLeader says that this node is not the leader, or will soon not be.
+var errNotLeader = errors.New("another node is the leader")
 
 // change asks the leader to make a change. If leadership moves, it asks the next leader. A change can be made twice
 // without harm.
-func (m *membership) change(ctx context.Context, method string, args any, here func() error) error {
-	ctx, cancel := context.WithTimeout(ctx, m.holdFor)
+func (m *membership) change(ctx context.Context, method string, args any, changeLocally func() error) error {
+	ctx, cancel := context.WithTimeout(ctx, m.leaderWait)
 	defer cancel()
 	for {
 		changed := m.leadership.changed.C()
-		err := m.changeOnce(ctx, method, args, here)
+		err := m.changeOnce(ctx, method, args, changeLocally)
 		if err == nil || errors.As(err, new(*MembershipError)) || errors.As(err, new(*RivalError)) {
 			return err
 		}
@@ -129,16 +129,16 @@ func (m *membership) change(ctx context.Context, method string, args any, here f
 	}
 }
 
-func (m *membership) changeOnce(ctx context.Context, method string, args any, here func() error) error {
-	if m.leadership.tenure.Load() != nil {
-		return here()
+func (m *membership) changeOnce(ctx context.Context, method string, args any, changeLocally func() error) error {
+	if m.leadership.leaderTerm.Load() != nil {
+		return changeLocally()
 	}
-	leader, ok := m.leadership.other()
+	leader, ok := m.leadership.remoteLeader()
 	if !ok {
-		return errMoved
+		return errNotLeader
 	}
 	var reply MemberReply
-	if err := m.questions.Ask(ctx, leader, method, args, &reply); err != nil {
+	if err := m.requests.Ask(ctx, leader, method, args, &reply); err != nil {
 		return err
 	}
 	switch {
@@ -147,7 +147,7 @@ func (m *membership) changeOnce(ctx context.Context, method string, args any, he
 	case reply.Code != "":
 		return &MembershipError{reply.Code, reply.Reason}
 	case !reply.Done:
-		return fmt.Errorf("%w: %s", errMoved, reply.Reason)
+		return fmt.Errorf("%w: %s", errNotLeader, reply.Reason)
 	}
 	return nil
 }
@@ -169,12 +169,12 @@ func (s *service) change(reply *MemberReply, f func(context.Context) error) erro
 	ctx, cancel := context.WithTimeout(context.Background(), s.n.cfg.HoldFor)
 	defer cancel()
 	err := f(ctx)
-	var refusal *MembershipError
+	var rejection *MembershipError
 	switch {
 	case err == nil:
 		reply.Done = true
-	case errors.As(err, &refusal):
-		reply.Code, reply.Reason = refusal.Code, refusal.Reason
+	case errors.As(err, &rejection):
+		reply.Code, reply.Reason = rejection.Code, rejection.Reason
 		reply.Unreachable = errors.As(err, new(unreachableError))
 	default:
 		reply.Reason = err.Error()
@@ -192,9 +192,9 @@ func (m *membership) lock(ctx context.Context) (unlock func(), err error) {
 		return nil, ErrClosed
 	}
 	unlock = func() { m.free <- struct{}{} }
-	if m.leadership.tenure.Load() == nil {
+	if m.leadership.leaderTerm.Load() == nil {
 		unlock()
-		return nil, errMoved
+		return nil, errNotLeader
 	}
 	return unlock, nil
 }
@@ -209,15 +209,15 @@ func (m *membership) add(ctx context.Context, spec NodeSpec) error {
 	if err := m.storeOwnAddress(ctx); err != nil {
 		return err
 	}
-	conf, index, err := m.decide()
+	conf, index, err := m.currentConfiguration()
 	if err != nil {
 		return err
 	}
-	record, err := m.introduce(ctx, conf, spec)
+	record, err := m.checkNewNode(ctx, conf, spec)
 	if err != nil {
 		return err
 	}
-	if err := m.enter(ctx, record); err != nil {
+	if err := m.storeMember(ctx, record); err != nil {
 		return err
 	}
 	have, member := serverOf(conf, spec.ID)
@@ -241,62 +241,62 @@ func (m *membership) add(ctx context.Context, spec NodeSpec) error {
 	return err
 }
 
-// introduce asks the new node who it is, and returns its entry for the roster.
-func (m *membership) introduce(ctx context.Context, conf raft.Configuration, spec NodeSpec) (event.ClusterMember, error) {
+// checkNewNode asks the new node who it is, and returns its entry for the roster.
+func (m *membership) checkNewNode(ctx context.Context, conf raft.Configuration, spec NodeSpec) (event.ClusterMember, error) {
 	none := event.ClusterMember{}
 	roster := m.state.Roster()
 	if spec.ID == "" {
-		return none, refused("the node has no id")
+		return none, rejectChange("the node has no id")
 	}
 	if _, _, err := net.SplitHostPort(spec.Raft); err != nil && m.tcp {
-		return none, refused("the raft address %q is not host:port", spec.Raft)
+		return none, rejectChange("the raft address %q is not host:port", spec.Raft)
 	}
 	if roster.Level < event.LevelMembers {
-		return none, refused("a member has an older version that does not support membership changes: upgrade all members first")
+		return none, rejectChange("a member has an older version that does not support membership changes: upgrade all members first")
 	}
 	for _, s := range conf.Servers {
 		if s.Address == raft.ServerAddress(spec.Raft) && s.ID != raft.ServerID(spec.ID) {
-			return none, refused("the raft address %s is that of node %s", spec.Raft, s.ID)
+			return none, rejectChange("the raft address %s is that of node %s", spec.Raft, s.ID)
 		}
 	}
-	theirs, err := m.meet(ctx, spec)
+	remote, err := m.identifyNode(ctx, spec)
 	if err != nil {
 		return none, err
 	}
-	if theirs.Level < roster.Level {
-		return none, refused("node %s supports level %d, but the cluster has reached level %d: upgrade the node first", spec.ID, theirs.Level, roster.Level)
+	if remote.Level < roster.Level {
+		return none, rejectChange("node %s supports level %d, but the cluster has reached level %d: upgrade the node first", spec.ID, remote.Level, roster.Level)
 	}
 	if have, member := serverOf(conf, spec.ID); !member {
-		err = m.checkWayBack(ctx, conf, spec)
+		err = m.checkReachableFrom(ctx, conf, spec)
 	} else if string(have.Address) != spec.Raft {
-		err = m.checkMove(ctx, have.Address, &theirs)
+		err = m.checkMove(ctx, have.Address, &remote)
 	}
-	return event.ClusterMember{ID: spec.ID, DirID: theirs.DirID, HTTP: spec.HTTP, Voter: spec.Voter}, err
+	return event.ClusterMember{ID: spec.ID, DirID: remote.DirID, HTTP: spec.HTTP, Voter: spec.Voter}, err
 }
 
-// meet exchanges greetings with the node of spec. It uses a new connection, so that a name is looked up again.
-func (m *membership) meet(ctx context.Context, spec NodeSpec) (theirs Greeting, err error) {
+// identifyNode exchanges greetings with the node of spec. It uses a new connection, so that a name is looked up again.
+func (m *membership) identifyNode(ctx context.Context, spec NodeSpec) (remote Greeting, err error) {
 	addr := raft.ServerAddress(spec.Raft)
 	if addr == m.address {
-		theirs = m.greeter.greeting()
-	} else if theirs, err = m.greeter.meet(ctx, addr); err != nil {
-		return theirs, unreachable("node %s at %s: %v", spec.ID, addr, err)
+		remote = m.peerIdentity.greeting()
+	} else if remote, err = m.peerIdentity.identify(ctx, addr); err != nil {
+		return remote, unreachable("node %s at %s: %v", spec.ID, addr, err)
 	}
-	if theirs.NodeID != spec.ID {
+	if remote.NodeID != spec.ID {
 		m.forget(addr) // the check of the archive may have reached the wrong node, too
-		return theirs, unreachable("the node at %s is %s, not %s", addr, theirs.NodeID, spec.ID)
+		return remote, unreachable("the node at %s is %s, not %s", addr, remote.NodeID, spec.ID)
 	}
-	switch err := m.greeter.greeted(&theirs); {
+	switch err := m.peerIdentity.checkResponse(&remote); {
 	case errors.Is(err, ErrStranger):
-		return theirs, refused("node %s: %v", spec.ID, ErrStranger)
+		return remote, rejectChange("node %s: %v", spec.ID, ErrStranger)
 	case err != nil:
-		return theirs, refused("node %s at %s: %v", spec.ID, addr, err)
+		return remote, rejectChange("node %s at %s: %v", spec.ID, addr, err)
 	}
-	return theirs, nil
+	return remote, nil
 }
 
-// enter stores record in the roster.
-func (m *membership) enter(ctx context.Context, record event.ClusterMember) error {
+// storeMember stores record in the roster.
+func (m *membership) storeMember(ctx context.Context, record event.ClusterMember) error {
 	if have, ok := m.state.Roster().Member(record.ID); ok && have == record {
 		return nil
 	}
@@ -312,7 +312,7 @@ func (m *membership) remove(ctx context.Context, id string) error {
 		return err
 	}
 	defer unlock()
-	conf, index, err := m.decide()
+	conf, index, err := m.currentConfiguration()
 	if err != nil {
 		return err
 	}
@@ -321,12 +321,12 @@ func (m *membership) remove(ctx context.Context, id string) error {
 		return &MembershipError{MemberNotFound, fmt.Sprintf("node %s is not a member of the cluster", id)}
 	}
 	if server.Suffrage == raft.Voter {
-		if err := m.spare(ctx, conf, server.ID); err != nil {
+		if err := m.checkQuorumWithout(ctx, conf, server.ID); err != nil {
 			return err
 		}
 	}
 	if server.ID == m.self {
-		return m.stepAside(ctx)
+		return m.stepDown(ctx)
 	}
 	if err := m.await(ctx, m.raft.RemoveServer(server.ID, index, 0)); err != nil {
 		return err
@@ -339,28 +339,28 @@ func (m *membership) remove(ctx context.Context, id string) error {
 
 // demote removes a voter's vote.
 func (m *membership) demote(ctx context.Context, conf raft.Configuration, index uint64, server raft.Server) error {
-	if err := m.spare(ctx, conf, server.ID); err != nil {
+	if err := m.checkQuorumWithout(ctx, conf, server.ID); err != nil {
 		return err
 	}
 	if server.ID == m.self {
-		return m.stepAside(ctx)
+		return m.stepDown(ctx)
 	}
 	return m.await(ctx, m.raft.DemoteVoter(server.ID, index, 0))
 }
 
-// stepAside gives leadership to another node, which can then remove this one.
-func (m *membership) stepAside(ctx context.Context) error {
-	if err := m.handover.transfer(ctx); err != nil {
+// stepDown gives leadership to another node, which can then remove this one.
+func (m *membership) stepDown(ctx context.Context) error {
+	if err := m.leaderTransfer.transfer(ctx); err != nil {
 		return fmt.Errorf("transfer leadership first: %w", err)
 	}
-	return errMoved
+	return errNotLeader
 }
 
-// spare returns an error unless the other voters can continue without id: a majority of them must answer and must
+// checkQuorumWithout returns an error unless the other voters can continue without id: a majority of them must answer and must
 // have caught up.
-func (m *membership) spare(ctx context.Context, conf raft.Configuration, id raft.ServerID) error {
+func (m *membership) checkQuorumWithout(ctx context.Context, conf raft.Configuration, id raft.ServerID) error {
 	var voters, healthy int
-	replies := m.survey.ask(ctx, conf.Servers)
+	replies := m.statusPoller.ask(ctx, conf.Servers)
 	for i, s := range conf.Servers {
 		if s.Suffrage != raft.Voter || s.ID == id {
 			continue

@@ -21,14 +21,14 @@ func isSoleMember(r *raft.Raft, self string) bool {
 	return err == nil && len(conf.Servers) == 1 && string(conf.Servers[0].ID) == self
 }
 
-// configured is the index of the last configuration that this node applied.
+// configIndex is the index of the last configuration that this node applied.
 //
 // With this index, Raft rejects a change of the membership that is based on an older configuration. Raft does not
 // return the index itself: its GetConfiguration always returns 0, which turns the check off.
-type configured struct{ index atomic.Uint64 }
+type configIndex struct{ index atomic.Uint64 }
 
 // applied stores the index of the last configuration among the applied entries.
-func (c *configured) applied(logs []*raft.Log) {
+func (c *configIndex) applied(logs []*raft.Log) {
 	for _, l := range logs {
 		if l.Type == raft.LogConfiguration {
 			c.index.Store(max(c.index.Load(), l.Index))
@@ -37,7 +37,7 @@ func (c *configured) applied(logs []*raft.Log) {
 }
 
 // restored stores the index of the configuration in the newest snapshot.
-func (c *configured) restored(snapshots *snapshot.Store) error {
+func (c *configIndex) restored(snapshots *snapshot.Store) error {
 	newest, err := snapshots.Newest()
 	if err != nil {
 		return fmt.Errorf("configuration of the snapshot: %w", err)
@@ -48,11 +48,11 @@ func (c *configured) restored(snapshots *snapshot.Store) error {
 	return nil
 }
 
-// decide returns the members on which a change is based, and an index. With this index, Raft rejects the change if
+// currentConfiguration returns the members on which a change is based, and an index. With this index, Raft rejects the change if
 // there is a newer configuration by then. The index is read first. So it can be too old, and the change fails, but it
 // is never too new.
-func (m *membership) decide() (conf raft.Configuration, index uint64, err error) {
-	index = m.configured.index.Load()
+func (m *membership) currentConfiguration() (conf raft.Configuration, index uint64, err error) {
+	index = m.configIndex.index.Load()
 	conf, err = configuration(m.raft)
 	return conf, index, err
 }

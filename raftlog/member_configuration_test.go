@@ -17,7 +17,7 @@ func TestChangeOfAnOlderConfiguration(t *testing.T) {
 	inBubble(t, func(_ string, c *Config) { c.SnapshotBytes, c.TrailingBytes = 80<<10, 1 }, func(t *testing.T, c *cluster) {
 		for round := range 3 {
 			n := c.nodes[c.leader()]
-			_, old, err := n.membership.decide()
+			_, old, err := n.membership.currentConfiguration()
 			if err != nil || old == 0 {
 				t.Fatalf("round %d: configuration %d, %v", round, old, err)
 			}
@@ -28,7 +28,7 @@ func TestChangeOfAnOlderConfiguration(t *testing.T) {
 			if err := n.raft.RemoveServer("n1", old, 0).Error(); err == nil {
 				t.Errorf("round %d: a change was taken that another one had overtaken", round)
 			}
-			if conf, index, err := n.membership.decide(); err != nil || index <= old || len(conf.Servers) != 4+round {
+			if conf, index, err := n.membership.currentConfiguration(); err != nil || index <= old || len(conf.Servers) != 4+round {
 				t.Errorf("round %d: %d members since %d, %v", round, len(conf.Servers), index, err)
 			}
 			c.proposeBig(t, 0, 300*round, 300*(round+1))

@@ -10,14 +10,14 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// rollCallEvery is how often a node asks which members answer.
-const rollCallEvery = 5 * time.Second
+// memberProbeEvery is how often a node asks which members answer.
+const memberProbeEvery = 5 * time.Second
 
-// rollCall exports which members do not answer this node. Prometheus cannot see that itself: it drops the target of a pod that
+// memberProbe exports which members do not answer this node. Prometheus cannot see that itself: it drops the target of a pod that
 // is missing.
-type rollCall struct {
-	raft   *raft.Raft
-	survey *survey
+type memberProbe struct {
+	raft         *raft.Raft
+	statusPoller *statusPoller
 
 	mu     sync.Mutex
 	absent map[raft.ServerID]bool // at the last call
@@ -26,10 +26,10 @@ type rollCall struct {
 var memberUnreachable = prometheus.NewDesc(metricsPrefix+"member_unreachable", "1 while that member does not respond to this node.", []string{"member"}, nil)
 
 // run asks the members until ctx ends. So a scrape waits for no other node.
-func (r *rollCall) run(ctx context.Context) {
-	every(ctx, rollCallEvery, func() {
+func (r *memberProbe) run(ctx context.Context) {
+	every(ctx, memberProbeEvery, func() {
 		members, absent := r.members(), map[raft.ServerID]bool{}
-		for i, reply := range r.survey.ask(ctx, members) {
+		for i, reply := range r.statusPoller.ask(ctx, members) {
 			absent[members[i].ID] = reply.status == nil
 		}
 		r.mu.Lock()
@@ -38,13 +38,15 @@ func (r *rollCall) run(ctx context.Context) {
 	})
 }
 
-func (r *rollCall) members() []raft.Server { return r.raft.GetConfiguration().Configuration().Servers }
+func (r *memberProbe) members() []raft.Server {
+	return r.raft.GetConfiguration().Configuration().Servers
+}
 
 // Describe implements prometheus.Collector.
-func (r *rollCall) Describe(out chan<- *prometheus.Desc) { out <- memberUnreachable }
+func (r *memberProbe) Describe(out chan<- *prometheus.Desc) { out <- memberUnreachable }
 
 // Collect implements prometheus.Collector.
-func (r *rollCall) Collect(out chan<- prometheus.Metric) {
+func (r *memberProbe) Collect(out chan<- prometheus.Metric) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, member := range r.members() {

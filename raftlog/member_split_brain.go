@@ -31,77 +31,77 @@ func (e *RivalError) Error() string {
 // Unwrap returns [ErrUnavailable].
 func (e *RivalError) Unwrap() error { return ErrUnavailable }
 
-// rivalry stops the writes of a node that has always been alone, while a node of its bootstrap list answers for another
+// splitBrain stops the writes of a node that has always been alone, while a node of its bootstrap list answers for another
 // cluster. The operator has then meant them to be one cluster, and clients use both. On every other node, an outdated
 // list is normal.
 //
 // The node stays the leader, so that all kinds of reads work.
-type rivalry struct {
-	list    []Member // nil: the rule does not apply to this node
-	greeter *greeter
-	raft    *raft.Raft
-	logger  *slog.Logger
+type splitBrain struct {
+	list         []Member // nil: the rule does not apply to this node
+	peerIdentity *peerIdentity
+	raft         *raft.Raft
+	logger       *slog.Logger
 
-	found atomic.Pointer[RivalError] // nil: there is no conflict
+	conflict atomic.Pointer[RivalError] // nil: there is no conflict
 }
 
 // err returns why nothing may be written now, or nil.
-func (r *rivalry) err() error {
-	if found := r.found.Load(); found != nil {
-		return found
+func (s *splitBrain) err() error {
+	if conflict := s.conflict.Load(); conflict != nil {
+		return conflict
 	}
 	return nil
 }
 
 // run looks until ctx ends, or until the cluster has a second member.
-func (r *rivalry) run(ctx context.Context) {
-	for r.list != nil && isSoleMember(r.raft, r.greeter.nodeID) {
-		if sleep.For(ctx, askListEvery) != nil {
+func (s *splitBrain) run(ctx context.Context) {
+	for s.list != nil && isSoleMember(s.raft, s.peerIdentity.nodeID) {
+		if sleep.For(ctx, pollListEvery) != nil {
 			return
 		}
-		r.look(ctx)
+		s.checkListed(ctx)
 	}
-	r.found.Store(nil)
+	s.conflict.Store(nil)
 }
 
-// look asks the listed nodes once.
-func (r *rivalry) look(ctx context.Context) {
-	found := &RivalError{NodeID: r.greeter.nodeID}
-	for _, other := range r.greeter.meetListed(ctx, r.list) {
-		if other.ClusterID != "" && other.ClusterID != r.greeter.clusterID() {
-			found.Rivals = append(found.Rivals, other.entry.ID)
+// checkListed asks the listed nodes once.
+func (s *splitBrain) checkListed(ctx context.Context) {
+	conflict := &RivalError{NodeID: s.peerIdentity.nodeID}
+	for _, other := range s.peerIdentity.identifyListed(ctx, s.list) {
+		if other.ClusterID != "" && other.ClusterID != s.peerIdentity.clusterID() {
+			conflict.Rivals = append(conflict.Rivals, other.entry.ID)
 		}
 	}
 	switch {
 	case ctx.Err() != nil: // silence proves nothing now
-	case len(found.Rivals) > 0:
-		if r.found.Swap(found) == nil {
-			r.logger.Error("there are two clusters", "error", found)
+	case len(conflict.Rivals) > 0:
+		if s.conflict.Swap(conflict) == nil {
+			s.logger.Error("there are two clusters", "error", conflict)
 		}
-	case r.found.Swap(nil) != nil:
-		r.logger.Info("no listed node responds for another cluster: this node takes writes again")
+	case s.conflict.Swap(nil) != nil:
+		s.logger.Info("no listed node responds for another cluster: this node takes writes again")
 	}
 }
 
 // check fails during a conflict.
-func (r *rivalry) check() Check {
-	if err := r.err(); err != nil {
+func (s *splitBrain) check() Check {
+	if err := s.err(); err != nil {
 		return Check{"cluster", false, err.Error()}
 	}
 	return Check{"cluster", true, "no conflict with another cluster"}
 }
 
-// newRivalry returns the part of a node whose Raft has started. It has looked once, so that no write comes first.
-func newRivalry(ctx context.Context, n *Node) (*rivalry, error) {
-	r := &rivalry{greeter: n.greeter, raft: n.raft, logger: n.logger}
+// newSplitBrain returns the part of a node whose Raft has started. It has looked once, so that no write comes first.
+func newSplitBrain(ctx context.Context, n *Node) (*splitBrain, error) {
+	s := &splitBrain{peerIdentity: n.peerIdentity, raft: n.raft, logger: n.logger}
 	alone, err := wasAlwaysAlone(n)
 	if err != nil || !alone || len(n.cfg.Bootstrap) < 2 {
-		return r, err
+		return s, err
 	}
 	n.logger.Warn("--bootstrap names other nodes, but this node is already a cluster of its own, and the list adds no members. Start the other nodes with --join")
-	r.list = n.cfg.Bootstrap
-	r.look(ctx)
-	return r, nil
+	s.list = n.cfg.Bootstrap
+	s.checkListed(ctx)
+	return s, nil
 }
 
 // wasAlwaysAlone reports whether the node has created its cluster alone, and never had another member. The log shows

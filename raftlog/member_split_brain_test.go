@@ -8,7 +8,7 @@ import (
 	"github.com/runlog/runlog/internal/test/await"
 )
 
-func TestSingleNodeTakesNoWritesBesideARival(t *testing.T) {
+func TestSingleNodeTakesNoWritesBesideAnotherCluster(t *testing.T) {
 	withMachines(t, func(t *testing.T, m *machines) {
 		m.must(m.single("n1=loopback").Close())
 		moved := m.single("n1")
@@ -18,7 +18,7 @@ func TestSingleNodeTakesNoWritesBesideARival(t *testing.T) {
 
 		n1 := m.start("n1", "n1", "n2", "n3")
 		err := m.write(n1)
-		if !errors.As(err, new(*RivalError)) || !errors.Is(err, ErrUnavailable) || n1.rivalry.check().OK {
+		if !errors.As(err, new(*RivalError)) || !errors.Is(err, ErrUnavailable) || n1.splitBrain.check().OK {
 			t.Fatalf("the first write: %v", err)
 		}
 		if _, err := n1.Renew(t.Context(), []Renewal{{Run: "r", Epoch: 1}}); !errors.As(err, new(*RivalError)) {

@@ -48,42 +48,42 @@ type Node struct {
 	raft      *raft.Raft
 	exports   atomic.Int32 // see snapshotSender
 
-	configured configured
+	configIndex configIndex
 
 	// The connections to other nodes. There are two to each node, for two reasons. If a question is abandoned, its
 	// connection is closed, and that must not make the outcome of a proposal unknown. And a large group must not delay
 	// a read index.
-	proposals, questions *peer.Client
-	greeter              *greeter
-	newcomer             *newcomer
-	survey               *survey
-	server               *peer.Server
-	lender               repair.Lender
+	proposals, requests *peer.Client
+	peerIdentity        *peerIdentity
+	bootstrapGuard      *bootstrapGuard
+	statusPoller        *statusPoller
+	server              *peer.Server
+	repairSource        repair.Lender
 
 	// The parts that work with Raft. Calls of other nodes and errors of the store can come before Open has made these
 	// parts. So they must call started first.
-	leadership *leadership
-	handover   *handover
-	dealer     *dealer
-	failover   *failover.Watch
-	contact    *failover.Contact
-	succession *failover.Succession
-	staleness  *staleness
-	verified   *verifier
-	reads      *reads
-	committer  *committer
-	lessor     *lessor
-	leases     *leases
-	membership *membership
-	rivalry    *rivalry
-	space      *space
-	comparison *comparison
-	rollCall   *rollCall
-	eraser     *eraser
+	leadership     *leadership
+	leaderTransfer *leaderTransfer
+	assigner       *assigner
+	failover       *failover.Watch
+	contact        *failover.Contact
+	succession     *failover.Succession
+	staleness      *staleness
+	quorumCheck    *quorumCheck
+	reads          *readIndexer
+	committer      *committer
+	lessor         *lessor
+	lessorClient   *lessorClient
+	membership     *membership
+	splitBrain     *splitBrain
+	space          *spaceMonitor
+	hashCheck      *hashCheck
+	memberProbe    *memberProbe
+	eraser         *eraser
 
 	failure *failure
 	opened  chan struct{} // closed when Open has finished. Other nodes can call before
-	ending
+	closeSignals
 	stop       context.CancelFunc // ends the background loops
 	background sync.WaitGroup     // the loops of the parts
 	closeOnce  sync.Once
@@ -101,8 +101,8 @@ func Open(cfg Config) (n *Node, err error) {
 	ctx, stop := context.WithCancel(context.Background())
 	n = &Node{
 		cfg: cfg, id: raft.ServerID(cfg.NodeID), logger: cfg.Logger, state: cfg.State, metrics: newMetrics(),
-		opened: make(chan struct{}),
-		ending: ending{closing: ctx.Done(), abort: make(chan struct{})}, stop: stop,
+		opened:       make(chan struct{}),
+		closeSignals: closeSignals{closing: ctx.Done(), abort: make(chan struct{})}, stop: stop,
 	}
 	n.failure = &failure{dir: cfg.Dir, notify: cfg.Fatal, logger: n.logger}
 	defer func() {
@@ -120,12 +120,12 @@ func Open(cfg Config) (n *Node, err error) {
 	if err = n.openFiles(); err != nil {
 		return n, err
 	}
-	ahead, err := readRefounding(n.guard, n.state.Applied())
+	restored, err := readRestoredCluster(n.guard, n.state.Applied())
 	if err != nil {
 		return n, err
 	}
-	n.greeter = &greeter{
-		nodeID: cfg.NodeID, dirID: n.identity.DirID, version: cfg.Version, level: cfg.Level, state: n.state, refounding: ahead, failure: n.failure,
+	n.peerIdentity = &peerIdentity{
+		nodeID: cfg.NodeID, dirID: n.identity.DirID, version: cfg.Version, level: cfg.Level, state: n.state, restoredCluster: restored, failure: n.failure,
 		instance: datadir.NewID(),
 		members: func() (c raft.Configuration, opened bool) {
 			if n.started() != nil {
@@ -134,27 +134,27 @@ func Open(cfg Config) (n *Node, err error) {
 			return n.raft.GetConfiguration().Configuration(), true
 		},
 	}
-	n.newcomer = &newcomer{list: cfg.Bootstrap, greeter: n.greeter, log: n.guard, snapshots: n.snapshots}
+	n.bootstrapGuard = &bootstrapGuard{list: cfg.Bootstrap, peerIdentity: n.peerIdentity, log: n.guard, snapshots: n.snapshots}
 	if n.network = cfg.Network; n.network == nil {
-		if n.network, err = transport.Listen(cfg.RaftAddr, cfg.RaftAdvertised, handshake{n.greeter, n.newcomer}, cfg.Security, n.logger); err != nil {
+		if n.network, err = transport.Listen(cfg.RaftAddr, cfg.RaftAdvertised, handshake{n.peerIdentity, n.bootstrapGuard}, cfg.Security, n.logger); err != nil {
 			n.network = nil
 			return n, err
 		}
 	}
-	n.greeter.dial = n.network.DialPeer
-	n.proposals = peer.NewCheckingClient(n.network.DialPeer, n.greeter)
-	n.questions = peer.NewCheckingClient(n.network.DialPeer, n.greeter)
-	n.survey = &survey{self: n.id, status: n.Status, questions: n.questions}
+	n.peerIdentity.dial = n.network.DialPeer
+	n.proposals = peer.NewCheckingClient(n.network.DialPeer, n.peerIdentity)
+	n.requests = peer.NewCheckingClient(n.network.DialPeer, n.peerIdentity)
+	n.statusPoller = &statusPoller{self: n.id, status: n.Status, requests: n.requests}
 	if n.server, err = peer.ServeEach(n.network.Peers(), (&service{n}).on); err != nil {
 		return n, err
 	}
-	changes, ends := newChanges(), &endReport{metrics: n.metrics, logger: n.logger}
+	changes, ends := newLeaseChanges(), &endReport{metrics: n.metrics, logger: n.logger}
 	n.state.OnLease(func(_ uint64, views []leaseView) { changes.applied(views) })
 	n.state.AfterLease(ends.applied)
 	if err = n.startRaft(); err != nil {
 		return n, err
 	}
-	if n.rivalry, err = newRivalry(ctx, n); err != nil {
+	if n.splitBrain, err = newSplitBrain(ctx, n); err != nil {
 		return n, err
 	}
 	loops := n.makeParts(changes, ends)
@@ -203,12 +203,12 @@ func (n *Node) startRaft() error {
 		return err
 	}
 	// Raft does not give a snapshot to the machine if the state already includes it.
-	if err := n.configured.restored(n.snapshots); err != nil {
+	if err := n.configIndex.restored(n.snapshots); err != nil {
 		return err
 	}
-	fsm := &machine{
-		State: n.state, snapshots: n.snapshots, configured: &n.configured, condemn: n.failure.condemn,
-		noteCommitted: guard.Committed(n.stores.Log.NoteCommitted, n.failStop),
+	fsm := &raftFSM{
+		State: n.state, snapshots: n.snapshots, configIndex: &n.configIndex, markDamaged: n.failure.markDamaged,
+		recordCommitted: guard.Committed(n.stores.Log.NoteCommitted, n.failStop),
 	}
 	if how == startup.GoOn {
 		if err := fsm.replayCommitted(n.stores.Log); err != nil {
@@ -220,7 +220,7 @@ func (n *Node) startRaft() error {
 	if full, ok := t.(transport.Full); ok {
 		n.early = transport.NewEarly(full, n.commitIndex)
 		n.guard.Writing = n.early.Writing
-		sender := snapshotSender{Full: &transport.Filling{Full: n.early, Log: n.guard}, questions: n.questions, exports: &n.exports}
+		sender := snapshotSender{Full: &transport.Filling{Full: n.early, Log: n.guard}, requests: n.requests, exports: &n.exports}
 		snapshots = snapshot.Lazy{Store: n.snapshots}
 		n.matching = transport.NewMatching(sender, n.guard, n.snapshots.Latest)
 		t = transport.NewHeartbeats(n.matching, n.stores.Votes.StoredTerm)

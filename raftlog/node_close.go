@@ -16,9 +16,9 @@ func (n *Node) Close() error {
 }
 
 func (n *Node) shutdown() error {
-	led := n.handover.leads()
+	led := n.leaderTransfer.leads()
 	ctx, cancel := context.WithTimeout(context.Background(), 2*n.cfg.ElectionTimeout)
-	if err := n.handover.transfer(ctx); err != nil {
+	if err := n.leaderTransfer.transfer(ctx); err != nil {
 		n.logger.Warn("closing without handing over leadership", "error", err)
 	}
 	cancel()
@@ -28,10 +28,10 @@ func (n *Node) shutdown() error {
 		n.logger.Error("closing with proposals in flight")
 	}
 	if led {
-		n.handover.awaitSuccession()
+		n.leaderTransfer.awaitNewLeader()
 	}
 	close(n.abort)
-	n.verified.close()
+	n.quorumCheck.close()
 	err := n.release()
 	n.background.Wait()
 	return errors.Join(err, n.state.Close())
@@ -57,12 +57,12 @@ func (n *Node) release() error {
 	var errs []error
 	if n.proposals != nil {
 		n.proposals.Close(ErrClosed)
-		n.questions.Close(ErrClosed)
+		n.requests.Close(ErrClosed)
 	}
 	if n.server != nil {
 		n.server.Close()
 	}
-	n.lender.Close()
+	n.repairSource.Close()
 	// The network closes while Raft shuts down, because Raft may be reading a snapshot from it.
 	var down raft.Future
 	if n.raft != nil {
@@ -90,14 +90,14 @@ func (n *Node) release() error {
 	return errors.Join(errs...)
 }
 
-// ending tells the parts of a node that the node closes.
-type ending struct {
+// closeSignals tells the parts of a node that the node closes.
+type closeSignals struct {
 	closing <-chan struct{} // closed when Close begins: no new work starts
 	abort   chan struct{}   // closed when Close stops waiting for open work
 }
 
 // await waits for a result of Raft, which may not come when Raft shuts down.
-func (e ending) await(ctx context.Context, f raft.Future) error {
+func (e closeSignals) await(ctx context.Context, f raft.Future) error {
 	done := make(chan error, 1)
 	go func() { done <- f.Error() }()
 	select {

@@ -102,7 +102,7 @@ type Config struct {
 	OnTraced func(Traced)
 	// Answer answers what nodes ask with [Node.Ask] and [Node.AskLeader]. It can be nil. It is called only after Open has
 	// made the node, and can be called from several goroutines.
-	Answer func(ctx context.Context, question []byte) ([]byte, error)
+	Answer func(ctx context.Context, request []byte) ([]byte, error)
 	// OnStopped is called by [Node.Close] after Raft has stopped. No entry is applied any more, and the state and
 	// [Node.AppliedLog] can still be read. It can be nil.
 	OnStopped func()

@@ -24,5 +24,5 @@ var (
 // errNotAppended marks a group that is not in the log and never will be.
 var errNotAppended = errors.New("not appended")
 
-// errNoAnswer is the outcome of a command that was sent, if nobody waited for its answer any longer.
-var errNoAnswer = fmt.Errorf("%w: no response in time", ErrOutcomeUnknown)
+// errNoResponse is the outcome of a command that was sent, if nobody waited for its answer any longer.
+var errNoResponse = fmt.Errorf("%w: no response in time", ErrOutcomeUnknown)

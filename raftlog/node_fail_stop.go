@@ -21,17 +21,17 @@ type failure struct {
 	first atomic.Pointer[error] // nil: no failure
 }
 
-// condemn notes damage on disk at once, because the process may end soon in a panic of Raft.
-func (f *failure) condemn(err error) {
-	part, noting := damage.Condemn(f.dir, err)
+// markDamaged notes damage on disk at once, because the process may end soon in a panic of Raft.
+func (f *failure) markDamaged(err error) {
+	part, markErr := damage.Condemn(f.dir, err)
 	if part != damage.None {
-		f.logger.Error("damage found: the next start repairs it from the other nodes", "part", part, "error", errors.Join(err, noting))
+		f.logger.Error("damage found: the next start repairs it from the other nodes", "part", part, "error", errors.Join(err, markErr))
 	}
 }
 
 // fatal notes the damage that err reports, and ends the node.
 func (f *failure) fatal(err error) {
-	f.condemn(err)
+	f.markDamaged(err)
 	f.end(err)
 }
 
@@ -54,14 +54,14 @@ func (f *failure) check(store string) Check {
 // failStop stops the node because its log store failed or hangs. If this node is the leader, it first asks another
 // voter to take over. Then the cluster need not wait for an election timeout.
 func (n *Node) failStop(err error) {
-	n.failure.condemn(err)
+	n.failure.markDamaged(err)
 	n.failure.first.CompareAndSwap(nil, &err)
 	// Before the node is open, its parts do not exist, or this goroutine must not read them yet. Later, this must be
 	// checked now, because Raft gives up leadership when it gets an error.
-	leads := n.started() == nil && n.handover.leads()
+	leads := n.started() == nil && n.leaderTransfer.leads()
 	go func() {
 		if leads {
-			n.handover.yield()
+			n.leaderTransfer.nominateBest()
 		}
 		n.failure.end(err)
 	}()
@@ -71,8 +71,8 @@ func (n *Node) failStop(err error) {
 // over. All connections to other nodes are closed. Abandon returns within two seconds. Then the process should exit.
 // It may be unable to while a system call hangs, and open sockets would let other nodes and clients wait.
 func (n *Node) Abandon() {
-	if n.handover.leads() {
-		n.handover.yield()
+	if n.leaderTransfer.leads() {
+		n.leaderTransfer.nominateBest()
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), abandonTimeout)
 	defer cancel()

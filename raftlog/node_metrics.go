@@ -23,7 +23,7 @@ type metrics struct {
 	ended       map[string]prometheus.Counter // by reason
 	unreadable  prometheus.Counter
 	purged      prometheus.Counter
-	leaseGap    prometheus.Counter
+	leaseStall  prometheus.Counter
 	scrubbed    prometheus.Gauge
 	unerased    prometheus.Gauge
 
@@ -76,7 +76,7 @@ func newMetrics() *metrics {
 	m.purged = prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "runlog_runs_purged_total", Help: "Ended runs that retention purged. The node that proposed the purge counts it.",
 	})
-	m.leaseGap = prometheus.NewCounter(prometheus.CounterOpts{
+	m.leaseStall = prometheus.NewCounter(prometheus.CounterOpts{
 		Name: metricsPrefix + "lease_gap_seconds_total", Help: "Time that does not count for leases, because renewals could be delayed.",
 	})
 	m.unerased = prometheus.NewGauge(prometheus.GaugeOpts{
@@ -86,7 +86,7 @@ func newMetrics() *metrics {
 		Name: "runlog_scrubbed_timestamp_seconds", Help: "When this node last checked its whole disk without an error. 0: not since its start.",
 	})
 	m.all = []prometheus.Collector{
-		proposals, m.groupSize, m.commit, m.storeLogs, m.pending, m.forwarded, m.held, m.leaderships, ended, m.unreadable, m.purged, m.leaseGap, m.scrubbed,
+		proposals, m.groupSize, m.commit, m.storeLogs, m.pending, m.forwarded, m.held, m.leaderships, ended, m.unreadable, m.purged, m.leaseStall, m.scrubbed,
 		m.unerased,
 	}
 	return m
@@ -102,7 +102,7 @@ func (m *metrics) register(reg prometheus.Registerer, n *Node) error {
 	gauge := func(name, help string, f func() float64) {
 		m.all = append(m.all, prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: metricsPrefix + name, Help: help}, f))
 	}
-	m.all = append(m.all, backlogMetrics{n.lessor}, n.rollCall)
+	m.all = append(m.all, backlogMetrics{n.lessor}, n.memberProbe)
 	gauge("term", "Raft's term.", func() float64 { return float64(n.raft.CurrentTerm()) })
 	gauge("commit_index", "Last log entry that is committed, as far as this node knows.", func() float64 { return float64(n.raft.CommitIndex()) })
 	gauge("applied_index", "Last log entry that the state includes.", func() float64 { return float64(n.state.Applied()) })
@@ -114,9 +114,9 @@ func (m *metrics) register(reg prometheus.Registerer, n *Node) error {
 		}, func() float64 { return count }))
 	}
 	gauge("level", "The level that the cluster uses.", func() float64 { return float64(n.state.Roster().Level) })
-	gauge("compared_index", "Last log entry at which this node's state was equal to a majority's.", func() float64 { return float64(n.comparison.backedAt.Load()) })
+	gauge("compared_index", "Last log entry at which this node's state was equal to a majority's.", func() float64 { return float64(n.hashCheck.confirmedAt.Load()) })
 	gauge("differing_members", "Members whose state differs from this node's at the same log entry.", func() float64 {
-		if a := n.comparison.latest.Load(); a != nil {
+		if a := n.hashCheck.latest.Load(); a != nil {
 			return float64(len(a.differ))
 		}
 		return 0
@@ -130,13 +130,13 @@ func (m *metrics) register(reg prometheus.Registerer, n *Node) error {
 		return 0
 	})
 	gauge("rival_cluster", "1 while this single node takes no writes, because a node of its --bootstrap belongs to another cluster.", func() float64 {
-		if n.rivalry.err() != nil {
+		if n.splitBrain.err() != nil {
 			return 1
 		}
 		return 0
 	})
 	gauge("leader", "1 while this node is the leader and has applied its LeaderStart.", func() float64 {
-		if n.leadership.tenure.Load() != nil {
+		if n.leadership.leaderTerm.Load() != nil {
 			return 1
 		}
 		return 0

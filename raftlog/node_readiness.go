@@ -26,8 +26,8 @@ func (n *Node) Ready() []Check {
 	following := n.matching == nil || n.matching.Progress.Following()
 	return []Check{
 		n.leadership.check(), caughtUpCheck(n.Status(), n.state.LeaderTerm(), following), diskCheck(&n.cfg),
-		n.failure.check(n.cfg.LogStore), memberCheck(n.raft, n.cfg.NodeID), n.comparison.check(), forwardingCheck(n.contact),
-		n.rivalry.check(),
+		n.failure.check(n.cfg.LogStore), memberCheck(n.raft, n.cfg.NodeID), n.hashCheck.check(), forwardingCheck(n.contact),
+		n.splitBrain.check(),
 	}
 }
 

@@ -109,7 +109,7 @@ func (n *Node) Status() Status {
 		DirID: n.identity.DirID, Level: n.cfg.Level, HoldsLevel: n.cfg.HoldLevel, Version: n.cfg.Version, Disk: n.cfg.disk().Level,
 		LogTime: n.state.Clock().Now, WallTime: event.Time(n.cfg.WallClock().UnixMilli()),
 		Exporting: n.exports.Load() > 0, Stale: n.staleness.stale.Load(),
-		Instance: n.greeter.instance, Raft: string(n.membership.address),
+		Instance: n.peerIdentity.instance, Raft: string(n.membership.address),
 	}
 	switch n.raft.State() {
 	case raft.Leader:
@@ -139,14 +139,14 @@ func (n *Node) Cluster(ctx context.Context) (ClusterStatus, error) {
 		return ClusterStatus{}, err
 	}
 	servers := conf.Configuration().Servers
-	return n.assemble(servers, n.survey.ask(ctx, servers)), nil
+	return n.assemble(servers, n.statusPoller.ask(ctx, servers)), nil
 }
 
 func (n *Node) assemble(servers []raft.Server, replies []memberReply) ClusterStatus {
 	_, leader := n.raft.LeaderWithID()
 	roster := n.state.Roster()
-	c := ClusterStatus{ClusterID: n.greeter.clusterID(), Leader: string(leader), Level: max(roster.Level, event.LevelRuns)}
-	compared := n.comparison.latest.Load()
+	c := ClusterStatus{ClusterID: n.peerIdentity.clusterID(), Leader: string(leader), Level: max(roster.Level, event.LevelRuns)}
+	compared := n.hashCheck.latest.Load()
 	if compared != nil {
 		c.ComparedIndex = compared.index
 	}
@@ -202,11 +202,11 @@ func httpOf(bootstrap []Member, id raft.ServerID) string {
 // statusTimeout limits how long a member can take to answer.
 const statusTimeout = time.Second
 
-// survey asks members for their status. It stores no answers, so an answer is never older than the question.
-type survey struct {
-	self      raft.ServerID
-	status    func() Status // of this node
-	questions *peer.Client
+// statusPoller asks members for their status. It stores no answers, so an answer is never older than the question.
+type statusPoller struct {
+	self     raft.ServerID
+	status   func() Status // of this node
+	requests *peer.Client
 }
 
 // memberReply is the result of asking one member.
@@ -219,22 +219,22 @@ type memberReply struct {
 }
 
 // ask asks each server for its status and waits at most a second. The replies have the order of servers.
-func (s *survey) ask(ctx context.Context, servers []raft.Server) []memberReply {
+func (s *statusPoller) ask(ctx context.Context, servers []raft.Server) []memberReply {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	began, replies := time.Now(), make([]memberReply, len(servers))
 	var asked sync.WaitGroup
 	for i, srv := range servers {
 		if srv.ID == s.self {
-			mine := s.status()
-			replies[i] = memberReply{status: &mine, at: time.Now()}
+			local := s.status()
+			replies[i] = memberReply{status: &local, at: time.Now()}
 			continue
 		}
 		asked.Go(func() {
-			theirs := new(Status)
-			switch err := s.questions.Ask(ctx, srv.Address, "Status", &Empty{}, theirs); {
-			case err == nil && theirs.NodeID == string(srv.ID):
-				replies[i] = memberReply{status: theirs, at: time.Now(), took: time.Since(began)}
+			remote := new(Status)
+			switch err := s.requests.Ask(ctx, srv.Address, "Status", &Empty{}, remote); {
+			case err == nil && remote.NodeID == string(srv.ID):
+				replies[i] = memberReply{status: remote, at: time.Now(), took: time.Since(began)}
 			case errors.Is(err, ErrStranger):
 				replies[i].stranger = true
 			}

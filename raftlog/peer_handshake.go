@@ -16,8 +16,8 @@ import (
 // and JSON. The node that opened the connection sends a [Greeting], and the other one answers with its own. So this
 // node never gets a vote or an entry from a node with a wrong identity.
 type handshake struct {
-	greeter  *greeter
-	newcomer *newcomer
+	peerIdentity   *peerIdentity
+	bootstrapGuard *bootstrapGuard
 }
 
 const handshakeTimeout = 2 * time.Second
@@ -26,15 +26,15 @@ const handshakeTimeout = 2 * time.Second
 // other.
 func (h handshake) Open(c net.Conn) error {
 	_ = c.SetDeadline(time.Now().Add(handshakeTimeout))
-	mine := h.greeter.greeting()
-	mine.Newcomer = h.newcomer.empty()
-	theirs := new(Greeting)
-	err := writeGreeting(c, &mine)
+	local := h.peerIdentity.greeting()
+	local.Newcomer = h.bootstrapGuard.empty()
+	remote := new(Greeting)
+	err := writeGreeting(c, &local)
 	if err == nil {
-		err = readGreeting(c, theirs)
+		err = readGreeting(c, remote)
 	}
 	if err == nil {
-		err = h.greeter.checkAnswer(transport.AddressOf(c), c, theirs)
+		err = h.peerIdentity.checkDialed(transport.AddressOf(c), c, remote)
 	}
 	if err == nil {
 		err = c.SetDeadline(time.Time{})
@@ -48,37 +48,37 @@ func (h handshake) Open(c net.Conn) error {
 // Accept answers on a connection that another node opened.
 func (h handshake) Accept(c net.Conn) error {
 	_ = c.SetDeadline(time.Now().Add(handshakeTimeout))
-	theirs := new(Greeting)
-	if err := readGreeting(c, theirs); err != nil {
+	remote := new(Greeting)
+	if err := readGreeting(c, remote); err != nil {
 		return err
 	}
-	if err := checkCertificate(c, theirs); err != nil {
+	if err := checkCertificate(c, remote); err != nil {
 		return err
 	}
-	mine := h.greeter.greetBack(theirs)
-	if mine.Refused == "" && h.mixesClusters(&mine, theirs) {
-		mine.Refused = fmt.Sprintf("nodes %s and %s are not in one cluster yet: check their --bootstrap", theirs.NodeID, mine.NodeID)
+	local := h.peerIdentity.respondTo(remote)
+	if local.Refused == "" && h.mixesClusters(&local, remote) {
+		local.Refused = fmt.Sprintf("nodes %s and %s are not in one cluster yet: check their --bootstrap", remote.NodeID, local.NodeID)
 	}
-	if err := writeGreeting(c, &mine); err != nil {
+	if err := writeGreeting(c, &local); err != nil {
 		return err
 	}
-	if mine.Refused != "" {
-		return errors.New(mine.Refused)
+	if local.Refused != "" {
+		return errors.New(local.Refused)
 	}
 	return c.SetDeadline(time.Time{})
 }
 
 // mixesClusters reports whether the connection could create a second cluster, or mix the logs of two. A cluster gets its id
 // only after its first election, so the ids do not show this. mine is the answer to the caller.
-func (h handshake) mixesClusters(mine, theirs *Greeting) bool {
+func (h handshake) mixesClusters(local, remote *Greeting) bool {
 	switch {
-	case mine.ClusterID != "":
-		return theirs.Newcomer || theirs.ClusterID == "" && !mine.Known
-	case len(h.newcomer.list) == 1:
+	case local.ClusterID != "":
+		return remote.Newcomer || remote.ClusterID == "" && !local.Known
+	case len(h.bootstrapGuard.list) == 1:
 		// All first entries have the same index and term. So this node would take the caller's log, and stay its own majority.
-		return !mine.Known
+		return !local.Known
 	}
-	return theirs.Newcomer && h.newcomer.expected.Load()
+	return remote.Newcomer && h.bootstrapGuard.expected.Load()
 }
 
 // checkCertificate returns an error if the certificate of the connection names another node than the greeting.

@@ -33,10 +33,10 @@ func TestRaftAcceptsNoFounderOfAnotherCluster(t *testing.T) {
 	} {
 		state := openFake(&fakeDisk{})
 		state.img.ClusterID = c.clusterID
-		h := handshake{&greeter{nodeID: "a", state: state, members: func() (raft.Configuration, bool) {
+		h := handshake{&peerIdentity{nodeID: "a", state: state, members: func() (raft.Configuration, bool) {
 			return raft.Configuration{Servers: []raft.Server{{ID: "member"}}}, true
-		}}, &newcomer{list: make([]Member, c.listed)}}
-		h.newcomer.expected.Store(c.expected)
+		}}, &bootstrapGuard{list: make([]Member, c.listed)}}
+		h.bootstrapGuard.expected.Store(c.expected)
 		here, there := net.Pipe()
 		var caller sync.WaitGroup
 		caller.Go(func() {

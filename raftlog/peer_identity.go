@@ -41,8 +41,8 @@ var ErrStranger = errors.New("the cluster knows this node id with another data d
 	"remove the node from the cluster (runlog cluster remove), then start it on an empty directory with --join. " +
 	"If a majority of the directories is lost, read \"A lost majority\" in the guide to repairs before you use runlog cluster recover")
 
-// greeter says who this node is, and checks who the others are.
-type greeter struct {
+// peerIdentity says who this node is, and checks who the others are.
+type peerIdentity struct {
 	nodeID, dirID string
 	instance      string
 	version       string
@@ -52,7 +52,7 @@ type greeter struct {
 		ClusterID() string
 		Roster() *event.Roster
 	}
-	refounding refounding
+	restoredCluster restoredCluster
 	// members returns the cluster's configuration after the node is open.
 	members func() (c raft.Configuration, opened bool)
 	dial    dialPeer
@@ -63,38 +63,38 @@ type greeter struct {
 }
 
 // greeting returns the first message of this node.
-func (g *greeter) greeting() Greeting {
+func (g *peerIdentity) greeting() Greeting {
 	return Greeting{
 		NodeID: g.nodeID, DirID: g.dirID, ClusterID: g.clusterID(), Instance: g.instance,
 		Level: g.level, Version: g.version, Applied: g.state.Applied(),
 	}
 }
 
-// admits returns why this node rejects the one that greeted it, or nil. Raft itself knows neither a cluster id nor
+// checkPeer returns why this node rejects the one that greeted it, or nil. Raft itself knows neither a cluster id nor
 // the identity of a disk.
-func (g *greeter) admits(theirs *Greeting) error {
-	if mine := g.clusterID(); mine != "" && theirs.ClusterID != "" && mine != theirs.ClusterID {
-		return fmt.Errorf("node %s is of cluster %s, node %s of cluster %s", g.nodeID, mine, theirs.NodeID, theirs.ClusterID)
+func (g *peerIdentity) checkPeer(remote *Greeting) error {
+	if local := g.clusterID(); local != "" && remote.ClusterID != "" && local != remote.ClusterID {
+		return fmt.Errorf("node %s is of cluster %s, node %s of cluster %s", g.nodeID, local, remote.NodeID, remote.ClusterID)
 	}
 	// The snapshot of a newer cluster must not reach an older version, which would show its step records.
-	if reached := g.state.Roster().Level; theirs.Level != 0 && theirs.Level < reached {
-		return fmt.Errorf("node %s supports level %d, but the cluster has reached level %d: upgrade the node first", theirs.NodeID, theirs.Level, reached)
+	if reached := g.state.Roster().Level; remote.Level != 0 && remote.Level < reached {
+		return fmt.Errorf("node %s supports level %d, but the cluster has reached level %d: upgrade the node first", remote.NodeID, remote.Level, reached)
 	}
-	g.noteLevel(theirs)
-	if g.refounds() {
+	g.recordLevel(remote)
+	if g.stateIsOfOldCluster() {
 		return nil // the state still has the members of another cluster
 	}
 	// A node that has applied more may have got another disk since then. The entry that says so may be one that this
 	// node still lacks and gets from that very node. A node that lost its history has applied nothing.
-	if m, ok := g.state.Roster().Member(theirs.NodeID); ok && m.DirID != theirs.DirID && theirs.Applied <= g.state.Applied() {
-		return fmt.Errorf("node %s: %w", theirs.NodeID, ErrStranger)
+	if m, ok := g.state.Roster().Member(remote.NodeID); ok && m.DirID != remote.DirID && remote.Applied <= g.state.Applied() {
+		return fmt.Errorf("node %s: %w", remote.NodeID, ErrStranger)
 	}
 	return nil
 }
 
-// noteLevel remembers the level of a node for [greeter.firstLevel].
-func (g *greeter) noteLevel(theirs *Greeting) {
-	if theirs.Level == 0 || g.state.ClusterID() != "" {
+// recordLevel remembers the level of a node for [peerIdentity.firstLevel].
+func (g *peerIdentity) recordLevel(remote *Greeting) {
+	if remote.Level == 0 || g.state.ClusterID() != "" {
 		return
 	}
 	g.mu.Lock()
@@ -102,64 +102,64 @@ func (g *greeter) noteLevel(theirs *Greeting) {
 	if g.levels == nil {
 		g.levels = make(map[string]event.Level)
 	}
-	g.levels[theirs.NodeID] = theirs.Level
+	g.levels[remote.NodeID] = remote.Level
 }
 
 // firstLevel returns the level of a cluster that this node creates: the highest one that it and the nodes that it has
 // met support. A node with an older version that starts later is rejected.
-func (g *greeter) firstLevel() event.Level {
+func (g *peerIdentity) firstLevel() event.Level {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	level := g.level
-	for _, theirs := range g.levels {
-		level = min(level, theirs)
+	for _, remote := range g.levels {
+		level = min(level, remote)
 	}
 	return level
 }
 
-// greetBack returns the answer to a greeting.
-func (g *greeter) greetBack(theirs *Greeting) Greeting {
-	mine := g.greeting()
-	if err := g.admits(theirs); err != nil {
-		mine.Refused, mine.Stranger = err.Error(), errors.Is(err, ErrStranger)
+// respondTo returns the answer to a greeting.
+func (g *peerIdentity) respondTo(remote *Greeting) Greeting {
+	local := g.greeting()
+	if err := g.checkPeer(remote); err != nil {
+		local.Refused, local.Stranger = err.Error(), errors.Is(err, ErrStranger)
 	}
 	if conf, opened := g.members(); opened {
-		mine.Opened = true
-		_, mine.Known = serverOf(conf, theirs.NodeID)
+		local.Opened = true
+		_, local.Known = serverOf(conf, remote.NodeID)
 	}
-	return mine
+	return local
 }
 
-// greeted checks the answer to this node's greeting. If this node knows nothing of the cluster yet and its id belongs
+// checkResponse checks the answer to this node's greeting. If this node knows nothing of the cluster yet and its id belongs
 // to another directory, it must stop. Otherwise the other node may only be behind.
-func (g *greeter) greeted(theirs *Greeting) error {
-	if theirs.Stranger {
-		err := fmt.Errorf("node %s rejects node %s: %w", theirs.NodeID, g.nodeID, ErrStranger)
+func (g *peerIdentity) checkResponse(remote *Greeting) error {
+	if remote.Stranger {
+		err := fmt.Errorf("node %s rejects node %s: %w", remote.NodeID, g.nodeID, ErrStranger)
 		if g.state.ClusterID() == "" {
 			g.failure.fatal(err)
 		}
 		return err
 	}
-	if theirs.Refused != "" {
-		return errors.New(theirs.Refused)
+	if remote.Refused != "" {
+		return errors.New(remote.Refused)
 	}
-	return g.admits(theirs)
+	return g.checkPeer(remote)
 }
 
-// checkAnswer checks the other end of a connection that this node has opened, for Raft or for the internal RPC.
-func (g *greeter) checkAnswer(addr raft.ServerAddress, c net.Conn, theirs *Greeting) error {
-	if err := checkCertificate(c, theirs); err != nil {
+// checkDialed checks the other end of a connection that this node has opened, for Raft or for the internal RPC.
+func (g *peerIdentity) checkDialed(addr raft.ServerAddress, c net.Conn, remote *Greeting) error {
+	if err := checkCertificate(c, remote); err != nil {
 		return err
 	}
-	if err := g.CheckCalled(addr, theirs.NodeID); err != nil {
+	if err := g.CheckCalled(addr, remote.NodeID); err != nil {
 		return err
 	}
-	return g.greeted(theirs)
+	return g.checkResponse(remote)
 }
 
 // CheckCalled returns an error if another node answers at the address of a member, as it does while a name is stale. Its
 // answers would count as those of the member. And the connection would outlast the stale name.
-func (g *greeter) CheckCalled(addr raft.ServerAddress, id string) error {
+func (g *peerIdentity) CheckCalled(addr raft.ServerAddress, id string) error {
 	conf, opened := g.members()
 	if !opened {
 		return errors.New("this node does not know its members yet")
@@ -173,17 +173,17 @@ func (g *greeter) CheckCalled(addr raft.ServerAddress, id string) error {
 }
 
 // Greet sends the greeting on a new connection of the internal RPC. It implements [peer.Greeter].
-func (g *greeter) Greet(addr raft.ServerAddress, c net.Conn, call peer.Call) (id string, err error) {
-	mine, theirs := g.greeting(), Greeting{}
-	if err := call("Hello", &mine, &theirs); err != nil {
+func (g *peerIdentity) Greet(addr raft.ServerAddress, c net.Conn, call peer.Call) (id string, err error) {
+	local, remote := g.greeting(), Greeting{}
+	if err := call("Hello", &local, &remote); err != nil {
 		return "", err
 	}
-	return theirs.NodeID, g.checkAnswer(addr, c, &theirs)
+	return remote.NodeID, g.checkDialed(addr, c, &remote)
 }
 
 // Hello answers a greeting.
 func (s *service) Hello(args *Greeting, reply *Greeting) error {
-	*reply = s.n.greeter.greetBack(args)
+	*reply = s.n.peerIdentity.respondTo(args)
 	return nil
 }
 
@@ -198,10 +198,10 @@ func serverOf(c raft.Configuration, id string) (raft.Server, bool) {
 
 // Meet returns a function that greets the node at addr and returns its answer. It needs no [Node]: a program can find out
 // which node listens there, and whether that node accepts the one that mine describes.
-func Meet(security Security) func(ctx context.Context, addr string, mine Greeting) (theirs Greeting, err error) {
+func Meet(security Security) func(ctx context.Context, addr string, local Greeting) (remote Greeting, err error) {
 	dial := transport.Dial(security)
-	return func(ctx context.Context, addr string, mine Greeting) (Greeting, error) {
-		return exchangeGreetings(ctx, dial, raft.ServerAddress(addr), mine)
+	return func(ctx context.Context, addr string, local Greeting) (Greeting, error) {
+		return exchangeGreetings(ctx, dial, raft.ServerAddress(addr), local)
 	}
 }
 
@@ -209,67 +209,67 @@ func Meet(security Security) func(ctx context.Context, addr string, mine Greetin
 type dialPeer = func(context.Context, raft.ServerAddress) (net.Conn, error)
 
 // exchangeGreetings uses a connection of its own, so that it also gets the answer of a node that rejects this one.
-func exchangeGreetings(ctx context.Context, dial dialPeer, addr raft.ServerAddress, mine Greeting) (theirs Greeting, err error) {
+func exchangeGreetings(ctx context.Context, dial dialPeer, addr raft.ServerAddress, local Greeting) (remote Greeting, err error) {
 	c := peer.NewClient(dial, func(peer.Call) error { return nil })
 	defer c.Close(ErrClosed)
-	err = c.Ask(ctx, addr, "Hello", &mine, &theirs)
-	return theirs, err
+	err = c.Ask(ctx, addr, "Hello", &local, &remote)
+	return remote, err
 }
 
-// meet returns the greeting of whichever node answers at addr. It does not judge that node.
-func (g *greeter) meet(ctx context.Context, addr raft.ServerAddress) (Greeting, error) {
+// identify returns the greeting of whichever node answers at addr. It does not judge that node.
+func (g *peerIdentity) identify(ctx context.Context, addr raft.ServerAddress) (Greeting, error) {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	return exchangeGreetings(ctx, g.dial, addr, g.greeting())
 }
 
-// refounding is what a node with a restored state knows before that state does. The state still has the cluster id
+// restoredCluster is what a node with a restored state knows before that state does. The state still has the cluster id
 // and the members of the backup's cluster, until the first log entry, a [event.Refound], is committed. With this old
 // data, the nodes of the new cluster would reject each other: at once if they have the ids of old nodes, or later,
 // when the other nodes have the new cluster id.
-type refounding struct {
+type restoredCluster struct {
 	index     uint64 // the index of the entry. 0: there is none
 	clusterID string
 }
 
-// readRefounding finds the entry. A restore writes it directly after the state, and a recovery at the end of the log.
-func readRefounding(log raft.LogStore, applied uint64) (refounding, error) {
+// readRestoredCluster finds the entry. A restore writes it directly after the state, and a recovery at the end of the log.
+func readRestoredCluster(log raft.LogStore, applied uint64) (restoredCluster, error) {
 	last, err := log.LastIndex()
 	if err != nil || last <= applied {
-		return refounding{}, err
+		return restoredCluster{}, err
 	}
-	if found, err := refoundingAt(log, last); err != nil || found.index != 0 {
+	if found, err := restoredClusterAt(log, last); err != nil || found.index != 0 {
 		return found, err
 	}
-	return refoundingAt(log, applied+1)
+	return restoredClusterAt(log, applied+1)
 }
 
-func refoundingAt(log raft.LogStore, index uint64) (refounding, error) {
+func restoredClusterAt(log raft.LogStore, index uint64) (restoredCluster, error) {
 	var l raft.Log
 	if err := log.GetLog(index, &l); errors.Is(err, raft.ErrLogNotFound) || err == nil && l.Type != raft.LogCommand {
-		return refounding{}, nil
+		return restoredCluster{}, nil
 	} else if err != nil {
-		return refounding{}, err
+		return restoredCluster{}, err
 	}
 	e, err := event.DecodeEntry(l.Data)
 	if err != nil {
-		return refounding{}, nil // the state machine handles it
+		return restoredCluster{}, nil // the state machine handles it
 	}
 	for _, c := range e.Commands {
 		if c, ok := c.(event.Refound); ok {
-			return refounding{l.Index, c.ClusterID}, nil
+			return restoredCluster{l.Index, c.ClusterID}, nil
 		}
 	}
-	return refounding{}, nil
+	return restoredCluster{}, nil
 }
 
 // clusterID returns the id of this node's cluster. Empty: it has none yet.
-func (g *greeter) clusterID() string {
-	if g.refounds() {
-		return g.refounding.clusterID
+func (g *peerIdentity) clusterID() string {
+	if g.stateIsOfOldCluster() {
+		return g.restoredCluster.clusterID
 	}
 	return g.state.ClusterID()
 }
 
-// refounds reports whether the state still belongs to the old cluster.
-func (g *greeter) refounds() bool { return g.state.Applied() < g.refounding.index }
+// stateIsOfOldCluster reports whether the state still belongs to the old cluster.
+func (g *peerIdentity) stateIsOfOldCluster() bool { return g.state.Applied() < g.restoredCluster.index }

@@ -29,12 +29,12 @@ func (s *service) LogEnd(_ *Empty, reply *LogEndReply) error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), n.cfg.HoldFor)
 	defer cancel()
-	ten := n.leadership.tenure.Load()
-	if _, err := n.verified.thorough.await(ctx); err != nil {
+	lt := n.leadership.leaderTerm.Load()
+	if _, err := n.quorumCheck.thorough.await(ctx); err != nil {
 		return err
 	}
 	reply.Index = n.raft.LastIndex()
-	if ten == nil || n.leadership.tenure.Load() != ten {
+	if lt == nil || n.leadership.leaderTerm.Load() != lt {
 		return errNotReady
 	}
 	return nil
@@ -52,7 +52,7 @@ func (s *service) OpenCopy(args *CopyArgs, reply *repair.Copy) (err error) {
 	if err := n.started(); err != nil {
 		return err
 	}
-	*reply, err = n.lender.Open(args.NodeID, func() (*raft.SnapshotMeta, io.ReadCloser, error) {
+	*reply, err = n.repairSource.Open(args.NodeID, func() (*raft.SnapshotMeta, io.ReadCloser, error) {
 		ctx, cancel := context.WithTimeout(context.Background(), n.cfg.HoldFor)
 		defer cancel()
 		return n.freshSnapshot(ctx, args.AtLeast)
@@ -90,7 +90,7 @@ type PieceArgs struct {
 
 // ReadCopy reads the next piece of an opened copy.
 func (s *service) ReadCopy(args *PieceArgs, reply *repair.Piece) (err error) {
-	*reply, err = s.n.lender.Read(args.ID, args.Offset)
+	*reply, err = s.n.repairSource.Read(args.ID, args.Offset)
 	return err
 }
 
@@ -111,29 +111,29 @@ func NewLenders(dir string, level event.Level, security Security) *Lenders {
 func newLenders(dir string, level event.Level, dial func(context.Context, raft.ServerAddress) (net.Conn, error)) *Lenders {
 	orDefault(&level, event.LevelCurrent)
 	l := &Lenders{dir: dir, level: level}
-	l.peers = peer.NewClient(dial, l.greet)
+	l.peers = peer.NewClient(dial, l.hello)
 	return l
 }
 
 // Close ends the connections.
 func (l *Lenders) Close() { l.peers.Close(ErrClosed) }
 
-// greet sends what the directory says about the node, which is not running.
-func (l *Lenders) greet(call peer.Call) error {
+// hello sends what the directory says about the node, which is not running.
+func (l *Lenders) hello(call peer.Call) error {
 	id, err := datadir.Read(l.dir)
 	if err != nil {
 		return err
 	}
-	mine := Greeting{NodeID: id.NodeID, DirID: id.DirID, ClusterID: datadir.ReadCluster(l.dir).ClusterID, Level: l.level}
-	var theirs Greeting
-	if err := call("Hello", &mine, &theirs); err != nil {
+	local := Greeting{NodeID: id.NodeID, DirID: id.DirID, ClusterID: datadir.ReadCluster(l.dir).ClusterID, Level: l.level}
+	var remote Greeting
+	if err := call("Hello", &local, &remote); err != nil {
 		return err
 	}
-	if theirs.Stranger {
+	if remote.Stranger {
 		return repair.Final(ErrStranger)
 	}
-	if theirs.Refused != "" {
-		return errors.New(theirs.Refused)
+	if remote.Refused != "" {
+		return errors.New(remote.Refused)
 	}
 	return nil
 }

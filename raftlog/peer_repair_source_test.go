@@ -90,7 +90,7 @@ func pauseLeader(t *testing.T, ask func(*service) (uint64, error)) {
 			t.Fatal(err)
 		}
 		c.proposeBig(t, next, 1, 2)
-		if c.nodes[old].leadership.tenure.Load() == nil {
+		if c.nodes[old].leadership.leaderTerm.Load() == nil {
 			t.Fatal("the old leader has noticed; it was to be paused")
 		}
 		answered := make(chan error)

@@ -33,12 +33,12 @@ type connection struct {
 // on is a [peer.Receiver].
 func (s *service) on(ctx context.Context) any { return &connection{s, ctx} }
 
-// tenure returns the node's tenure. It is also nil while the node starts.
-func (s *service) tenure() *tenure {
+// leaderTerm returns the node's tenure. It is also nil while the node starts.
+func (s *service) leaderTerm() *leaderTerm {
 	if s.n.started() != nil {
 		return nil
 	}
-	return s.n.leadership.tenure.Load()
+	return s.n.leadership.leaderTerm.Load()
 }
 
 // Empty is an argument or reply without content. gob rejects a struct without fields.
@@ -46,7 +46,7 @@ type Empty struct{ Unused bool }
 
 // Forward commits the group of another node.
 func (s *service) Forward(args *ForwardArgs, reply *ForwardReply) (err error) {
-	if s.tenure() == nil {
+	if s.leaderTerm() == nil {
 		return nil
 	}
 	reply.Answers, err = s.n.committer.accept(args.Commands)
@@ -82,10 +82,10 @@ func (s *service) Reach(leader *failover.Leader, reply *failover.Reach) error {
 
 // Transfer gives leadership to another node if this node is the leader.
 func (s *service) Transfer(_ *Empty, _ *Empty) error {
-	if s.tenure() == nil {
+	if s.leaderTerm() == nil {
 		return errors.New("not the leader")
 	}
-	return s.n.handover.transfer(context.Background())
+	return s.n.leaderTransfer.transfer(context.Background())
 }
 
 // Question is a message for [Config.Answer], or its answer. This package does not know the content.
@@ -107,25 +107,25 @@ func (n *Node) Peers() (map[string]string, error) {
 }
 
 // Ask returns what [Config.Answer] says on the node with the Raft address addr. That node need not be a member.
-func (n *Node) Ask(ctx context.Context, addr string, question []byte) ([]byte, error) {
+func (n *Node) Ask(ctx context.Context, addr string, request []byte) ([]byte, error) {
 	var reply Question
-	err := n.questions.Ask(ctx, raft.ServerAddress(addr), "Answer", &Question{Body: question}, &reply)
+	err := n.requests.Ask(ctx, raft.ServerAddress(addr), "Answer", &Question{Body: request}, &reply)
 	return reply.Body, err
 }
 
 // AskLeader returns what [Config.Answer] says on the leader, which can be this node. After an error it asks again, until
 // ctx ends or up to Config.HoldFor, and then returns [ErrUnavailable].
-func (n *Node) AskLeader(ctx context.Context, question []byte) ([]byte, error) {
+func (n *Node) AskLeader(ctx context.Context, request []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.HoldFor)
 	defer cancel()
 	for {
 		changed := n.leadership.changed.C()
-		args, reply := &Question{Body: question, ForLeader: true}, Question{}
+		args, reply := &Question{Body: request, ForLeader: true}, Question{}
 		var err error
-		if leader, ok := n.leadership.other(); ok {
-			err = n.questions.Ask(ctx, leader, "Answer", args, &reply)
+		if leader, ok := n.leadership.remoteLeader(); ok {
+			err = n.requests.Ask(ctx, leader, "Answer", args, &reply)
 		} else {
-			reply.Body, err = n.answer(ctx, args)
+			reply.Body, err = n.handleRequest(ctx, args)
 		}
 		if err == nil {
 			return reply.Body, nil
@@ -143,13 +143,13 @@ func (s *service) Answer(args *Question, reply *Question) (err error) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), s.n.cfg.HoldFor)
 	defer cancel()
-	reply.Body, err = s.n.answer(ctx, args)
+	reply.Body, err = s.n.handleRequest(ctx, args)
 	return err
 }
 
-func (n *Node) answer(ctx context.Context, q *Question) ([]byte, error) {
+func (n *Node) handleRequest(ctx context.Context, q *Question) ([]byte, error) {
 	switch {
-	case q.ForLeader && n.leadership.tenure.Load() == nil:
+	case q.ForLeader && n.leadership.leaderTerm.Load() == nil:
 		return nil, errNotReady
 	case n.cfg.Answer == nil:
 		return nil, errors.New("this node serves no such requests")
@@ -189,7 +189,7 @@ func (n *Node) ShareTraced(t Traced) {
 		}
 		calls++
 		go func() {
-			_ = n.questions.Call(ctx, s.Address, "Traced", &t, &Empty{}) // a lost span does no harm
+			_ = n.requests.Call(ctx, s.Address, "Traced", &t, &Empty{}) // a lost span does no harm
 			done <- struct{}{}
 		}()
 	}

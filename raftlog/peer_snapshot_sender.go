@@ -17,8 +17,8 @@ import (
 // dials, and tries again every ten seconds while the member is down.
 type snapshotSender struct {
 	transport.Full
-	questions *peer.Client
-	exports   *atomic.Int32 // how many are running
+	requests *peer.Client
+	exports  *atomic.Int32 // how many are running
 }
 
 // probeBytes is more than a jumbo frame. So a member that loses large packets does not answer the probe.
@@ -46,9 +46,9 @@ func (s snapshotSender) InstallSnapshot(id raft.ServerID, target raft.ServerAddr
 func (s snapshotSender) probe(target raft.ServerAddress) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 3*statusTimeout)
 	defer cancel()
-	question := struct {
+	request := struct {
 		Unused  bool // gob needs one field that Empty has, too
 		Padding []byte
 	}{Padding: make([]byte, probeBytes)}
-	return s.questions.Ask(ctx, target, "Status", &question, new(Status))
+	return s.requests.Ask(ctx, target, "Status", &request, new(Status))
 }

@@ -11,7 +11,7 @@ type fixedPermit struct{ err error }
 func (p fixedPermit) MayWrite(context.Context) error { return p.err }
 
 // A proposal that has waited is sent only if it has no permit, or if its permit allows the write.
-func TestPermitRejectsInDoubt(t *testing.T) {
+func TestPermitRejectsAfterUnknownOutcome(t *testing.T) {
 	t.Parallel()
 	revoked := errors.New("revoked")
 	with := func(v any) context.Context { return context.WithValue(t.Context(), Resent{}, v) }
@@ -27,11 +27,11 @@ func TestPermitRejectsInDoubt(t *testing.T) {
 		"nil function": {with((func(context.Context) error)(nil)), errBadPermit},
 		"wrong type":   {with(func() error { return revoked }), errBadPermit},
 	} {
-		p := proposal{held: true}
+		p := proposal{waited: true}
 		if err := p.mayResend(c.ctx); !errors.Is(err, c.want) {
 			t.Errorf("%s: got %v, want %v", name, err, c.want)
 		}
-		p.doubt = errNoAnswer // an earlier attempt may have been written
+		p.unknownOutcome = errNoResponse // an earlier attempt may have been written
 		if err := p.mayResend(c.ctx); !errors.Is(err, c.want) || errors.Is(err, ErrOutcomeUnknown) != (c.want != nil) {
 			t.Errorf("%s after an attempt without an answer: got %v", name, err)
 		}

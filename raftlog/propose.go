@@ -43,7 +43,7 @@ func (c *committer) propose(ctx context.Context, cmd event.Command) (event.Resul
 	r, err := p.run(ctx)
 	c.metrics.outcome(outcomeName(r, err))
 	if errors.Is(err, ErrOutcomeUnknown) && !errors.Is(err, context.Canceled) { // a client that left gets no answer
-		c.doubts.note(err)
+		c.unknownOutcomeLog.record(err)
 	}
 	return r, err
 }
@@ -59,7 +59,7 @@ func (c *committer) admit(cmd event.Command) (encoded []byte, size int, err erro
 	encoded = event.AppendCommand(make([]byte, 0, 512), cmd)
 	size = event.Size(encoded)
 	if err = c.admission.enter(1, size); err != nil {
-		c.lessor.turnedAway(encoded)
+		c.lessor.renewRejected(encoded)
 	}
 	return encoded, size, err
 }
@@ -71,20 +71,20 @@ func (c *committer) admitAppends(appends ...*event.Append) (size int, err error)
 	}
 	if err = c.admission.enter(len(appends), size); err != nil {
 		for _, a := range appends { // the lessor needs no events
-			c.lessor.turnedAway(event.AppendCommand(nil, &event.Append{Batch: event.Batch{Run: a.Run, Epoch: a.Epoch}}))
+			c.lessor.renewRejected(event.AppendCommand(nil, &event.Append{Batch: event.Batch{Run: a.Run, Epoch: a.Epoch}}))
 		}
 	}
 	return size, err
 }
 
-// startDeadline returns a timer that ends after holdFor. Timers are used again: a new one for each proposal would cost about
+// startDeadline returns a timer that ends after leaderWait. Timers are used again: a new one for each proposal would cost about
 // 1 % of the leader's processor time.
 func (c *committer) startDeadline() *time.Timer {
 	t, ok := c.deadlines.Get().(*time.Timer)
 	if !ok {
-		return time.NewTimer(c.holdFor)
+		return time.NewTimer(c.leaderWait)
 	}
-	t.Reset(c.holdFor)
+	t.Reset(c.leaderWait)
 	return t
 }
 
@@ -151,15 +151,15 @@ type proposal struct {
 	cmd       event.Command
 	encoded   []byte
 	deadline  *time.Timer
-	// doubt says why an earlier attempt may have been written, or may still be written. nil: none was.
-	doubt error
-	held  bool // it was counted as held
+	// unknownOutcome says why an earlier attempt may have been written, or may still be written. nil: none was.
+	unknownOutcome error
+	waited         bool // it was counted as held
 }
 
 func (p *proposal) run(ctx context.Context) (event.Result, error) {
 	for {
 		changed := p.committer.leadership.changed.C()
-		if !p.committer.leadership.routed() {
+		if !p.committer.leadership.hasLeader() {
 			if err := p.wait(ctx, changed); err != nil {
 				return event.Result{}, err
 			}
@@ -168,18 +168,18 @@ func (p *proposal) run(ctx context.Context) (event.Result, error) {
 		if err := p.mayResend(ctx); err != nil {
 			return event.Result{}, err
 		}
-		places, err := p.committer.queue.add(make([]place, 0, 1), false, p.encoded)
+		queued, err := p.committer.queue.add(make([]queuedCommand, 0, 1), false, p.encoded)
 		if err != nil {
 			return event.Result{}, p.giveUp(err)
 		}
 		select {
-		case <-places[0].group.done:
+		case <-queued[0].group.done:
 		case <-ctx.Done():
-			return event.Result{}, p.leave(places[0], context.Cause(ctx))
+			return event.Result{}, p.leave(queued[0], context.Cause(ctx))
 		case <-p.deadline.C:
-			return event.Result{}, p.leave(places[0], nil)
+			return event.Result{}, p.leave(queued[0], nil)
 		}
-		if r, over, err := p.judge(ctx, places[0].outcome()); over {
+		if r, final, err := p.evaluate(ctx, queued[0].outcome()); final {
 			return r, err
 		}
 		if err := p.wait(ctx, changed); err != nil {
@@ -190,28 +190,28 @@ func (p *proposal) run(ctx context.Context) (event.Result, error) {
 
 // mayResend asks whether a proposal that has waited is still wanted.
 func (p *proposal) mayResend(ctx context.Context) error {
-	if !p.held {
+	if !p.waited {
 		return nil
 	}
 	err := checkPermit(ctx)
-	if err != nil && p.doubt != nil {
+	if err != nil && p.unknownOutcome != nil {
 		return p.giveUp(err)
 	}
 	return err
 }
 
-// judge decides what the outcome of one attempt means for the proposal. If over is false, the command must be sent again.
-func (p *proposal) judge(ctx context.Context, o outcome) (r event.Result, over bool, err error) {
+// evaluate decides what the outcome of one attempt means for the proposal. If over is false, the command must be sent again.
+func (p *proposal) evaluate(ctx context.Context, o outcome) (r event.Result, final bool, err error) {
 	switch {
-	case o.err == nil && p.doubt != nil:
-		r, err = p.settle(ctx, o.result)
+	case o.err == nil && p.unknownOutcome != nil:
+		r, err = p.resolveRetry(ctx, o.result)
 		return r, true, err
 	case o.err == nil:
 		return o.result, true, nil
-	case refusedForNow(o.err) && p.doubt == nil:
+	case rejectedForNow(o.err) && p.unknownOutcome == nil:
 		return event.Result{}, true, o.err
 	case errors.Is(o.err, ErrOutcomeUnknown):
-		p.doubt = o.err
+		p.unknownOutcome = o.err
 		if !event.Repeatable(p.cmd) {
 			return event.Result{}, true, o.err
 		}
@@ -219,16 +219,16 @@ func (p *proposal) judge(ctx context.Context, o outcome) (r event.Result, over b
 	return event.Result{}, false, nil
 }
 
-// refusedForNow reports whether the leader rejected a command only temporarily.
-func refusedForNow(err error) bool {
+// rejectedForNow reports whether the leader rejected a command only temporarily.
+func rejectedForNow(err error) bool {
 	return errors.Is(err, ErrOverloaded) || errors.Is(err, ErrNoSpace) || errors.Is(err, ErrUpgrading) || errors.As(err, new(*RivalError))
 }
 
 // wait waits for a change of leadership, but only for a short time, because a node learns late that another one is
 // ready.
 func (p *proposal) wait(ctx context.Context, changed <-chan struct{}) error {
-	if !p.held {
-		p.held = true
+	if !p.waited {
+		p.waited = true
 		p.committer.metrics.held.Inc()
 	}
 	retry := time.NewTimer(retryEvery)
@@ -248,16 +248,16 @@ func (p *proposal) wait(ctx context.Context, changed <-chan struct{}) error {
 }
 
 // leave stops waiting for a place.
-func (p *proposal) leave(t place, cause error) error {
-	if !p.committer.queue.withdraw(t) && p.doubt == nil {
-		p.doubt = errNoAnswer
+func (p *proposal) leave(t queuedCommand, cause error) error {
+	if !p.committer.queue.withdraw(t) && p.unknownOutcome == nil {
+		p.unknownOutcome = errNoResponse
 	}
 	return p.giveUp(cause)
 }
 
 // giveUp returns what is known if no answer came. cause may be nil.
 func (p *proposal) giveUp(cause error) error {
-	err := p.doubt
+	err := p.unknownOutcome
 	if err == nil {
 		err = ErrUnavailable
 	}

@@ -22,19 +22,19 @@ type Answer struct {
 // answer is called until each append has its answer, also from several goroutines at a time. Then AppendAll returns. It
 // keeps nothing of appends after that, and must not be given more than fit into one entry ([event.MaxEntryCommands],
 // [event.MaxEntryBytes], [event.MaxEntryCost]), unless it is a single one.
-func (n *Node) AppendAll(ctx context.Context, appends []*event.Append, answer func([]Answer)) {
-	n.committer.appendAll(ctx, appends, answer)
+func (n *Node) AppendAll(ctx context.Context, appends []*event.Append, deliver func([]Answer)) {
+	n.committer.appendAll(ctx, appends, deliver)
 }
 
 // appendAll implements [Node.AppendAll]. All appends are sent together. Those that must be repeated are then held one by
 // one, as if each had been proposed alone.
-func (c *committer) appendAll(ctx context.Context, appends []*event.Append, answer func([]Answer)) {
+func (c *committer) appendAll(ctx context.Context, appends []*event.Append, deliver func([]Answer)) {
 	if _, err := c.admitAppends(appends...); err != nil {
-		answers := make([]Answer, len(appends))
-		for i := range answers {
-			answers[i] = c.answered(i, event.Result{}, err)
+		results := make([]Answer, len(appends))
+		for i := range results {
+			results[i] = c.countResult(i, event.Result{}, err)
 		}
-		answer(answers)
+		deliver(results)
 		return
 	}
 	encoded := c.encoder.encodeAll(appends, c.level())
@@ -45,43 +45,43 @@ func (c *committer) appendAll(ctx context.Context, appends []*event.Append, answ
 		c.metrics.pending.Sub(float64(appends))
 	}
 
-	until := time.Now().Add(c.holdFor)
+	until := time.Now().Add(c.leaderWait)
 	outcomes := c.sendAll(ctx, encoded)
-	answers, answeredBytes := make([]Answer, 0, len(encoded)), 0
+	results, finishedBytes := make([]Answer, 0, len(encoded)), 0
 	var again []int
 	for i, o := range outcomes {
-		if o.err == nil || refusedForNow(o.err) {
-			answers = append(answers, c.answered(i, o.result, o.err))
-			answeredBytes += appendSize(appends[i])
+		if o.err == nil || rejectedForNow(o.err) {
+			results = append(results, c.countResult(i, o.result, o.err))
+			finishedBytes += appendSize(appends[i])
 		} else {
 			again = append(again, i)
 		}
 	}
-	if len(answers) > 0 {
-		finished(len(answers), answeredBytes)
-		answer(answers)
+	if len(results) > 0 {
+		finished(len(results), finishedBytes)
+		deliver(results)
 	}
 	if len(again) == 0 {
 		return
 	}
-	var held sync.WaitGroup
+	var retries sync.WaitGroup
 	for _, run := range byRun(appends, again) {
-		held.Go(func() {
+		retries.Go(func() {
 			for _, i := range run {
 				r, err := c.resume(ctx, appends[i], encoded[i], outcomes[i], until)
 				finished(1, appendSize(appends[i]))
-				answer([]Answer{c.answered(i, r, err)})
+				deliver([]Answer{c.countResult(i, r, err)})
 			}
 		})
 	}
-	held.Wait()
+	retries.Wait()
 }
 
-// answered counts the result of a proposal.
-func (c *committer) answered(i int, r event.Result, err error) Answer {
+// countResult counts the result of a proposal.
+func (c *committer) countResult(i int, r event.Result, err error) Answer {
 	c.metrics.outcome(outcomeName(r, err))
 	if errors.Is(err, ErrOutcomeUnknown) && !errors.Is(err, context.Canceled) { // a client that left gets no answer
-		c.doubts.note(err)
+		c.unknownOutcomeLog.record(err)
 	}
 	return Answer{i, r, err}
 }
@@ -95,27 +95,27 @@ func (c *committer) sendAll(ctx context.Context, encoded [][]byte) []outcome {
 		}
 		return outcomes
 	}
-	if !c.leadership.routed() {
+	if !c.leadership.hasLeader() {
 		return fail(errNotAppended)
 	}
-	places, err := c.queue.add(make([]place, 0, len(encoded)), false, encoded...)
+	queued, err := c.queue.add(make([]queuedCommand, 0, len(encoded)), false, encoded...)
 	if err != nil {
 		return fail(errNotAppended)
 	}
-	deadline := time.NewTimer(c.holdFor)
+	deadline := time.NewTimer(c.leaderWait)
 	defer deadline.Stop()
-	for i, t := range places {
+	for i, qc := range queued {
 		select {
-		case <-t.group.done:
-			outcomes[i] = t.outcome()
+		case <-qc.group.done:
+			outcomes[i] = qc.outcome()
 			continue
 		case <-ctx.Done():
 		case <-deadline.C:
 			deadline.Reset(0) // for the next ones
 		}
 		outcomes[i].err = errNotAppended
-		if !c.queue.withdraw(t) {
-			outcomes[i].err = errNoAnswer
+		if !c.queue.withdraw(qc) {
+			outcomes[i].err = errNoResponse
 		}
 	}
 	return outcomes
@@ -135,7 +135,7 @@ func (c *committer) resume(ctx context.Context, cmd event.Command, encoded []byt
 	p := proposal{committer: c, cmd: cmd, encoded: encoded, deadline: time.NewTimer(time.Until(until))}
 	defer p.deadline.Stop()
 	changed := c.leadership.changed.C()
-	if r, over, err := p.judge(ctx, o); over {
+	if r, final, err := p.evaluate(ctx, o); final {
 		return r, err
 	}
 	if err := p.wait(ctx, changed); err != nil {

@@ -90,7 +90,7 @@ func TestAppendAllIsHeldThroughAnElection(t *testing.T) {
 
 // While an answer waits for a slow client, its appends do not count as pending. Otherwise a few such clients would stop
 // all writes of the node.
-func TestAppendAllAnswersWithoutAdmission(t *testing.T) {
+func TestAppendAllDeliversResultsWithoutAdmission(t *testing.T) {
 	t.Parallel()
 	inBubble(t, func(_ string, c *Config) { c.MaxPending = 3 }, func(t *testing.T, c *cluster) {
 		node := c.nodes[c.leader()]
@@ -114,13 +114,13 @@ func TestAppendAllAnswersWithoutAdmission(t *testing.T) {
 
 // If the leader is lost after it has committed, numbered appends are repeated and found to be written. For others the
 // outcome is unknown. In both cases nothing is written twice.
-func TestAppendAllWithoutAnswer(t *testing.T) {
+func TestAppendAllWithoutResponse(t *testing.T) {
 	t.Parallel()
 	for _, produced := range []bool{true, false} {
 		t.Run(fmt.Sprint("produced=", produced), func(t *testing.T) {
 			inBubble(t, nil, func(t *testing.T, c *cluster) {
 				old, node := c.leader(), c.nodes[c.follower()].Node
-				release := stopAnswers(c, `{"n":0}`)
+				release := stopResponses(c, `{"n":0}`)
 				defer release()
 				time.AfterFunc(4*time.Second, func() {
 					release()
@@ -154,12 +154,12 @@ func TestQueueKeepsCommandsTogether(t *testing.T) {
 		for i := range commands {
 			commands[i] = command
 		}
-		places, err := q.add(nil, false, commands...)
+		queued, err := q.add(nil, false, commands...)
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, place := range places {
-			if place.group != places[0].group && n <= event.MaxEntryCost/event.Cost(command) {
+		for _, queuedCommand := range queued {
+			if queuedCommand.group != queued[0].group && n <= event.MaxEntryCost/event.Cost(command) {
 				t.Fatalf("%d commands were divided", n)
 			}
 		}

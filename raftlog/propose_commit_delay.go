@@ -5,13 +5,13 @@ import (
 	"time"
 )
 
-// gathering lets the leader's next group wait for the writers of the last one.
+// commitDelay lets the leader's next group wait for the writers of the last one.
 //
 // A busy writer sends its next command as soon as it has an answer. But the next group leaves at the moment of this answer.
 // So the writers form two halves that take turns, and each command waits for two commits. If the writers come back
 // in less time than a commit takes, it is faster to wait for them. If they do not, the leader stops waiting, and tries
 // again much later.
-type gathering struct {
+type commitDelay struct {
 	expected atomic.Pointer[expectation] // nil: the next group does not wait
 
 	// Only wait uses these.
@@ -26,22 +26,22 @@ type expectation struct {
 }
 
 const (
-	// maxGather limits a wait, also after a very slow commit.
-	maxGather = 5 * time.Millisecond
+	// maxCommitDelay limits a wait, also after a very slow commit.
+	maxCommitDelay = 5 * time.Millisecond
 	// A successful wait adds 1 to the credit. A wait that reaches its time limit subtracts missCost.
-	// If the credit falls below 0, the next gatherPause groups do not wait.
-	missCost    = 4
-	maxCredit   = 8 * missCost
-	gatherPause = 128
+	// If the credit falls below 0, the next undelayedGroups groups do not wait.
+	missCost        = 4
+	maxCredit       = 8 * missCost
+	undelayedGroups = 128
 )
 
 // expect is called before a group gets its answers. The group has this many commands, and its commit took this long.
-func (g *gathering) expect(q *queue, commands int, took time.Duration) {
-	g.expected.Store(&expectation{q.count() + uint64(commands), time.Now().Add(min(took, maxGather))})
+func (g *commitDelay) expect(q *queue, commands int, took time.Duration) {
+	g.expected.Store(&expectation{q.count() + uint64(commands), time.Now().Add(min(took, maxCommitDelay))})
 }
 
 // wait returns when the next group should leave.
-func (g *gathering) wait(q *queue) {
+func (g *commitDelay) wait(q *queue) {
 	e := g.expected.Swap(nil)
 	if e == nil {
 		return
@@ -67,6 +67,6 @@ func (g *gathering) wait(q *queue) {
 	if time.Now().Before(e.until) { // a timer can be a millisecond late, so the clock decides
 		g.credit = min(g.credit+1, maxCredit)
 	} else if g.credit -= missCost; g.credit < 0 {
-		g.credit, g.pause = 0, gatherPause
+		g.credit, g.pause = 0, undelayedGroups
 	}
 }

@@ -33,12 +33,12 @@ func TestBusyWritersShareAnEntry(t *testing.T) {
 	}, func(t *testing.T, c *cluster) {
 		leader := c.nodes[c.leader()]
 		time.Sleep(5 * time.Second) // a new cluster writes some entries of its own
-		const writers, rounds = 8, 4 * gatherPause
+		const writers, sharedRounds = 8, 4 * undelayedGroups
 		first := leader.raft.LastIndex()
 		var writing sync.WaitGroup
 		for i := range writers {
 			writing.Go(func() {
-				for range rounds {
+				for range sharedRounds {
 					time.Sleep(time.Duration(i+1) * syncTime / (2 * writers))
 					if _, err := leader.Propose(t.Context(), appendOf("r", `1`)); err != nil {
 						t.Error(err)
@@ -48,8 +48,8 @@ func TestBusyWritersShareAnEntry(t *testing.T) {
 		}
 		writing.Wait()
 		// Without waiting, each round takes two entries. The leader may have been in a pause at the beginning.
-		if entries := leader.raft.LastIndex() - first; entries > rounds+gatherPause {
-			t.Errorf("%d entries for %d rounds", entries, rounds)
+		if entries := leader.raft.LastIndex() - first; entries > sharedRounds+undelayedGroups {
+			t.Errorf("%d entries for %d rounds", entries, sharedRounds)
 		}
 	})
 }
@@ -64,22 +64,22 @@ func waitingGroups(t *testing.T, groups int, write func(add func() (*group, erro
 		defer c.queue.close()
 		writing.Go(func() {
 			write(func() (*group, error) {
-				places, err := c.queue.add(nil, false, command)
+				queued, err := c.queue.add(nil, false, command)
 				if err != nil {
 					return nil, err
 				}
-				return places[0].group, nil
+				return queued[0].group, nil
 			})
 		})
 		for groups > 0 {
 			<-c.queue.ready
 			began := time.Now()
-			if c.gathering.wait(c.queue); time.Since(began) > 0 {
+			if c.commitDelay.wait(c.queue); time.Since(began) > 0 {
 				waited++
 			}
 			if g := c.queue.take(); g != nil {
 				time.Sleep(syncTime)
-				c.gathering.expect(c.queue, len(g.commands), syncTime)
+				c.commitDelay.expect(c.queue, len(g.commands), syncTime)
 				close(g.done)
 				groups--
 			}

@@ -86,7 +86,7 @@ func TestLimitsCountDecompressedBytes(t *testing.T) {
 		await.Pass(5 * time.Second) // a new cluster raises its level
 		a, leader := appendOf("r", spaces(event.MaxEntryBytes*2/3)), c.nodes[c.leader()].committer
 		command := leader.encoder.encode(a, event.LevelCurrent)
-		if places, _ := newQueue().add(nil, false, command, command); places[0].group == places[1].group {
+		if queued, _ := newQueue().add(nil, false, command, command); queued[0].group == queued[1].group {
 			t.Error("one entry has both appends")
 		}
 		leader.admission.bytes.Add(leader.admission.maxBytes - 100_000)
@@ -102,9 +102,9 @@ func TestLimitsCountDecompressedBytes(t *testing.T) {
 // A follower can apply a new level before its leader does.
 func TestLeaderAcceptsWhatAFollowerHasCompressed(t *testing.T) {
 	t.Parallel()
-	behind := &committer{state: new(fakeState), noSpace: new(atomic.Bool), rivalry: new(rivalry)}
+	behind := &committer{state: new(fakeState), noSpace: new(atomic.Bool), splitBrain: new(splitBrain)}
 	command := newEncoder().encode(appendOf("r", spaces(minCompressedBytes)), event.LevelCurrent)
-	_, refused := behind.admissible(&group{commands: [][]byte{command, command}, foreign: []bool{true, false}})
+	_, refused := behind.admissible(&group{commands: [][]byte{command, command}, fromPeer: []bool{true, false}})
 	if refused[0] != nil || !errors.Is(refused[1], ErrUpgrading) {
 		t.Errorf("refused: %v", refused)
 	}

@@ -16,31 +16,31 @@ import (
 // ForwardArgs contains a group of commands for the leader, encoded by event.AppendCommand.
 type ForwardArgs struct{ Commands [][]byte }
 
-// ForwardReply contains an answer for each command: a fate and, for fateDone, the result as event.AppendResult
+// ForwardReply contains an answer for each command: a fate and, for outcomeDone, the result as event.AppendResult
 // encodes it. If there are no answers, the node is not the leader.
 type ForwardReply struct{ Answers [][]byte }
 
 // The fates of a forwarded command. Nodes of different versions exchange them, so they must stay stable. After
-// fateUnknown, newer versions also send the reason.
+// outcomeUnknown, newer versions also send the reason.
 const (
-	fateDone        byte = 0
-	fateNotAppended byte = 1
-	fateUnknown     byte = 2
-	fateOverloaded  byte = 3
-	fateUpgrading   byte = 4
-	fateNoSpace     byte = 5
+	outcomeDone        byte = 0
+	outcomeNotAppended byte = 1
+	outcomeUnknown     byte = 2
+	outcomeOverloaded  byte = 3
+	outcomeUpgrading   byte = 4
+	outcomeNoSpace     byte = 5
 )
 
 // forward sends a group to the leader and takes its answers.
 func (c *committer) forward(g *group) {
-	leader, ok := c.leadership.other()
+	leader, ok := c.leadership.remoteLeader()
 	if !ok {
 		g.fail(errNotAppended)
 		return
 	}
 	g.outcomes = make([]outcome, len(g.commands))
 	defer close(g.done)
-	commands, at := g.own(c.level())
+	commands, at := g.localCommands(c.level())
 	if len(commands) == 0 {
 		return
 	}
@@ -54,20 +54,20 @@ func (c *committer) forward(g *group) {
 	}
 	for k, i := range at {
 		if k < len(reply.Answers) {
-			g.outcomes[i] = decodeAnswer(reply.Answers[k])
+			g.outcomes[i] = decodeOutcome(reply.Answers[k])
 		} else {
 			g.outcomes[i].err = errNotAppended
 		}
 	}
 }
 
-// own returns the commands that were proposed on this node, and their positions. Commands from other nodes and
+// localCommands returns the commands that were proposed on this node, and their positions. Commands from other nodes and
 // withdrawn ones are answered here. So are commands above the level: an older leader would accept a kind that it does
 // not know, and every node of that version would stop at the entry.
-func (g *group) own(level event.Level) (commands [][]byte, at []int) {
+func (g *group) localCommands(level event.Level) (commands [][]byte, at []int) {
 	for i, c := range g.commands {
 		switch {
-		case g.foreign[i] || c == nil:
+		case g.fromPeer[i] || c == nil:
 			g.outcomes[i].err = errNotAppended
 		case exceeds(c, level):
 			g.outcomes[i].err = ErrUpgrading
@@ -79,8 +79,8 @@ func (g *group) own(level event.Level) (commands [][]byte, at []int) {
 }
 
 func forwardError(err error) error {
-	var answered rpc.ServerError
-	if errors.Is(err, peer.ErrNotSent) || errors.As(err, &answered) {
+	var serverErr rpc.ServerError
+	if errors.Is(err, peer.ErrNotSent) || errors.As(err, &serverErr) {
 		return fmt.Errorf("%w: %w", errNotAppended, err)
 	}
 	return fmt.Errorf("%w: %w", ErrOutcomeUnknown, err)
@@ -89,7 +89,7 @@ func forwardError(err error) error {
 // callLeader calls the leader. It stops waiting after HoldFor, or an election timeout after another node became the
 // leader. Then the connection is closed, and the caller must not read reply, because it may still change.
 func (c *committer) callLeader(leader raft.ServerAddress, method string, args, reply any) error {
-	ctx, cancel := context.WithTimeout(context.Background(), c.holdFor)
+	ctx, cancel := context.WithTimeout(context.Background(), c.leaderWait)
 	defer cancel()
 	result := make(chan error, 1)
 	go func() { result <- c.proposals.Call(ctx, leader, method, args, reply) }()
@@ -131,65 +131,65 @@ func (c *committer) accept(commands [][]byte) ([][]byte, error) {
 	for _, command := range commands {
 		bytes += event.Size(command)
 	}
-	answers := make([][]byte, len(commands))
+	outcomes := make([][]byte, len(commands))
 	if err := c.admission.enter(len(commands), bytes); err != nil {
-		c.lessor.turnedAway(commands...)
-		for i := range answers {
-			answers[i] = encodeAnswer(outcome{err: err})
+		c.lessor.renewRejected(commands...)
+		for i := range outcomes {
+			outcomes[i] = encodeOutcome(outcome{err: err})
 		}
-		return answers, nil
+		return outcomes, nil
 	}
 	defer c.admission.leave(len(commands), bytes)
-	places, err := c.queue.add(make([]place, 0, len(commands)), true, commands...)
+	queued, err := c.queue.add(make([]queuedCommand, 0, len(commands)), true, commands...)
 	if err != nil {
-		return answers, err
+		return outcomes, err
 	}
-	for i, t := range places {
+	for i, qc := range queued {
 		select {
-		case <-t.group.done:
-			answers[i] = encodeAnswer(t.outcome())
+		case <-qc.group.done:
+			outcomes[i] = encodeOutcome(qc.outcome())
 		case <-c.abort:
-			answers[i] = encodeAnswer(outcome{err: ErrOutcomeUnknown})
+			outcomes[i] = encodeOutcome(outcome{err: ErrOutcomeUnknown})
 		}
 	}
-	return answers, nil
+	return outcomes, nil
 }
 
-func decodeAnswer(b []byte) outcome {
+func decodeOutcome(b []byte) outcome {
 	if len(b) == 0 {
 		return outcome{err: fmt.Errorf("%w: empty response", ErrOutcomeUnknown)}
 	}
 	switch b[0] {
-	case fateDone:
+	case outcomeDone:
 		r, err := event.DecodeResult(b[1:])
 		if err != nil {
 			return outcome{err: fmt.Errorf("%w: %w", ErrOutcomeUnknown, err)}
 		}
 		return outcome{result: r}
-	case fateNotAppended:
+	case outcomeNotAppended:
 		return outcome{err: errNotAppended}
-	case fateOverloaded:
+	case outcomeOverloaded:
 		return outcome{err: ErrOverloaded}
-	case fateUpgrading:
+	case outcomeUpgrading:
 		return outcome{err: ErrUpgrading}
-	case fateNoSpace:
+	case outcomeNoSpace:
 		return outcome{err: ErrNoSpace}
 	}
 	return outcome{err: fmt.Errorf("%w: the leader says: %s", ErrOutcomeUnknown, b[1:])}
 }
 
-func encodeAnswer(o outcome) []byte {
+func encodeOutcome(o outcome) []byte {
 	switch {
 	case o.err == nil:
-		return event.AppendResult([]byte{fateDone}, o.result)
+		return event.AppendResult([]byte{outcomeDone}, o.result)
 	case errors.Is(o.err, ErrOutcomeUnknown):
-		return append([]byte{fateUnknown}, o.err.Error()...)
+		return append([]byte{outcomeUnknown}, o.err.Error()...)
 	case errors.Is(o.err, ErrOverloaded):
-		return []byte{fateOverloaded}
+		return []byte{outcomeOverloaded}
 	case errors.Is(o.err, ErrUpgrading):
-		return []byte{fateUpgrading}
+		return []byte{outcomeUpgrading}
 	case errors.Is(o.err, ErrNoSpace):
-		return []byte{fateNoSpace}
+		return []byte{outcomeNoSpace}
 	}
-	return []byte{fateNotAppended}
+	return []byte{outcomeNotAppended}
 }

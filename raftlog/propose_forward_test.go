@@ -13,13 +13,13 @@ func TestForwardKeepsTheLevel(t *testing.T) {
 	t.Parallel()
 	known := event.AppendCommand(nil, event.SetMember{})
 	newer := event.AppendCommand(nil, event.SetRetention{})
-	unheard := []byte{byte(event.KindPatchRetainedRun) + 1}
+	undelivered := []byte{byte(event.KindPatchRetainedRun) + 1}
 	for _, c := range []struct {
 		level event.Level
 		want  []int // positions of the commands that are sent
 	}{{event.LevelMembers, []int{0}}, {event.LevelCurrent, []int{0, 1}}} {
-		g := &group{commands: [][]byte{known, newer, unheard}, foreign: make([]bool, 3), outcomes: make([]outcome, 3)}
-		_, at := g.own(c.level)
+		g := &group{commands: [][]byte{known, newer, undelivered}, fromPeer: make([]bool, 3), outcomes: make([]outcome, 3)}
+		_, at := g.localCommands(c.level)
 		if len(at) != len(c.want) || at[len(at)-1] != c.want[len(c.want)-1] {
 			t.Errorf("level %d: sent %v, want %v", c.level, at, c.want)
 		}

@@ -30,35 +30,35 @@ const enqueueTimeout = time.Second
 // committer brings commands to the log, wherever the leader is, and returns the answers of the state machine.
 // Commands wait in its queue and are sent in groups. The callers keep and repeat them (propose.go).
 type committer struct {
-	ending
+	closeSignals
 	raft       *raft.Raft
 	leadership *leadership
 	lessor     *lessor      // learns of hosts whose commands were rejected because of overload
-	dealer     *dealer      // adds claims to the entries that create runs
+	assigner   *assigner    // adds claims to the entries that create runs
 	proposals  *peer.Client // sends groups to the leader
 	state      interface {
 		Roster() *event.Roster
 		WaitApplied(ctx context.Context, index uint64) error
 		WholeRecords(ctx context.Context, run event.RunID, from event.Offset, maxRecords, maxBytes int) (event.Page, error)
 	}
-	noSpace *atomic.Bool // commands that make the log grow are rejected
-	rivalry *rivalry
-	fatal   func(error)
-	metrics *metrics
-	doubts  doubts
+	noSpace           *atomic.Bool // commands that make the log grow are rejected
+	splitBrain        *splitBrain
+	fatal             func(error)
+	metrics           *metrics
+	unknownOutcomeLog unknownOutcomeLog
 
-	holdFor         time.Duration // how long a proposal waits for a leader
+	leaderWait      time.Duration // how long a proposal waits for a leader
 	deadlines       sync.Pool     // stopped timers of proposals
 	electionTimeout time.Duration
 
-	admission admission
-	encoder   encoder
-	queue     *queue
-	gathering gathering
-	announcer transport.Announcer
-	pauses    <-chan (<-chan struct{}) // no group is sent until the received channel is closed
-	loop      sync.WaitGroup           // run
-	inFlight  sync.WaitGroup           // groups that were sent. Only run adds to it
+	admission   admission
+	encoder     encoder
+	queue       *queue
+	commitDelay commitDelay
+	announcer   transport.Announcer
+	pauses      <-chan (<-chan struct{}) // no group is sent until the received channel is closed
+	loop        sync.WaitGroup           // run
+	inFlight    sync.WaitGroup           // groups that were sent. Only run adds to it
 }
 
 // run sends one group after the other until the node closes. The groups are committed in the order of the queue.
@@ -66,7 +66,7 @@ func (c *committer) run() {
 	written, forwarded := make(chan struct{}, writtenGroups), make(chan struct{}, forwardedGroups)
 	for {
 		slots := forwarded
-		if c.leadership.tenure.Load() != nil {
+		if c.leadership.leaderTerm.Load() != nil {
 			slots = written // a new leader does not wait for groups that it has sent to the previous one
 		}
 		select {
@@ -80,8 +80,8 @@ func (c *committer) run() {
 		}
 		c.metrics.groupSize.Observe(float64(len(g.commands)))
 		done := func() { <-slots }
-		if ten := c.leadership.tenure.Load(); ten != nil {
-			c.commit(ten, g, done)
+		if lt := c.leadership.leaderTerm.Load(); lt != nil {
+			c.commit(lt, g, done)
 		} else {
 			c.inFlight.Go(func() {
 				defer done()
@@ -106,7 +106,7 @@ func (c *committer) nextGroup() *group {
 			continue // the signal was for commands of the last group
 		}
 		c.announcer.Coming()
-		c.gathering.wait(c.queue)
+		c.commitDelay.wait(c.queue)
 		if g := c.queue.take(); g != nil {
 			return g
 		}
@@ -116,52 +116,52 @@ func (c *committer) nextGroup() *group {
 // commit proposes the group as one log entry, and another goroutine waits for the result. The tenure may have ended
 // since it was loaded. Then Raft rejects the entry. If this node was elected again in between, Raft accepts the entry
 // before the LeaderStart of the new term. This does no harm, because Apply never lets time go back.
-func (c *committer) commit(ten *tenure, g *group, done func()) {
-	count, refused := c.admissible(g)
+func (c *committer) commit(lt *leaderTerm, g *group, done func()) {
+	count, rejected := c.admissible(g)
 	if count == 0 {
 		g.outcomes = make([]outcome, len(g.commands))
-		g.unwritten(refused)
+		g.unwritten(rejected)
 		close(g.done)
 		done()
 		return
 	}
-	deals := c.dealer.reserve(ten, g)
-	entry := g.entry(count, deals, ten.now())
+	assignments := c.assigner.reserve(lt, g)
+	entry := g.entry(count, assignments, lt.now())
 	began := time.Now()
 	future := c.raft.Apply(entry, enqueueTimeout)
 	c.inFlight.Go(func() {
 		defer done()
 		if err := future.Error(); err != nil {
 			err = applyError(err, future.Index() != 0)
-			c.dealer.settle(ten, deals, nil, err)
+			c.assigner.finish(lt, assignments, nil, err)
 			g.fail(err)
 			return
 		}
 		took := time.Since(began)
 		c.metrics.commit.Observe(took.Seconds())
 		c.announcer.Committed(future.Index(), took, c.queue.waiting())
-		if len(deals) > 0 {
+		if len(assignments) > 0 {
 			c.announcer.Announce(future.Index()) // a follower needs the runs for its answer to the claim
 		}
-		c.gathering.expect(c.queue, count, took)
-		results, err := c.results(future, count+len(deals))
-		c.dealer.settle(ten, deals, results, err)
-		g.answer(results, err, refused)
+		c.commitDelay.expect(c.queue, count, took)
+		results, err := c.results(future, count+len(assignments))
+		c.assigner.finish(lt, assignments, results, err)
+		g.deliver(results, err, rejected)
 	})
 }
 
 // entry encodes the count commands of the group that are left, and then the deals.
-func (g *group) entry(count int, deals []*deal, now event.Time) []byte {
-	size := 32 + len(deals)*dealBytes
+func (g *group) entry(count int, assignments []*assignment, now event.Time) []byte {
+	size := 32 + len(assignments)*assignmentBytes
 	for _, command := range g.commands {
 		size += len(command)
 	}
 	// This memory is not reused, because Raft, the recent entries and the state machine keep parts of it.
-	entry := event.AppendEntryHeader(make([]byte, 0, size), count+len(deals))
+	entry := event.AppendEntryHeader(make([]byte, 0, size), count+len(assignments))
 	for _, command := range g.commands {
 		entry = append(entry, command...)
 	}
-	for _, d := range deals {
+	for _, d := range assignments {
 		entry = event.AppendCommand(entry, &d.command)
 	}
 	event.SealEntry(entry, now)
@@ -173,9 +173,9 @@ func (c *committer) level() event.Level { return max(c.state.Roster().Level, eve
 
 // admissible removes the commands that must not be written now. It returns how many are left, without the withdrawn
 // ones, and why the others were removed.
-func (c *committer) admissible(g *group) (count int, refused map[int]error) {
+func (c *committer) admissible(g *group) (count int, rejected map[int]error) {
 	level := c.level()
-	noSpace, conflict := c.noSpace.Load(), c.rivalry.err()
+	noSpace, conflict := c.noSpace.Load(), c.splitBrain.err()
 	for i, command := range g.commands {
 		var err error
 		switch {
@@ -183,27 +183,27 @@ func (c *committer) admissible(g *group) (count int, refused map[int]error) {
 			continue
 		case conflict != nil:
 			err = conflict
-		case exceeds(command, level) && !(g.foreign[i] && provesLevel(command)):
+		case exceeds(command, level) && !(g.fromPeer[i] && provesLevel(command)):
 			err = ErrUpgrading
 		case noSpace && event.Grows(command):
-			c.lessor.turnedAway(command)
+			c.lessor.renewRejected(command)
 			err = ErrNoSpace
 		default:
 			count++
 			continue
 		}
-		if refused == nil {
-			refused = make(map[int]error)
+		if rejected == nil {
+			rejected = make(map[int]error)
 		}
-		refused[i], g.commands[i] = err, nil
+		rejected[i], g.commands[i] = err, nil
 	}
-	return count, refused
+	return count, rejected
 }
 
 // unwritten sets the outcomes of the commands that are not in the entry.
-func (g *group) unwritten(refused map[int]error) {
+func (g *group) unwritten(rejected map[int]error) {
 	for i, c := range g.commands {
-		switch err := refused[i]; {
+		switch err := rejected[i]; {
 		case err != nil:
 			g.outcomes[i].err = err
 		case c == nil:
@@ -222,14 +222,14 @@ func (c *committer) results(future raft.ApplyFuture, count int) ([]event.Result,
 	return results, nil
 }
 
-// answer gives the results of its entry to the commands of the group.
-func (g *group) answer(results []event.Result, err error, refused map[int]error) {
+// deliver gives the results of its entry to the commands of the group.
+func (g *group) deliver(results []event.Result, err error, rejected map[int]error) {
 	if err != nil {
 		g.fail(err)
 		return
 	}
 	g.outcomes = make([]outcome, len(g.commands))
-	g.unwritten(refused)
+	g.unwritten(rejected)
 	for i, command := range g.commands {
 		if command == nil {
 			continue

@@ -17,10 +17,10 @@ func exceeds(command []byte, level event.Level) bool {
 		c, err := event.DecodeCommand(command)
 		return err != nil || exceeds(event.AppendCommand(nil, c.(*event.Conditional).Command), level)
 	}
-	if level < event.LevelRetries && asksWith(command, event.NeedsKey, func(t event.Terms) bool { return t.NeedsWrite }) {
+	if level < event.LevelRetries && hasInterruptWith(command, event.NeedsKey, func(t event.Terms) bool { return t.NeedsWrite }) {
 		return true // older versions would let everybody answer
 	}
-	if level < event.LevelLifetimes && asksWith(command, event.ExpectsKey, func(t event.Terms) bool { return t.ExpectsApproval }) {
+	if level < event.LevelLifetimes && hasInterruptWith(command, event.ExpectsKey, func(t event.Terms) bool { return t.ExpectsApproval }) {
 		return true // older versions would accept every answer
 	}
 	if level >= event.LevelSteps {
@@ -36,8 +36,8 @@ func exceeds(command []byte, level event.Level) bool {
 // can apply that entry a moment later. It must not reject the command then, because its client has asked for nothing new.
 func provesLevel(command []byte) bool { return event.Kind(command[0]) == event.KindCompressedAppend }
 
-// asksWith reports whether a command asks a question with a term. It decodes only commands that contain the term's key.
-func asksWith(command []byte, key string, hasTerm func(event.Terms) bool) bool {
+// hasInterruptWith reports whether a command asks a question with a term. It decodes only commands that contain the term's key.
+func hasInterruptWith(command []byte, key string, hasTerm func(event.Terms) bool) bool {
 	return bytes.Contains(command, []byte(key)) && slices.ContainsFunc(eventsOf(command), func(e event.Event) bool {
 		return slices.ContainsFunc(slices.Collect(maps.Values(event.AskedTerms(e.Raw))), hasTerm)
 	})

@@ -6,7 +6,7 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-func TestQuestionsWaitForTheLevelOfTheirTerms(t *testing.T) {
+func TestInterruptsWaitForTheLevelOfTheirTerms(t *testing.T) {
 	t.Parallel()
 	for term, level := range map[string]event.Level{`"runlog.needs":"write"`: event.LevelRetries, `"runlog.expects":"approval"`: event.LevelLifetimes} {
 		asks, err := event.ParseEvent([]byte(`{"type":"RUN_FINISHED","outcome":{"type":"interrupt","interrupts":[{"id":"q","metadata":{` + term + `}}]}}`))

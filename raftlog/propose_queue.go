@@ -17,12 +17,12 @@ type outcome struct {
 // group contains commands that are sent together, to the log or to the leader.
 type group struct {
 	commands [][]byte // encoded by event.AppendCommand; nil: withdrawn
-	// foreign[i] says that another node sent commands[i], because it thinks that this node is the leader. Such a
+	// fromPeer[i] says that another node sent commands[i], because it thinks that this node is the leader. Such a
 	// command is never forwarded again. Otherwise two nodes could send it back and forth.
-	foreign []bool
-	bytes   int  // sum of event.Size
-	cost    int  // sum of event.Cost
-	taken   bool // no longer in the queue
+	fromPeer []bool
+	bytes    int  // sum of event.Size
+	cost     int  // sum of event.Cost
+	taken    bool // no longer in the queue
 	// done is closed when outcomes has one outcome for each command. outcomes must not be read before.
 	done     chan struct{}
 	outcomes []outcome
@@ -37,13 +37,13 @@ func (g *group) fail(err error) {
 	close(g.done)
 }
 
-// place is the position of one command in a group.
-type place struct {
+// queuedCommand is the position of one command in a group.
+type queuedCommand struct {
 	group *group
 	at    int
 }
 
-func (t place) outcome() outcome { return t.group.outcomes[t.at] }
+func (qc queuedCommand) outcome() outcome { return qc.group.outcomes[qc.at] }
 
 // queue collects commands into groups. It has no limit of its own, because every command in it has a waiting caller,
 // and the node limits these ([admission]).
@@ -63,7 +63,7 @@ func newQueue() *queue { return &queue{ready: make(chan struct{}, 1)} }
 
 // add queues commands in order. They are in the same group, unless they are too large for one. So either all of them are
 // written, or none. It fails after close.
-func (q *queue) add(places []place, foreign bool, commands ...[]byte) ([]place, error) {
+func (q *queue) add(queued []queuedCommand, fromPeer bool, commands ...[]byte) ([]queuedCommand, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.closed {
@@ -73,7 +73,7 @@ func (q *queue) add(places []place, foreign bool, commands ...[]byte) ([]place, 
 		q.makeRoom(commands)
 	}
 	for _, c := range commands {
-		places = append(places, q.addOne(c, foreign))
+		queued = append(queued, q.addOne(c, fromPeer))
 	}
 	q.added += uint64(len(commands))
 	if q.reached != nil && q.enough() {
@@ -84,7 +84,7 @@ func (q *queue) add(places []place, foreign bool, commands ...[]byte) ([]place, 
 	case q.ready <- struct{}{}:
 	default:
 	}
-	return places, nil
+	return queued, nil
 }
 
 // waiting reports whether there is a group.
@@ -139,7 +139,7 @@ func (q *queue) begin() *group {
 	return g
 }
 
-func (q *queue) addOne(c []byte, foreign bool) place {
+func (q *queue) addOne(c []byte, fromPeer bool) queuedCommand {
 	var g *group
 	if n := len(q.groups); n > 0 {
 		g = q.groups[n-1]
@@ -149,10 +149,10 @@ func (q *queue) addOne(c []byte, foreign bool) place {
 		g = q.begin()
 	}
 	g.commands = append(g.commands, c)
-	g.foreign = append(g.foreign, foreign)
+	g.fromPeer = append(g.fromPeer, fromPeer)
 	g.bytes += size
 	g.cost += cost
-	return place{g, len(g.commands) - 1}
+	return queuedCommand{g, len(g.commands) - 1}
 }
 
 // take removes the oldest group. It returns nil if there is none.
@@ -177,13 +177,13 @@ func (q *queue) take() *group {
 
 // withdraw takes a command back if its group is still in the queue. Otherwise the outcome is unknown until the group
 // is done.
-func (q *queue) withdraw(t place) bool {
+func (q *queue) withdraw(qc queuedCommand) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if t.group.taken {
+	if qc.group.taken {
 		return false
 	}
-	t.group.commands[t.at] = nil
+	qc.group.commands[qc.at] = nil
 	return true
 }
 

@@ -12,12 +12,12 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// settle decides what the answer to a repeated command means for the whole request. If an earlier attempt may have
+// resolveRetry decides what the answer to a repeated command means for the whole request. If an earlier attempt may have
 // been written, a rejection of the repetition does not mean that nothing was.
-func (p *proposal) settle(ctx context.Context, r event.Result) (event.Result, error) {
+func (p *proposal) resolveRetry(ctx context.Context, r event.Result) (event.Result, error) {
 	switch c := p.cmd.(type) {
 	case *event.Append:
-		return p.settleAppend(ctx, &c.Batch, r)
+		return p.resolveAppendRetry(ctx, &c.Batch, r)
 	case event.CreateRun:
 		if r.Refusal == nil && (r.Created || c.Key != (event.IdempotencyKey{})) {
 			return r, nil
@@ -60,7 +60,7 @@ func (p *proposal) settle(ctx context.Context, r event.Result) (event.Result, er
 	return r, nil
 }
 
-func (p *proposal) settleAppend(ctx context.Context, b *event.Batch, r event.Result) (event.Result, error) {
+func (p *proposal) resolveAppendRetry(ctx context.Context, b *event.Batch, r event.Result) (event.Result, error) {
 	switch {
 	case r.Refusal == nil:
 		return r, nil
@@ -87,7 +87,7 @@ func beforeDuplicates(r event.Refusal) bool {
 // compare checks whether the events of the batch are in the log at their expected offset. If they are, an earlier
 // attempt wrote them, and the answer is that of a successful append. Otherwise the rejection is right.
 func (p *proposal) compare(ctx context.Context, b *event.Batch, r event.Result) (event.Result, error) {
-	ours, err := p.stands(ctx, b, r.Index)
+	ours, err := p.isInLog(ctx, b, r.Index)
 	switch {
 	case err != nil:
 		return event.Result{}, p.giveUp(err)
@@ -99,7 +99,7 @@ func (p *proposal) compare(ctx context.Context, b *event.Batch, r event.Result) 
 	}}, nil
 }
 
-func (p *proposal) stands(ctx context.Context, b *event.Batch, index uint64) (bool, error) {
+func (p *proposal) isInLog(ctx context.Context, b *event.Batch, index uint64) (bool, error) {
 	if err := p.committer.state.WaitApplied(ctx, index); err != nil {
 		return false, err
 	}
@@ -121,12 +121,12 @@ func (p *proposal) stands(ctx context.Context, b *event.Batch, index uint64) (bo
 	return true, nil
 }
 
-// doubtEvery limits how often unknown outcomes are logged. When a connection or a leader is lost, there are hundreds
+// logUnknownEvery limits how often unknown outcomes are logged. When a connection or a leader is lost, there are hundreds
 // of them.
-const doubtEvery = time.Second
+const logUnknownEvery = time.Second
 
-// doubts logs why clients were told that the outcome of their commands is unknown.
-type doubts struct {
+// unknownOutcomeLog logs why clients were told that the outcome of their commands is unknown.
+type unknownOutcomeLog struct {
 	logger *slog.Logger
 
 	mu       sync.Mutex
@@ -134,11 +134,11 @@ type doubts struct {
 	unlogged int // commands since the last message
 }
 
-func (d *doubts) note(why error) {
+func (d *unknownOutcomeLog) record(why error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.unlogged++
-	if !d.logged.IsZero() && time.Since(d.logged) < doubtEvery {
+	if !d.logged.IsZero() && time.Since(d.logged) < logUnknownEvery {
 		return
 	}
 	d.logger.Warn("the outcome of commands is unknown", "commands", d.unlogged, "error", why)

@@ -54,9 +54,9 @@ func TestProposalIsHeldThroughAnElection(t *testing.T) {
 	})
 }
 
-// stopAnswers cuts the leader off right after it has committed an event with mark in it. The leader never applies
+// stopResponses cuts the leader off right after it has committed an event with mark in it. The leader never applies
 // this event.
-func stopAnswers(c *cluster, mark string) (release func()) {
+func stopResponses(c *cluster, mark string) (release func()) {
 	l := c.leader()
 	gate := make(chan struct{})
 	var once sync.Once
@@ -72,7 +72,7 @@ func stopAnswers(c *cluster, mark string) (release func()) {
 	return sync.OnceFunc(func() { close(gate) })
 }
 
-func TestLeaderLostBetweenCommitAndAnswer(t *testing.T) {
+func TestLeaderLostBetweenCommitAndResponse(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	const mark = `{"mark":1}`
@@ -93,7 +93,7 @@ func TestLeaderLostBetweenCommitAndAnswer(t *testing.T) {
 						node = cl.nodes[cl.follower()]
 					}
 					old := cl.leader()
-					release := stopAnswers(cl, mark)
+					release := stopResponses(cl, mark)
 					defer release()
 					// A command that was proposed through this old leader gets its answer when the leader is back.
 					time.AfterFunc(4*time.Second, func() {
@@ -135,8 +135,8 @@ func TestRefusalOfARepeatIsOursOnlyIfTheEventsAre(t *testing.T) {
 		}
 		c.settle() // node 0 can be a follower that has not applied them yet
 		settle := func(a *event.Append) (event.Result, error) {
-			h := proposal{committer: n.committer, cmd: a, doubt: ErrOutcomeUnknown}
-			return h.settle(t.Context(), event.Result{Index: n.state.Applied(), Refusal: &event.OffsetConflict{Expected: *a.Expect, Tail: 2}})
+			h := proposal{committer: n.committer, cmd: a, unknownOutcome: ErrOutcomeUnknown}
+			return h.resolveRetry(t.Context(), event.Result{Index: n.state.Applied(), Refusal: &event.OffsetConflict{Expected: *a.Expect, Tail: 2}})
 		}
 		if r, err := settle(expecting(appendOf("r", `{"a":1}`, `{"b":2}`), 0)); err != nil || r.Refusal != nil || r.Appended.Tail != 2 {
 			t.Errorf("ours: %+v, %v", r, err)
@@ -173,8 +173,8 @@ func TestSettle(t *testing.T) {
 		"ended, and not a duplicate":  {produced, event.Result{Refusal: &event.RunEnded{}}, false},
 		"a later sequence is missing": {produced, event.Result{Refusal: &event.ProducerGap{}}, false},
 	} {
-		h := proposal{cmd: c.cmd, doubt: ErrOutcomeUnknown}
-		_, err := h.settle(context.Background(), c.answer)
+		h := proposal{cmd: c.cmd, unknownOutcome: ErrOutcomeUnknown}
+		_, err := h.resolveRetry(context.Background(), c.answer)
 		if errors.Is(err, ErrOutcomeUnknown) != c.unknown || (!c.unknown && err != nil) {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -334,7 +334,7 @@ func TestCancelledBeforeItIsSent(t *testing.T) {
 	})
 }
 
-func TestCloseAnswersWhatWaits(t *testing.T) {
+func TestCloseEndsWaitingCalls(t *testing.T) {
 	t.Parallel()
 	inBubble(t, nil, func(t *testing.T, c *cluster) {
 		for _, n := range c.nodes {

@@ -24,25 +24,25 @@ func (n *Node) WaitApplied(ctx context.Context, index uint64) error {
 	return n.state.WaitApplied(ctx, index)
 }
 
-// reads updates this node's state to what is committed when a read begins.
-type reads struct {
-	self       datadir.Identity
-	term       func() uint64
-	leadership *leadership
-	verified   *verifier
-	questions  *peer.Client
-	state      interface {
+// readIndexer updates this node's state to what is committed when a read begins.
+type readIndexer struct {
+	self        datadir.Identity
+	term        func() uint64
+	leadership  *leadership
+	quorumCheck *quorumCheck
+	requests    *peer.Client
+	state       interface {
 		WaitApplied(ctx context.Context, index uint64) error
 		KeysChanged() uint64
 	}
-	holdFor time.Duration
+	leaderWait time.Duration
 }
 
 // catchUp implements [Node.ReadIndex].
-func (r *reads) catchUp(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, r.holdFor)
+func (r *readIndexer) catchUp(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, r.leaderWait)
 	defer cancel()
-	index, err := r.ask(ctx, r.index)
+	index, err := r.retryRequest(ctx, r.index)
 	if err != nil {
 		return err
 	}
@@ -52,11 +52,11 @@ func (r *reads) catchUp(ctx context.Context) error {
 	return nil
 }
 
-// ask repeats a question to the leader until it gets an answer or ctx ends.
-func (r *reads) ask(ctx context.Context, question func(context.Context) (uint64, error)) (uint64, error) {
+// retryRequest repeats a question to the leader until it gets an answer or ctx ends.
+func (r *readIndexer) retryRequest(ctx context.Context, request func(context.Context) (uint64, error)) (uint64, error) {
 	for {
 		changed := r.leadership.changed.C()
-		index, err := question(ctx)
+		index, err := request(ctx)
 		if err == nil {
 			return index, nil
 		}
@@ -70,16 +70,16 @@ func (r *reads) ask(ctx context.Context, question func(context.Context) (uint64,
 }
 
 // index asks the leader how far the log is committed. The leader can be this node.
-func (r *reads) index(ctx context.Context) (uint64, error) {
-	if r.leadership.tenure.Load() != nil {
-		return r.verified.quick.await(ctx)
+func (r *readIndexer) index(ctx context.Context) (uint64, error) {
+	if r.leadership.leaderTerm.Load() != nil {
+		return r.quorumCheck.quick.await(ctx)
 	}
-	leader, ok := r.leadership.other()
+	leader, ok := r.leadership.remoteLeader()
 	if !ok {
 		return 0, errNotReady
 	}
 	var reply ReadIndexReply
-	err := r.questions.Ask(ctx, leader, "ReadIndex", &ReadIndexArgs{NodeID: r.self.NodeID, DirID: r.self.DirID, Term: r.term()}, &reply)
+	err := r.requests.Ask(ctx, leader, "ReadIndex", &ReadIndexArgs{NodeID: r.self.NodeID, DirID: r.self.DirID, Term: r.term()}, &reply)
 	return reply.Index, err
 }
 
@@ -100,13 +100,13 @@ func (s *service) ReadIndex(reader *ReadIndexArgs, reply *ReadIndexReply) (err e
 	}
 	// A node that was replaced can still have a connection. It must not speak for its successor.
 	if member, ok := s.n.state.Roster().Member(reader.NodeID); ok && member.DirID == reader.DirID {
-		if reply.Index, err = s.n.verified.witnessedBy(raft.ServerID(reader.NodeID), reader.Term); err == nil {
+		if reply.Index, err = s.n.quorumCheck.confirmedByReader(raft.ServerID(reader.NodeID), reader.Term); err == nil {
 			return nil
 		}
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), s.n.cfg.HoldFor)
 	defer cancel()
-	reply.Index, err = s.n.verified.quick.await(ctx)
+	reply.Index, err = s.n.quorumCheck.quick.await(ctx)
 	return err
 }
 
@@ -120,29 +120,29 @@ var errNotReady = errors.New("this node does not lead, or not yet")
 func (n *Node) KeyIndex(ctx context.Context) (uint64, error) {
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.HoldFor)
 	defer cancel()
-	return n.reads.ask(ctx, n.reads.keyIndex)
+	return n.reads.retryRequest(ctx, n.reads.keyIndex)
 }
 
-func (r *reads) keyIndex(ctx context.Context) (uint64, error) {
-	if r.leadership.tenure.Load() != nil {
-		return r.ownKeyIndex(ctx)
+func (r *readIndexer) keyIndex(ctx context.Context) (uint64, error) {
+	if r.leadership.leaderTerm.Load() != nil {
+		return r.keyIndexAsLeader(ctx)
 	}
-	leader, ok := r.leadership.other()
+	leader, ok := r.leadership.remoteLeader()
 	if !ok {
 		return 0, errNotReady
 	}
 	var reply ReadIndexReply
-	err := r.questions.Ask(ctx, leader, "KeyIndex", &Empty{}, &reply)
+	err := r.requests.Ask(ctx, leader, "KeyIndex", &Empty{}, &reply)
 	if errors.As(err, new(rpc.ServerError)) {
 		return r.index(ctx) // the leader has an older version without this question
 	}
 	return reply.Index, err
 }
 
-// ownKeyIndex answers the question on the leader. A later leader can have revoked a key only if a majority is in its term. So
+// keyIndexAsLeader answers the question on the leader. A later leader can have revoked a key only if a majority is in its term. So
 // a majority in this node's term shows that there was none.
-func (r *reads) ownKeyIndex(ctx context.Context) (uint64, error) {
-	_, err := r.verified.quick.await(ctx)
+func (r *readIndexer) keyIndexAsLeader(ctx context.Context) (uint64, error) {
+	_, err := r.quorumCheck.quick.await(ctx)
 	return r.state.KeysChanged(), err
 }
 
@@ -151,6 +151,6 @@ func (s *service) KeyIndex(_ *Empty, reply *ReadIndexReply) (err error) {
 	if err := s.n.started(); err != nil {
 		return err
 	}
-	reply.Index, err = s.n.reads.ownKeyIndex(context.Background())
+	reply.Index, err = s.n.reads.keyIndexAsLeader(context.Background())
 	return err
 }

@@ -101,11 +101,11 @@ func (m *machines) disturbReads(rnd *rand.Rand, voters int) *observer {
 		nodes = append(nodes, m.start(id))
 		m.must(nodes[0].AddNode(ctx, NodeSpec{ID: id, Raft: id, Voter: i <= voters}))
 	}
-	await.Until(m.t, "the nodes have their votes", func() bool { return len(nodes[0].verified.voters()) == voters })
+	await.Until(m.t, "the nodes have their votes", func() bool { return len(nodes[0].quorumCheck.voters()) == voters })
 	for step := range 12 {
 		await.Pass(time.Second)
 		rnd.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
-		leads := func(n *Node) bool { return n.leadership.tenure.Load() != nil }
+		leads := func(n *Node) bool { return n.leadership.leaderTerm.Load() != nil }
 		leader := nodes[await.Value(m.t, "a node leads", func() int { return slices.IndexFunc(nodes, leads) }, func(i int) bool { return i >= 0 })]
 		var operator sync.WaitGroup
 		// The cluster may reject each of these changes.
@@ -129,7 +129,7 @@ func (m *machines) disturbReads(rnd *rand.Rand, voters int) *observer {
 
 // depose lets the smallest majority elect a new leader at once. The old leader and all other nodes notice nothing, as if they were paused.
 func (m *machines) depose(leader *Node, nodes []*Node) {
-	voters := leader.verified.voters()
+	voters := leader.quorumCheck.voters()
 	rebels := slices.DeleteFunc(slices.Clone(nodes), func(n *Node) bool {
 		return n == leader || !slices.ContainsFunc(voters, func(s raft.Server) bool { return s.ID == n.id })
 	})
@@ -141,7 +141,7 @@ func (m *machines) depose(leader *Node, nodes []*Node) {
 		return slices.ContainsFunc(rebels, func(n *Node) bool { return n.membership.address == addr })
 	}
 	m.fabric.Lose(func(p fabric.Packet) bool { return rebel(p.From) != rebel(p.To) })
-	rebels[1].handover.nominate(m.t.Context(), raft.Server{ID: rebels[0].id, Address: rebels[0].membership.address})
+	rebels[1].leaderTransfer.nominate(m.t.Context(), raft.Server{ID: rebels[0].id, Address: rebels[0].membership.address})
 }
 
 // While the leader can call nobody, only a follower that completes its majority gets an answer.
@@ -153,7 +153,7 @@ func TestFollowerIsAWitness(t *testing.T) {
 		ask := func(args any) error {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 			defer cancel()
-			return follower.questions.Ask(ctx, leader, "ReadIndex", args, new(ReadIndexReply))
+			return follower.requests.Ask(ctx, leader, "ReadIndex", args, new(ReadIndexReply))
 		}
 		if err := ask(&Empty{}); err != nil {
 			t.Errorf("an older version: %v", err)
@@ -180,7 +180,7 @@ func TestRoundsOverlapAndAreShared(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var begun atomic.Uint64
 		answer := make(chan struct{})
-		rs := rounds{most: 2, ask: func() (uint64, error) {
+		rs := sharedRounds{maxRunning: 2, doRound: func() (uint64, error) {
 			number := begun.Add(1)
 			<-answer
 			return number, nil

@@ -11,53 +11,53 @@ import (
 	"github.com/runlog/runlog/raftlog/peer"
 )
 
-// verifier finds out whether this node is still the leader. It uses no clock: see docs/adr/0102-reads-count-terms.md.
-type verifier struct {
+// quorumCheck finds out whether this node is still the leader. It uses no clock: see docs/adr/0102-reads-count-terms.md.
+type quorumCheck struct {
 	self       raft.ServerID
 	raft       *raft.Raft
 	leadership *leadership
-	questions  *peer.Client
+	requests   *peer.Client
 
 	// The rounds of both kinds return an index that includes everything that was committed before the call.
-	quick    rounds // take one round trip
-	thorough rounds // also wait for Raft's main loop
+	quick    sharedRounds // take one round trip
+	thorough sharedRounds // also wait for Raft's main loop
 	asking   sync.WaitGroup
 }
 
 // quickRounds is how many rounds for reads can overlap. With one, a read would first wait for the round of another read.
 const quickRounds = 4
 
-func newVerifier(self raft.ServerID, r *raft.Raft, l *leadership, questions *peer.Client) *verifier {
-	v := &verifier{self: self, raft: r, leadership: l, questions: questions}
-	v.quick = rounds{most: quickRounds, ask: func() (uint64, error) { return v.commitIndex(v.askVoters) }}
-	v.thorough = rounds{most: 1, ask: func() (uint64, error) { return v.commitIndex(v.askRaftAndVoters) }}
+func newQuorumCheck(self raft.ServerID, r *raft.Raft, l *leadership, requests *peer.Client) *quorumCheck {
+	v := &quorumCheck{self: self, raft: r, leadership: l, requests: requests}
+	v.quick = sharedRounds{maxRunning: quickRounds, doRound: func() (uint64, error) { return v.commitIndex(v.askVoters) }}
+	v.thorough = sharedRounds{maxRunning: 1, doRound: func() (uint64, error) { return v.commitIndex(v.askRaftAndVoters) }}
 	return v
 }
 
 // commitIndex returns the commit index, if confirm finds a majority in no later term than this node's. The index counts only
 // during a tenure: before its LeaderStart is applied, a new leader may not know how far earlier leaders committed.
-func (v *verifier) commitIndex(confirm func(term uint64) error) (uint64, error) {
-	ten := v.leadership.tenure.Load()
-	if ten == nil || v.raft.CurrentTerm() != ten.term {
+func (v *quorumCheck) commitIndex(confirm func(term uint64) error) (uint64, error) {
+	lt := v.leadership.leaderTerm.Load()
+	if lt == nil || v.raft.CurrentTerm() != lt.term {
 		return 0, errNotReady
 	}
 	index := v.raft.CommitIndex()
-	if err := confirm(ten.term); err != nil {
+	if err := confirm(lt.term); err != nil {
 		return 0, err
 	}
-	if v.raft.CurrentTerm() != ten.term { // otherwise, confirm may have used the voters of a later leader
+	if v.raft.CurrentTerm() != lt.term { // otherwise, confirm may have used the voters of a later leader
 		return 0, errNotReady
 	}
 	return index, nil
 }
 
-// witnessedBy returns the commit index without a round, if this node and one other are a majority. That node was in
-// theirTerm after its read began.
-func (v *verifier) witnessedBy(other raft.ServerID, theirTerm uint64) (uint64, error) {
+// confirmedByReader returns the commit index without a round, if this node and one other are a majority. That node was in
+// remoteTerm after its read began.
+func (v *quorumCheck) confirmedByReader(other raft.ServerID, remoteTerm uint64) (uint64, error) {
 	return v.commitIndex(func(term uint64) error {
 		voters, still := v.voters(), 0
 		for _, s := range voters {
-			if s.ID == v.self || s.ID == other && theirTerm <= term {
+			if s.ID == v.self || s.ID == other && remoteTerm <= term {
 				still++
 			}
 		}
@@ -69,25 +69,25 @@ func (v *verifier) witnessedBy(other raft.ServerID, theirTerm uint64) (uint64, e
 }
 
 // askVoters returns when a majority of the voters has said, after the question, that it is in no later term.
-func (v *verifier) askVoters(term uint64) error {
+func (v *quorumCheck) askVoters(term uint64) error {
 	ctx, cancel := context.WithTimeout(context.Background(), statusTimeout)
 	defer cancel()
 	voters := v.voters()
-	answers := make(chan bool, len(voters))
+	confirmations := make(chan bool, len(voters))
 	for _, s := range voters {
 		if s.ID == v.self {
-			answers <- true
+			confirmations <- true
 			continue
 		}
 		v.asking.Go(func() {
-			var theirs Status
-			err := v.questions.Ask(ctx, s.Address, "Status", &Empty{}, &theirs)
-			answers <- err == nil && theirs.NodeID == string(s.ID) && theirs.Term <= term
+			var remote Status
+			err := v.requests.Ask(ctx, s.Address, "Status", &Empty{}, &remote)
+			confirmations <- err == nil && remote.NodeID == string(s.ID) && remote.Term <= term
 		})
 	}
 	still := 0
 	for range voters {
-		if <-answers {
+		if <-confirmations {
 			still++
 		}
 		if still > len(voters)/2 {
@@ -100,21 +100,21 @@ func (v *verifier) askVoters(term uint64) error {
 // askRaftAndVoters returns late if Raft waits for its disk. The lessor must notice this, and [service.LogEnd] depends on it.
 // Raft's VerifyLeader alone is not enough. It counts answers that were sent earlier, and a leader that was paused finds such
 // answers when it continues.
-func (v *verifier) askRaftAndVoters(term uint64) error {
+func (v *quorumCheck) askRaftAndVoters(term uint64) error {
 	if err := v.raft.VerifyLeader().Error(); err != nil {
 		return fmt.Errorf("verify leadership: %w", err)
 	}
 	return v.askVoters(term)
 }
 
-func (v *verifier) voters() []raft.Server {
+func (v *quorumCheck) voters() []raft.Server {
 	members := slices.Clone(v.raft.GetConfiguration().Configuration().Servers)
 	return slices.DeleteFunc(members, func(s raft.Server) bool { return s.Suffrage != raft.Voter })
 }
 
 // close rejects new rounds and waits for the running ones. They must end before Raft shuts down, because Raft may
 // leave a question without an answer then.
-func (v *verifier) close() {
+func (v *quorumCheck) close() {
 	v.quick.close()
 	v.thorough.close()
 	v.asking.Wait()

@@ -5,11 +5,11 @@ import (
 	"sync"
 )
 
-// rounds lets callers share the work of asking the other nodes. Each caller gets the result of a round that has begun after
+// sharedRounds lets callers share the work of asking the other nodes. Each caller gets the result of a round that has begun after
 // its call.
-type rounds struct {
-	ask  func() (index uint64, err error) // one round
-	most int                              // rounds at the same time. Further callers share the next one
+type sharedRounds struct {
+	doRound    func() (index uint64, err error) // one round
+	maxRunning int                              // rounds at the same time. Further callers share the next one
 
 	mu      sync.Mutex
 	next    *round // collects callers. nil: there are none
@@ -25,7 +25,7 @@ type round struct {
 }
 
 // await returns the result of the next round.
-func (rs *rounds) await(ctx context.Context) (uint64, error) {
+func (rs *sharedRounds) await(ctx context.Context) (uint64, error) {
 	r := rs.join()
 	if r == nil {
 		return 0, ErrClosed
@@ -39,7 +39,7 @@ func (rs *rounds) await(ctx context.Context) (uint64, error) {
 }
 
 // join returns the next round, or nil after close.
-func (rs *rounds) join() *round {
+func (rs *sharedRounds) join() *round {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	if rs.closed {
@@ -47,7 +47,7 @@ func (rs *rounds) join() *round {
 	}
 	if rs.next == nil {
 		rs.next = &round{done: make(chan struct{})}
-		if rs.running < rs.most {
+		if rs.running < rs.maxRunning {
 			rs.running++
 			rs.done.Go(rs.run)
 		}
@@ -55,15 +55,15 @@ func (rs *rounds) join() *round {
 	return rs.next
 }
 
-func (rs *rounds) run() {
+func (rs *sharedRounds) run() {
 	for r := rs.begin(); r != nil; r = rs.begin() {
-		r.index, r.err = rs.ask()
+		r.index, r.err = rs.doRound()
 		close(r.done)
 	}
 }
 
 // begin takes the next round. If there is none, the calling goroutine must end.
-func (rs *rounds) begin() (r *round) {
+func (rs *sharedRounds) begin() (r *round) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	if r, rs.next = rs.next, nil; r == nil {
@@ -73,7 +73,7 @@ func (rs *rounds) begin() (r *round) {
 }
 
 // close rejects new callers, and waits for the rounds of the others.
-func (rs *rounds) close() {
+func (rs *sharedRounds) close() {
 	rs.mu.Lock()
 	rs.closed = true
 	rs.mu.Unlock()

@@ -12,9 +12,9 @@ import (
 const (
 	// staleAfter is the least time after which a node is stale. It is longer if the timeouts of Raft are.
 	staleAfter = 10 * time.Second
-	// staleLooks is how often a node looks at itself in that time. It counts looks and not time. So after a pause of its
+	// staleChecks is how often a node looks at itself in that time. It counts looks and not time. So after a pause of its
 	// process, it first has time to catch up.
-	staleLooks = 20
+	staleChecks = 20
 )
 
 // staleness finds out whether the state has all that was committed at any of the last looks.
@@ -29,13 +29,13 @@ type staleness struct {
 
 // run looks until ctx ends.
 func (s *staleness) run(ctx context.Context) {
-	var commits [staleLooks]uint64
-	looks, last := 0, time.Now()
-	every(ctx, s.after/staleLooks, func() {
+	var commits [staleChecks]uint64
+	checks, last := 0, time.Now()
+	every(ctx, s.after/staleChecks, func() {
 		status := s.status()
-		commits[looks%staleLooks], last = s.committed(status, last), time.Now()
-		looks++
-		stale, applied := looks >= staleLooks, status.Applied
+		commits[checks%staleChecks], last = s.committed(status, last), time.Now()
+		checks++
+		stale, applied := checks >= staleChecks, status.Applied
 		for _, commit := range commits {
 			stale = stale && (commit == 0 || commit > applied)
 		}

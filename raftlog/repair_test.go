@@ -38,7 +38,7 @@ func (c *cluster) mend(ctx context.Context, i int) error {
 	return repair.Run(ctx, cfg)
 }
 
-func (c *cluster) condemn(t *testing.T, i int, err error) {
+func (c *cluster) markDamaged(t *testing.T, i int, err error) {
 	t.Helper()
 	if part, err := damage.Condemn(filepath.Join(c.dir, c.nodes[i].id), err); part == damage.None || err != nil {
 		t.Fatalf("condemned %q, %v", part, err)
@@ -58,7 +58,7 @@ func TestRepairState(t *testing.T) {
 		last := c.nodes[f].Status().LastIndex
 		c.kill(f)
 		c.nodes[f].disk.image = nil
-		c.condemn(t, f, stored.ErrDamaged)
+		c.markDamaged(t, f, stored.ErrDamaged)
 		if err := c.mend(t.Context(), f); err != nil {
 			t.Fatal(err)
 		}
@@ -89,7 +89,7 @@ func TestRepairStateFromTheLog(t *testing.T) {
 		}
 		for i := range c.nodes {
 			c.nodes[i].disk.image = nil
-			c.condemn(t, i, stored.ErrDamaged)
+			c.markDamaged(t, i, stored.ErrDamaged)
 			if err := c.mend(t.Context(), i); err != nil {
 				t.Fatal(err)
 			}
@@ -114,14 +114,14 @@ func TestRepairWithoutAQuorum(t *testing.T) {
 		time.Sleep(time.Second) // the nodes store the list of members
 		c.kill(0)
 		c.kill(1)
-		c.condemn(t, 0, damage.ErrLog)
+		c.markDamaged(t, 0, damage.ErrLog)
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 		defer cancel()
 		if err := c.mend(ctx, 0); !errors.Is(err, context.DeadlineExceeded) {
 			t.Fatalf("repaired a log without a leader: %v", err)
 		}
 		c.nodes[1].disk.image = nil
-		c.condemn(t, 1, stored.ErrDamaged)
+		c.markDamaged(t, 1, stored.ErrDamaged)
 		if err := c.mend(t.Context(), 1); err != nil {
 			t.Fatal(err)
 		}
@@ -157,7 +157,7 @@ func TestRepairLog(t *testing.T) {
 				t.Fatal(err)
 			}
 			c.proposeBig(t, c.leader(), 50, 55)
-			c.condemn(t, f, damage.ErrLog)
+			c.markDamaged(t, f, damage.ErrLog)
 			if store == logstore.Bolt {
 				cfg := repair.Config{Dir: dir, NodeID: c.nodes[f].id, DropState: func() error { return nil }}
 				if err := repair.Run(t.Context(), cfg); err == nil || !strings.Contains(err.Error(), `keeps its log in "bolt"`) {
@@ -210,7 +210,7 @@ func TestLostVoteIsNotRepaired(t *testing.T) {
 		if part, err := damage.Condemn(c.dir+"/"+n.id, err); part != damage.None || err != nil {
 			t.Errorf("condemned the %s, %v", part, err)
 		}
-		c.condemn(t, f, damage.ErrLog)
+		c.markDamaged(t, f, damage.ErrLog)
 		if err := c.mend(t.Context(), f); !errors.Is(err, damage.ErrVote) {
 			t.Errorf("repaired: %v", err)
 		}

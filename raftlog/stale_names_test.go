@@ -22,7 +22,7 @@ func (c *cluster) address(i int) raft.ServerAddress { return raft.ServerAddress(
 func unreachableFor(t *testing.T, n *Node) string {
 	t.Helper()
 	registry := prometheus.NewPedanticRegistry()
-	registry.MustRegister(n.rollCall)
+	registry.MustRegister(n.memberProbe)
 	families, err := registry.Gather()
 	if err != nil {
 		t.Fatal(err)
@@ -41,16 +41,16 @@ type hashedState struct{ State }
 
 func (hashedState) StateHashAt(uint64) (uint64, bool) { return 1, true }
 
-func TestNoNodeAnswersForAnother(t *testing.T) {
+func TestNoNodeRespondsForAnother(t *testing.T) {
 	t.Parallel()
 	hashed := func(_ string, c *Config) { c.State = hashedState{c.State} }
 	inBubble(t, hashed, func(t *testing.T, c *cluster) {
 		c.settle()
 		c.fabric.Point("n3", "n2")
 		c.kill(2)
-		await.Pass(3 * rollCallEvery)
+		await.Pass(3 * memberProbeEvery)
 		n1 := c.nodes[0].Node
-		if hashes := n1.comparison.latest.Load().hashes; len(hashes) != 2 {
+		if hashes := n1.hashCheck.latest.Load().hashes; len(hashes) != 2 {
 			t.Errorf("two nodes run, and these hashes count: %v", hashes)
 		}
 		if got := unreachableFor(t, n1); got != "n3" {
@@ -81,10 +81,10 @@ func TestConnectionIsOlderThanTheMember(t *testing.T) {
 			return status.NodeID
 		}
 		m.fabric.Point("n2", "n9")
-		before := answerer(n1.questions) + answerer(n1.proposals)
+		before := answerer(n1.requests) + answerer(n1.proposals)
 		m.fabric.Point("n2", "n2")
 		m.must(n1.AddNode(t.Context(), NodeSpec{ID: "n2", Raft: "n2"}))
-		if after := answerer(n1.questions) + answerer(n1.proposals); before != "n9n9" || after != "n2n2" {
+		if after := answerer(n1.requests) + answerer(n1.proposals); before != "n9n9" || after != "n2n2" {
 			t.Errorf("first %s answer, and then %s", before, after)
 		}
 	})
@@ -121,7 +121,7 @@ func TestRepairOutlastsAStaleName(t *testing.T) {
 		leader := c.leader()
 		damaged, name := (leader+1)%3, c.address(leader)
 		c.kill(damaged)
-		c.condemn(t, damaged, damage.ErrLog)
+		c.markDamaged(t, damaged, damage.ErrLog)
 		c.fabric.Point(name, c.address((leader+2)%3))
 		time.AfterFunc(10*time.Second, func() { c.fabric.Point(name, name) })
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

@@ -13,43 +13,43 @@ import (
 	"github.com/runlog/runlog/raftlog/snapshot"
 )
 
-// machine is the state machine for Raft. It is the State, and also tells the snapshot store about local and restored
+// raftFSM is the state machine for Raft. It is the State, and also tells the snapshot store about local and restored
 // snapshots.
-type machine struct {
+type raftFSM struct {
 	State
-	snapshots     *snapshot.Store
-	configured    *configured
-	condemn       func(error)
-	noteCommitted func(*raft.Log)
-	failed        error // of the last Restore. Raft does not return it
+	snapshots       *snapshot.Store
+	configIndex     *configIndex
+	markDamaged     func(error)
+	recordCommitted func(*raft.Log)
+	failed          error // of the last Restore. Raft does not return it
 }
 
 // ApplyBatch implements raft.BatchingFSM. It notes that the entries are committed before a reader can see them.
-func (m *machine) ApplyBatch(logs []*raft.Log) []any {
+func (m *raftFSM) ApplyBatch(logs []*raft.Log) []any {
 	if last := len(logs) - 1; last >= 0 && logs[last].Index > m.Applied() {
-		m.noteCommitted(logs[last])
+		m.recordCommitted(logs[last])
 	}
 	return m.apply(logs)
 }
 
 // apply applies entries. If the state cannot be read, the process ends in a panic. The damage is noted before.
-func (m *machine) apply(logs []*raft.Log) []any {
+func (m *raftFSM) apply(logs []*raft.Log) []any {
 	defer func() {
 		if p := recover(); p != nil {
 			if err, ok := p.(error); ok {
-				m.condemn(err)
+				m.markDamaged(err)
 			}
 			panic(p)
 		}
 	}()
-	answers := m.State.ApplyBatch(logs)
-	m.configured.applied(logs)
-	return answers
+	results := m.State.ApplyBatch(logs)
+	m.configIndex.applied(logs)
+	return results
 }
 
 // replayCommitted applies the entries that the previous process had applied, but not flushed. Raft would do that only
 // when there is a leader, and readers would see an older state until then.
-func (m *machine) replayCommitted(log *logstore.Log) error {
+func (m *raftFSM) replayCommitted(log *logstore.Log) error {
 	committed, err := log.Committed()
 	if err != nil {
 		return err
@@ -67,7 +67,7 @@ func (m *machine) replayCommitted(log *logstore.Log) error {
 }
 
 // Snapshot implements raft.FSM.
-func (m *machine) Snapshot() (raft.FSMSnapshot, error) {
+func (m *raftFSM) Snapshot() (raft.FSMSnapshot, error) {
 	s, err := m.State.Snapshot()
 	if err != nil {
 		return nil, err
@@ -86,7 +86,7 @@ func (s localSnapshot) Persist(to raft.SnapshotSink) error {
 }
 
 // Restore implements raft.FSM. It replaces the state, and then makes the snapshot a marker.
-func (m *machine) Restore(rc io.ReadCloser) error {
+func (m *raftFSM) Restore(rc io.ReadCloser) error {
 	m.failed = m.State.Restore(rc)
 	if err := m.failed; err != nil {
 		return fmt.Errorf("restore state: %w", err)
@@ -94,12 +94,12 @@ func (m *machine) Restore(rc io.ReadCloser) error {
 	if err := m.snapshots.Restored(rc, m.State.Applied()); err != nil {
 		return err
 	}
-	return m.configured.restored(m.snapshots)
+	return m.configIndex.restored(m.snapshots)
 }
 
-// errTight ends an export that would fill the disk. Then a follower has to wait. A suspended leader would be worse,
+// errExportNoSpace ends an export that would fill the disk. Then a follower has to wait. A suspended leader would be worse,
 // and the next leader would get the same request.
-var errTight = errors.New("there is not enough disk space for a copy of the state")
+var errExportNoSpace = errors.New("there is not enough disk space for a copy of the state")
 
 // exporter writes copies of the state to files on this node's disk. It stops if there is too little space or if the
 // node closes. Otherwise closing would wait minutes for a large state.
@@ -129,7 +129,7 @@ func (w spaceWriter) Write(p []byte) (int, error) {
 	default:
 	}
 	if w.e.disk().Tight() {
-		return 0, errTight
+		return 0, errExportNoSpace
 	}
 	return w.Writer.Write(p)
 }

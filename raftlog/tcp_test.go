@@ -123,7 +123,7 @@ func TestWhoIsAdmitted(t *testing.T) {
 	state := openFake(&fakeDisk{})
 	state.img.ClusterID, state.img.Applied = "1", 100
 	state.img.Roster.Members = []event.ClusterMember{{ID: "b", DirID: "disk"}}
-	g := &greeter{nodeID: "a", state: state}
+	g := &peerIdentity{nodeID: "a", state: state}
 	for _, c := range []struct {
 		greeting Greeting
 		admitted bool
@@ -138,7 +138,7 @@ func TestWhoIsAdmitted(t *testing.T) {
 		{Greeting{NodeID: "b", DirID: "another", ClusterID: "1", Applied: 101}, true}, // replaced by an entry that this node will still get
 		{Greeting{NodeID: "b", DirID: "another", ClusterID: "2", Applied: 101}, false},
 	} {
-		if err := g.admits(&c.greeting); (err == nil) != c.admitted {
+		if err := g.checkPeer(&c.greeting); (err == nil) != c.admitted {
 			t.Errorf("%+v: %v", c.greeting, err)
 		}
 	}
@@ -147,13 +147,13 @@ func TestWhoIsAdmitted(t *testing.T) {
 func TestLevelsOfGreetings(t *testing.T) {
 	t.Parallel()
 	state := openFake(&fakeDisk{})
-	g := &greeter{nodeID: "a", level: event.LevelSteps, state: state}
+	g := &peerIdentity{nodeID: "a", level: event.LevelSteps, state: state}
 	older := &Greeting{NodeID: "b", Level: event.LevelAccess}
-	if err := g.admits(older); err != nil || g.firstLevel() != event.LevelAccess {
+	if err := g.checkPeer(older); err != nil || g.firstLevel() != event.LevelAccess {
 		t.Errorf("a new cluster with an older node: level %d, %v", g.firstLevel(), err)
 	}
 	state.img.ClusterID, state.img.Roster.Level = "1", event.LevelSteps
-	if err := g.admits(older); err == nil {
+	if err := g.checkPeer(older); err == nil {
 		t.Error("a node below the level of the cluster is admitted")
 	}
 }
@@ -196,23 +196,23 @@ func mustDefaults(t *testing.T, c Config) Config {
 }
 
 // Each command of a group gets its own answer.
-func TestAnswersTravel(t *testing.T) {
+func TestForwardedOutcomesSurviveEncoding(t *testing.T) {
 	t.Parallel()
 	for _, o := range []outcome{
 		{result: event.Result{Index: 7, Appended: event.Appended{FirstOffset: 3, Tail: 4}}},
 		{result: event.Result{Index: 8, Refusal: &event.Fenced{Epoch: 1, CurrentEpoch: 2}}},
 		{err: errNotAppended}, {err: ErrOutcomeUnknown}, {err: ErrOverloaded},
 	} {
-		got := decodeAnswer(encodeAnswer(o))
+		got := decodeOutcome(encodeOutcome(o))
 		if !errors.Is(got.err, o.err) || fmt.Sprint(got.result.Refusal) != fmt.Sprint(o.result.Refusal) || got.result.Appended != o.result.Appended || got.result.Index != o.result.Index {
 			t.Errorf("%+v became %+v", o, got)
 		}
 	}
-	if got := decodeAnswer(encodeAnswer(outcome{err: fmt.Errorf("%w: %w", ErrOutcomeUnknown, raft.ErrLeadershipLost)})); !strings.Contains(got.err.Error(), raft.ErrLeadershipLost.Error()) {
+	if got := decodeOutcome(encodeOutcome(outcome{err: fmt.Errorf("%w: %w", ErrOutcomeUnknown, raft.ErrLeadershipLost)})); !strings.Contains(got.err.Error(), raft.ErrLeadershipLost.Error()) {
 		t.Errorf("the reason is lost: %v", got.err)
 	}
-	for _, b := range [][]byte{nil, {9}, {fateDone}, {fateDone, 1, 2}} {
-		if got := decodeAnswer(b); !errors.Is(got.err, ErrOutcomeUnknown) {
+	for _, b := range [][]byte{nil, {9}, {outcomeDone}, {outcomeDone, 1, 2}} {
+		if got := decodeOutcome(b); !errors.Is(got.err, ErrOutcomeUnknown) {
 			t.Errorf("%v became %+v", b, got)
 		}
 	}

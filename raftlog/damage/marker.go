@@ -25,7 +25,7 @@ type Note struct {
 	Diverged bool `json:"diverged,omitempty"`
 }
 
-const noteFile = "damaged.json"
+const markerFile = "damaged.json"
 
 // Condemn notes in the data directory that err makes a part of it unusable, so that the next start repairs this part.
 // It returns the part, or None if err is no damage that can be repaired. It can be called from any goroutine, also in
@@ -53,14 +53,14 @@ func (n Note) Write(dir string) error {
 		return err
 	}
 	// The name is unique, because two goroutines can find damage at once.
-	tmp, err := os.CreateTemp(dir, noteFile+".*.tmp")
+	tmp, err := os.CreateTemp(dir, markerFile+".*.tmp")
 	if err != nil {
 		return fmt.Errorf("note damage: %w", err)
 	}
 	_, err = tmp.Write(append(b, '\n'))
 	err = errors.Join(err, tmp.Sync(), tmp.Close())
 	if err == nil {
-		err = os.Rename(tmp.Name(), filepath.Join(dir, noteFile))
+		err = os.Rename(tmp.Name(), filepath.Join(dir, markerFile))
 	}
 	if err == nil {
 		err = durable.SyncDir(dir)
@@ -74,7 +74,7 @@ func (n Note) Write(dir string) error {
 // Noted returns the note in the directory. nil: there is none, or the damage was repaired. If the note cannot be
 // read, it returns one for the log, which is the worst case.
 func Noted(dir string) (*Note, error) {
-	b, err := os.ReadFile(filepath.Join(dir, noteFile))
+	b, err := os.ReadFile(filepath.Join(dir, markerFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -90,7 +90,7 @@ func Noted(dir string) (*Note, error) {
 
 // Absolve removes the note, because the part was replaced or can be tried again.
 func Absolve(dir string) error {
-	if err := os.RemoveAll(filepath.Join(dir, noteFile)); err != nil {
+	if err := os.RemoveAll(filepath.Join(dir, markerFile)); err != nil {
 		return err
 	}
 	return durable.SyncDir(dir)

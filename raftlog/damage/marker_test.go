@@ -39,7 +39,7 @@ func TestCondemn(t *testing.T) {
 	if d, err := Noted(dir); err != nil || d.Part != Log {
 		t.Errorf("after the log and then the state: %+v, %v", d, err)
 	}
-	if err := os.WriteFile(filepath.Join(dir, noteFile), []byte("{"), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, markerFile), []byte("{"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if d, err := Noted(dir); err != nil || d.Part != Log {

@@ -66,7 +66,7 @@ func (w *Watch) Run(ctx context.Context) {
 
 // try stands for election if the leader is gone and this node is its best successor. It reports whether there is nothing
 // more to try.
-func (w *Watch) try(ctx context.Context) (over bool) {
+func (w *Watch) try(ctx context.Context) (done bool) {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
 	leader, _ := leaderOf(w.Raft)
@@ -74,8 +74,8 @@ func (w *Watch) try(ctx context.Context) (over bool) {
 	if !follows(w.Raft, leader) || !slices.ContainsFunc(voters, func(s raft.Server) bool { return s.ID == w.Self }) {
 		return true
 	}
-	mine := w.Look(ctx, leader)
-	if !mine.Gone || !w.succeeds(ctx, voters, leader, mine.LastIndex) || !follows(w.Raft, leader) {
+	local := w.Look(ctx, leader)
+	if !local.Gone || !w.isBestCandidate(ctx, voters, leader, local.LastIndex) || !follows(w.Raft, leader) {
 		return false
 	}
 	w.Logger.Info("the leader's process has ended: standing for election", "leader", string(leader.ID), "term", leader.Term)
@@ -98,9 +98,9 @@ func (w *Watch) Look(ctx context.Context, leader Leader) Finding {
 	return Finding{errors.Is(err, syscall.ECONNREFUSED), w.Raft.LastIndex()}
 }
 
-// succeeds asks the other voters. It reports whether a majority finds the leader gone, and this node has the longest log
+// isBestCandidate asks the other voters. It reports whether a majority finds the leader gone, and this node has the longest log
 // among them. Of equal logs, the one with the lowest id counts. So they do not all stand for election.
-func (w *Watch) succeeds(ctx context.Context, voters []raft.Server, leader Leader, last uint64) bool {
+func (w *Watch) isBestCandidate(ctx context.Context, voters []raft.Server, leader Leader, last uint64) bool {
 	agreeing := 1
 	for i, r := range askVoters[Finding](ctx, w.Questions, "LeaderGone", w.Self, voters, leader) {
 		if !r.Gone {

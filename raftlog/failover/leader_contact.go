@@ -43,7 +43,7 @@ type silence struct {
 	cause   error
 }
 
-var errNoAnswer = errors.New("no response")
+var errNoResponse = errors.New("no response")
 
 // Err returns why this node is cut off from its present leader, or nil.
 func (c *Contact) Err() error {
@@ -59,7 +59,7 @@ func (c *Contact) silenceOf(leader Leader) silence {
 	if s := c.silence.Load(); s != nil && s.leader == leader {
 		return *s
 	}
-	return silence{leader: leader, cause: errNoAnswer}
+	return silence{leader: leader, cause: errNoResponse}
 }
 
 // Run calls the leader once in each period, until ctx ends. A call that hangs in a write ends when its client is closed.
@@ -69,30 +69,30 @@ func (c *Contact) Run(ctx context.Context) {
 	tick := time.NewTicker(c.Period)
 	defer tick.Stop()
 	var called Leader
-	var answer chan error // nil: no call to that leader is running
+	var response chan error // nil: no call to that leader is running
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case err := <-answer:
-			answer = nil
-			c.noteAnswer(called, err)
+		case err := <-response:
+			response = nil
+			c.recordResponse(called, err)
 		case <-tick.C:
 			leader, addr := leaderOf(c.Raft)
 			if leader.ID == "" || leader.ID == c.Self {
 				continue
 			}
-			c.notePeriod(leader)
-			if answer == nil || leader != called {
+			c.recordPeriod(leader)
+			if response == nil || leader != called {
 				result := make(chan error, 1)
-				called, answer = leader, result
+				called, response = leader, result
 				calls.Go(func() { result <- c.call(ctx, leader, addr) })
 			}
 		}
 	}
 }
 
-func (c *Contact) notePeriod(leader Leader) {
+func (c *Contact) recordPeriod(leader Leader) {
 	s := c.silenceOf(leader)
 	s.periods++
 	c.silence.Store(&s)
@@ -101,7 +101,7 @@ func (c *Contact) notePeriod(leader Leader) {
 	}
 }
 
-func (c *Contact) noteAnswer(leader Leader, err error) {
+func (c *Contact) recordResponse(leader Leader, err error) {
 	s := c.silenceOf(leader)
 	if s.cause = err; err != nil {
 		c.silence.Store(&s)

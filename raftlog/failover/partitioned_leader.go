@@ -18,8 +18,8 @@ const (
 	// campaignAfter is for how many periods a candidate waits for the handover. The leader may have an older version, or
 	// may be unable to ask.
 	campaignAfter = 14
-	// askTimeout limits a question to the other voters.
-	askTimeout = time.Second
+	// requestTimeout limits a question to the other voters.
+	requestTimeout = time.Second
 )
 
 // Succession replaces a leader that still sends heartbeats, but from which a majority of the voters is cut off. They cannot
@@ -63,8 +63,8 @@ func (s *Succession) Reach(leader Leader) Reach {
 	return Reach{CutOff: cutOff, Candidate: cutOff && s.replaces == leader, LastIndex: s.Contact.Raft.LastIndex()}
 }
 
-// noteStarvation counts the periods in which this node gets no entries, although its leader waits for a commit.
-func (s *Succession) noteStarvation(ctx context.Context, leader Leader, addr raft.ServerAddress) {
+// recordStarvation counts the periods in which this node gets no entries, although its leader waits for a commit.
+func (s *Succession) recordStarvation(ctx context.Context, leader Leader, addr raft.ServerAddress) {
 	starved := s.Starved != nil && follows(s.Contact.Raft, leader) && s.Starved() && s.stuck(ctx, addr)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -78,7 +78,7 @@ func (s *Succession) noteStarvation(ctx context.Context, leader Leader, addr raf
 
 // stuck reports whether the leader has entries that are not committed, and prepares no snapshot. No answer counts as yes.
 func (s *Succession) stuck(ctx context.Context, leader raft.ServerAddress) bool {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	var status struct {
 		Commit, LastIndex uint64
@@ -93,11 +93,11 @@ func (s *Succession) Run(ctx context.Context) {
 	waited := 0 // periods as a candidate
 	for sleep.For(ctx, s.Contact.Period) == nil {
 		leader, addr := leaderOf(s.Contact.Raft)
-		s.noteStarvation(ctx, leader, addr)
+		s.recordStarvation(ctx, leader, addr)
 		if leader.ID == s.Contact.Self {
-			s.yield(ctx, leader)
+			s.transferToCandidate(ctx, leader)
 		}
-		candidate, first := s.canvass(ctx, leader)
+		candidate, first := s.checkCandidacy(ctx, leader)
 		if waited++; !candidate {
 			waited = 0
 		}
@@ -109,9 +109,9 @@ func (s *Succession) Run(ctx context.Context) {
 	}
 }
 
-// yield gives this node's leadership to a candidate, if there is one. Unlike an election, this makes no outcome of a write
+// transferToCandidate gives this node's leadership to a candidate, if there is one. Unlike an election, this makes no outcome of a write
 // unknown, and the candidate cannot lose because its log is short.
-func (s *Succession) yield(ctx context.Context, self Leader) {
+func (s *Succession) transferToCandidate(ctx context.Context, self Leader) {
 	voters := votersOf(s.Contact.Raft)
 	var candidates []raft.Server
 	for i, r := range s.ask(ctx, voters, self) {
@@ -128,19 +128,19 @@ func (s *Succession) yield(ctx context.Context, self Leader) {
 	}
 }
 
-// canvass finds out whether this node is a candidate, and whether it is the first: the one with the longest log, and of
+// checkCandidacy finds out whether this node is a candidate, and whether it is the first: the one with the longest log, and of
 // those the one with the lowest id. The others would not elect a shorter log.
-func (s *Succession) canvass(ctx context.Context, leader Leader) (candidate, first bool) {
+func (s *Succession) checkCandidacy(ctx context.Context, leader Leader) (candidate, first bool) {
 	self, voters := s.Contact.Self, votersOf(s.Contact.Raft)
-	if mine := s.Reach(leader); mine.CutOff && slices.ContainsFunc(voters, func(v raft.Server) bool { return v.ID == self }) {
+	if local := s.Reach(leader); local.CutOff && slices.ContainsFunc(voters, func(v raft.Server) bool { return v.ID == self }) {
 		cutOff := 1
 		first = true
 		for i, r := range s.ask(ctx, voters, leader) {
 			if r.CutOff {
 				cutOff++
 			}
-			theirs := cmp.Or(r.LastIndex, mine.LastIndex)
-			before := theirs > mine.LastIndex || theirs == mine.LastIndex && voters[i].ID < self
+			remoteLast := cmp.Or(r.LastIndex, local.LastIndex)
+			before := remoteLast > local.LastIndex || remoteLast == local.LastIndex && voters[i].ID < self
 			first = first && !(r.Candidate && before)
 		}
 		candidate = cutOff > len(voters)/2
@@ -154,7 +154,7 @@ func (s *Succession) canvass(ctx context.Context, leader Leader) (candidate, fir
 }
 
 func (s *Succession) ask(ctx context.Context, voters []raft.Server, leader Leader) []Reach {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	return askVoters[Reach](ctx, s.Questions, "Reach", s.Contact.Self, voters, leader)
 }

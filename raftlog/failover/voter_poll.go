@@ -34,12 +34,12 @@ func votersOf(r *raft.Raft) []raft.Server {
 
 // askVoters asks the voters about a leader, and returns the replies in their order. The reply is the zero value for self, for
 // the leader, for a node that does not answer, and for one with a version that does not know the question.
-func askVoters[R any](ctx context.Context, questions *peer.Client, method string, self raft.ServerID, voters []raft.Server, leader Leader) []R {
+func askVoters[R any](ctx context.Context, requests *peer.Client, method string, self raft.ServerID, voters []raft.Server, leader Leader) []R {
 	replies := make([]R, len(voters))
 	var asking sync.WaitGroup
 	for i, s := range voters {
 		if s.ID != self && s.ID != leader.ID {
-			asking.Go(func() { _ = questions.Ask(ctx, s.Address, method, &leader, &replies[i]) })
+			asking.Go(func() { _ = requests.Ask(ctx, s.Address, method, &leader, &replies[i]) })
 		}
 	}
 	asking.Wait()

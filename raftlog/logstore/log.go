@@ -47,11 +47,11 @@ func sealOf(l *raft.Log) []byte {
 
 // StoreLogs implements raft.LogStore.
 func (c *Log) StoreLogs(logs []*raft.Log) error {
-	sealed, own := make([]*raft.Log, len(logs)), make([]raft.Log, len(logs))
+	sealed, copies := make([]*raft.Log, len(logs)), make([]raft.Log, len(logs))
 	for i, l := range logs {
-		own[i] = *l
-		own[i].Extensions = sealOf(l)
-		sealed[i] = &own[i]
+		copies[i] = *l
+		copies[i].Extensions = sealOf(l)
+		sealed[i] = &copies[i]
 	}
 	if err := c.closableLog.StoreLogs(sealed); err != nil {
 		return err
@@ -73,9 +73,9 @@ func (c *Log) GetLog(index uint64, l *raft.Log) (err error) {
 		}
 	}()
 	err = c.closableLog.GetLog(index, l)
-	if errors.Is(err, raft.ErrLogNotFound) && c.IsMonotonic() && c.holds(index) {
+	if errors.Is(err, raft.ErrLogNotFound) && c.IsMonotonic() && c.inRange(index) {
 		// It may have been replaced just now. Otherwise it is missing.
-		if err = c.closableLog.GetLog(index, l); errors.Is(err, raft.ErrLogNotFound) && c.holds(index) {
+		if err = c.closableLog.GetLog(index, l); errors.Is(err, raft.ErrLogNotFound) && c.inRange(index) {
 			return fmt.Errorf("%w: entry %d is missing", damage.ErrLog, index)
 		}
 	}
@@ -96,7 +96,7 @@ func (c *Log) GetLog(index uint64, l *raft.Log) (err error) {
 	return nil
 }
 
-func (c *Log) holds(index uint64) bool {
+func (c *Log) inRange(index uint64) bool {
 	first, err := c.FirstIndex()
 	last, err2 := c.LastIndex()
 	return err == nil && err2 == nil && first > 0 && first <= index && index <= last

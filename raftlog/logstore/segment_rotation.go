@@ -78,8 +78,8 @@ const (
 	frameHeaderBytes   = 8
 )
 
-// scanned describes the content of an open segment.
-type scanned struct {
+// segmentScan describes the content of an open segment.
+type segmentScan struct {
 	end     int64  // of the last complete write. Anything after it was cut short
 	entries uint64 // up to end
 	index   int64  // where the index of a sealed segment begins. 0: not sealed
@@ -88,8 +88,8 @@ type scanned struct {
 
 // scanSegment reads a segment in the same way as raft-wal's recovery. Each write ends with a commit frame, which has
 // a checksum of the write. Only the last write can be cut short, because raft-wal waits for each write.
-func scanSegment(r io.ReaderAt) (scanned, error) {
-	var now, last, before scanned
+func scanSegment(r io.ReaderAt) (segmentScan, error) {
+	var now, last, before segmentScan
 	var header [frameHeaderBytes]byte
 	var sum uint32 // of the last write, from its commit frame
 	at := int64(segmentHeaderBytes)

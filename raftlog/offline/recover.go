@@ -20,7 +20,7 @@ import (
 // the log, as after any election. The cluster gets a new id, so that nodes of the old one are rejected if they
 // return. raftAddr is the address on which the node will listen.
 func Recover(dir, nodeID, raftAddr, clusterID string) (lastIndex uint64, err error) {
-	id, snaps, err := openOwn(dir, nodeID)
+	id, snaps, err := openDataDir(dir, nodeID)
 	if err != nil {
 		return 0, err
 	}
@@ -46,7 +46,7 @@ func Recover(dir, nodeID, raftAddr, clusterID string) (lastIndex uint64, err err
 	}
 	conf := raft.Configuration{Servers: []raft.Server{{ID: raft.ServerID(nodeID), Address: raft.ServerAddress(raftAddr)}}}
 	err = appendEntries(s, last, term+1,
-		&raft.Log{Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(conf)}, refoundEntry(clusterID))
+		&raft.Log{Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(conf)}, newClusterEntry(clusterID))
 	if err != nil {
 		return 0, err
 	}
@@ -56,7 +56,7 @@ func Recover(dir, nodeID, raftAddr, clusterID string) (lastIndex uint64, err err
 // RecoverWithoutLog is like [Recover] for a node whose log is lost or damaged. The new cluster continues with the node's
 // state, which includes the entry of that index and term. Later entries are lost. After an interruption, it can be repeated.
 func RecoverWithoutLog(dir, nodeID, raftAddr, clusterID string, index, term uint64) error {
-	id, snaps, err := openOwn(dir, nodeID)
+	id, snaps, err := openDataDir(dir, nodeID)
 	if err != nil {
 		return err
 	}
@@ -86,8 +86,8 @@ func RecoverWithoutLog(dir, nodeID, raftAddr, clusterID string, index, term uint
 	return damage.Absolve(dir)
 }
 
-// openOwn returns the identity and the snapshots of a directory that must belong to the node.
-func openOwn(dir, nodeID string) (datadir.Identity, *snapshot.Store, error) {
+// openDataDir returns the identity and the snapshots of a directory that must belong to the node.
+func openDataDir(dir, nodeID string) (datadir.Identity, *snapshot.Store, error) {
 	id, err := datadir.Read(dir)
 	if err != nil {
 		return id, nil, err

@@ -62,5 +62,5 @@ func Seed(cfg SeedConfig) (err error) {
 	if cfg.Paused {
 		more = append(more, event.PauseAgents{Paused: true})
 	}
-	return appendEntries(s, cfg.Index, cfg.Term+1, refoundEntry(cfg.ClusterID, more...))
+	return appendEntries(s, cfg.Index, cfg.Term+1, newClusterEntry(cfg.ClusterID, more...))
 }

@@ -31,11 +31,11 @@ func Verify(dir string, applied *uint64) (r Report, err error) {
 		return r, err
 	}
 	r.NodeID = id.NodeID
-	note, err := damage.Noted(dir)
-	if note != nil {
-		err = fmt.Errorf("the node has found its %s damaged, and repairs it at its next start: %s", note.Part, note.Reason)
+	marker, err := damage.Noted(dir)
+	if marker != nil {
+		err = fmt.Errorf("the node has found its %s damaged, and repairs it at its next start: %s", marker.Part, marker.Reason)
 	}
-	if note != nil && note.Part == damage.Log && !note.Suspected {
+	if marker != nil && marker.Part == damage.Log && !marker.Suspected {
 		err = errors.Join(err, damage.ErrLog) // a store can open without its deleted files
 	}
 	errs := []error{err}

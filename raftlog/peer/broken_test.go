@@ -60,7 +60,7 @@ func TestCallThatWasCutShortIsNotSent(t *testing.T) {
 	}
 }
 
-func TestCallWithoutAnAnswerMayHaveArrived(t *testing.T) {
+func TestCallWithoutAResponseMayHaveArrived(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c, _ := breakingClient(t, 1000)

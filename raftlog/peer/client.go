@@ -112,8 +112,8 @@ func (c *Client) Call(ctx context.Context, addr raft.ServerAddress, method strin
 		return fmt.Errorf("%w: %w", ErrNotSent, err)
 	}
 	// The answer can come after ctx has ended. Then nobody waits for it, but rpc still writes it.
-	own := reflect.New(reflect.TypeOf(reply).Elem())
-	call := conn.client.Go(service+"."+method, args, own.Interface(), make(chan *rpc.Call, 1))
+	ownReply := reflect.New(reflect.TypeOf(reply).Elem())
+	call := conn.client.Go(service+"."+method, args, ownReply.Interface(), make(chan *rpc.Call, 1))
 	select {
 	case <-call.Done:
 		if errors.Is(call.Error, rpc.ErrShutdown) {
@@ -121,7 +121,7 @@ func (c *Client) Call(ctx context.Context, addr raft.ServerAddress, method strin
 			return fmt.Errorf("%w: %w", ErrNotSent, call.Error)
 		}
 		if call.Error == nil {
-			reflect.ValueOf(reply).Elem().Set(own.Elem())
+			reflect.ValueOf(reply).Elem().Set(ownReply.Elem())
 		}
 		return call.Error
 	case <-ctx.Done():
@@ -129,24 +129,24 @@ func (c *Client) Call(ctx context.Context, addr raft.ServerAddress, method strin
 	}
 }
 
-// suspectAfter is how long a question can stay without an answer before its connection is replaced.
-const suspectAfter = time.Second
+// reconnectAfter is how long a question can stay without an answer before its connection is replaced.
+const reconnectAfter = time.Second
 
 // Ask makes a call that changes nothing on the other node.
 func (c *Client) Ask(ctx context.Context, addr raft.ServerAddress, method string, args, reply any) error {
-	began, judged := time.Now(), make(chan struct{})
-	judge := func() {
-		defer close(judged)
-		if ctx.Err() != nil && time.Since(began) >= suspectAfter {
+	began, checked := time.Now(), make(chan struct{})
+	dropIfSlow := func() {
+		defer close(checked)
+		if ctx.Err() != nil && time.Since(began) >= reconnectAfter {
 			c.Drop(addr)
 		}
 	}
-	stop := context.AfterFunc(ctx, judge) // a call that hangs in its write ends only with the connection
+	stop := context.AfterFunc(ctx, dropIfSlow) // a call that hangs in its write ends only with the connection
 	err := c.Call(ctx, addr, method, args, reply)
 	if stop() {
-		judge()
+		dropIfSlow()
 	}
-	<-judged
+	<-checked
 	return err
 }
 

@@ -50,8 +50,8 @@ func TestErrorsSayWhatWasDone(t *testing.T) {
 			t.Errorf("%d after %d greetings, %v", n, greeted, err)
 		}
 	}
-	var answered rpc.ServerError
-	if err := c.Call(t.Context(), addr, "Double", 0, &n); !errors.As(err, &answered) || errors.Is(err, ErrNotSent) {
+	var finished rpc.ServerError
+	if err := c.Call(t.Context(), addr, "Double", 0, &n); !errors.As(err, &finished) || errors.Is(err, ErrNotSent) {
 		t.Errorf("an error of the other node: %v", err)
 	}
 	c.Drop(addr)

@@ -90,11 +90,11 @@ func (c watchedConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// lastRequests is how long a closing server continues to read. Requests that arrive in this time get an error answer.
-const lastRequests = 100 * time.Millisecond
+// readGrace is how long a closing server continues to read. Requests that arrive in this time get an error answer.
+const readGrace = 100 * time.Millisecond
 
-// answerTimeout limits how long a closing server waits until its last answers are sent.
-const answerTimeout = time.Second
+// drainTimeout limits how long a closing server waits until its last answers are sent.
+const drainTimeout = time.Second
 
 // Close accepts no more calls, and closes the connections after the open calls were answered. If a connection ended
 // earlier, the other node would not know that its commands were not appended.
@@ -103,23 +103,23 @@ func (s *Server) Close() {
 	s.mu.Lock()
 	s.closed = true
 	for c := range s.conns {
-		_ = c.SetReadDeadline(time.Now().Add(lastRequests)) // net/rpc then answers what it has read, and closes
+		_ = c.SetReadDeadline(time.Now().Add(readGrace)) // net/rpc then answers what it has read, and closes
 	}
 	s.mu.Unlock()
-	answered := make(chan struct{})
+	finished := make(chan struct{})
 	go func() {
 		s.running.Wait()
-		close(answered)
+		close(finished)
 	}()
 	select {
-	case <-answered:
+	case <-finished:
 		return
-	case <-time.After(answerTimeout):
+	case <-time.After(drainTimeout):
 	}
 	s.mu.Lock()
 	for c := range s.conns {
 		c.Close()
 	}
 	s.mu.Unlock()
-	<-answered
+	<-finished
 }

@@ -51,8 +51,8 @@ func (h History) add(dir string, part damage.Part) error {
 	return durable.WriteFile(filepath.Join(dir, historyFile), append(b, '\n'))
 }
 
-// recall returns the history, but without repairs that are too old to matter.
-func recall(dir string) History {
+// recentHistory returns the history, but without repairs that are too old to matter.
+func recentHistory(dir string) History {
 	h := ReadHistory(dir)
 	if ago := time.Since(h.Last); ago < 0 || ago > relapseWindow {
 		h.Recent = 0

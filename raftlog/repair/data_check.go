@@ -9,8 +9,8 @@ import (
 	"github.com/runlog/runlog/raftlog/logstore"
 )
 
-// survey checks the data that will be kept. If the log is damaged, it condemns the log, too.
-func (r *repair) survey() error {
+// checkIntactData checks the data that will be kept. If the log is damaged, it condemns the log, too.
+func (r *repair) checkIntactData() error {
 	dir := filepath.Join(r.cfg.Dir, "raft")
 	votes, err := logstore.OpenVotes(dir)
 	if err != nil {
@@ -19,7 +19,7 @@ func (r *repair) survey() error {
 	if !votes.Known() {
 		return fmt.Errorf("%w: there is no file with them", damage.ErrVote)
 	}
-	if r.kept.need, err = r.kept.snapshots.Highest(); err != nil {
+	if r.intactData.need, err = r.intactData.snapshots.Highest(); err != nil {
 		return err
 	}
 	if r.damage.Part == damage.Log {
@@ -27,7 +27,7 @@ func (r *repair) survey() error {
 	}
 	opened, err := damage.Opening(r.cfg.Dir, damage.Log)
 	if err == nil {
-		err = r.kept.readLog(dir, r.cfg.LogStore)
+		err = r.intactData.readLog(dir, r.cfg.LogStore)
 		opened()
 	}
 	if errors.Is(err, damage.ErrLog) {

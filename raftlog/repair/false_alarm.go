@@ -21,7 +21,7 @@ func (r *repair) falseAlarm(ctx context.Context) bool {
 	r.log.Warn("no other node can help: checking whether the state is really damaged")
 	applied, err := r.cfg.VerifyState(ctx)
 	if err == nil {
-		err = r.kept.fits(applied)
+		err = r.intactData.fits(applied)
 	}
 	if err != nil {
 		if ctx.Err() == nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/runlog/runlog/raftlog/startup"
 )
 
-// kept describes the data that the node keeps while the rest is replaced.
-type kept struct {
+// intactData describes the data that the node keeps while the rest is replaced.
+type intactData struct {
 	snapshots *snapshot.Store
 	// need is the lowest index that a new state must include to match the snapshots and the log.
 	need uint64
@@ -23,7 +23,7 @@ type kept struct {
 }
 
 // readLog reads the whole log, and sets what a new state must include.
-func (k *kept) readLog(dir, kind string) error {
+func (k *intactData) readLog(dir, kind string) error {
 	log, err := logstore.OpenLog(dir, kind, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return err
@@ -51,7 +51,7 @@ func (k *kept) readLog(dir, kind string) error {
 }
 
 // fits returns an error unless the node could start with a state that includes the entries up to applied.
-func (k *kept) fits(applied uint64) error {
+func (k *intactData) fits(applied uint64) error {
 	newest, err := k.snapshots.Newest()
 	if err != nil {
 		return err

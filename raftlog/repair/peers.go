@@ -7,8 +7,8 @@ import (
 	"github.com/runlog/runlog/raftlog/snapshot"
 )
 
-// whomToAsk lists the Raft addresses of the other members that this node's directory and the bootstrap list contain.
-func whomToAsk(cfg Config, snapshots *snapshot.Store) (addrs []raft.ServerAddress) {
+// peerAddresses lists the Raft addresses of the other members that this node's directory and the bootstrap list contain.
+func peerAddresses(cfg Config, snapshots *snapshot.Store) (addrs []raft.ServerAddress) {
 	seen := map[raft.ServerAddress]bool{}
 	add := func(id, addr string) {
 		if a := raft.ServerAddress(addr); id != cfg.NodeID && !seen[a] {

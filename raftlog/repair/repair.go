@@ -54,15 +54,15 @@ func Run(ctx context.Context, cfg Config) error {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	noted, err := damage.Noted(cfg.Dir)
-	if err != nil || noted == nil {
+	marker, err := damage.Noted(cfg.Dir)
+	if err != nil || marker == nil {
 		return err
 	}
-	r := &repair{cfg: cfg, damage: *noted, log: cfg.Logger.With("node", cfg.NodeID)}
+	r := &repair{cfg: cfg, damage: *marker, log: cfg.Logger.With("node", cfg.NodeID)}
 	err = r.run(ctx)
-	if noted.Suspected && (errors.Is(err, errNoHelp) || errors.Is(err, ErrNoPeers)) {
+	if marker.Suspected && (errors.Is(err, errNoHelp) || errors.Is(err, ErrNoPeers)) {
 		// The machine may have killed the processes. Another attempt is better than no node at all.
-		r.log.Warn("no other node can help, and the damage is not certain: trying to open the data again", "part", noted.Part)
+		r.log.Warn("no other node can help, and the damage is not certain: trying to open the data again", "part", marker.Part)
 		return damage.Absolve(cfg.Dir)
 	}
 	if err != nil {
@@ -73,51 +73,51 @@ func Run(ctx context.Context, cfg Config) error {
 
 // repair is the work of one call of Run.
 type repair struct {
-	cfg    Config
-	damage damage.Note
-	log    *slog.Logger
-	kept   kept
+	cfg        Config
+	damage     damage.Note
+	log        *slog.Logger
+	intactData intactData
 }
 
 func (r *repair) run(ctx context.Context) (err error) {
 	if _, err := datadir.Claim(r.cfg.Dir, r.cfg.NodeID, r.cfg.LogStore); err != nil {
 		return err
 	}
-	if r.kept.snapshots, err = snapshot.Open(filepath.Join(r.cfg.Dir, "raft", "snapshots"), r.log); err != nil {
+	if r.intactData.snapshots, err = snapshot.Open(filepath.Join(r.cfg.Dir, "raft", "snapshots"), r.log); err != nil {
 		return err
 	}
-	if err := r.survey(); err != nil {
+	if err := r.checkIntactData(); err != nil {
 		return err
 	}
-	history := recall(r.cfg.Dir)
+	history := recentHistory(r.cfg.Dir)
 	if pause := history.pause(); pause > 0 {
 		r.log.Error("this node repairs itself again and again: its disk or memory may be failing", "repairs", history.Recent, "pause", pause)
 		if err := sleep.For(ctx, pause); err != nil {
 			return err
 		}
 	}
-	if r.kept.replay {
+	if r.intactData.replay {
 		r.log.Warn("repairing this node from its own log, which reaches back to the first entry", "reason", r.damage.Reason)
-	} else if err := r.borrow(ctx, history); errors.Is(err, errFalseAlarm) {
+	} else if err := r.fetchState(ctx, history); errors.Is(err, errFalseAlarm) {
 		return errors.Join(history.add(r.cfg.Dir, damage.None), damage.Absolve(r.cfg.Dir))
 	} else if err != nil {
 		return err
 	}
-	if err := r.swap(); err != nil {
+	if err := r.removeDamaged(); err != nil {
 		return err
 	}
 	if err := history.add(r.cfg.Dir, r.damage.Part); err != nil {
 		return err
 	}
-	if !r.kept.replay {
+	if !r.intactData.replay {
 		r.log.Warn("repaired: the state of another node is on disk and will be restored", "part", r.damage.Part)
 	}
 	return nil
 }
 
-// borrow gets the state of another node. It returns [errFalseAlarm] if that is not necessary.
-func (r *repair) borrow(ctx context.Context, history History) error {
-	addrs := whomToAsk(r.cfg, r.kept.snapshots)
+// fetchState gets the state of another node. It returns [errFalseAlarm] if that is not necessary.
+func (r *repair) fetchState(ctx context.Context, history History) error {
+	addrs := peerAddresses(r.cfg, r.intactData.snapshots)
 	if len(addrs) == 0 {
 		if r.falseAlarm(ctx) {
 			return errFalseAlarm
@@ -126,12 +126,12 @@ func (r *repair) borrow(ctx context.Context, history History) error {
 	}
 	r.log.Warn("repairing this node from the others", "part", r.damage.Part, "reason", r.damage.Reason, "since", r.damage.Since, "peers", addrs)
 	first := history.Recent % len(addrs) // the last repair may have taken wrong data from one node, so start with another one
-	return r.insist(ctx, slices.Concat(addrs[first:], addrs[:first]))
+	return r.fetchWithRetry(ctx, slices.Concat(addrs[first:], addrs[:first]))
 }
 
-// swap removes the damaged data after the replacement is on disk, and the note last. After a crash in between, the
+// removeDamaged removes the damaged data after the replacement is on disk, and the note last. After a crash in between, the
 // repair starts again.
-func (r *repair) swap() error {
+func (r *repair) removeDamaged() error {
 	if r.damage.Part == damage.Log {
 		if err := logstore.RemoveLog(filepath.Join(r.cfg.Dir, "raft")); err != nil {
 			return err

@@ -65,12 +65,12 @@ func TestRepairAlone(t *testing.T) {
 func TestFalseAlarm(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		condemned []error
-		applied   uint64
-		unsound   error
-		kept      bool
+		condemned  []error
+		applied    uint64
+		unsound    error
+		intactData bool
 	}{
-		"sound":                        {condemned: []error{stored.ErrDamaged}, kept: true},
+		"sound":                        {condemned: []error{stored.ErrDamaged}, intactData: true},
 		"damaged":                      {condemned: []error{stored.ErrDamaged}, unsound: stored.ErrDamaged},
 		"ahead of the log":             {condemned: []error{stored.ErrDamaged}, applied: 5},
 		"diverged":                     {condemned: []error{damage.ErrDiverged}},
@@ -88,10 +88,10 @@ func TestFalseAlarm(t *testing.T) {
 			DropState:   func() error { t.Errorf("%s: dropped the state", name); return nil },
 			VerifyState: func(context.Context) (uint64, error) { return c.applied, c.unsound },
 		})
-		if c.kept && err != nil || !c.kept && !errors.Is(err, ErrNoPeers) {
+		if c.intactData && err != nil || !c.intactData && !errors.Is(err, ErrNoPeers) {
 			t.Errorf("%s: %v", name, err)
 		}
-		if d, err := damage.Noted(dir); err != nil || (d == nil) != c.kept {
+		if d, err := damage.Noted(dir); err != nil || (d == nil) != c.intactData {
 			t.Errorf("%s: the note is %+v, %v", name, d, err)
 		}
 	}

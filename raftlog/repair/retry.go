@@ -17,24 +17,24 @@ const (
 	maxRepairPause   = 30 * time.Second
 )
 
-// vainRounds is the number of rounds without help after which a node checks whether its data are really damaged.
-const vainRounds = 4
+// roundsBeforeRecheck is the number of rounds without help after which a node checks whether its data are really damaged.
+const roundsBeforeRecheck = 4
 
-// insist asks one node after the other until it gets a suitable state, or returns [errFalseAlarm].
-func (r *repair) insist(ctx context.Context, addrs []raft.ServerAddress) error {
-	b := borrower{nodeID: r.cfg.NodeID, lenders: r.cfg.Lenders, snapshots: r.kept.snapshots, log: r.log}
+// fetchWithRetry asks one node after the other until it gets a suitable state, or returns [errFalseAlarm].
+func (r *repair) fetchWithRetry(ctx context.Context, addrs []raft.ServerAddress) error {
+	fetcher := stateFetcher{nodeID: r.cfg.NodeID, sources: r.cfg.Lenders, snapshots: r.intactData.snapshots, log: r.log}
 	pause := firstRepairPause
 	for round := 1; ; round++ {
-		err := b.ask(ctx, addrs, r.kept.need, r.damage.Part == damage.Log)
+		err := fetcher.fetchFromAny(ctx, addrs, r.intactData.need, r.damage.Part == damage.Log)
 		if err == nil || isFinal(err) || ctx.Err() != nil {
 			return err
 		}
 		// This happens less often each time, because reading the state takes long, and meanwhile no other node is
 		// asked.
-		if round >= vainRounds && round&(round-1) == 0 && r.falseAlarm(ctx) {
+		if round >= roundsBeforeRecheck && round&(round-1) == 0 && r.falseAlarm(ctx) {
 			return errFalseAlarm
 		}
-		if r.damage.Suspected && round == vainRounds {
+		if r.damage.Suspected && round == roundsBeforeRecheck {
 			return fmt.Errorf("%w: %w", errNoHelp, err)
 		}
 		r.log.Warn("no other node can help yet: trying again", "in", pause, "error", err)

@@ -14,8 +14,8 @@ import (
 // copyChunk is how much of a state one answer contains.
 const copyChunk = 1 << 20
 
-// copyPatience is how long a copy is kept if the other node asks for no more pieces.
-const copyPatience = 30 * time.Second
+// copyIdleTimeout is how long a copy is kept if the other node asks for no more pieces.
+const copyIdleTimeout = 30 * time.Second
 
 // Lender gives this node's state to nodes that repair themselves, one at a time, because each copy needs a temporary
 // file with the size of the state. The zero value is ready to use.
@@ -46,7 +46,7 @@ func (l *Lender) Open(to string, open func() (*raft.SnapshotMeta, io.ReadCloser,
 	l.id++
 	l.to, l.file, l.offset = to, file, 0
 	id := l.id
-	l.expire = time.AfterFunc(copyPatience, func() { l.takeBack(id) })
+	l.expire = time.AfterFunc(copyIdleTimeout, func() { l.closeCopy(id) })
 	return Copy{
 		ID: id, Index: meta.Index, Term: meta.Term, Size: meta.Size,
 		Configuration: raft.EncodeConfiguration(meta.Configuration), ConfigurationIndex: meta.ConfigurationIndex,
@@ -60,7 +60,7 @@ func (l *Lender) Read(id uint64, offset int64) (Piece, error) {
 	if l.file == nil || l.id != id || l.offset != offset {
 		return Piece{}, errors.New("this copy is closed, or the pieces were requested in the wrong order")
 	}
-	l.expire.Reset(copyPatience)
+	l.expire.Reset(copyIdleTimeout)
 	b := make([]byte, copyChunk)
 	read, err := io.ReadFull(l.file, b)
 	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
@@ -73,8 +73,8 @@ func (l *Lender) Read(id uint64, offset int64) (Piece, error) {
 	return Piece{Data: b[:read], CRC: crc32.Checksum(b[:read], castagnoli)}, nil
 }
 
-// takeBack closes the copy with that id.
-func (l *Lender) takeBack(id uint64) {
+// closeCopy closes the copy with that id.
+func (l *Lender) closeCopy(id uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.id == id {

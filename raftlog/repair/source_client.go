@@ -51,4 +51,4 @@ type Piece struct {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-func (p *Piece) sound() bool { return crc32.Checksum(p.Data, castagnoli) == p.CRC }
+func (p *Piece) checksumMatches() bool { return crc32.Checksum(p.Data, castagnoli) == p.CRC }

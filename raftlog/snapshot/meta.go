@@ -38,8 +38,8 @@ const metaHeader = "runlog-snapshot-1 %08x\n"
 // ID returns the name of the snapshot's directory. Ids sort in the order of snapshots.
 func (m *Meta) ID() string { return fmt.Sprintf("%020d-%020d-%010d", m.Index, m.Term, m.Seq) }
 
-// placeOf reads index, term and seq from the name of a snapshot's directory.
-func placeOf(name string) (m Meta) {
+// parseID reads index, term and seq from the name of a snapshot's directory.
+func parseID(name string) (m Meta) {
 	_, _ = fmt.Sscanf(name, "%d-%d-%d", &m.Index, &m.Term, &m.Seq) // 0 if it is not a number
 	return m
 }

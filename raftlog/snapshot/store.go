@@ -67,7 +67,7 @@ func Open(dir string, logger *slog.Logger) (*Store, error) {
 		return nil, err
 	}
 	for _, name := range names {
-		s.seq = max(s.seq, placeOf(name).Seq)
+		s.seq = max(s.seq, parseID(name).Seq)
 	}
 	metas, _, err := s.list()
 	if err != nil {
@@ -161,7 +161,7 @@ func (s *Store) HasReceived() (bool, error) {
 func (s *Store) Highest() (index uint64, err error) {
 	names, err := s.names()
 	for _, name := range names {
-		index = max(index, placeOf(name).Index)
+		index = max(index, parseID(name).Index)
 	}
 	return index, err
 }

@@ -243,8 +243,8 @@ func listDir(t *testing.T, dir string) []string {
 	return names
 }
 
-// condemned reports whether a node would replace its data because of this error.
-func condemned(t *testing.T, err error) bool {
+// marksAsDamaged reports whether a node would replace its data because of this error.
+func marksAsDamaged(t *testing.T, err error) bool {
 	t.Helper()
 	part, err := damage.Condemn(t.TempDir(), err)
 	if err != nil {
@@ -265,10 +265,10 @@ func TestUnreadableSnapshotStays(t *testing.T) {
 	if err := errors.Join(os.Rename(meta, meta+".away"), os.Symlink("meta", meta)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.Newest(); err == nil || condemned(t, err) {
+	if _, err := s.Newest(); err == nil || marksAsDamaged(t, err) {
 		t.Errorf("the newest snapshot cannot be read: %v", err)
 	}
-	if _, err := Open(dir, slog.New(slog.DiscardHandler)); err == nil || condemned(t, err) {
+	if _, err := Open(dir, slog.New(slog.DiscardHandler)); err == nil || marksAsDamaged(t, err) {
 		t.Errorf("opened without the newest snapshot: %v", err)
 	}
 	k, err := s.Create(raft.SnapshotVersionMax, 15, 3, threeVoters, 1, nil)

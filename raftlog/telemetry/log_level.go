@@ -7,9 +7,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// milder lists messages of hashicorp/raft with the level ERROR that come with every restart of a node and every
+// lowerLevels lists messages of hashicorp/raft with the level ERROR that come with every restart of a node and every
 // election. At ERROR, there should only be messages that an operator must look at.
-var milder = map[string]hclog.Level{
+var lowerLevels = map[string]hclog.Level{
 	// Another node cannot be reached, is slow, or is being stopped.
 	"failed to appendEntries to":                hclog.Warn,
 	"failed to heartbeat to":                    hclog.Warn,
@@ -22,26 +22,26 @@ var milder = map[string]hclog.Level{
 	"peer has newer term, stopping replication": hclog.Info, // there is another leader
 }
 
-// harmless lists messages with the level ERROR that are normal if they have this cause.
-var harmless = map[string]error{
+// harmlessCauses lists messages with the level ERROR that are normal if they have this cause.
+var harmlessCauses = map[string]error{
 	"failed to get log":                raft.ErrLogNotFound,                     // the entry was compacted, and the other node gets a snapshot
 	"failed to pipeline appendEntries": raft.ErrPipelineReplicationNotSupported, // the follower catches up with single messages
 	"failed to take snapshot":          raft.ErrNothingNewToSnapshot,            // the node has started, and has not applied an entry yet
 }
 
-// sensible returns the right level for a message.
-func sensible(l hclog.Level, msg string, args []any) hclog.Level {
+// adjustLevel returns the right level for a message.
+func adjustLevel(l hclog.Level, msg string, args []any) hclog.Level {
 	if l != hclog.Error {
 		return l
 	}
-	if cause := harmless[msg]; cause != nil {
+	if cause := harmlessCauses[msg]; cause != nil {
 		for _, a := range args {
 			if err, ok := a.(error); ok && errors.Is(err, cause) {
 				return hclog.Info
 			}
 		}
 	}
-	if m, ok := milder[msg]; ok {
+	if m, ok := lowerLevels[msg]; ok {
 		return m
 	}
 	return l

@@ -71,7 +71,7 @@ func TestMilderMessagesExist(t *testing.T) {
 		}
 		source.Write(b)
 	}
-	for msg := range milder {
+	for msg := range lowerLevels {
 		if !strings.Contains(source.String(), `"`+msg+`"`) {
 			t.Errorf("raft does not say %q", msg)
 		}

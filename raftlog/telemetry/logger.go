@@ -41,7 +41,7 @@ func (h *logger) enabled(l hclog.Level) bool {
 
 // Log writes one line. Arguments of type hclog.Format are formatted here, only if the level is enabled.
 func (h *logger) Log(l hclog.Level, msg string, args ...any) {
-	l = sensible(l, msg, args)
+	l = adjustLevel(l, msg, args)
 	if !h.enabled(l) {
 		return
 	}

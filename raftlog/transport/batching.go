@@ -11,8 +11,8 @@ import (
 const (
 	filledEntries = 8192
 	filledBytes   = 4 << 20
-	// leastFilledBytes replaces filledBytes on the slowest link.
-	leastFilledBytes = 16 << 10
+	// minFilledBytes replaces filledBytes on the slowest link.
+	minFilledBytes = 16 << 10
 )
 
 // Filling is a transport that adds entries to the messages for a follower that is behind. A follower syncs its disk once
@@ -41,7 +41,7 @@ func (f *Filling) limit(id raft.ServerID) int {
 func (f *Filling) adapt(id raft.ServerID, took time.Duration, err error) {
 	switch {
 	case err != nil || took >= followWithin:
-		f.limits.Store(id, leastFilledBytes)
+		f.limits.Store(id, minFilledBytes)
 	case took < followWithin/2:
 		f.limits.Store(id, min(2*f.limit(id), filledBytes))
 	}

@@ -58,10 +58,10 @@ func (m *Matching) forward() {
 	for {
 		select {
 		case rpc := <-m.Full.Consumer():
-			m.Progress.note(rpc.Command)
+			m.Progress.record(rpc.Command)
 			switch c := rpc.Command.(type) {
 			case *raft.AppendEntriesRequest:
-				rpc.Command = m.match(whole(c))
+				rpc.Command = m.match(joinPieces(c))
 			case *raft.InstallSnapshotRequest:
 				m.install(rpc)
 				continue
@@ -79,10 +79,10 @@ func (m *Matching) forward() {
 func (m *Matching) install(rpc raft.RPC) {
 	m.Progress.installing.Store(true)
 	defer m.Progress.installing.Store(false)
-	answer := make(chan raft.RPCResponse, 1)
-	m.pass(raft.RPC{Command: rpc.Command, Reader: rpc.Reader, RespChan: answer})
+	response := make(chan raft.RPCResponse, 1)
+	m.pass(raft.RPC{Command: rpc.Command, Reader: rpc.Reader, RespChan: response})
 	select {
-	case a := <-answer:
+	case a := <-response:
 		rpc.Respond(a.Response, a.Error)
 	case <-m.stopped:
 	}
@@ -113,13 +113,13 @@ func (m *Matching) match(a *raft.AppendEntriesRequest) *raft.AppendEntriesReques
 	if gone == 0 && a.LeaderCommitIndex <= last {
 		return a
 	}
-	own := *a // a copy, because the leader may be in this process
-	own.LeaderCommitIndex = min(a.LeaderCommitIndex, last)
+	adjusted := *a // a copy, because the leader may be in this process
+	adjusted.LeaderCommitIndex = min(a.LeaderCommitIndex, last)
 	if gone > 0 {
-		own.Entries = a.Entries[min(gone-a.PrevLogEntry, uint64(len(a.Entries))):]
-		own.PrevLogEntry, own.PrevLogTerm = 0, 0
+		adjusted.Entries = a.Entries[min(gone-a.PrevLogEntry, uint64(len(a.Entries))):]
+		adjusted.PrevLogEntry, adjusted.PrevLogTerm = 0, 0
 	}
-	return &own
+	return &adjusted
 }
 
 // removed returns the index up to which the log is removed, if a begins in that part. Otherwise it returns 0, and Raft

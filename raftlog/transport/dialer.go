@@ -20,7 +20,7 @@ const dialTimeout = 2 * time.Second
 // Dial returns a function that opens a connection for the internal RPC to the node that listens on an address. The system
 // chooses the local address. It is for a node that does not listen yet.
 func Dial(security Security) func(context.Context, raft.ServerAddress) (net.Conn, error) {
-	d := dialer{shield: newShield(security)}
+	d := dialer{tlsLayer: newTLSLayer(security)}
 	return func(ctx context.Context, addr raft.ServerAddress) (net.Conn, error) {
 		return d.dial(ctx, string(addr), streamPeers)
 	}
@@ -29,8 +29,8 @@ func Dial(security Security) func(context.Context, raft.ServerAddress) (net.Conn
 // dialer opens connections to other nodes from the address on which this node listens. So other nodes and packet
 // filters can see who calls.
 type dialer struct {
-	ip     netip.Addr // invalid: the system chooses
-	shield *shield    // nil: connections are plain
+	ip       netip.Addr // invalid: the system chooses
+	tlsLayer *tlsLayer  // nil: connections are plain
 	// connect opens a connection. nil: it uses TCP.
 	connect func(ctx context.Context, addr string) (net.Conn, error)
 }
@@ -69,10 +69,10 @@ func (f dialer) dial(ctx context.Context, addr string, kind byte) (net.Conn, err
 	}
 	var c net.Conn
 	var err error
-	if f.shield == nil {
+	if f.tlsLayer == nil {
 		c, err = connect()
 	} else {
-		c, err = f.shield.dial(ctx, connect)
+		c, err = f.tlsLayer.dial(ctx, connect)
 	}
 	if err != nil {
 		return nil, err

@@ -18,8 +18,8 @@ type Progress struct {
 	installing atomic.Bool // Raft receives or restores a snapshot
 }
 
-// note looks at a message from another node.
-func (p *Progress) note(command any) {
+// record looks at a message from another node.
+func (p *Progress) record(command any) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch c := command.(type) {

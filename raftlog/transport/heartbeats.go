@@ -24,15 +24,15 @@ func NewHeartbeats(m *Matching, term func() uint64) *Heartbeats {
 }
 
 // SetHeartbeatHandler implements raft.Transport. Raft's handler is never called.
-func (h *Heartbeats) SetHeartbeatHandler(func(raft.RPC)) { h.Matching.SetHeartbeatHandler(h.answer) }
+func (h *Heartbeats) SetHeartbeatHandler(func(raft.RPC)) { h.Matching.SetHeartbeatHandler(h.respond) }
 
-// answer answers a heartbeat, and keeps it for Raft.
-func (h *Heartbeats) answer(rpc raft.RPC) {
-	beat, own := rpc.Command.(*raft.AppendEntriesRequest), h.term()
+// respond answers a heartbeat, and keeps it for Raft.
+func (h *Heartbeats) respond(rpc raft.RPC) {
+	beat, storedTerm := rpc.Command.(*raft.AppendEntriesRequest), h.term()
 	rpc.Respond(&raft.AppendEntriesResponse{
-		RPCHeader: raft.RPCHeader{ProtocolVersion: beat.ProtocolVersion}, Term: max(own, beat.Term), Success: beat.Term >= own,
+		RPCHeader: raft.RPCHeader{ProtocolVersion: beat.ProtocolVersion}, Term: max(storedTerm, beat.Term), Success: beat.Term >= storedTerm,
 	}, nil)
-	if beat.Term < own {
+	if beat.Term < storedTerm {
 		return
 	}
 	select {

@@ -4,24 +4,24 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// portionBytes limits the entries in one message. Raft limits only their number, and an entry can have 16 MiB. So a
+// maxMessageBytes limits the entries in one message. Raft limits only their number, and an entry can have 16 MiB. So a
 // node that catches up would have to store and write hundreds of megabytes at once.
-const portionBytes = 16 << 20
+const maxMessageBytes = 16 << 20
 
 // limitSize returns the message that is sent instead of Raft's.
 func limitSize(args *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
-	portion(args)
+	truncate(args)
 	sent := *args
 	sent.Entries = split(args.Entries)
 	return &sent
 }
 
-// portion removes entries from the end of a message that is too large. At least one stays. Raft looks at the message
+// truncate removes entries from the end of a message that is too large. At least one stays. Raft looks at the message
 // again after sending, and continues after its last entry.
-func portion(args *raft.AppendEntriesRequest) {
+func truncate(args *raft.AppendEntriesRequest) {
 	bytes := 0
 	for i, l := range args.Entries {
-		if bytes += len(l.Data); bytes > portionBytes && i > 0 {
+		if bytes += len(l.Data); bytes > maxMessageBytes && i > 0 {
 			args.Entries = args.Entries[:i]
 			return
 		}
@@ -60,13 +60,13 @@ func split(entries []*raft.Log) []*raft.Log {
 	return pieces
 }
 
-// whole returns a message with its entries as they were before split.
-func whole(a *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
+// joinPieces returns a message with its entries as they were before split.
+func joinPieces(a *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
 	for i := 1; i < len(a.Entries); i++ {
 		if a.Entries[i].Index == a.Entries[i-1].Index {
-			own := *a
-			own.Entries = join(a.Entries)
-			return &own
+			joined := *a
+			joined.Entries = join(a.Entries)
+			return &joined
 		}
 	}
 	return a // unchanged, because the leader may be in this process

@@ -20,7 +20,7 @@ func TestPortion(t *testing.T) {
 		for _, mib := range c.sizes {
 			args.Entries = append(args.Entries, &raft.Log{Data: make([]byte, mib<<20)})
 		}
-		if portion(args); len(args.Entries) != c.want {
+		if truncate(args); len(args.Entries) != c.want {
 			t.Errorf("%v MiB: %d entries, want %d", c.sizes, len(args.Entries), c.want)
 		}
 	}
@@ -49,7 +49,7 @@ func TestPieces(t *testing.T) {
 			l := *p
 			received[i] = &l
 		}
-		received = whole(&raft.AppendEntriesRequest{Entries: received}).Entries
+		received = joinPieces(&raft.AppendEntriesRequest{Entries: received}).Entries
 		if len(received) != len(sent) {
 			t.Fatalf("%d entries became %d", len(sent), len(received))
 		}

@@ -91,11 +91,11 @@ func (e *Early) AppendEntriesPipeline(id raft.ServerID, target raft.ServerAddres
 		return nil, err
 	}
 	p := &earlyPipeline{
-		inner: inner, early: e, writes: make(chan *write, 1), commits: make(chan struct{}, 1), answers: make(chan raft.AppendFuture),
+		inner: inner, early: e, writes: make(chan *write, 1), commits: make(chan struct{}, 1), responses: make(chan raft.AppendFuture),
 		closed: make(chan struct{}), sending: make(chan struct{}, 1),
 	}
 	p.running.Go(p.sendWrites)
-	p.running.Go(p.passAnswers)
+	p.running.Go(p.passResponses)
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.pipelines = append(e.pipelines, p)

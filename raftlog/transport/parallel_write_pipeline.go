@@ -8,13 +8,13 @@ import (
 
 // earlyPipeline is the pipeline of [Early] to one follower, during one term.
 type earlyPipeline struct {
-	inner   raft.AppendPipeline
-	early   *Early
-	writes  chan *write
-	commits chan struct{} // has a token after [Early.Announce]
-	answers chan raft.AppendFuture
-	closed  chan struct{}
-	running sync.WaitGroup
+	inner     raft.AppendPipeline
+	early     *Early
+	writes    chan *write
+	commits   chan struct{} // has a token after [Early.Announce]
+	responses chan raft.AppendFuture
+	closed    chan struct{}
+	running   sync.WaitGroup
 
 	// sending is the lock of inner and of the fields below. It is a channel, because a goroutine that waits for a mutex
 	// stops the clock of testing/synctest.
@@ -81,18 +81,18 @@ func (p *earlyPipeline) send(args *raft.AppendEntriesRequest, resp *raft.AppendE
 }
 
 // Consumer implements raft.AppendPipeline.
-func (p *earlyPipeline) Consumer() <-chan raft.AppendFuture { return p.answers }
+func (p *earlyPipeline) Consumer() <-chan raft.AppendFuture { return p.responses }
 
-// passAnswers gives the follower's answers to Raft, in their order, until the pipeline is closed.
-func (p *earlyPipeline) passAnswers() {
+// passResponses gives the follower's answers to Raft, in their order, until the pipeline is closed.
+func (p *earlyPipeline) passResponses() {
 	for {
 		select {
-		case answer := <-p.inner.Consumer():
-			if !p.awaitDurable(answer.Request().Entries) {
+		case response := <-p.inner.Consumer():
+			if !p.awaitDurable(response.Request().Entries) {
 				return
 			}
 			select {
-			case p.answers <- answer:
+			case p.responses <- response:
 			case <-p.closed:
 				return
 			}

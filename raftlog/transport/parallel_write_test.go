@@ -14,18 +14,18 @@ import (
 // wire is a transport with one pipeline, whose follower answers each message at once.
 type wire struct {
 	Full
-	sent    []string
-	answers chan raft.AppendFuture
-	err     error         // of each message
-	stuck   chan struct{} // if it is not nil, messages wait for Close
+	sent      []string
+	responses chan raft.AppendFuture
+	err       error         // of each message
+	stuck     chan struct{} // if it is not nil, messages wait for Close
 }
 
-type answered struct {
+type completedFuture struct {
 	raft.AppendFuture
 	args *raft.AppendEntriesRequest
 }
 
-func (a answered) Request() *raft.AppendEntriesRequest { return a.args }
+func (a completedFuture) Request() *raft.AppendEntriesRequest { return a.args }
 
 func (w *wire) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error) {
 	return wirePipeline{w}, nil
@@ -40,12 +40,12 @@ func (w wirePipeline) AppendEntries(a *raft.AppendEntriesRequest, _ *raft.Append
 	}
 	if w.err == nil {
 		w.sent = append(w.sent, fmt.Sprintf("%d after %d of term %d, commit %d", len(a.Entries), a.PrevLogEntry, a.PrevLogTerm, a.LeaderCommitIndex))
-		w.answers <- answered{args: a}
+		w.responses <- completedFuture{args: a}
 	}
 	return nil, w.err
 }
 
-func (w wirePipeline) Consumer() <-chan raft.AppendFuture { return w.answers }
+func (w wirePipeline) Consumer() <-chan raft.AppendFuture { return w.responses }
 
 func (w wirePipeline) Close() error {
 	if w.stuck != nil {
@@ -64,7 +64,7 @@ type leading struct {
 
 func lead(t *testing.T, f func(*leading)) {
 	synctest.Test(t, func(t *testing.T) {
-		l := &leading{T: t, wire: &wire{answers: make(chan raft.AppendFuture, 10)}}
+		l := &leading{T: t, wire: &wire{responses: make(chan raft.AppendFuture, 10)}}
 		l.early = NewEarly(l.wire, func() uint64 { return 9 })
 		l.pipeline, _ = l.early.AppendEntriesPipeline("n2", "n2")
 		defer l.pipeline.Close()
@@ -88,7 +88,7 @@ func (l *leading) replicate(after uint64, indexes ...uint64) error {
 }
 
 // expect checks the new answers for Raft, by their last index, and the new messages for the follower.
-func (l *leading) expect(answers []uint64, sent ...string) {
+func (l *leading) expect(responses []uint64, sent ...string) {
 	l.Helper()
 	var got []uint64
 	for more := true; more; {
@@ -100,8 +100,8 @@ func (l *leading) expect(answers []uint64, sent ...string) {
 			more = false
 		}
 	}
-	if !slices.Equal(got, answers) || !slices.Equal(l.wire.sent, sent) {
-		l.Errorf("answers %v, want %v; messages %q, want %q", got, answers, l.wire.sent, sent)
+	if !slices.Equal(got, responses) || !slices.Equal(l.wire.sent, sent) {
+		l.Errorf("answers %v, want %v; messages %q, want %q", got, responses, l.wire.sent, sent)
 	}
 	l.wire.sent = nil
 }
@@ -123,7 +123,7 @@ func TestEarlyAnswerWaitsForTheLeadersDisk(t *testing.T) {
 	})
 }
 
-func TestEarlyAnswerToAFailedWriteNeverCounts(t *testing.T) {
+func TestEarlyResponseToAFailedWriteNeverCounts(t *testing.T) {
 	lead(t, func(l *leading) {
 		l.early.Writing(commands(11))
 		l.expect(nil, "1 after 10 of term 2, commit 9")

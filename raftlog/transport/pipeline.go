@@ -51,11 +51,11 @@ func (p *pipeline) repeats(args *raft.AppendEntriesRequest) bool {
 		args.LeaderCommitIndex == p.last.LeaderCommitIndex
 }
 
-// A follower lags if more than mostUnsent committed entries remain after a message. It also lags if any remain, and the
+// A follower lags if more than maxUnsent committed entries remain after a message. It also lags if any remain, and the
 // message before was idleAfter ago.
 const (
-	mostUnsent = 256
-	idleAfter  = 50 * time.Millisecond
+	maxUnsent = 256
+	idleAfter = 50 * time.Millisecond
 )
 
 // lags reports whether the pipeline should end, because it would be slow. Raft sends one message into a pipeline for each
@@ -63,7 +63,7 @@ const (
 func (p *pipeline) lags(args *raft.AppendEntriesRequest, now time.Time) bool {
 	last := lastIndex(args)
 	return len(args.Entries) > 0 && args.LeaderCommitIndex > last &&
-		(args.LeaderCommitIndex-last > mostUnsent || !p.sentAt.IsZero() && now.Sub(p.sentAt) >= idleAfter)
+		(args.LeaderCommitIndex-last > maxUnsent || !p.sentAt.IsZero() && now.Sub(p.sentAt) >= idleAfter)
 }
 
 // AppendEntries implements raft.AppendPipeline. It returns a nil future for a message that it does not send. Raft does

@@ -114,12 +114,12 @@ func TestVoteWhileASnapshotStandsStill(t *testing.T) {
 		}()
 		<-state.paused
 		synctest.Wait() // the follower waits for the rest of the snapshot
-		var answer raft.RequestVoteResponse
+		var response raft.RequestVoteResponse
 		err = candidate.Raft().RequestVote("f", follower.Raft().LocalAddr(), &raft.RequestVoteRequest{
 			RPCHeader: header("c", candidate), Term: 7, LastLogIndex: 99, LastLogTerm: 9, LeadershipTransfer: true,
-		}, &answer)
-		if err != nil || !answer.Granted {
-			t.Errorf("granted: %t, %v", answer.Granted, err)
+		}, &response)
+		if err != nil || !response.Granted {
+			t.Errorf("granted: %t, %v", response.Granted, err)
 		}
 		close(state.resume)
 		<-sent

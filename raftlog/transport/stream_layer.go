@@ -58,8 +58,8 @@ func (s *stream) Addr() net.Addr { return s.addr }
 // raftStream is raft's StreamLayer.
 type raftStream struct {
 	*stream
-	hands Handshake
-	from  dialer
+	handshake Handshake
+	from      dialer
 }
 
 // Dial implements raft.StreamLayer.
@@ -70,7 +70,7 @@ func (s raftStream) Dial(addr raft.ServerAddress, timeout time.Duration) (net.Co
 	if err != nil {
 		return nil, err
 	}
-	if err := s.hands.Open(dialed{c, addr}); err != nil {
+	if err := s.handshake.Open(dialed{c, addr}); err != nil {
 		return nil, fmt.Errorf("greet %s: %w", addr, err)
 	}
 	return c, nil

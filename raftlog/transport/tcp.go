@@ -37,9 +37,9 @@ type TCP struct {
 	listener    net.Listener
 	raft, peers *stream
 	transport   transport
-	hands       Handshake
+	handshake   Handshake
 	from        dialer
-	shield      *shield // nil: connections are plain
+	tlsLayer    *tlsLayer // nil: connections are plain
 	logger      *slog.Logger
 
 	hangups chan struct{} // see Hangups
@@ -52,13 +52,13 @@ type TCP struct {
 
 // Listen listens on addr and accepts connections for Raft and for the internal RPC. advertised is the address that the
 // other nodes get for this one. If it is empty, they get addr.
-func Listen(addr, advertised string, hands Handshake, security Security, logger *slog.Logger) (*TCP, error) {
+func Listen(addr, advertised string, handshake Handshake, security Security, logger *slog.Logger) (*TCP, error) {
 	l, err := net.Listen("tcp", addr)
 	if err != nil {
 		return nil, fmt.Errorf("listen for raft: %w", err)
 	}
 	from := dialerFrom(addr)
-	from.shield = newShield(security)
+	from.tlsLayer = newTLSLayer(security)
 	// Other nodes get the address as it was given, because a name stays right if its address changes.
 	local := tcpAddr(addr)
 	if _, port, err := net.SplitHostPort(addr); err == nil && port == "0" {
@@ -67,27 +67,27 @@ func Listen(addr, advertised string, hands Handshake, security Security, logger 
 	if advertised != "" {
 		local = tcpAddr(advertised)
 	}
-	return serve(l, local, from, hands, logger), nil
+	return serve(l, local, from, handshake, logger), nil
 }
 
 // Over is like [Listen] without TLS, but accepts connections from l and opens them with connect. So a test can run the
 // transport over connections in memory.
-func Over(l net.Listener, connect func(ctx context.Context, addr string) (net.Conn, error), hands Handshake, logger *slog.Logger) *TCP {
-	return serve(l, l.Addr(), dialer{connect: connect}, hands, logger)
+func Over(l net.Listener, connect func(ctx context.Context, addr string) (net.Conn, error), handshake Handshake, logger *slog.Logger) *TCP {
+	return serve(l, l.Addr(), dialer{connect: connect}, handshake, logger)
 }
 
 // serve starts the transport. local is the address that the other nodes get.
-func serve(l net.Listener, local net.Addr, from dialer, hands Handshake, logger *slog.Logger) *TCP {
+func serve(l net.Listener, local net.Addr, from dialer, handshake Handshake, logger *slog.Logger) *TCP {
 	t := &TCP{
-		listener: l, raft: newStream(local), peers: newStream(local), hands: hands, from: from, shield: from.shield, logger: logger,
+		listener: l, raft: newStream(local), peers: newStream(local), handshake: handshake, from: from, tlsLayer: from.tlsLayer, logger: logger,
 		hangups: make(chan struct{}, 1), stop: make(chan struct{}), conns: make(map[net.Conn]struct{}),
 	}
 	t.transport = transport{raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: raftStream{t.raft, hands, t.from}, MaxPool: 3, Timeout: raftIOTimeout, Logger: telemetry.Logger(logger.With("component", "raft-net")),
+		Stream: raftStream{t.raft, handshake, t.from}, MaxPool: 3, Timeout: raftIOTimeout, Logger: telemetry.Logger(logger.With("component", "raft-net")),
 	})}
 	t.running.Go(t.accept)
-	if t.shield != nil {
-		t.running.Go(func() { t.shield.run(t.stop) })
+	if t.tlsLayer != nil {
+		t.running.Go(func() { t.tlsLayer.run(t.stop) })
 	}
 	return t
 }
@@ -133,7 +133,7 @@ func (t *TCP) dispatch(accepted *trackedConn) {
 	ok := false
 	switch kind {
 	case streamRaft:
-		if err = t.hands.Accept(c); err == nil {
+		if err = t.handshake.Accept(c); err == nil {
 			accepted.ofRaft.Store(true)
 			ok = t.raft.offer(&stallConn{Conn: c, limit: silenceLimit})
 		} else if !errors.Is(err, io.EOF) {
@@ -151,8 +151,8 @@ func (t *TCP) dispatch(accepted *trackedConn) {
 func (t *TCP) open(accepted net.Conn) (c net.Conn, kind byte, err error) {
 	_ = accepted.SetDeadline(time.Now().Add(firstByteTimeout))
 	c = accepted
-	if t.shield != nil {
-		if c, err = t.shield.accept(accepted); err != nil {
+	if t.tlsLayer != nil {
+		if c, err = t.tlsLayer.accept(accepted); err != nil {
 			if !errors.Is(err, io.EOF) { // nodes that look for each other close their connections at once
 				host, _, _ := net.SplitHostPort(accepted.RemoteAddr().String())
 				t.logger.Warn("failed to accept a connection: it has no valid certificate", "peer", host, "error", err)

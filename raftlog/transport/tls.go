@@ -36,33 +36,33 @@ type Certificates interface {
 }
 
 const (
-	// mostWaiting limits the accepted connections that have not shown a certificate yet.
-	mostWaiting = 1000
-	// coverEvery is the time between two checks of the certificates of open connections.
-	coverEvery = 20 * time.Second
+	// maxPendingHandshakes limits the accepted connections that have not shown a certificate yet.
+	maxPendingHandshakes = 1000
+	// certificateCheckEvery is the time between two checks of the certificates of open connections.
+	certificateCheckEvery = 20 * time.Second
 )
 
-// shield opens and accepts connections with TLS, and closes them when their certificate is not valid any more.
-type shield struct {
+// tlsLayer opens and accepts connections with TLS, and closes them when their certificate is not valid any more.
+type tlsLayer struct {
 	Security
 	waiting atomic.Int32
 
 	mu   sync.Mutex
-	open map[*shielded]struct{}
+	open map[*tlsConn]struct{}
 }
 
-// shielded is a connection to a node that has shown its certificate.
-type shielded struct {
+// tlsConn is a connection to a node that has shown its certificate.
+type tlsConn struct {
 	*tls.Conn
-	by *shield
+	by *tlsLayer
 }
 
-// newShield returns nil if connections are plain.
-func newShield(s Security) *shield {
+// newTLSLayer returns nil if connections are plain.
+func newTLSLayer(s Security) *tlsLayer {
 	if s.Certificates == nil {
 		return nil
 	}
-	return &shield{Security: s, open: make(map[*shielded]struct{})}
+	return &tlsLayer{Security: s, open: make(map[*tlsConn]struct{})}
 }
 
 // NodeOf returns the id of the node that the certificate of a connection names. It is empty if the connection is plain.
@@ -70,14 +70,14 @@ func NodeOf(c net.Conn) string {
 	if d, ok := c.(dialed); ok {
 		c = d.Conn
 	}
-	if s, ok := c.(*shielded); ok {
+	if s, ok := c.(*tlsConn); ok {
 		return s.by.Certificates.NodeOf(s.ConnectionState())
 	}
 	return ""
 }
 
 // Close implements net.Conn.
-func (c *shielded) Close() error {
+func (c *tlsConn) Close() error {
 	c.by.mu.Lock()
 	delete(c.by.open, c)
 	c.by.mu.Unlock()
@@ -85,25 +85,25 @@ func (c *shielded) Close() error {
 }
 
 // begin makes the TLS handshake. After an error, the caller closes the connection.
-func (s *shield) begin(ctx context.Context, c *tls.Conn) (net.Conn, error) {
+func (s *tlsLayer) begin(ctx context.Context, c *tls.Conn) (net.Conn, error) {
 	if err := c.HandshakeContext(ctx); err != nil {
 		return nil, err
 	}
-	conn := &shielded{c, s}
+	conn := &tlsConn{c, s}
 	s.mu.Lock()
 	s.open[conn] = struct{}{}
 	s.mu.Unlock()
 	return conn, nil
 }
 
-var errCrowded = errors.New("too many connections have not shown a certificate yet")
+var errTooManyHandshakes = errors.New("too many connections have not shown a certificate yet")
 
 // accept makes the handshake on a connection that another node opened. Nothing else reads from the connection before. The
 // connection has a deadline. In a transition, it can stay plain.
-func (s *shield) accept(c net.Conn) (net.Conn, error) {
+func (s *tlsLayer) accept(c net.Conn) (net.Conn, error) {
 	defer s.waiting.Add(-1)
-	if s.waiting.Add(1) > mostWaiting {
-		return nil, errCrowded
+	if s.waiting.Add(1) > maxPendingHandshakes {
+		return nil, errTooManyHandshakes
 	}
 	if s.Transition {
 		again, isTLS, err := firstbyte.Peek(c)
@@ -117,7 +117,7 @@ func (s *shield) accept(c net.Conn) (net.Conn, error) {
 
 // dial opens a connection with connect and makes the handshake. In a transition, it uses a plain connection if the other
 // node closes the first one, as a node without TLS does.
-func (s *shield) dial(ctx context.Context, connect func() (net.Conn, error)) (net.Conn, error) {
+func (s *tlsLayer) dial(ctx context.Context, connect func() (net.Conn, error)) (net.Conn, error) {
 	c, err := connect()
 	if err != nil {
 		return nil, err
@@ -134,20 +134,20 @@ func (s *shield) dial(ctx context.Context, connect func() (net.Conn, error)) (ne
 }
 
 // run closes connections whose certificate is not valid any more, until stop is closed.
-func (s *shield) run(stop <-chan struct{}) {
-	tick := time.NewTicker(coverEvery)
+func (s *tlsLayer) run(stop <-chan struct{}) {
+	tick := time.NewTicker(certificateCheckEvery)
 	defer tick.Stop()
 	for {
 		select {
 		case <-stop:
 			return
 		case <-tick.C:
-			s.closeUncovered()
+			s.closeInvalid()
 		}
 	}
 }
 
-func (s *shield) closeUncovered() {
+func (s *tlsLayer) closeInvalid() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c := range s.open {

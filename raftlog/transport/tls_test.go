@@ -148,10 +148,10 @@ func TestConnectionsWithoutCertificateAreLimited(t *testing.T) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		createPKI(t, dir)
-		n := &TCP{shield: newShield(Security{Certificates: openFolder(t, dir, "n1")}), logger: slog.New(slog.DiscardHandler)}
+		n := &TCP{tlsLayer: newTLSLayer(Security{Certificates: openFolder(t, dir, "n1")}), logger: slog.New(slog.DiscardHandler)}
 		began := time.Now()
 		var waiting sync.WaitGroup
-		for i := range mostWaiting {
+		for i := range maxPendingHandshakes {
 			ours, theirs := net.Pipe()
 			waiting.Go(func() {
 				defer ours.Close()
@@ -165,7 +165,7 @@ func TestConnectionsWithoutCertificateAreLimited(t *testing.T) {
 		}
 		synctest.Wait()
 		ours, theirs := net.Pipe()
-		if _, _, err := n.open(ours); !errors.Is(err, errCrowded) || time.Since(began) > 0 {
+		if _, _, err := n.open(ours); !errors.Is(err, errTooManyHandshakes) || time.Since(began) > 0 {
 			t.Errorf("connection 1,001: %v", err)
 		}
 		theirs.Close()
@@ -192,7 +192,7 @@ func TestUncoveredConnectionsEnd(t *testing.T) {
 		createPKI(t, dir)
 		createPKI(t, next)
 		folder := openFolder(t, dir, "n1")
-		s := newShield(Security{Certificates: folder})
+		s := newTLSLayer(Security{Certificates: folder})
 		ctx, cancel := context.WithCancel(t.Context())
 		var running sync.WaitGroup
 		running.Go(func() { folder.Watch(ctx) })
