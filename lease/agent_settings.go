@@ -5,22 +5,24 @@ import (
 	"github.com/runlog/runlog/event/places"
 )
 
-// agents has the settings of the agents, their places, and the excuses that follow from both.
+// agents applies the settings of agents. It counts the concurrency slots that each agent uses, and pauses the takeover
+// windows of runs that a setting keeps from getting a host.
 type agents struct {
 	settings *event.Agents
 	slots    places.Count
 
 	pauseOfAll       windowPause
 	pauseOfUnoffered windowPause                      // for the runs that no claim gets. They count as runs without a name
-	agentPauses      map[event.AgentName]*windowPause // it is paused, keeps its runs waiting, or has no free place
+	agentPauses      map[event.AgentName]*windowPause // the agent is paused, keeps runs waiting, or has no free slot
 }
 
+// gate decides with the present settings which runs can get a slot.
 func (a *agents) gate() *places.Gate { return a.slots.Gate(a.settings) }
 
 // Agents returns the settings of agents that the Lessor follows, or nil.
 func (l *Lessor) Agents() *event.Agents { return l.readyRuns.settings }
 
-// configure takes new settings.
+// configure applies new settings.
 func (rr *readyRuns) configure(settings *event.Agents, level event.Level) {
 	rr.settings, rr.slots.Level = settings, level
 	rr.windowPauses.set(&rr.pauseOfAll, settings.Paused, 0)
@@ -36,6 +38,7 @@ func (rr *readyRuns) configure(settings *event.Agents, level event.Level) {
 	rr.markAllDirty()
 }
 
+// reviewAgent begins or ends the window pause of an agent, after its settings or its free slots have changed.
 func (rr *readyRuns) reviewAgent(agent event.AgentName) {
 	if e := rr.agentPauses[agent]; e != nil {
 		rr.windowPauses.set(e, rr.keepsWaiting(agent) || rr.gate().Free(agent) <= 0, 0)
@@ -48,7 +51,8 @@ func (a *agents) keepsWaiting(agent event.AgentName) bool {
 	return s.Paused || s.KeepWaiting
 }
 
-// pauseOf returns the excuse of its agent that a run has longest.
+// pauseOf returns the pause that the settings give to a run's window: that of its agent or that of all agents, whichever
+// lasts longer.
 func (a *agents) pauseOf(it *leaseItem) *windowPause {
 	if it.offer == nil {
 		return &a.pauseOfUnoffered
@@ -59,13 +63,13 @@ func (a *agents) pauseOf(it *leaseItem) *windowPause {
 	return &a.pauseOfAll
 }
 
-// count changes how a run counts in the places of its agent. It changes no tree: see [readyRuns.recount].
+// count changes how a run counts in the slots of its agent. It changes no tree: see [readyRuns.recount].
 func (rr *readyRuns) count(o *offer, state places.State) {
 	rr.slots.Move(o.run(), o.counted, state)
 	o.counted = state
 }
 
-// recount is count, and draws the consequences.
+// recount is count, but also ranks the run's tenant again, and updates the agent's window pause.
 func (rr *readyRuns) recount(o *offer, state places.State) {
 	rr.count(o, state)
 	rr.rerank(o.agent(), event.Tenant(o.name))
@@ -75,8 +79,9 @@ func (rr *readyRuns) recount(o *offer, state places.State) {
 	}
 }
 
-// breakDeadlock lets the claims look again at agents that only wait for each other, or for a limit that one of their ready runs
-// keeps. A change of one agent can bring another one into this state.
+// breakDeadlock marks agents as dirty that have no free slot, but may exceed their concurrency to end a deadlock. Such agents
+// only wait for each other, or for a slot in a limit that one of their ready runs holds. A change of one agent can bring
+// another one into this state.
 //
 // The cluster knows only of calls. It cannot help a run that waits for another run in a different way.
 func (rr *readyRuns) breakDeadlock() {

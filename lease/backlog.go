@@ -30,7 +30,7 @@ func (b Backlog) AgeMs(now event.Time) int64 {
 	return int64(max(0, now-b.Since))
 }
 
-// atMost returns the backlog if only that many of its runs have a place.
+// atMost returns the backlog if only that many of its runs have a slot.
 func (b Backlog) atMost(slots int) Backlog {
 	b.Runs, b.Unserved = min(b.Runs, slots), min(b.Unserved, slots)
 	return b
@@ -54,6 +54,7 @@ func (cs *Claims) Backlogs() map[event.AgentName]Backlog {
 	return all
 }
 
+// backlog sums the ready runs of an agent, as far as its concurrency and their limits have slots for them.
 func (rr *readyRuns) backlog(agent event.AgentName, unserved func(*offer) bool) Backlog {
 	if rr.settings.Of(agent).Paused {
 		return Backlog{}
@@ -91,8 +92,8 @@ func (rr *readyRuns) backlog(agent event.AgentName, unserved func(*offer) bool) 
 	return ofTree(rr.byAgent[agent].tree).atMost(free + borrowed.Runs)
 }
 
-// Unserved reports whether a run is ready, and all hosts that claim it are dead or have left. It takes long if many runs are
-// ready, and their hosts claim longer prefixes.
+// Unserved reports whether one of the runs is ready, and all hosts that claim it are dead or have left. It is slow if many
+// runs are ready, and their hosts claim longer prefixes than runs.Prefix.
 func (cs *Claims) Unserved(runs event.ReadyRuns) bool {
 	if cs.windowPauses.coverAll(runs, cs.windowPauses.now()) {
 		return false
@@ -100,10 +101,10 @@ func (cs *Claims) Unserved(runs event.ReadyRuns) bool {
 	return cs.readyRuns.search(runs.Agent, []event.Reach{{Threads: runs.Prefix}}, cs.windowPauses.unserved()).first() != nil
 }
 
-// Unclaimed reports whether a run is ready. A claim gets such a run at once, so its hosts have no room for it. A run that was
-// given back does not count, because a further host has the same code.
+// Unclaimed reports whether one of the runs is ready. A waiting claim would have got such a run at once, so its hosts have no
+// room for it. A run that was given back does not count, because a further host would have the same code.
 //
-// newestHost grows when a further host of that run gets its first run.
+// newestHost grows when a further host that claims this run gets its first run.
 func (cs *Claims) Unclaimed(runs event.ReadyRuns) (newestHost uint64, ok bool) {
 	o := cs.readyRuns.search(runs.Agent, []event.Reach{{Threads: runs.Prefix}}, func(o *offer) bool { return len(o.givenBackBy()) == 0 }).first()
 	if o == nil {
@@ -117,6 +118,7 @@ func (cs *Claims) Unclaimed(runs event.ReadyRuns) (newestHost uint64, ok bool) {
 	return newestHost, true
 }
 
+// everything is the reach of a claim that accepts all threads.
 var everything = []event.Reach{{}}
 
 func anyRun(*offer) bool { return true }

@@ -8,22 +8,27 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// search finds the runs of one agent that a claim can get, in the order of claims. Runs can be promised meanwhile, but the
-// trees must not change. A promise only moves a tenant back, so the ranks in the trees say how early a tenant can come.
+// search finds the runs of one agent that a claim can get, in the order of their [rank]. It merges the runs of all tenants,
+// with one cursor for each. It opens the cursor of a tenant only when that tenant can be the next.
+//
+// During a search, runs can be promised to claims, but the trees must not change. A promise only makes a tenant's rank worse.
+// So the rank in the tree is a lower bound: the tenant cannot come earlier.
 type search struct {
 	readyRuns *readyRuns
 	agent     event.AgentName
 	reach     []event.Reach
-	accepts   func(*offer) bool // a run that it refuses once is not offered again
+	accepts   func(*offer) bool // a run that it rejects once is not offered again
 
-	tenants  walk
-	upcoming *node // the first tenant that is not open yet
-	open     cursors
+	tenants  walk    // the tenants within the claim's reach, by rank
+	upcoming *node   // the first tenant that is not open yet
+	open     cursors // of the open tenants
 
-	borrowing bool // the agent has no free place, so only the borrowers are left
+	// If the agent has no free slot, only borrowers can get a host: runs that may use the slot of a run that waits for them.
+	borrowing bool // borrowers was computed
 	borrowers []*offer
 }
 
+// search begins a search for the runs of an agent that are within reach, and that pass accepts.
 func (rr *readyRuns) search(agent event.AgentName, reach []event.Reach, accepts func(*offer) bool) *search {
 	s := &search{readyRuns: rr, agent: agent, reach: reach, accepts: accepts}
 	all := rr.byAgent[agent]
@@ -35,7 +40,7 @@ func (rr *readyRuns) search(agent event.AgentName, reach []event.Reach, accepts 
 		if name == "" && !r.OneThread {
 			s.tenants.add(walkPart{reach: &reach[i]}, all.tree)
 		}
-		if r.Threads != "" { // it can want a part of the runs without a tenant, too
+		if r.Threads != "" { // if name is empty, this opens the runs without a tenant
 			s.openTenant(all.tenants[name])
 		}
 	}
@@ -97,14 +102,17 @@ func (s *search) advance(c *cursor) {
 	}
 }
 
+// available reports whether the claim can get the run: no other claim has it, its limit has a slot, and accepts agrees.
 func (s *search) available(o *offer) bool {
 	return o.promised == nil && !(o.needsSlot() && s.readyRuns.cohortOf(o).full()) && s.accepts(o)
 }
 
+// fairRank returns the rank of the run's tenant, if this run is the tenant's next one.
 func (s *search) fairRank(o *offer) rank {
 	return s.readyRuns.tenantRank(s.agent, event.Tenant(o.name), o.rank)
 }
 
+// firstBorrower is first for an agent without a free slot.
 func (s *search) firstBorrower() *offer {
 	if !s.borrowing {
 		s.borrowing, s.borrowers = true, s.findBorrowers()
@@ -117,15 +125,16 @@ func (s *search) firstBorrower() *offer {
 	return nil
 }
 
-// findBorrowers returns the runs that can use the place of another one: the first descendant of each lender, and then the runs
-// that can keep others from their limit.
+// findBorrowers returns the runs that may use the slot of another run. A caller that waits for a child lends its slot to its
+// first ready descendant, and these descendants come first. Then come the runs that hold a slot in a limit for which other
+// runs may wait.
 func (s *search) findBorrowers() []*offer {
 	rr, all := s.readyRuns, s.readyRuns.byAgent[s.agent]
 	if all == nil || rr.settings.Of(s.agent).Paused {
 		return nil
 	}
 	var children, slotHolders []*offer
-	stuck := make(map[string]bool) // by tenant
+	stuck := make(map[string]bool) // the tenants with a caller whose descendants cannot get a host
 	gate := rr.gate()
 	for _, lender := range gate.Lenders(s.agent) {
 		t := all.tenants[event.Tenant(lender)]
@@ -171,7 +180,7 @@ func within(reach []event.Reach, prefix string) (part []event.Reach) {
 type cursor struct {
 	runs walk
 	head *offer
-	rank rank // among the tenants, when head was last looked at. At first, it comes before all others
+	rank rank // among the tenants, when head was last ranked. At first, it comes before all others
 }
 
 func newCursor(t *tenant, reach []event.Reach) *cursor {
@@ -182,7 +191,7 @@ func newCursor(t *tenant, reach []event.Reach) *cursor {
 	return c
 }
 
-// cursors is a heap.
+// cursors is a heap, with the lowest rank first.
 type cursors []*cursor
 
 func (cs cursors) Len() int           { return len(cs) }

@@ -9,10 +9,11 @@ import (
 	"github.com/runlog/runlog/event/places"
 )
 
-// promiseTime is how long picked runs are kept for a claim. If its command is not applied by then, others can get them.
+// promiseTime is how long picked runs are promised to a claim, so that no other claim gets them. If the claim's command is
+// not applied by then, the runs are ready again.
 const promiseTime = 2 * time.Second
 
-// Waiter is a claim that the leader knows.
+// Waiter is a claim that the leader has received: the request of a host for ready runs.
 type Waiter struct {
 	claim      event.Claim
 	host       hostID
@@ -27,25 +28,25 @@ type Waiter struct {
 	reserved int
 }
 
-// Claim returns what was asked for.
+// Claim returns the request.
 func (w *Waiter) Claim() event.Claim { return w.claim }
 
-// Expired returns the picks that would take over an expired lease. Its host can still be at work.
+// Expired returns the picks that would take over an expired lease. The old host can still be at work.
 func (w *Waiter) Expired() []event.Pick { return w.expired }
 
-// Done is closed when the claim has picks or new runs, or when it was withdrawn or repeated.
+// Done is closed when the claim has picks or new runs, or when it was withdrawn or replaced by a retry.
 func (w *Waiter) Done() <-chan struct{} { return w.done }
 
-// Claims decides which claim gets which run. It belongs to a [Lessor], and is no safer for concurrent use.
+// Claims decides which claim gets which run. It belongs to a [Lessor], and is not safe for concurrent use either.
 //
-// Its picks are only a choice: the state machine checks them again. They are kept for the claim meanwhile, so that two
-// claims never compete in the log.
+// A pick is only a proposal: the state machine checks it again. Until then, the picked run is promised to the claim, so that
+// two claims never compete for it in the log.
 type Claims struct {
 	readyRuns    *readyRuns
 	windowPauses *windowPauses
 	waiting      map[event.AgentName]*list.List // of waiters, in order of arrival
 	open         map[event.IdempotencyKey]*Waiter
-	withPicks    map[*Waiter]struct{} // those for which runs are kept
+	withPicks    map[*Waiter]struct{} // the claims to which runs are promised
 }
 
 func newClaims(b *readyRuns, e *windowPauses) *Claims {
@@ -55,8 +56,8 @@ func newClaims(b *readyRuns, e *windowPauses) *Claims {
 	}
 }
 
-// Enter begins a claim. The caller must call Leave. A repetition gets the runs of the earlier attempt, and ends that attempt
-// if it still waits.
+// Enter begins a claim. The caller must call Leave. A retry, which has the same key, gets the runs of the earlier attempt. It
+// also ends that attempt if it still waits.
 func (cs *Claims) Enter(c event.Claim) *Waiter {
 	w := &Waiter{claim: c, host: hostOf(&c), done: make(chan struct{})}
 	if cs.windowPauses.holders[host{c.Agent, w.host}] == nil {
@@ -88,11 +89,11 @@ func (cs *Claims) Enter(c event.Claim) *Waiter {
 		cs.waiting[c.Agent] = list.New()
 	}
 	cs.open[c.Key], w.queueEntry = w, cs.waiting[c.Agent].PushBack(w)
-	cs.assignFrom(c.Agent, w.queueEntry, true) // the others in the line can take none of the ready runs
+	cs.assignFrom(c.Agent, w.queueEntry, true) // the others in the queue can take none of the ready runs
 	return w
 }
 
-// hasLeft reports whether the host of an open claim has said that it takes no more runs. That can overtake the claim.
+// hasLeft reports whether the claim's host has said that it takes no more runs. That message can arrive before the claim.
 func (w *Waiter) hasLeft() bool {
 	return slices.ContainsFunc(w.present, func(p *presence) bool { return p.left })
 }
@@ -121,7 +122,7 @@ func (cs *Claims) Leave(w *Waiter) []event.Pick {
 	return w.picks
 }
 
-// Withdraw says that the claim with this key takes no more runs. Those that are kept for it go to others.
+// Withdraw says that the claim with this key takes no more runs. Those that are promised to it go to others.
 func (cs *Claims) Withdraw(key event.IdempotencyKey) {
 	if w := cs.open[key]; w != nil {
 		cs.stopWaiting(w)
@@ -136,8 +137,8 @@ func (cs *Claims) HasRuns(key event.IdempotencyKey) bool { return len(cs.readyRu
 // Reserve chooses a waiting claim for a run that is about to be created, or returns nil. It takes only claims whose
 // credential was checked at the log entry keysChanged or later. The claim gets no picks until [Claims.Settle].
 //
-// The run passes no older one, because a claim waits only while it can take none of the ready runs. An agent with a
-// concurrency gets only picks, because those count in its places at once.
+// The new run overtakes no older one, because a claim waits only while it can take none of the ready runs. Reserve returns
+// nil for an agent with a concurrency limit, because only picks count in the agent's slots at once.
 func (cs *Claims) Reserve(c *event.CreateRun, keysChanged uint64) (chosen *Waiter) {
 	queue, settings := cs.waiting[c.Agent], cs.readyRuns.settings.Of(c.Agent)
 	if queue == nil || settings.Paused || settings.Concurrency > 0 {
@@ -156,7 +157,7 @@ func (cs *Claims) Reserve(c *event.CreateRun, keysChanged uint64) (chosen *Waite
 	return chosen
 }
 
-// Settle ends the reservations of a claim. Unless it is over, it waits again at its old place in the line.
+// Settle ends the reservations of a claim. If over is false, the claim waits again at its old position in the queue.
 func (cs *Claims) Settle(w *Waiter, over bool) {
 	if w.reserved = 0; over {
 		cs.stopWaiting(w)
@@ -166,14 +167,16 @@ func (cs *Claims) Settle(w *Waiter, over bool) {
 	}
 }
 
+// pick adds a run to the claim's picks.
 func (w *Waiter) pick(o *offer) {
 	p := event.Pick{Run: o.item.id, Epoch: o.item.epoch, Company: int(max(0, o.company))}
 	w.picks = append(w.picks, p)
-	if o.item.state == event.LeaseStateLapsed && o.lease.key != w.claim.Key { // a repetition keeps the epoch
+	if o.item.state == event.LeaseStateLapsed && o.lease.key != w.claim.Key { // a retry keeps the epoch
 		w.expired = append(w.expired, p)
 	}
 }
 
+// stopWaiting removes a claim from its queue, and wakes its caller.
 func (cs *Claims) stopWaiting(w *Waiter) {
 	if w.queueEntry == nil {
 		return
@@ -187,7 +190,7 @@ func (cs *Claims) stopWaiting(w *Waiter) {
 	cs.forget(w)
 }
 
-// forget drops a claim that waits no longer, if no run is kept for it.
+// forget drops a claim that waits no longer, if no run is promised to it.
 func (cs *Claims) forget(w *Waiter) {
 	if len(w.promised) > 0 {
 		return
@@ -198,8 +201,8 @@ func (cs *Claims) forget(w *Waiter) {
 	}
 }
 
-// assign gives the runs that have become ready to the waiting claims. The claim of a paused or cut-off host can still wait.
-// So a run goes back to the holder whose lease has expired only if no other claim takes it.
+// assign gives the runs that have become ready to the waiting claims. A host that is paused or cut off can still have a
+// waiting claim. So assign makes two passes. Only the second one returns a run to the holder whose lease on it has expired.
 func (cs *Claims) assign() {
 	for agent := range cs.readyRuns.dirtyAgents {
 		for _, allowSameHolder := range [...]bool{false, true} {
@@ -211,13 +214,14 @@ func (cs *Claims) assign() {
 	clear(cs.readyRuns.dirtyAgents)
 }
 
-// searchingClaim is a waiting claim while deal distributes runs.
+// searchingClaim is a waiting claim with its search, while runs are assigned.
 type searchingClaim struct {
 	*Waiter
 	search *search
 }
 
-// searchFor begins the search of a claim. With back, it may get the runs on which the lease of its holder has expired.
+// searchFor begins the search of a claim. With allowSameHolder, the claim may get runs on which the lease of its own holder
+// has expired.
 func (cs *Claims) searchFor(w *Waiter, allowSameHolder bool) searchingClaim {
 	c := &w.claim
 	return searchingClaim{w, cs.readyRuns.search(c.Agent, c.Reach, func(o *offer) bool {
@@ -226,8 +230,8 @@ func (cs *Claims) searchFor(w *Waiter, allowSameHolder bool) searchingClaim {
 	})}
 }
 
-// assignFrom gives one run to each claim from first on, then a second one, and so on. It does not look at the rest of the line
-// when no run is left.
+// assignFrom assigns runs round-robin to the claims from first on: one run to each claim, then a second one, and so on. It
+// skips the rest of the queue when no run is left.
 func (cs *Claims) assignFrom(agent event.AgentName, first *list.Element, allowSameHolder bool) {
 	var served []searchingClaim
 	left := cs.readyRuns.search(agent, everything, anyRun)
@@ -267,7 +271,7 @@ func (cs *Claims) pickNext(h searchingClaim) bool {
 	cs.readyRuns.count(o, places.OnHost)
 	cs.readyRuns.turns.of(o.agent()).serve(event.Tenant(o.name))
 	if o.needsSlot() {
-		cs.readyRuns.limitOf(o).usedSlots++ // unfile reviews the limit
+		cs.readyRuns.limitOf(o).usedSlots++ // dequeue reviews the limit
 	}
 	return true
 }
@@ -287,7 +291,7 @@ func (cs *Claims) endPromise(o *offer) {
 	}
 }
 
-// putBack makes the runs that are kept for a claim ready again.
+// putBack makes the runs that are promised to a claim ready again.
 func (cs *Claims) putBack(w *Waiter) {
 	for o := range w.promised {
 		cs.endPromise(o)
@@ -295,7 +299,7 @@ func (cs *Claims) putBack(w *Waiter) {
 	}
 }
 
-// expire puts back the runs of claims whose command has not come.
+// expire makes promised runs ready again if the claim's command was not applied within promiseTime.
 func (cs *Claims) expire(now time.Duration) {
 	for w := range cs.withPicks {
 		if w.until <= now {

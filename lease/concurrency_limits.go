@@ -2,15 +2,16 @@ package lease
 
 import "github.com/runlog/runlog/event"
 
-// limit counts the runs with one key that have a place or are promised one.
+// limit is a concurrency limit that the runs with one key share. Each run names the maximum that applies to it.
 type limit struct {
-	usedSlots int
-	reviewed  int                                 // what placed was at the last review
+	usedSlots int                                 // the runs that have a slot, or are promised one
+	reviewed  int                                 // usedSlots at the last review
 	cohorts   map[int]map[event.AgentName]*cohort // by their max. Each has runs
 }
 
-// cohort has the runs of one agent that need a place in the same limit. It is in the tree of its tenant only while the limit
-// has a place. So the runs of a full limit cost a claim nothing, and a place that gets free moves only one node.
+// cohort has the ready runs of one agent that need a slot in the same limit, with the same maximum. It is in the tree of its
+// tenant only while the limit has a free slot. So the runs of a full limit cost a claim nothing, and a slot that becomes free
+// moves only one node.
 type cohort struct {
 	node
 	agent       event.AgentName
@@ -25,7 +26,7 @@ func (c *cohort) full() bool { return c.limit.usedSlots >= c.max }
 
 func (o *offer) limitKey() event.LimitKey { return o.dispatch.Limit.In(o.thread()) }
 
-// needsSlot reports whether the run must get a place in a limit before it gets a host.
+// needsSlot reports whether the run must get a slot in a limit before it gets a host.
 func (o *offer) needsSlot() bool {
 	return o.dispatch.Limited() && !o.dispatch.PlacedWith(o.item.state)
 }
@@ -35,6 +36,7 @@ func (o *offer) hasSlot() bool {
 	return o.dispatch.Limited() && !o.needsSlot() && o.dispatch.PlaceWith(o.item.state) != event.PlaceYielded
 }
 
+// unlistCohort removes a cohort from the tree of its tenant, if it is there.
 func (rr *readyRuns) unlistCohort(c *cohort) {
 	if c.listed {
 		rr.removeFromTenant(c.agent, &c.node)
@@ -42,6 +44,7 @@ func (rr *readyRuns) unlistCohort(c *cohort) {
 	}
 }
 
+// limitOf returns the run's limit, and creates it if necessary.
 func (rr *readyRuns) limitOf(o *offer) *limit {
 	if rr.limits[o.limitKey()] == nil {
 		rr.limits[o.limitKey()] = &limit{cohorts: make(map[int]map[event.AgentName]*cohort)}
@@ -49,7 +52,7 @@ func (rr *readyRuns) limitOf(o *offer) *limit {
 	return rr.limits[o.limitKey()]
 }
 
-// cohortOf returns the cohort for a run that needs a place. It can be nil unless the run is filed.
+// cohortOf returns the cohort for a run that needs a slot. It can be nil unless the run is enqueued.
 func (rr *readyRuns) cohortOf(o *offer) *cohort {
 	if lim := rr.limits[o.limitKey()]; lim != nil {
 		return lim.cohorts[o.dispatch.Limit.Max][o.agent()]
@@ -57,7 +60,7 @@ func (rr *readyRuns) cohortOf(o *offer) *cohort {
 	return nil
 }
 
-// joinCohort files a run that needs a place.
+// joinCohort adds a ready run that needs a slot to its cohort.
 func (rr *readyRuns) joinCohort(o *offer) {
 	c := rr.cohortOf(o)
 	if c == nil {
@@ -91,7 +94,8 @@ func (rr *readyRuns) addUsedSlots(o *offer, by int) {
 	rr.review(o.limitKey())
 }
 
-// review looks at the cohorts whose max the count of a limit has passed, and forgets a limit that is empty.
+// review is called after the used slots of a limit have changed. It updates the cohorts that have become full or have got a
+// free slot: those whose max lies between the old count and the new one. It also deletes a limit that is empty.
 func (rr *readyRuns) review(key event.LimitKey) {
 	lim := rr.limits[key]
 	for passed := min(lim.reviewed, lim.usedSlots) + 1; passed <= max(lim.reviewed, lim.usedSlots); passed++ {
@@ -104,7 +108,8 @@ func (rr *readyRuns) review(key event.LimitKey) {
 	}
 }
 
-// reviewCohort lists a cohort if it has runs and a place.
+// reviewCohort puts a cohort into the tree of its tenant if it has runs and a free slot. If the limit is full, it removes the
+// cohort from there, and pauses the windows of its runs.
 func (rr *readyRuns) reviewCohort(c *cohort) {
 	rr.windowPauses.set(&c.windowPause, c.full() && c.runs != nil, 0) // a promised run can still be parked at an empty cohort
 	if c.full() {

@@ -6,20 +6,25 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// holders has the offered runs of each host: those with a live lease, and those that a claim is about to get. It keeps
-// suspects apart; see [event.Suspicion].
+// This file finds the runs that crash their hosts. When a host dies, each of its runs becomes a suspect; see
+// [event.Suspicion]. The leader then gives a host only few suspects at once, so that the next death shows the cause. A run's
+// company is the number of runs that could have caused the death of its host, including the run itself.
 //
-// A suspect can wait for another one: for its child, for a place in a limit, or in code that the cluster cannot see. So it keeps
-// others from its host only for the time of its probe. If the host is alive after that, the suspect gives way, and counts like
-// any other run. If the host then dies, the next probe is twice as long. So in the end, even a slow crash falls into a probe.
+// A suspect can wait for another one: for its child, for a slot in a limit, or in code that the cluster cannot see. So it
+// keeps other suspects off its host only for a limited time, its probe. If the host is alive after the probe, the suspect has
+// passed it, and counts like any other run. If the host dies later, the next probe is twice as long. So in the end, even a
+// slow crash happens during a probe.
+
+// holders has the runs of each host: those with a live lease, and those that are promised to its claims.
 type holders map[hostID]*holder
 
-// firstProbe is the length of a probe, until a death has come after one.
+// firstProbe is the length of a probe, as long as no host has died after the suspect had passed its probe.
 const firstProbe = 3 * time.Second
 
 // companyUnknown is the company of a suspect whose host has died after its probe.
 const companyUnknown = -1
 
+// holder has the runs of one host, each with the suspicion with which it counts there.
 type holder struct {
 	runs     map[*offer]event.Suspicion
 	suspects int
@@ -70,8 +75,8 @@ func (hs holders) admits(id hostID, s event.Suspicion) bool {
 	return !full(s.AtOnce)
 }
 
-// recordDeath notes the company of all runs of a host. It is called when the first lease expires, because the others follow one by
-// one.
+// recordDeath records the company of each run of a host that has died. It is called when the host's first lease expires,
+// because the other runs then leave the host one by one.
 func (hs holders) recordDeath(id hostID) {
 	h, takenOver := hs[id], 0
 	for o := range h.runs {
@@ -81,7 +86,7 @@ func (hs holders) recordDeath(id hostID) {
 	}
 	for o, s := range h.runs {
 		switch {
-		case o.company != 0 || o.promised != nil:
+		case o.company != 0 || o.promised != nil: // it has its company already, or the host never got it
 		case o.passedProbe() && takenOver == 1:
 			o.company = 1
 		case o.passedProbe():
@@ -114,7 +119,7 @@ func (o *offer) suspicionOnHost() event.Suspicion {
 	return o.dispatch.OrZero().Suspicion
 }
 
-// recordAlive is called when the host of a run has shown that it lives. That can end the probe of a suspect.
+// recordAlive is called when the host of a run has renewed its lease. A suspect can pass its probe by this.
 func (rr *readyRuns) recordAlive(it *leaseItem, now time.Duration) {
 	it.deferred = false
 	o := it.offer
@@ -128,11 +133,12 @@ func (rr *readyRuns) recordAlive(it *leaseItem, now time.Duration) {
 	}
 }
 
-// probeOf returns how long a suspect keeps others from its host.
+// probeOf returns how long a suspect keeps other suspects off its host.
 //
-// A caller dies with its child, so its probe would double with each death that the child causes. But it needs only to be long
-// enough to tell the two apart. If a death has counted against the child, it came within both probes. So one probe of twice the
-// length shows whether the caller crashes by itself. If the next death counts against the child again, it does not.
+// A caller dies together with its child. So the caller's probe would double with each death that the child causes. But that
+// probe must only be long enough to tell the two apart. If a death has counted against the child, it came within the probes
+// of both. So one probe of twice the length shows whether the caller crashes by itself. If the next death counts against the
+// child again, the caller is not the cause.
 func (rr *readyRuns) probeOf(o *offer) time.Duration {
 	lateDeaths := o.suspicionOnHost().LateDeaths
 	child := rr.suspects.first(o.thread())
@@ -148,7 +154,7 @@ func (rr *readyRuns) probeOf(o *offer) time.Duration {
 	return firstProbe
 }
 
-// suspectsBelow has the suspects that are ready, by the threads from which they descend.
+// suspectsBelow finds the ready suspects that descend from a caller. The key is the caller's thread.
 type suspectsBelow map[event.ThreadID]map[*offer]struct{}
 
 func (below suspectsBelow) add(o *offer) {
@@ -171,7 +177,7 @@ func (below suspectsBelow) remove(o *offer) {
 	}
 }
 
-// first returns the one that a claim gets first, or nil.
+// first returns the caller's suspect descendant with the lowest rank, or nil.
 func (below suspectsBelow) first(caller event.ThreadID) (first *offer) {
 	for o := range below[caller] {
 		if first == nil || o.rank.before(first.rank) {
@@ -181,8 +187,9 @@ func (below suspectsBelow) first(caller event.ThreadID) (first *offer) {
 	return first
 }
 
-// deferExpiry lets the lease of a suspect that gave way expire after those that are still probed on its host. It reports whether
-// it has extended the lease. Otherwise the suspect would get the next host first, and hold up the more likely cause again.
+// deferExpiry extends the lease of a suspect that has passed its probe. The lease then expires after those of the suspects on
+// the same host that have not. Otherwise this run would get the next host first, and again delay the more likely cause of the
+// crash. It reports whether it has extended the lease.
 func (hs holders) deferExpiry(it *leaseItem) bool {
 	if it.offer == nil || !it.offer.passedProbe() || it.deferred {
 		return false

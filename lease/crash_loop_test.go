@@ -16,7 +16,7 @@ import (
 // behaviour is what a run does on each host. It finishes no step.
 type behaviour struct {
 	works time.Duration // then it ends. 0: it waits for ever, or for its child
-	kills bool          // in place of its end
+	kills bool          // instead of its end
 	child event.RunID
 }
 
@@ -85,7 +85,7 @@ func (h *oneHost) workUntilEnd(t interface{ Fatalf(string, ...any) }, most time.
 	}
 }
 
-// Callers of any depth, and runs that wait for ever, fill the place for suspects.
+// Callers of any depth, and runs that wait for ever, fill the slot for suspects.
 func TestSuspectsThatWaitGiveWay(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {

@@ -2,9 +2,9 @@ package lease
 
 import "container/heap"
 
-// deadlineHeap is a heap of the items that will get a verdict, sorted by key. A renewal only moves a deadline back, so
-// it does not change the queue. Due checks the real deadline when the key is reached. So a renewal costs only a
-// map lookup, however many leases there are.
+// deadlineHeap has the items that will get a verdict, with the earliest key first. A renewal only makes a deadline later, so
+// it does not change the heap. Due checks the real deadline when the key is reached. So a renewal costs only a map lookup,
+// however many leases there are.
 type deadlineHeap []*leaseItem
 
 func (q deadlineHeap) Len() int           { return len(q) }
@@ -32,7 +32,7 @@ func (q *deadlineHeap) Pop() any {
 	return it
 }
 
-// schedule updates the queue after the deadlines of an item have changed.
+// schedule updates the heap after the deadlines of an item have changed.
 func (l *Lessor) schedule(it *leaseItem) {
 	_, at, ok := it.nextVerdict()
 	at = max(at, it.notBefore)

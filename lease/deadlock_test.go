@@ -57,7 +57,7 @@ func (c *callers) awaitsChild(id event.RunID) bool {
 	return slices.ContainsFunc(c.children[id], func(child event.RunID) bool { return !c.runs[child].Ended })
 }
 
-// nextSlot returns the place that the host of a run gets if it asks now.
+// nextSlot returns the slot that the host of a run gets if it asks now.
 func (c *callers) nextSlot(id event.RunID) event.Place {
 	d := c.runs[id].Offer.Dispatch
 	taken := c.where(func(other event.RunID) bool {
@@ -166,7 +166,7 @@ func TestWaitingClaimEndsADeadlock(t *testing.T) {
 	want(t, "while that child works", s.take(s.enterFor("a", 10)))
 }
 
-// The only place of the agent belongs to a run that needs the limit of a run whose host has died.
+// The only slot of the agent belongs to a run that needs the limit of a run whose host has died.
 func TestRunThatKeepsAWantedLimitGetsAHost(t *testing.T) {
 	t.Parallel()
 	limit := event.Limit{Key: "k", Max: 1}
@@ -195,7 +195,7 @@ func TestRunThatKeepsAWantedLimitGetsAHost(t *testing.T) {
 	}
 }
 
-// behindSlotHolders returns a stage on which a caller has the only place, and two runs keep the limit that its child needs.
+// behindSlotHolders returns a stage on which a caller has the only slot, and two runs keep the limit that its child needs.
 func behindSlotHolders(level event.Level, child event.Dispatch) *stage {
 	s := newStage()
 	s.offer("caller", nil)

@@ -15,13 +15,24 @@
 // Renewals are kept only in memory. The log has the holder, the epoch and the duration of each lease. A new
 // leader reads them and gives every lease its full time again ([Lessor.Restart]).
 //
-// The Lessor also has a board of the runs that claims can get (ready_runs.go), by agent and by tenant (tenant_queues.go). [Claims] deals
-// them to the waiting claims in turn. The tenant with the fewest runs on hosts comes first, and among equals the one that was
-// served longest ago (tenant_fairness.go). Within a tenant, the highest priority comes first, and then the oldest run (claim_search.go).
-// It keeps runs apart that may crash their hosts (crash_loop.go, hosts.go). A host
-// does not get a run that it has given back, and such a run fails if no other host is left (give_back.go).
+// The Lessor also knows the runs that claims can get. [Claims] assigns them to the waiting claims round-robin. The tenant with
+// the fewest runs on hosts comes first, and among equals the one that was served longest ago. Within a tenant, the highest
+// priority comes first, and then the oldest run. None of this is in the log: a new leader builds it from the runs and the
+// settings, and the hosts send their claims again.
 //
-// A takeover window does not count while a run has an excuse (window_pause.go): a host for it is alive, its limit is full
-// (concurrency_limits.go), or its agent is paused, keeps its runs waiting, or has no free place (agent_settings.go). The board is not in the log: a
-// new leader builds it from the runs and the settings, and the claims come again.
+// # Files
+//
+// Begin with lessor.go for leases, and with claims.go for claims.
+//
+//	lease_state.go, deadline_heap.go   the deadlines of one run or lock, and their order
+//	window_pause.go                    when a takeover window does not count, such as while a host for the run is alive
+//	offers.go, ready_runs.go           the runs that claims can get
+//	tenant_queues.go, rank_tree.go     their order, by agent and by tenant
+//	tenant_fairness.go                 which tenant was served last
+//	claim_search.go                    the next run for one claim
+//	agent_settings.go                  paused agents, and the concurrency of an agent
+//	concurrency_limits.go              limits that runs share
+//	crash_loop.go, hosts.go            keeping runs apart that may crash their hosts
+//	give_back.go                       failing a run that all of its hosts have given back
+//	backlog.go                         figures for metrics and for starting hosts
 package lease

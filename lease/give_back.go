@@ -6,18 +6,22 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// givenBackCheckEvery is how often the Lessor looks whether a host is left for a ready run that was given back. Before the first look, a
-// host that has just started can send its claim.
+// A host gives a run back if it cannot continue it, and does not get that run again. This file fails such a run when no
+// other host is left for it.
+
+// givenBackCheckEvery is how often the Lessor checks whether a host is left for a ready run that was given back. The first
+// check also waits this long, so that a host that has just started can send its claim.
 const givenBackCheckEvery = time.Second
 
-// givenBackCheck is an entry of [Lessor.givenBackChecks].
+// givenBackCheck is the next check of one run that was given back.
 type givenBackCheck struct {
 	offer *offer
 	at    time.Duration
-	// notBefore gives the hosts time to find a new leader.
+	// notBefore is the earliest time at which the run can fail. It gives the hosts time to find a new leader.
 	notBefore time.Duration
 }
 
+// givenBackBy returns the hosts that have given the run back.
 func (o *offer) givenBackBy() event.Refusers {
 	if o.dispatch == nil {
 		return ""
@@ -30,7 +34,8 @@ func (o *offer) justGivenBack() bool {
 	return o.givenBackBy() != "" && o.dispatch.GivenBack.Epoch == o.item.epoch
 }
 
-// watchGivenBack begins the looks at a run, if it is ready and a host has ever given it back. It does not fail within patience.
+// watchGivenBack begins the checks of a run, if it is ready and a host has ever given it back. The run does not fail within
+// gracePeriod.
 func (l *Lessor) watchGivenBack(o *offer, gracePeriod time.Duration) {
 	if o != nil && o.givenBackBy() != "" && o.claimable() {
 		l.givenBackChecks = append(l.givenBackChecks, givenBackCheck{o, l.start() + givenBackCheckEvery, l.start() + gracePeriod})
@@ -55,8 +60,8 @@ func (l *Lessor) dueGivenBack(due []event.Command, limit int, now time.Duration)
 	return due
 }
 
-// noHostIsLeft reports whether all live hosts of a run have given it back. If no host is alive, the last one decides: a run that
-// it could follow waits as other runs do.
+// noHostIsLeft reports whether all live hosts of a run have given it back. If no host is alive, the run's last host decides.
+// If that host did not give the run back, the run waits for a host as other runs do.
 func (l *Lessor) noHostIsLeft(o *offer) bool {
 	if o.promised != nil || l.readyRuns.settings.Of(o.agent()).Paused {
 		return false

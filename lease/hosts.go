@@ -9,6 +9,7 @@ type hostID struct {
 	tenant string // empty: its claims are not limited to one tenant
 }
 
+// hostOf returns the host that has sent a claim. It has a tenant only if all threads of the claim belong to that tenant.
 func hostOf(c *event.Claim) hostID {
 	id := hostID{holder: c.Holder}
 	for i, r := range c.Reach {
@@ -28,8 +29,9 @@ func (o *offer) host() hostID {
 	return hostID{holder: o.lease.holder}
 }
 
-// recordHost is called with the first view of each epoch, before the run returns to the board. picked is the claim to which the run
-// was promised, or nil.
+// recordHost records whether the run's new host serves only the run's tenant. It is called with the first view of each epoch,
+// before the run returns to [readyRuns]. picked is the claim to which the run was promised, or nil. Without such a claim, the
+// tenant's turn is counted here.
 func (cs *Claims) recordHost(it *leaseItem, v *event.LeaseView, picked *Waiter) {
 	if v.Offer.Order == 0 || v.State != event.LeaseStateHeld {
 		return
@@ -44,8 +46,8 @@ func (cs *Claims) recordHost(it *leaseItem, v *event.LeaseView, picked *Waiter) 
 	cs.readyRuns.turns.of(agent).serve(ofTenant.tenant)
 }
 
-// moveRunsToTenantHost is called at the first claim of a host. If the host belongs to a tenant, it takes along the runs that it already has.
-// The log has only their holder, so a new leader cannot know this earlier.
+// moveRunsToTenantHost is called at the first claim of a host. The log has only the holder of a run, so a new leader lists the
+// run under a host without a tenant. If the claim shows that the host belongs to a tenant, its runs move to that [hostID].
 func (rr *readyRuns) moveRunsToTenantHost(w *Waiter) {
 	unknown := hostID{holder: w.host.holder}
 	if w.host == unknown || rr.holders[unknown] == nil {

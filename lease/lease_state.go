@@ -7,7 +7,7 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// leaseItem is one run or lock. All times are the Lessor's.
+// leaseItem is the lease of one run or lock, with its deadlines. All times are on the Lessor's clock.
 type leaseItem struct {
 	name
 	epoch    event.Epoch
@@ -17,8 +17,8 @@ type leaseItem struct {
 	windowMs *int64
 	cancel   bool
 	withinMs int64
-	offer    *offer // nil: no claim can get it
-	parked   *windowPause
+	offer    *offer       // nil: no claim can get it
+	parked   *windowPause // the pause for whose end its takeover window waits, or nil
 
 	since      time.Duration // when the epoch began
 	probed     bool          // as a suspect, it has passed its probe in this epoch: see [holders]
@@ -29,11 +29,11 @@ type leaseItem struct {
 	windowEnd time.Duration // valid while the lease is not held and windowMs is not nil
 	cancelEnd time.Duration // valid while cancel is set
 
-	// pending: a verdict has been returned and not answered yet. changed: the item has changed since then.
+	// pending: Due has returned a verdict, and its result is not known yet. changed: the item has changed since then.
 	pending, changed bool
 	notBefore        time.Duration // earliest time of the next verdict
-	key              time.Duration // sort key in the queue; never later than the next deadline
-	index            int           // index in the queue; -1: not in the queue
+	key              time.Duration // sort key in the heap; never later than the next deadline
+	index            int           // index in the heap; -1: not in the heap
 }
 
 func ms(n int64) time.Duration { return time.Duration(n) * time.Millisecond }

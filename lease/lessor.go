@@ -12,20 +12,19 @@ import (
 // the new leader before they can renew.
 const minTimeAfterElection = 2 * time.Second
 
-// ErrJudged is the error of a renewal while a verdict about the lease has no answer yet. Try again when the
-// answer is known.
+// ErrJudged is the error of a renewal while a verdict about the lease has no result yet. Try again when the
+// result is known.
 var ErrJudged = errors.New("the cluster is just deciding about this lease")
 
-// Lessor keeps the leases during one leader's tenure. Its methods never block. It is not safe for concurrent
-// use.
+// Lessor keeps the leases during one leader term. Its methods never block. It is not safe for concurrent use.
 type Lessor struct {
 	now             time.Duration // only grows, and only by sound time; see Advance
 	ahead           time.Duration // time that has passed since Advance and is not counted yet
 	items           map[name]*leaseItem
 	deadlines       deadlineHeap
 	sleepers        deadlineHeap     // the runs that wait for a time; their keys are log times
-	givenBackChecks []givenBackCheck // at the ready runs that were given back, the earliest first
-	undecided       int              // verdicts without an answer
+	givenBackChecks []givenBackCheck // of the ready runs that were given back, the earliest first
+	undecided       int              // verdicts without a result
 
 	readyRuns    *readyRuns
 	windowPauses *windowPauses
@@ -45,9 +44,9 @@ func New() *Lessor {
 	return l
 }
 
-// Restart starts a tenure. views has all runs and locks that are [event.LeaseView.Judged], and the settings of agents. Each
-// run and lock gets its full time from now on, at least two seconds, because the new leader does not know how much time
-// has already passed. The claims of the last tenure are forgotten.
+// Restart starts a leader term. views has all runs and locks that are [event.LeaseView.Judged], and the settings of agents.
+// Each run and lock gets its full time from now on, at least two seconds, because the new leader does not know how much time
+// has already passed. The claims of the last term are forgotten.
 func (l *Lessor) Restart(views []event.LeaseView) {
 	*l = Lessor{now: l.now, items: make(map[name]*leaseItem, len(views)), windowPauses: newWindowPauses(l.start)}
 	l.readyRuns = newReadyRuns(l.windowPauses)
@@ -100,6 +99,7 @@ func (l *Lessor) Changed(views []event.LeaseView) {
 	}
 }
 
+// change applies the new view of one run or lock, or new settings of agents.
 func (l *Lessor) change(v *event.LeaseView) {
 	n := name{v.Run, v.Lock}
 	it := l.items[n]
@@ -231,7 +231,7 @@ func (l *Lessor) due(limit int, now time.Duration) []event.Command {
 		case at > now: // the lease was renewed after it was queued
 			it.key = at
 			heap.Fix(&l.deadlines, 0)
-		case verdict == event.KindExpireRun && l.postpone(it): // the item stays first, and is judged again
+		case verdict == event.KindExpireRun && l.postpone(it): // the item stays first, and is checked again
 		case verdict == event.KindLapseLease && l.readyRuns.holders.deferExpiry(it): // the same
 		default:
 			if verdict == event.KindExpireRun && it.state == event.LeaseStateHeld && l.wouldPause(it) {
@@ -271,7 +271,7 @@ func (l *Lessor) Idle() bool {
 // Len returns how many runs and locks are known.
 func (l *Lessor) Len() int { return len(l.items) }
 
-// Pending reports whether a verdict about the run has no answer yet.
+// Pending reports whether a verdict about the run has no result yet.
 func (l *Lessor) Pending(run event.RunID) bool {
 	it := l.items[name{id: run}]
 	return it != nil && it.pending

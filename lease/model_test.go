@@ -130,7 +130,7 @@ func (m *model) settle(t *rapid.T) {
 	}
 }
 
-// applyVerdict answers a pending verdict like the state machine, or loses it.
+// applyVerdict applies a pending verdict like the state machine, or loses it.
 func (m *model) applyVerdict(t *rapid.T) {
 	r := m.pick(t)
 	if r.pending == nil {

@@ -7,12 +7,13 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// How the Lessor treats runs that claims can get.
+// This file connects the Lessor with the runs that claims can get. It keeps the [offer] of each item up to date, extends
+// takeover windows that are paused, and starts sleeping runs when their time has come.
 
-// Claims returns the claims of this tenure.
+// Claims returns the claims of this leader term.
 func (l *Lessor) Claims() *Claims { return l.claims }
 
-// describes reports whether the offer of an item is still right. Most views come from appends, and change nothing.
+// describes reports whether the item's offer still matches the view. Most views come from appends, and change nothing.
 func (it *leaseItem) describes(v *event.LeaseView) bool {
 	if it.offer == nil {
 		return v.Offer.Order == 0 && it.parked == nil
@@ -20,7 +21,8 @@ func (it *leaseItem) describes(v *event.LeaseView) bool {
 	return v.Offer.Order != 0 && it.offer.dispatch == v.Offer.Dispatch && it.epoch == v.Epoch && it.state == v.State && it.cancel == v.CancelRequested
 }
 
-// retract takes an item from the board before it changes to v. It returns the run's company if its host has died.
+// retract removes an item's offer from [readyRuns], before the item changes to v. If the run's host has died, it returns the
+// run's company (crash_loop.go).
 func (l *Lessor) retract(it *leaseItem, v *event.LeaseView) (company int32) {
 	l.windowPauses.unpark(it)
 	o := it.offer
@@ -33,14 +35,14 @@ func (l *Lessor) retract(it *leaseItem, v *event.LeaseView) (company int32) {
 		}
 		company = o.company
 	}
-	l.unschedule(it) // it may be in the other queue afterwards
+	l.unschedule(it) // it may be in the other heap afterwards
 	l.claims.endPromise(o)
 	l.readyRuns.remove(o)
 	it.offer = nil
 	return company
 }
 
-// offer puts an item on the board if claims can get its run.
+// offer adds an item to [readyRuns] if claims can get its run.
 func (l *Lessor) offer(it *leaseItem, v *event.LeaseView, company int32) {
 	if v.Offer.Order == 0 {
 		return
@@ -61,7 +63,7 @@ func (l *Lessor) offer(it *leaseItem, v *event.LeaseView, company int32) {
 	l.readyRuns.add(o)
 }
 
-// promised returns the claim for which the run is kept, or nil.
+// promised returns the claim to which the run is promised, or nil.
 func (it *leaseItem) promised() *Waiter {
 	if it.offer == nil {
 		return nil
@@ -72,7 +74,8 @@ func (it *leaseItem) promised() *Waiter {
 // sleeps reports whether the run waits for a time, a message or a call. Its deadline is then on the log's clock.
 func (it *leaseItem) sleeps() bool { return it.offer != nil && it.offer.dispatch.Deferred() }
 
-// postpone is called when a run's window seems over. It reports whether the window is not, because it has or had an excuse.
+// postpone is called when a run's takeover window reaches its deadline. If the window is or was paused, postpone extends it or
+// parks the run, and returns true.
 func (l *Lessor) postpone(it *leaseItem) bool {
 	o := it.offer
 	if o != nil && o.givenUp && l.readyRuns.keepsWaiting(o.agent()) {
@@ -98,8 +101,8 @@ func (l *Lessor) postpone(it *leaseItem) bool {
 	return true
 }
 
-// pauseOf returns the excuse of a live host, or else the one that a run has longest. The others can end and begin again with
-// each place that gets free.
+// pauseOf returns the pause that applies to a run's window. That is the pause for a live host if there is one, and otherwise
+// the pause that lasts longest. A live host comes first, because the other pauses can end and begin again with each free slot.
 func (l *Lessor) pauseOf(it *leaseItem) *windowPause {
 	e, o := l.readyRuns.pauseOf(it), it.offer
 	if o == nil {
@@ -116,7 +119,7 @@ func (l *Lessor) pauseOf(it *leaseItem) *windowPause {
 	return e
 }
 
-// wouldPause reports whether a held run would have an excuse if its lease expired now.
+// wouldPause reports whether the window of a held run would be paused if its lease expired now.
 func (l *Lessor) wouldPause(it *leaseItem) bool { return l.pauseOf(it).until > l.now }
 
 // Starts returns at most limit [event.StartRun] verdicts that are due at that log time, like [Lessor.Due].

@@ -8,16 +8,20 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// rank is the place of a run or a tenant in the order of claims. The lowest comes first.
+// This file has the tree that orders the ready runs ([node]), and the iterator over it ([walk]).
+
+// rank is the position of a run or a tenant in the order in which claims get them. The lowest comes first. The fields are
+// compared from top to bottom.
 type rank struct {
 	class  class
-	weight int32 // of a run: minus its priority. Of a tenant: its runs on hosts. Among separated suspects, always 0
-	served int64 // only of a tenant: see [turns]
-	order  uint64
+	weight int32  // of a run: minus its priority. Of a tenant: its runs on hosts. Among separated suspects, always 0
+	served int64  // only of a tenant: see [turns]
+	order  uint64 // the oldest run has the lowest
 }
 
-// class puts the suspects that are being separated before all other runs. Otherwise an older run that crashes its host after
-// each step would always come first. It is no suspect by then, so its crashes would count against the others.
+// class puts the suspects that are being separated (crash_loop.go) before all other runs. Otherwise an older run that crashes
+// its host after each step would always come first. Its step has cleared its suspicion, so its crashes would count against the
+// other runs.
 type class uint8
 
 const (
@@ -50,13 +54,14 @@ func (n *node) compare(other *node) int {
 	return cmp.Or(strings.Compare(n.name, other.name), cmp.Compare(n.rank.order, other.rank.order))
 }
 
-// heapPriority is a hash of the order, with the last steps of SplitMix64.
+// heapPriority is the node's priority in the treap: a hash of the order, with the last steps of SplitMix64.
 func (n *node) heapPriority() uint64 {
 	x := (n.rank.order ^ n.rank.order>>30) * 0xbf58476d1ce4e5b9
 	x = (x ^ x>>27) * 0x94d049bb133111eb
 	return x ^ x>>31
 }
 
+// recount computes first and end from the node and its children. It returns the node.
 func (n *node) recount() *node {
 	n.first, n.end = n.rank, n.last
 	for _, child := range [...]*node{n.left, n.right} {
@@ -99,6 +104,7 @@ func (n *node) without(removed *node) *node {
 	return n.recount()
 }
 
+// split divides the tree into the nodes before at, and the others.
 func (n *node) split(at *node) (before, after *node) {
 	switch {
 	case n == nil:
@@ -111,6 +117,7 @@ func (n *node) split(at *node) (before, after *node) {
 	return before, n.recount()
 }
 
+// join merges two trees. All nodes of before must sort before those of after.
 func join(before, after *node) *node {
 	switch {
 	case before == nil || after == nil:
@@ -139,8 +146,8 @@ func (n *node) each(f func(*node)) {
 	}
 }
 
-// walk yields the runs or tenants of a tree whose names are in some sets of threads, the first in rank first. The tree must not
-// change meanwhile. It is a heap of the parts of the tree that were not looked at yet.
+// walk yields the runs or tenants of a tree whose names are within a claim's reach, the lowest rank first. The tree must not
+// change meanwhile. It is a heap of the parts of the tree that were not visited yet.
 type walk []walkPart
 
 // walkPart is a subtree, or only its root.
@@ -151,6 +158,7 @@ type walkPart struct {
 	in       *cohort // nil outside cohorts
 }
 
+// least returns the lowest rank in the part.
 func (p walkPart) least() rank {
 	if p.rootOnly {
 		return p.rank
@@ -172,14 +180,14 @@ func (w *walk) Pop() any {
 	return last
 }
 
-// add lets the walk look at a subtree, unless all of it comes before the reach.
+// add lets the walk visit a subtree, with the reach and cohort of like. It skips a subtree that ends before the reach.
 func (w *walk) add(like walkPart, subtree *node) {
 	if like.node = subtree; subtree != nil && subtree.end >= like.reach.Threads {
 		heap.Push(w, like)
 	}
 }
 
-// next returns the next tenant, or the next run whose limit has a place. The node is nil at the end.
+// next returns the next tenant, or the next run whose limit has a slot. The node is nil at the end.
 func (w *walk) next() walkPart {
 	for w.Len() > 0 {
 		p := heap.Pop(w).(walkPart)
@@ -196,7 +204,7 @@ func (w *walk) next() walkPart {
 	return walkPart{}
 }
 
-// open replaces a subtree by those of its three parts that can have what is wanted.
+// open replaces a subtree by its left subtree, its root and its right subtree, as far as they can be within the reach.
 func (w *walk) open(p walkPart) {
 	wanted := p.reach.Threads
 	w.add(p, p.left)

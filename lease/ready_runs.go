@@ -15,11 +15,11 @@ type offer struct {
 	since    event.Time
 	lease    *leaseOwner // while its lease is held or has expired
 
-	enqueued bool    // it is in a tree
-	company  int32   // see [event.Suspicion.AfterDeath]; 0: its host is not known to be dead. It can be [companyUnknown]
-	promised *Waiter // it was picked, and the claim is not applied yet
-	counted  places.State
-	givenUp  bool // it was released without a window, which asks for its end
+	enqueued bool         // it is in a tree
+	company  int32        // see [event.Suspicion.AfterDeath]; 0: its host is not known to be dead. It can be [companyUnknown]
+	promised *Waiter      // it was picked, and the claim is not applied yet
+	counted  places.State // how it counts in the slots of its agent
+	givenUp  bool         // it was released without a window, which asks for its end
 }
 
 // leaseOwner says who has a run, or has had it last.
@@ -34,12 +34,12 @@ func (o *offer) thread() event.ThreadID { return event.ThreadID(o.name) }
 
 func (o *offer) run() places.Run { return places.RunOf(o.thread(), o.dispatch, o.item.state) }
 
-// claimable reports whether the run is ready, if its limit and its agent have a place.
+// claimable reports whether the run is ready, provided that its limit and its agent have a free slot.
 func (o *offer) claimable() bool {
 	return o.item.state != event.LeaseStateHeld && !o.item.cancel && !o.dispatch.Deferred() && !o.givenUp
 }
 
-// readyRuns knows which runs are ready, and which hosts have runs. It follows from the views of runs, the settings of
+// readyRuns knows which runs are ready, and which hosts have runs. It is computed from the views of runs, the settings of
 // agents, and the claims.
 type readyRuns struct {
 	agents
@@ -63,7 +63,7 @@ func newReadyRuns(e *windowPauses) *readyRuns {
 	}
 }
 
-// add enters a run as its item describes it.
+// add adds a run, in the state that its item has now.
 func (rr *readyRuns) add(o *offer) {
 	if o.hasSlot() {
 		rr.addUsedSlots(o, +1)
@@ -99,7 +99,7 @@ func (rr *readyRuns) remove(o *offer) {
 	}
 }
 
-// leaveHolder takes a run from a holder. Without a suspect, the holder may get others, of any agent.
+// leaveHolder removes a run from its host. If the run was a suspect, the host may now get another suspect, of any agent.
 func (rr *readyRuns) leaveHolder(holder hostID, o *offer) {
 	if rr.holders.remove(holder, o) {
 		rr.markAllDirty()
@@ -125,7 +125,7 @@ func (rr *readyRuns) enqueue(o *offer) {
 	}
 }
 
-// dequeue takes a run out of its tree. From now on it counts with that state.
+// dequeue takes a run out of its tree. From now on, the run counts with that state in the slots of its agent.
 func (rr *readyRuns) dequeue(o *offer, state places.State) {
 	rr.recount(o, state)
 	if !o.enqueued {

@@ -6,11 +6,13 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// recentTurns is for how many turns an agent remembers a tenant without filed runs. Any other tenant counts as served just before
-// those turns. If it counted as never served, a steady flow of new tenants would keep the known ones waiting for ever.
+// This file remembers when each tenant was last served, so that tenants get hosts in turn.
+
+// recentTurns is for how many turns an agent remembers a tenant without ready runs. A tenant that is not remembered counts as
+// served just before those turns. If it counted as never served, a steady flow of new tenants would starve the known ones.
 const recentTurns = 64
 
-// idleAgents is how many agents without filed runs keep their turns at least.
+// idleAgents is how many agents without ready runs are remembered at least.
 const idleAgents = 1024
 
 // turns knows when each agent has last served a tenant. A turn is one run that gets a host. It changes no tree: see [readyRuns.rerank].
@@ -19,18 +21,20 @@ type turns struct {
 	sweepAt int // the size at which idle agents are forgotten
 }
 
+// agentTurns has the turns of one agent.
 type agentTurns struct {
-	last    int64
+	last    int64               // the number of the last turn
 	recent  [recentTurns]string // the tenants of the last turns, as a ring
 	waiting map[string]waitingTenant
 }
 
-// waitingTenant is a tenant with filed runs. It keeps its turn while its limits are full.
+// waitingTenant is a tenant with ready runs. It keeps its turn while its limits are full.
 type waitingTenant struct {
 	runs   int
 	served int64
 }
 
+// of returns the turns of an agent. Before it adds an agent, it may forget the idle ones.
 func (ts *turns) of(agent event.AgentName) *agentTurns {
 	if ts.agents[agent] == nil {
 		if len(ts.agents) >= ts.sweepAt {
@@ -55,7 +59,7 @@ func (t *agentTurns) lastOf(tenant string) int64 {
 	return t.last - recentTurns
 }
 
-// count changes the number of a tenant's filed runs.
+// count changes the number of a tenant's ready runs.
 func (t *agentTurns) count(tenant string, by int) {
 	if runs := t.waiting[tenant].runs + by; runs > 0 {
 		t.waiting[tenant] = waitingTenant{runs, t.lastOf(tenant)}

@@ -7,7 +7,7 @@ import "github.com/runlog/runlog/event"
 type tenantQueues struct {
 	tree        *node
 	tenants     map[string]*tenant
-	slotHolders map[*offer]struct{} // the runs that keep a place in their limit
+	slotHolders map[*offer]struct{} // the runs that hold a slot in their limit
 }
 
 // tenant has the ready runs of one agent and one tenant. It exists only while it has some.
@@ -43,7 +43,7 @@ func (rr *readyRuns) addToTenant(agent event.AgentName, n *node) {
 	all.tenants[name], all.tree = t, all.tree.with(&t.node)
 }
 
-// removeFromTenant undoes list.
+// removeFromTenant undoes addToTenant.
 func (rr *readyRuns) removeFromTenant(agent event.AgentName, n *node) {
 	all := rr.byAgent[agent]
 	t := all.tenants[event.Tenant(n.name)]

@@ -10,24 +10,27 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// The ends of excuses that have not begun, and that still last.
+// A run without a live lease fails at the end of its takeover window. This file pauses that window while the run has a good
+// reason to wait. For this, it also tracks which hosts are alive, from their claims.
+
+// Special values of windowPause.until.
 const (
-	never   = time.Duration(math.MinInt64 / 2)
-	forever = time.Duration(math.MaxInt64 / 2)
+	never   = time.Duration(math.MinInt64 / 2) // the pause has never begun
+	forever = time.Duration(math.MaxInt64 / 2) // the pause still lasts
 )
 
-// windowPause is a reason why takeover windows do not count: a host is alive, a limit is full, or an agent holds its runs back. A
-// window begins again when the excuse ends.
+// windowPause is a time in which takeover windows do not count: a host is alive, a limit is full, or an agent's settings keep
+// its runs waiting. A window begins again when the pause ends.
 //
-// A run learns of an excuse only when its window seems over. It is then parked there, and costs nothing until the excuse
-// has been over for the shortest window of the parked runs.
+// The Lessor checks for a pause only when a run's window reaches its deadline. The run is then parked at the pause. It costs
+// nothing until the pause has been over for the shortest window of the parked runs.
 type windowPause struct {
-	until    time.Duration
+	until    time.Duration // the end of the pause
 	parked   map[*leaseItem]struct{}
-	shortest time.Duration
+	shortest time.Duration // the shortest window of the parked runs
 }
 
-// claimTarget is the runs that a host claims.
+// claimTarget names the runs that a host claims: those of an agent in one thread, or in all threads with a prefix.
 type claimTarget struct {
 	agent     event.AgentName
 	threads   string
@@ -40,14 +43,14 @@ type host struct {
 	id    hostID
 }
 
-// presence says until when one host, or the hosts with the same claims, are alive.
+// presence says until when one host, or a group of hosts with the same claims, is alive. That time is a window pause.
 type presence struct {
 	windowPause
 	reach    event.Reach
 	claims   int           // that are open
-	minUntil time.Duration // the end that earlier claims have promised
+	minUntil time.Duration // earlier claims keep the host alive until then
 
-	instances map[event.Instance]*presence // the parts of the hosts with the same claims
+	instances map[event.Instance]*presence // of a group: its single hosts
 	left      bool                         // of an instance: it has said that it takes no more runs
 	number    uint64                       // grows in the order in which presences get their first run. 0: it has got none
 }
@@ -64,20 +67,20 @@ func (p *presence) stays(now time.Duration) bool {
 	return false
 }
 
-// windowPauses has all excuses of hosts, and finds the end of every excuse.
+// windowPauses has the pauses for live hosts. It also resumes the parked runs of every kind of pause, after its end.
 type windowPauses struct {
 	now     func() time.Duration
 	hosts   map[claimTarget][]*presence
 	holders map[host]*presence        // only for counting
-	ending  map[*windowPause]struct{} // those that end, or have ended and still have runs
+	ending  map[*windowPause]struct{} // pauses with a known end, or ended ones with parked runs
 
-	instances int // the number of those in all hosts
-	sweepAt   int // the size at which dead ones are forgotten
+	instances int // the number of instances in all of hosts
+	sweepAt   int // the size at which dead hosts are forgotten
 
 	lastNumber uint64 // of a presence
 }
 
-// minSweep is how many audiences are remembered at least. If a dead host is forgotten, windows count from the moment at
+// minSweep is how many claim targets are remembered at least. If a dead host is forgotten, windows count from the moment at
 // which their runs became ready.
 const minSweep = 10_000
 
@@ -87,7 +90,7 @@ func newWindowPauses(now func() time.Duration) *windowPauses {
 	}
 }
 
-// set lets an excuse last, or lets it end after some more time if it has lasted until now.
+// set makes a pause last for ever if lasts is true. Otherwise a pause that has lasted until now ends after the time more.
 func (ps *windowPauses) set(e *windowPause, lasts bool, more time.Duration) {
 	switch {
 	case lasts:
@@ -100,7 +103,7 @@ func (ps *windowPauses) set(e *windowPause, lasts bool, more time.Duration) {
 	}
 }
 
-// arrive notes that a claim has begun, and returns what depart needs.
+// arrive records that a claim has begun, and returns what depart needs.
 func (ps *windowPauses) arrive(c *event.Claim) []*presence {
 	if ps.size() >= ps.sweepAt {
 		ps.sweep()
@@ -128,7 +131,7 @@ func (ps *windowPauses) arrive(c *event.Claim) []*presence {
 	return present
 }
 
-// depart notes that a claim has ended. Its host is alive for one more lease time.
+// depart records that a claim has ended. Its host is alive for one more lease time.
 func (ps *windowPauses) depart(present []*presence, lease time.Duration) {
 	for _, p := range present {
 		p.minUntil = max(p.minUntil, ps.now()+lease)
@@ -137,7 +140,7 @@ func (ps *windowPauses) depart(present []*presence, lease time.Duration) {
 	}
 }
 
-// recordFirstRun notes that a claim has got runs.
+// recordFirstRun is called when a claim has got runs. It numbers the presences that had none before.
 func (ps *windowPauses) recordFirstRun(present []*presence) {
 	for _, p := range present {
 		if p.number == 0 {
@@ -147,8 +150,8 @@ func (ps *windowPauses) recordFirstRun(present []*presence) {
 	}
 }
 
-// leave notes that an instance takes no more runs. It still excuses windows for its lease time, because the next host needs time
-// to start. Serverless hosts are a new instance each time, so this also forgets the dead ones.
+// leave records that an instance takes no more runs. It still pauses windows for its lease time, because the next host needs
+// time to start. A serverless host is a new instance each time, so leave also forgets the dead instances.
 func (ps *windowPauses) leave(p *presence, instance event.Instance) {
 	before := len(p.instances)
 	maps.DeleteFunc(p.instances, func(other event.Instance, p *presence) bool { return other != instance && p.until < ps.now() })
@@ -168,9 +171,10 @@ func (ps *windowPauses) presenceOf(agent event.AgentName, r event.Reach) *presen
 	return p
 }
 
-// size counts an audience with its first instance as one.
+// size counts a claim target with its first instance as one.
 func (ps *windowPauses) size() int { return max(len(ps.hosts), ps.instances) + len(ps.holders) }
 
+// sweep forgets the dead hosts, unless runs are parked at them.
 func (ps *windowPauses) sweep() {
 	ps.instances = 0
 	for a, list := range ps.hosts {
@@ -216,8 +220,8 @@ func (ps *windowPauses) covering(o *offer) iter.Seq[*presence] {
 	}
 }
 
-// unserved returns a function that reports whether no live host claims a run. Use it for the runs of one agent, at one moment. It
-// is quick for a run that the host of the last one claims, too.
+// unserved returns a function that reports whether no live host claims a run. Use it for the runs of one agent, at one moment.
+// The function remembers the last host that it has found, and tries that host first.
 //
 // A host that has left counts only for a run that was just given back. That run fails in a moment, and each new host would give
 // it back again before that.
@@ -240,7 +244,7 @@ func (ps *windowPauses) unserved() func(*offer) bool {
 	}
 }
 
-// coverAll reports whether one host that stays claims all of these runs.
+// coverAll reports whether all of these runs are claimed by one host that is alive and has not left.
 func (ps *windowPauses) coverAll(runs event.ReadyRuns, now time.Duration) bool {
 	for n := range len(runs.Prefix) + 1 {
 		for _, p := range ps.hosts[claimTarget{runs.Agent, runs.Prefix[:n], false}] {
@@ -252,6 +256,7 @@ func (ps *windowPauses) coverAll(runs event.ReadyRuns, now time.Duration) bool {
 	return false
 }
 
+// park lets a run wait for the end of a pause. window is the length of its takeover window.
 func (ps *windowPauses) park(it *leaseItem, e *windowPause, window time.Duration) {
 	if len(e.parked) == 0 {
 		e.parked, e.shortest = make(map[*leaseItem]struct{}), window

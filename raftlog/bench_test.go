@@ -20,7 +20,7 @@ import (
 	"github.com/runlog/runlog/raftlog/logstore"
 )
 
-// noState answers every command and stores nothing, so that a benchmark measures only the log.
+// noState gives every command a result and stores nothing, so that a benchmark measures only the log.
 type noState struct {
 	*fakeState
 	applied, term atomic.Uint64
@@ -98,7 +98,7 @@ func tcpCluster(t testing.TB, store string, state func() State) []*Node {
 }
 
 // BenchmarkPropose measures acknowledged proposals of one 256-byte event. Three nodes run in one process over
-// loopback TCP. Each writer waits for its answer. via says to which node the writers send.
+// loopback TCP. Each writer waits for its response. via says to which node the writers send.
 func BenchmarkPropose(b *testing.B) {
 	for _, store := range []string{logstore.WAL, logstore.Bolt} {
 		for _, via := range []string{"leader", "follower"} {

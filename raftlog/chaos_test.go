@@ -17,7 +17,7 @@ import (
 	"github.com/runlog/runlog/raftlog/logstore"
 )
 
-// history contains the answers that one writer got for its events.
+// history contains the responses that one writer got for its events.
 type history struct {
 	acked   []string
 	unknown map[string]bool

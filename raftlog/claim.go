@@ -10,14 +10,17 @@ import (
 	"github.com/runlog/runlog/lease"
 )
 
-// Picked is the leader's answer to a claim.
+// A claim is the request of a host for ready runs. Only the leader knows which runs are ready. This file sends a claim from
+// any node to the leader, where the assigner serves it (claim_assigner.go).
+
+// Picked is the leader's response to a claim.
 type Picked struct {
 	Picks []event.Pick
 	// Expired is [lease.Waiter.Expired]. A leader of an earlier version leaves it empty.
 	Expired []event.Pick
 	// Index is a log entry at which all of these runs were ready.
 	Index uint64
-	// Acquired is set, in place of Picks, if the leader has acquired new runs for the claim. Index is then their entry.
+	// Acquired is set, instead of Picks, if the leader has acquired new runs for the claim. Index is then their entry.
 	Acquired *event.ClaimResult
 	// Waited is how long the claim had waited at the leader before it got those runs.
 	Waited time.Duration
@@ -31,22 +34,22 @@ type Claims struct {
 	assigner     *assigner
 }
 
-// Claims returns the node's way to the claims on the leader.
+// Claims returns the node's client for claims.
 func (n *Node) Claims() Claims { return Claims{n.lessorClient, n.assigner} }
 
 // Pick asks the leader which ready runs a claim gets. It waits for the first one up to wait, also across elections, and
 // writes nothing. The leader keeps the runs for a short time: propose an [event.ClaimRuns], or call [Claims.Withdraw].
 //
-// An answer without picks is confirmed by a majority, so it has seen every run that was acknowledged before the call. It
-// comes early if the claim was repeated or withdrawn. The error is ErrUnavailable if there was no leader for
-// Config.HoldFor.
+// A response without picks is confirmed by a majority, so the leader has seen every run that was acknowledged before the
+// call. Such a response comes early if the claim was retried or withdrawn. The error is ErrUnavailable if there was no leader
+// for Config.HoldFor.
 func (cs Claims) Pick(ctx context.Context, c event.Claim, wait time.Duration) (Picked, error) {
 	c.Checked = 0
 	return cs.request(ctx, c, wait)
 }
 
 // Take is [Claims.Pick], but the leader can also acquire runs that are created while the claim waits. It checks the
-// [Permit] in ctx first. After ErrOutcomeUnknown, a repetition of the claim gets the runs if there are any.
+// [Permit] in ctx first. After ErrOutcomeUnknown, a retry of the claim gets the runs if there are any.
 func (cs Claims) Take(ctx context.Context, c event.Claim, wait time.Duration) (Picked, error) {
 	state := cs.assigner.state
 	if wait <= 0 || c.Max == 0 || state.Roster().Level < event.KindClaimNewRuns.Level() {
@@ -59,7 +62,7 @@ func (cs Claims) Take(ctx context.Context, c event.Claim, wait time.Duration) (P
 	return cs.request(ctx, c, wait)
 }
 
-// request repeats a claim until a leader answers it.
+// request retries a claim until a leader responds.
 func (cs Claims) request(ctx context.Context, c event.Claim, wait time.Duration) (Picked, error) {
 	l, end, maybeAcquired := cs.lessorClient, time.Now().Add(wait), false
 	for giveUp := time.Now().Add(l.leaderWait); ; {
@@ -69,7 +72,7 @@ func (cs Claims) request(ctx context.Context, c event.Claim, wait time.Duration)
 			return picked, nil
 		}
 		maybeAcquired = maybeAcquired || errors.Is(err, ErrOutcomeUnknown)
-		giveUp = giveUp.Add(time.Since(began)) // it has waited at a leader
+		giveUp = giveUp.Add(time.Since(began)) // the time at a leader does not count as time without one
 		switch stopErr := l.leadership.pause(ctx, changed); {
 		case stopErr != nil:
 			err = stopErr
@@ -80,7 +83,7 @@ func (cs Claims) request(ctx context.Context, c event.Claim, wait time.Duration)
 			return Picked{}, fmt.Errorf("%w: claim: %w", ErrOutcomeUnknown, err)
 		}
 		if errors.Is(err, ErrOutcomeUnknown) {
-			err = errNotReady // the doubt is gone
+			err = errNotReady // the claim has certainly got no runs
 		}
 		return Picked{}, fmt.Errorf("%w: claim: %w", ErrUnavailable, err)
 	}
@@ -118,7 +121,7 @@ func (cs Claims) requestOnce(ctx context.Context, changed <-chan struct{}, args 
 	return picked, err
 }
 
-// Withdraw tells the leader that a claim waits no longer, and takes none of the runs that are still kept for it. If the
+// Withdraw tells the leader that a claim waits no longer, and takes none of the runs that are still promised to it. If the
 // leader does not learn this, those runs only wait a moment longer.
 func (cs Claims) Withdraw(ctx context.Context, key event.IdempotencyKey) {
 	cs.withdraw(ctx, key)
@@ -166,13 +169,13 @@ type PickArgs struct {
 	Wait  time.Duration
 }
 
-// WithdrawReply answers the end of a claim.
+// WithdrawReply is the response to the withdrawal of a claim.
 type WithdrawReply struct {
 	NoRuns bool // the claim has no runs, and gets none
 	Unused bool // earlier versions have [Empty] here, and gob needs a field that both sides know
 }
 
-// Pick answers the claim of a follower. The claim ends with the follower's process, so that it gets no runs afterwards.
+// Pick responds to the claim of a follower. The claim ends with the follower's process, so that it gets no runs afterwards.
 func (s *connection) Pick(args *PickArgs, reply *Picked) (err error) {
 	lt := s.leaderTerm()
 	if lt == nil {
@@ -194,8 +197,8 @@ func (s *service) Withdraw(key *event.IdempotencyKey, reply *WithdrawReply) erro
 	return nil
 }
 
-// withClaims calls f with the claims after the judge has learnt all that was applied. It reports false, and does not call f,
-// if the judge does not serve that tenure.
+// withClaims calls f with the claims, after the core has got all changes that were applied. It returns false, and does not
+// call f, if the lessor does not serve that leader term.
 func (l *lessor) withClaims(lt *leaderTerm, f func(*lease.Claims)) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -9,7 +9,7 @@ import (
 	"github.com/runlog/runlog/lease"
 )
 
-// assigner answers claims while this node is the leader.
+// assigner serves claims while this node is the leader.
 //
 // A claim that finds ready runs gets picks, and its node proposes the command. A claim that already waits when a run is
 // created gets the run in the entry that creates it (claim_assignment.go). This saves a commit between a request and its agent.
@@ -22,11 +22,11 @@ type assigner struct {
 	}
 
 	// The lessor's lock guards these.
-	inFlight    map[event.IdempotencyKey]*assignment // their entries have no outcome yet
-	undelivered map[*lease.Waiter]*assignment        // their claims have not learnt of them
+	inFlight    map[event.IdempotencyKey]*assignment // assignments whose entries have no outcome yet
+	undelivered map[*lease.Waiter]*assignment        // assignments that their claims have not taken yet
 }
 
-// pick answers a claim during one tenure.
+// pick responds to a claim during one leader term.
 func (a *assigner) pick(ctx context.Context, lt *leaderTerm, args *PickArgs) (picked Picked, err error) {
 	l, began := a.lessor, time.Now()
 	changed := l.leadership.changed.C()
@@ -57,7 +57,7 @@ func (a *assigner) pick(ctx context.Context, lt *leaderTerm, args *PickArgs) (pi
 	return picked, err
 }
 
-// enter begins a claim. A repetition first waits for the deal of the earlier attempt, because it must get the same runs.
+// enter begins a claim. A retry first waits for the assignment of the earlier attempt, because it must get the same runs.
 func (a *assigner) enter(ctx context.Context, lt *leaderTerm, c event.Claim) (w *lease.Waiter, err error) {
 	for w == nil {
 		var earlier *assignment
@@ -93,7 +93,7 @@ func (a *assigner) await(ctx context.Context, w *lease.Waiter, leaderChanged <-c
 	return nil
 }
 
-// withdraw ends a claim. It reports whether the claim has no runs, and gets none.
+// withdraw ends a claim. It reports whether the claim has no runs, and will get none.
 func (a *assigner) withdraw(lt *leaderTerm, key event.IdempotencyKey) (noRuns bool) {
 	a.lessor.withClaims(lt, func(cs *lease.Claims) {
 		cs.Withdraw(key)

@@ -19,7 +19,7 @@ type assignment struct {
 	err     error // ErrOutcomeUnknown, or nil
 }
 
-// assignmentBytes is the usual size of the command of a deal.
+// assignmentBytes is the usual size of the command of an assignment.
 const assignmentBytes = 160
 
 // creation is a command of an entry that creates a run.
@@ -28,13 +28,14 @@ type creation struct {
 	position int
 }
 
-// assignable reports whether the new run can be ready at once, and needs no place in a limit. A retry inherits these things.
+// assignable reports whether the new run can be ready at once, and needs no slot in a limit. A retry of a run is never
+// assignable, because it inherits these properties.
 func assignable(c *event.CreateRun) bool {
 	return c.Started != nil && c.Holder == "" && c.StartAt == 0 && c.Limit == (event.Limit{}) && !c.Retry
 }
 
-// creations returns the commands of a group whose runs can be dealt. A deal costs about as much as its creation. So only
-// an entry that is at most half full can get deals.
+// creations returns the commands of a group whose runs can be assigned. An assignment costs about as much as the creation of
+// its run. So only an entry that is at most half full can get assignments.
 func (g *group) creations() (all []creation) {
 	if !g.fits(len(g.commands), len(g.commands)*assignmentBytes, g.cost) {
 		return nil
@@ -52,7 +53,7 @@ func (g *group) creations() (all []creation) {
 	return all
 }
 
-// reserve returns the deals for the entry of a group. The caller must settle them.
+// reserve returns the assignments for the entry of a group. The caller must call finish with them.
 func (a *assigner) reserve(lt *leaderTerm, g *group) (assignments []*assignment) {
 	creations := g.creations()
 	if len(creations) == 0 || a.state.Roster().Level < event.KindClaimNewRuns.Level() {
@@ -76,7 +77,7 @@ func (a *assigner) reserve(lt *leaderTerm, g *group) (assignments []*assignment)
 	return assignments
 }
 
-// begin makes a deal without runs. The caller has the lessor's lock.
+// begin makes an assignment without runs. The caller has the lessor's lock.
 func (a *assigner) begin(w *lease.Waiter) *assignment {
 	c := w.Claim()
 	assigned := &assignment{
@@ -87,8 +88,8 @@ func (a *assigner) begin(w *lease.Waiter) *assignment {
 	return assigned
 }
 
-// finish gives the outcome of an entry to its deals. Their results are the last ones. A claim that has certainly got no run
-// goes on waiting.
+// finish gives the outcome of an entry to its assignments. Their results are the last ones of the entry. A claim that has
+// certainly got no run goes on waiting.
 func (a *assigner) finish(lt *leaderTerm, assignments []*assignment, results []event.Result, err error) {
 	if len(assignments) == 0 {
 		return
@@ -116,7 +117,7 @@ func (a *assigner) finish(lt *leaderTerm, assignments []*assignment, results []e
 	}
 }
 
-// takeAssignment returns the deal that has or can have runs for a claim, or nil. The claim must have left the line.
+// takeAssignment returns the assignment that has or can have runs for a claim, or nil. The claim must have left its queue.
 func (a *assigner) takeAssignment(w *lease.Waiter) *assignment {
 	a.lessor.mu.Lock()
 	defer a.lessor.mu.Unlock()
@@ -124,7 +125,7 @@ func (a *assigner) takeAssignment(w *lease.Waiter) *assignment {
 	return a.undelivered[w]
 }
 
-// awaitOutcome waits for the outcome of a deal, and reports whether it has come.
+// awaitOutcome waits for the outcome of an assignment, and reports whether it has come.
 func (a *assigner) awaitOutcome(ctx context.Context, assigned *assignment) bool {
 	select {
 	case <-assigned.done:

@@ -25,7 +25,7 @@ func (a claimResult) runs() (ids []event.RunID) {
 	return ids
 }
 
-// withAssignments runs f when all nodes are at the level of deals.
+// withAssignments runs f when all nodes are at the level of assignments.
 func withAssignments(t *testing.T, f func(t *testing.T, l *leasing)) {
 	t.Parallel()
 	withLeases(t, func(t *testing.T, l *leasing) {

@@ -13,6 +13,9 @@ import (
 	"github.com/runlog/runlog/lease"
 )
 
+// This file reports the backlog of each agent: its ready runs and its live hosts. Only the leader knows it. The leader exports
+// it as metrics, and other nodes can request it.
+
 // maxAgentLabels is how many agent names the metrics show. The names with the fewest ready runs share otherAgents.
 const (
 	maxAgentLabels = 100
@@ -39,7 +42,7 @@ type ServiceReply struct {
 	Agents map[event.AgentName]AgentService
 }
 
-// Service asks the leader about the agents with ready runs or a live host. The error is ErrUnavailable if no leader has answered
+// Service asks the leader about the agents with ready runs or a live host. The error is ErrUnavailable if no leader has responded
 // within Config.HoldFor.
 func (cs Claims) Service(ctx context.Context) (map[event.AgentName]AgentService, error) {
 	l := cs.lessorClient
@@ -63,7 +66,7 @@ func (cs Claims) Service(ctx context.Context) (map[event.AgentName]AgentService,
 	}
 }
 
-// AgentService answers a follower's [Claims.Service].
+// AgentService responds to a follower's [Claims.Service].
 func (s *service) AgentService(_ *Empty, reply *ServiceReply) (err error) {
 	if err = s.n.started(); err == nil {
 		reply.Agents, err = s.n.lessor.service()
@@ -71,6 +74,7 @@ func (s *service) AgentService(_ *Empty, reply *ServiceReply) (err error) {
 	return err
 }
 
+// service returns the hosts and the age of the backlog of each agent. It fails unless this node is the leader.
 func (l *lessor) service() (map[event.AgentName]AgentService, error) {
 	all, now, leads := l.backlogs()
 	if !leads {

@@ -8,7 +8,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// Skipper moves the log's time for tests; see [Config.Skips]. The lessor counts leases and windows itself, so they do not move.
+// Skipper is the test clock: it moves the log's time forward; see [Config.Skips]. Leases and takeover windows do not move,
+// because the lessor counts their time itself.
 type Skipper struct {
 	leadership *leadership
 	propose    func(context.Context, event.Command) (event.Result, error)
@@ -18,6 +19,7 @@ type Skipper struct {
 	skips []skip
 }
 
+// skip is one jump of the log's time.
 type skip struct {
 	to    event.Time
 	sumMs int64 // with all earlier ones

@@ -19,8 +19,8 @@ const (
 	correctionMs = 1000
 )
 
-// clockSync decides what time it is; see [event.Clock]. It believes the majority of the members. If a leader believed only
-// its own clock, one wrong clock would end all waits.
+// clockSync keeps the log's time in step with the wall clocks of the members; see [event.Clock]. It uses the median of their
+// clocks. If a leader used only its own clock, one wrong clock would end all waits.
 type clockSync struct {
 	wallClock    func() time.Time
 	skips        bool // see [Config.Skips]
@@ -52,7 +52,8 @@ func (s *clockSync) termStart(ctx context.Context) (event.Time, []event.Command)
 	return now, nil
 }
 
-// askMajority asks the members until most of them answer, for about a second. A node votes before it answers questions.
+// askMajority polls the members until a majority responds, for about a second. A starting node votes before it responds to
+// such requests, so one attempt is not enough.
 func (s *clockSync) askMajority(ctx context.Context) (replies []memberReply) {
 	conf, err := configuration(s.raft)
 	for began := time.Now(); err == nil && time.Since(began) < statusTimeout; err = sleep.For(ctx, retryEvery) {
@@ -74,7 +75,8 @@ func (s *clockSync) correction(now event.Time, replies []memberReply) (_ event.S
 	if ahead := aheadMs(now, median(readings, now-event.Time(stored))); max(ahead-stored, stored-ahead) > correctionMs {
 		return event.SetClock{AheadMs: ahead}, true
 	}
-	// A node counts the log's time from the moment at which it applied the last entry. After a restart, that is too late.
+	// A node counts the log's time from the moment at which it applied the last entry. After a restart, its count is behind.
+	// Then a new entry corrects it, even if the entry changes nothing.
 	return event.SetClock{AheadMs: stored}, slices.ContainsFunc(replies, func(r memberReply) bool {
 		return r.hasClocks() && r.status.Applied == s.state.Applied() && now-r.advanceToNow(r.status.LogTime) > correctionMs
 	})
@@ -92,7 +94,7 @@ func readClocks(replies []memberReply) (readings []event.Time) {
 	return readings
 }
 
-// hasClocks reports whether the member has told its clocks, and quickly enough. Older versions do not tell them.
+// hasClocks reports whether the member has sent its clocks, and quickly enough. Older versions do not send them.
 func (r memberReply) hasClocks() bool {
 	return r.status != nil && r.status.WallTime != 0 && r.took < correctionMs*time.Millisecond/2
 }

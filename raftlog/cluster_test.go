@@ -123,7 +123,7 @@ func (c *cluster) close() {
 	c.fabric.Drain()
 }
 
-// leader waits for a node whose tenure has begun and returns it.
+// leader waits for a node whose leader term has begun and returns it.
 func (c *cluster) leader() (leader int) {
 	c.t.Helper()
 	await.Within(c.t, 10*time.Second, "a node leads", func() bool {

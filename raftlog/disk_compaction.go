@@ -27,7 +27,7 @@ const (
 	trimEvery = 500 * time.Millisecond
 	// lostAfter is how long such a member can be silent. Then the leader keeps no entries for it.
 	lostAfter = 5 * time.Second
-	// starvedAfter is the same for a member that answers, but at which no entry arrives. Raft can need 20 s to try again.
+	// starvedAfter is the same for a member that responds, but at which no entry arrives. Raft can need 20 s to try again.
 	starvedAfter = 30 * time.Second
 )
 
@@ -54,7 +54,7 @@ type compactor struct {
 // memberProgress is what the compactor knows about a member.
 type memberProgress struct {
 	index        uint64    // the member needs this entry and those after it. 0: all, or unknown
-	silentSince  time.Time // zero: it has answered the last question
+	silentSince  time.Time // zero: it has responded to the last request
 	starvedSince time.Time // zero: it gets entries or a snapshot
 }
 
@@ -85,7 +85,7 @@ func (c *compactor) run(ctx context.Context) {
 	}
 }
 
-// snapshot takes a snapshot if the log has grown by least bytes. Raft then releases all but trailing bytes of the log.
+// snapshot takes a snapshot if the log has grown by at least the given number of bytes. Raft then releases all but trailing bytes of the log.
 func (c *compactor) snapshot(least, trailing int64) {
 	bytes, entries := c.growth.Counted()
 	if bytes < least {

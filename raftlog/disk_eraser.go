@@ -16,12 +16,12 @@ import (
 	"github.com/runlog/runlog/internal/durable"
 )
 
-// pendingFile exists in the data directory while the node's files can have deleted content. It contains the time since
-// when. So restarts do not delay an erasure.
+// pendingFile exists in the data directory while the node's files can have deleted content. It contains the time at which
+// that began. So restarts do not delay an erasure.
 const pendingFile = "erasure-pending"
 
 const (
-	// checksPerDelay is how often the eraser looks for deletions within Config.EraseAfter: once a minute by default.
+	// checksPerDelay is how often the eraser checks for deletions within Config.EraseAfter: once a minute by default.
 	checksPerDelay = 360
 	// spreadShare is the part of Config.EraseAfter that a node adds at most, at random. So the nodes rarely erase at once.
 	spreadShare = 6

@@ -12,13 +12,15 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// This file collects from all members how far they have erased deleted content. disk_eraser.go does the erasing.
+
 // ErasureArgs asks a node whether the deletions up to Index have left its files. With Start, it erases them now.
 type ErasureArgs struct {
 	Index uint64
 	Start bool
 }
 
-// Erasure answers another node's [Node.Erasure].
+// Erasure responds to another node's [Node.Erasure].
 func (s *service) Erasure(args *ErasureArgs, reply *event.NodeErasure) error {
 	if err := s.n.started(); err != nil {
 		return err
@@ -28,7 +30,7 @@ func (s *service) Erasure(args *ErasureArgs, reply *event.NodeErasure) error {
 }
 
 // Erasure asks every member whether the content that was deleted up to a committed index has left its files. With start,
-// the members erase it now. Erasure does not wait for that work, and waits at most a second for the answers.
+// the members erase it now. Erasure does not wait for that work, and waits at most a second for the responses.
 func (n *Node) Erasure(ctx context.Context, index uint64, start bool) ([]event.NodeErasure, error) {
 	conf, err := configuration(n.raft)
 	if err != nil {
@@ -54,7 +56,7 @@ func (n *Node) Erasure(ctx context.Context, index uint64, start bool) ([]event.N
 	return nodes, nil
 }
 
-// progressOf returns what the reply of a member, or the error of the question, means.
+// progressOf returns what the reply of a member, or the error of the request, means.
 func progressOf(srv raft.Server, reply event.NodeErasure, err error) event.ErasureProgress {
 	serverErr, _ := errors.AsType[rpc.ServerError](err)
 	switch {

@@ -56,7 +56,7 @@ func (s *scrubber) scrub(ctx context.Context) error {
 	return nil
 }
 
-// healEvery is how often a running node checks its twin files.
+// healEvery is how often a running node checks the files that it stores twice (durable.Twins).
 const healEvery = time.Minute
 
 // healTwins repairs damaged copies of term, vote and identity on disk. This process still has them in memory.

@@ -11,10 +11,10 @@ import (
 	"github.com/runlog/runlog/internal/diskspace"
 )
 
-// The limits for the leader's care for the members' disks.
+// The intervals of the leader's check of the members' disks.
 const (
 	spaceEvery = 500 * time.Millisecond
-	// silentFor is how long the last report of a silent member counts. A late answer is common, but a member that is
+	// silentFor is how long the last report of a silent member counts. A late response is common, but a member that is
 	// gone has no disk space for the cluster.
 	silentFor = 10 * time.Second
 	// lowDiskTransferEvery is the pause between the attempts of a leader with a low disk to give leadership away.
@@ -100,7 +100,7 @@ func (s *spaceMonitor) checkMembers(ctx context.Context, reports map[raft.Server
 	commit := s.raft.CommitIndex()
 	replies := s.statusPoller.ask(ctx, conf.Servers)
 	if ctx.Err() != nil {
-		return nil // the node is closing and got no answers
+		return nil // the node is closing and got no responses
 	}
 	for i, r := range replies {
 		server := conf.Servers[i]

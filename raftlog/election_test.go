@@ -223,7 +223,7 @@ func heartbeatDuringVote(t *testing.T, loseOldLeader func(*cluster)) {
 	})
 }
 
-// Followers that need two seconds for each write still answer heartbeats. So there is no election.
+// Followers that need two seconds for each write still respond to heartbeats. So there is no election.
 func TestSlowDisksCauseNoElection(t *testing.T) {
 	t.Parallel()
 	var slow atomic.Bool

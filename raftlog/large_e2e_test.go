@@ -14,7 +14,7 @@ import (
 )
 
 // The largest events pass through every node while others write. Like hosts, the writers repeat an append without an
-// answer, because the leader can change on a busy machine.
+// response, because the leader can change on a busy machine.
 func TestLargeEvents(t *testing.T) {
 	t.Parallel()
 	nodes := tcpCluster(t, logstore.WAL, func() State { return openFake(&fakeDisk{}) })

@@ -8,10 +8,10 @@ import (
 )
 
 // endReport counts and logs the runs that the cluster ended. The node that proposed an end does this, so each end is
-// counted once in the cluster. It counts applied entries, not the answers to verdicts. A leader that loses its
-// leadership gets no answer, but it still applies the committed entry as a follower.
+// counted once in the cluster. It counts applied entries, not the results of verdicts. A leader that loses its
+// leadership gets no result, but it still applies the committed entry as a follower.
 type endReport struct {
-	term    atomic.Uint64 // of this node's latest tenure, set before it can propose an end. 0: this node was never the leader
+	term    atomic.Uint64 // of this node's latest leader term, set before it can propose an end. 0: this node was never the leader
 	metrics *metrics
 	logger  *slog.Logger
 }

@@ -55,7 +55,7 @@ func TestCancelWithoutALiveLeaseIsPrompt(t *testing.T) {
 	}
 }
 
-// The leader changes while a run ends: the next leader commits an end, and the node that proposed it gets no answer. The
+// The leader changes while a run ends: the next leader commits an end, and the node that proposed it gets no response. The
 // end is still counted once.
 func TestEndThroughALeaderChangeIsCountedOnce(t *testing.T) {
 	t.Parallel()
@@ -129,7 +129,7 @@ func TestOverloadEndsTheDeadAlone(t *testing.T) {
 	})
 }
 
-// Time without leases is not a gap, whoever asks first when there is a lease.
+// Time without leases is not a stall, whoever asks first when there is a lease.
 func TestQuietTimeIsNoGap(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

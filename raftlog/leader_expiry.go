@@ -35,7 +35,7 @@ type expiry struct {
 	logger  *slog.Logger
 }
 
-// run looks for expired items until ctx ends.
+// run checks for expired items until ctx ends.
 func (e *expiry) run(ctx context.Context) {
 	tick := time.NewTimer(expiryEvery)
 	defer tick.Stop()
@@ -92,7 +92,7 @@ func (e *expiry) dueSchedules() []event.Command {
 	return due
 }
 
-// expire proposes ends, waits for the answers, and returns how many runs were purged. The proposals do not need
+// expire proposes ends, waits for the results, and returns how many runs were purged. The proposals do not need
 // admission, like verdicts about leases. They are not forwarded, because a new leader searches for itself.
 func (e *expiry) expire(due []event.Command) (purged int) {
 	if len(due) == 0 || e.splitBrain.err() != nil {
@@ -139,6 +139,7 @@ type purgeLog struct {
 // purgeLogEvery is how often a long purge is logged.
 const purgeLogEvery = time.Minute
 
+// record counts the runs that one round has purged. It logs when the purge is over, and during a long one.
 func (p *purgeLog) record(purged int) {
 	if p.runs == 0 {
 		p.began = time.Now()

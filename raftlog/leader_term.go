@@ -10,19 +10,19 @@ import (
 )
 
 // leaderTerm is the time in which this node is the leader in one term. It begins when the term's LeaderStart is applied.
-// Outside a tenure, a node proposes only LeaderStart.
+// Outside of that time, a node proposes only LeaderStart. A leaderTerm is also the leader's clock for the log's time.
 type leaderTerm struct {
 	term  uint64
-	base  event.Time
+	base  event.Time // the log's time at since
 	since time.Time
 
 	asleep func() time.Duration // how long this machine has been suspended, counted from any fixed moment
-	slept  time.Duration        // the value of asleep when the tenure began
+	slept  time.Duration        // the value of asleep when the leader term began
 
 	skippedMs atomic.Int64 // see [Skipper]
 }
 
-// beginLeaderTerm begins a tenure. Its log time starts at base.
+// beginLeaderTerm begins a leader term. Its log time starts at base.
 func beginLeaderTerm(term uint64, base event.Time, asleep func() time.Duration) *leaderTerm {
 	return &leaderTerm{term: term, base: base, since: time.Now(), asleep: asleep, slept: asleep()}
 }

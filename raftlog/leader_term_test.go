@@ -12,7 +12,7 @@ import (
 // change it.
 func TestLogTimeCountsSleep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		slept := 5 * time.Hour // before the tenure
+		slept := 5 * time.Hour // before the leader term
 		lt := beginLeaderTerm(1, 1_000_000, func() time.Duration { return slept })
 		for _, c := range []struct {
 			awake, asleep time.Duration

@@ -16,7 +16,7 @@ import (
 // retryEvery is the pause between two attempts if nothing is known to have changed.
 const retryEvery = 50 * time.Millisecond
 
-// leadership follows who is the leader of the cluster, and begins and ends this node's tenures. Everything that only
+// leadership follows who is the leader of the cluster, and begins and ends this node's leader terms. Everything that only
 // a leader does depends on it.
 type leadership struct {
 	self  raft.ServerID
@@ -29,7 +29,7 @@ type leadership struct {
 	}
 	level     func() event.Level // of a cluster that this node creates
 	clockSync *clockSync
-	ends      *endReport         // learns of a term before its tenure begins
+	ends      *endReport         // learns of a term before its leader term begins
 	announce  func(index uint64) // see Node.announce
 	closeSignals
 	metrics *metrics
@@ -37,11 +37,11 @@ type leadership struct {
 
 	observations chan raft.Observation
 	leaderTerm   atomic.Pointer[leaderTerm] // nil: this node is not the leader, or not yet
-	changed      signal                     // the tenure or the known leader has changed
+	changed      signal                     // the leader term or the known leader has changed
 }
 
 // observe makes Raft report changes of its state and of the known leader. The content of the reports is not used.
-// Each one only makes run look again, so a report that is dropped because the channel is full does no harm.
+// Each one only makes run check again, so a report that is dropped because the channel is full does no harm.
 func (l *leadership) observe() {
 	l.observations = make(chan raft.Observation, 64)
 	l.raft.RegisterObserver(raft.NewObserver(l.observations, false, func(o *raft.Observation) bool {
@@ -57,7 +57,7 @@ func (l *leadership) observe() {
 	}
 }
 
-// run adapts the tenure to Raft's state and wakes everybody who waits for a leader, until ctx ends.
+// run adapts the leader term to Raft's state and wakes everybody who waits for a leader, until ctx ends.
 func (l *leadership) run(ctx context.Context) {
 	var retry <-chan time.Time
 	for {
@@ -95,7 +95,7 @@ func (n *Node) Lead(ctx context.Context, work func(ctx context.Context, term uin
 	}
 }
 
-// awaitOtherThan waits until the tenure is not ten. It returns false if ctx ends or the node closes.
+// awaitOtherThan waits until the leader term is not ten. It returns false if ctx ends or the node closes.
 func (l *leadership) awaitOtherThan(ctx context.Context, lt *leaderTerm) bool {
 	for {
 		changed := l.changed.C()
@@ -148,7 +148,7 @@ func (l *leadership) pause(ctx context.Context, changed <-chan struct{}) error {
 	}
 }
 
-// reconcile adapts the tenure to Raft's state. It returns false if it must be called again soon. It stops when ctx
+// reconcile adapts the leader term to Raft's state. It returns false if it must be called again soon. It stops when ctx
 // ends.
 func (l *leadership) reconcile(ctx context.Context) bool {
 	leads, term := l.raft.State() == raft.Leader, l.raft.CurrentTerm()
@@ -183,7 +183,7 @@ func (l *leadership) reconcile(ctx context.Context) bool {
 
 // startTerm proposes LeaderStart and waits until it is applied. Then everything that earlier leaders committed is
 // applied, too. Only this entry lets the log's time leap. Apply never lets it go back. The time of the returned
-// tenure counts from the entry's time, however long the commit takes.
+// leader term counts from the entry's time, however long the commit takes.
 func (l *leadership) startTerm(ctx context.Context, term uint64) (*leaderTerm, error) {
 	c := event.LeaderStart{Term: term, ClusterID: l.state.ClusterID()}
 	commands := []event.Command{c}
@@ -218,8 +218,8 @@ func (l *leadership) check() Check {
 	return Check{"leader", true, string(id)}
 }
 
-// signal wakes everybody who waits for a change of something. Take C before you look at that thing. Then you miss no
-// change between the look and the wait. The zero value is ready to use.
+// signal wakes everybody who waits for a change of something. Call C before you check that thing. Then you miss no
+// change between the check and the wait. The zero value is ready to use.
 type signal struct {
 	mu sync.Mutex
 	ch chan struct{}

@@ -36,7 +36,7 @@ func (n *Node) TransferLeadership(ctx context.Context) error {
 // (Ongaro's thesis, 3.10). It tells a voter with a complete log to stand for election at once. This is always safe: the
 // voter wins only if its log is as complete as a majority's.
 //
-// Raft's own transfer is not used. After two of them have timed out, the node can refuse all writes until it restarts
+// Raft's own transfer is not used. After two of them have timed out, the node can reject all writes until it restarts
 // (hashicorp/raft#696). It can also choose a voter that is down.
 type leaderTransfer struct {
 	self         raft.ServerID
@@ -48,10 +48,10 @@ type leaderTransfer struct {
 	timeout      time.Duration            // for a voter to catch up, and again for its election
 }
 
-// transferPollEvery is how often a leader looks how far its handover has come.
+// transferPollEvery is how often a leader checks how far its transfer has come.
 const transferPollEvery = 2 * time.Millisecond
 
-// leads reports whether Raft says that this node is the leader, even if its tenure has not begun.
+// leads reports whether Raft says that this node is the leader, even if its leader term has not begun.
 func (t *leaderTransfer) leads() bool { return t.raft.State() == raft.Leader }
 
 // others returns the other voters.
@@ -120,7 +120,7 @@ func (t *leaderTransfer) hasWholeLog(ctx context.Context, voter raft.Server) boo
 	return remote != nil && remote.Term == t.raft.CurrentTerm() && remote.LastIndex >= last && t.raft.CommitIndex() >= last
 }
 
-// poll returns true as soon as so does, or false when ctx ends.
+// poll returns true as soon as condition does, or false when ctx ends.
 func poll(ctx context.Context, condition func() bool) bool {
 	for !condition() {
 		select {
@@ -132,7 +132,7 @@ func poll(ctx context.Context, condition func() bool) bool {
 	return true
 }
 
-// nominate tells a voter to stand for election at once. It returns when the voter has answered, or when ctx ends.
+// nominate tells a voter to stand for election at once. It returns when the voter has responded, or when ctx ends.
 func (t *leaderTransfer) nominate(ctx context.Context, next raft.Server) {
 	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(t.self), Addr: t.transport.EncodePeer(t.self, t.transport.LocalAddr())}
 	sent := make(chan struct{})
@@ -161,8 +161,8 @@ func (t *leaderTransfer) nominateBest() {
 // arrivalTimeout limits how long a failing leader waits until its last entry has reached another voter.
 const arrivalTimeout = 100 * time.Millisecond
 
-// bestCandidate returns the voter with the longest log, or nil if none answers. The entry that this node could not write
-// may be on its way to them. successor waits for it, because a voter that gets it would not elect one that lacks it.
+// bestCandidate returns the voter with the longest log, or nil if none responds. The entry that this node could not write
+// may be on its way to them. bestCandidate waits for it, because a voter that gets it would not elect one that lacks it.
 func (t *leaderTransfer) bestCandidate(ctx context.Context, voters []raft.Server) (next *raft.Server) {
 	var sent, longest uint64
 	if t.early != nil {
@@ -183,9 +183,8 @@ func (t *leaderTransfer) bestCandidate(ctx context.Context, voters []raft.Server
 // newLeaderTimeout limits how long a closing leader waits until the others have the next leader.
 const newLeaderTimeout = 500 * time.Millisecond
 
-// awaitNewLeader returns when no answering member thinks that this node is the leader. Until then, they send it
-// commands, and it rejects them. If the connection ended instead, they would not know whether the commands were
-// written.
+// awaitNewLeader returns when no reachable member thinks that this node is the leader. Until then, the members send it
+// commands, and it rejects them. If the connection ended instead, they would not know whether the commands were written.
 func (t *leaderTransfer) awaitNewLeader() {
 	ctx, cancel := context.WithTimeout(context.Background(), newLeaderTimeout)
 	defer cancel()

@@ -25,6 +25,7 @@ type leaseChanges struct {
 	wake chan struct{} // has a token if there are changes for which the lessor must not wait until its next tick
 }
 
+// lockOrRun identifies a lease. A lock and a run can have the same name.
 type lockOrRun struct {
 	name event.RunID
 	lock bool

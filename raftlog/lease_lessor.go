@@ -13,11 +13,12 @@ import (
 	"github.com/runlog/runlog/lease"
 )
 
-// lessor decides about leases while this node is the leader. It tells its judge, of package lease, how much time has
-// passed and what was applied. It answers renewals (lease_lessor_renewal.go) and claims (claim.go), and proposes verdicts
-// (lease_lessor_verdicts.go).
+// lessor is the leader's loop that expires leases. Its core, a [lease.Lessor], makes the decisions, and has neither a clock nor
+// I/O. The lessor tells the core how much time has passed and what was applied. It serves renewals (lease_lessor_renewal.go)
+// and claims (claim.go), and proposes the core's verdicts (lease_lessor_verdicts.go).
 //
-// Time is counted from probe to probe, and only if renewals were certainly received ([stallDetector]).
+// At each tick, the lessor probes whether a majority still follows this leader. Time is counted from probe to probe, and only
+// if renewals were certainly received ([stallDetector]).
 type lessor struct {
 	leadership  *leadership
 	splitBrain  *splitBrain
@@ -37,15 +38,15 @@ type lessor struct {
 
 	tick time.Duration
 
-	mu          sync.Mutex // guards the judge and the fields that belong to it
+	mu          sync.Mutex // guards the core and the fields that belong to it
 	core        *lease.Lessor
-	servedTerm  *leaderTerm // the tenure whose leases the judge knows. nil: none
-	last        time.Time   // the time up to which the judge has counted
-	verdictDone signal      // a verdict was answered, or the tenure ended
+	servedTerm  *leaderTerm // the leader term whose leases the core knows. nil: none
+	last        time.Time   // the time up to which the core has counted
+	verdictDone signal      // a verdict has got its result, or the leader term ended
 
 	stalls  stallDetector  // only for the loop
-	waiting sync.WaitGroup // for answers to verdicts
-	pending atomic.Int64   // verdicts without an answer
+	waiting sync.WaitGroup // for results of verdicts
+	pending atomic.Int64   // verdicts without a result
 }
 
 // The limits of the lessor's tick. Between them, it is a twentieth of the shortest lease.
@@ -60,7 +61,7 @@ func lessorTick(minLease time.Duration) time.Duration { return min(max(minLease/
 // maxStep is the longest time between two probes that counts.
 func (l *lessor) maxStep() time.Duration { return 10 * l.tick }
 
-// run serves one tenure after the other until ctx ends.
+// run serves one leader term after the other until ctx ends.
 func (l *lessor) run(ctx context.Context) {
 	defer l.waiting.Wait()
 	for {
@@ -77,7 +78,7 @@ func (l *lessor) run(ctx context.Context) {
 	}
 }
 
-// serve decides about leases during one tenure.
+// serve decides about leases during one leader term.
 func (l *lessor) serve(ctx context.Context, lt *leaderTerm) {
 	l.begin(lt)
 	defer l.end()
@@ -137,8 +138,7 @@ func (l *lessor) end() {
 	l.verdictDone.Notify()
 }
 
-// checkIdle reports whether no time must be counted. Then the lessor counts no time and sends no probes until something
-// changes.
+// checkIdle reports whether no time must be counted. The lessor is then idle: it sends no probes until something changes.
 func (l *lessor) checkIdle() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -150,15 +150,15 @@ func (l *lessor) checkIdle() bool {
 	return l.changes.idle.Load()
 }
 
-// wakeIfNeeded wakes the lessor if it rests although the judge has got something to do. The caller has l.mu.
+// wakeIfNeeded wakes an idle lessor if the core has got something to do. The caller has l.mu.
 func (l *lessor) wakeIfNeeded() {
 	if l.changes.idle.Load() && !l.core.Idle() {
 		l.changes.wakeLessor()
 	}
 }
 
-// updateCore tells the judge how much time has passed since the last probe, and what was applied. The caller has l.mu. Time
-// beyond maxStep does not count, and neither does time in which the judge is idle.
+// updateCore tells the core how much time has passed since the last probe, and what was applied. The caller has l.mu. Time
+// beyond maxStep does not count, and neither does time in which the core is idle.
 func (l *lessor) updateCore() {
 	if l.core.Idle() {
 		l.last = time.Now()
@@ -175,7 +175,7 @@ func (l *lessor) step(lt *leaderTerm) {
 	now := time.Now()
 	elapsed := now.Sub(l.last)
 	counts := l.stalls.observe(now, err == nil && elapsed <= l.maxStep() && l.leadership.leaderTerm.Load() == lt, l.maxStep(), l.state.Applied(), l.raft.LastIndex())
-	// Everything that was applied until here was applied before now. The judge learns of it before the time advances,
+	// Everything that was applied until here was applied before now. The core learns of it before the time advances,
 	// so that no lease begins too early.
 	l.updateCore()
 	l.core.Advance(elapsed, counts)
@@ -256,6 +256,6 @@ func (s *stallDetector) observe(now time.Time, contact bool, bound time.Duration
 	return counts
 }
 
-// stable reports whether verdicts can be proposed. After a gap, the first good probe is not enough, because renewals
+// stable reports whether verdicts can be proposed. After a stall, the first good probe is not enough, because renewals
 // may still wait in the network.
 func (s *stallDetector) stable() bool { return s.streak >= 2 }

@@ -10,6 +10,9 @@ import (
 	"github.com/runlog/runlog/lease"
 )
 
+// This file is the leader's side of a renewal. The leader extends the lease in memory, and then lets a majority confirm that it
+// still leads. lease_renewal.go is the caller's side.
+
 // remaining implements [Node.LeaseRemaining], and [Node.LockRemaining] for a lock.
 func (l *lessor) remaining(name event.RunID, lock bool) (time.Duration, bool) {
 	lt := l.leadership.leaderTerm.Load()
@@ -28,7 +31,7 @@ func (l *lessor) remaining(name event.RunID, lock bool) (time.Duration, bool) {
 	return l.core.Remaining(name)
 }
 
-// renew answers renewals during one tenure.
+// renew responds to renewals during one leader term.
 func (l *lessor) renew(ctx context.Context, lt *leaderTerm, renewals []Renewal) ([]RenewResult, error) {
 	results := make([]RenewResult, len(renewals))
 	todo := make([]int, len(renewals))
@@ -128,7 +131,7 @@ func (l *lessor) extendOne(r *Renewal) (lease.Renewal, error) {
 	return l.core.Renew(r.Run, r.Epoch, r.LeaseMs)
 }
 
-// unrenewable returns why the lessor does not know a run or lock.
+// unrenewable returns the refusal for the renewal of a run or lock that the core does not know.
 func (l *lessor) unrenewable(ctx context.Context, r *Renewal) (event.Refusal, error) {
 	if r.Lock {
 		return &event.Fenced{Epoch: r.Epoch}, nil

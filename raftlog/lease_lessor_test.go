@@ -184,7 +184,7 @@ func counted(c prometheus.Counter) float64 {
 }
 
 func (l *leasing) endedBy(reason string) (n float64) {
-	synctest.Wait() // until the leader has processed the answer
+	synctest.Wait() // until the leader has processed the response
 	for _, node := range l.nodes {
 		if node.Node != nil {
 			n += counted(node.metrics.ended[reason])
@@ -582,7 +582,7 @@ func TestLocksExpire(t *testing.T) {
 	})
 }
 
-// Many hosts die at once. All their leases end, and meanwhile no time of the leader is a gap.
+// Many hosts die at once. All their leases end, and meanwhile no time of the leader is a stall.
 func TestFleetDies(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()

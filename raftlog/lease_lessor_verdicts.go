@@ -8,8 +8,11 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// The limits for open verdicts, so that the end of many runs at once neither fills an entry nor delays the probes,
-// and the times after which failed verdicts are repeated.
+// A verdict is a command that the leader proposes when a time is over, such as the expiry of a lease. This file proposes the
+// verdicts that the lessor's core finds due, and reports their results back to it.
+
+// maxVerdicts limits the verdicts without a result, so that the end of many runs at once neither fills an entry nor delays the
+// probes. A verdict that has failed is retried after one of the two times.
 const (
 	maxVerdicts          = 256
 	verdictRetryAfter    = time.Second
@@ -90,7 +93,7 @@ func (l *lessor) withMaxBytes(verdict event.Command) (event.Command, error) {
 	return verdict, nil
 }
 
-// awaitVerdict handles the answer to a verdict. A stale verdict is dropped, because the judge already knows the change that
+// awaitVerdict handles the result of a verdict. A stale verdict is dropped, because the core already knows the change that
 // made it stale.
 func (l *lessor) awaitVerdict(lt *leaderTerm, verdict event.Command, qc queuedCommand) {
 	select {
@@ -108,7 +111,7 @@ func (l *lessor) awaitVerdict(lt *leaderTerm, verdict event.Command, qc queuedCo
 	l.finishVerdicts(lt, verdictRetryAfter, verdict)
 }
 
-// finishVerdicts tells the judge that verdicts have an answer.
+// finishVerdicts tells the core that verdicts have a result.
 func (l *lessor) finishVerdicts(lt *leaderTerm, again time.Duration, verdicts ...event.Command) {
 	l.mu.Lock()
 	if l.servedTerm == lt {

@@ -12,6 +12,9 @@ import (
 	"github.com/runlog/runlog/raftlog/peer"
 )
 
+// This file is the caller's side of leases: any node sends renewals and queries to the lessor of the leader.
+// lease_lessor_renewal.go is the leader's side.
+
 // Renewal asks for a lease to last LeaseMs from now.
 type Renewal struct {
 	// Run is the run, or the name of the lock if Lock is set.
@@ -22,10 +25,10 @@ type Renewal struct {
 	LeaseMs int64
 }
 
-// RenewResult answers a [Renewal].
+// RenewResult is the result of a [Renewal].
 type RenewResult struct {
 	// Refusal is [event.Fenced], [event.RunEnded], [event.RunNotFound] or [event.RunDeleted]. If it is nil, the lease
-	// lasts ExpiresInMs, counted from a moment between request and answer.
+	// lasts ExpiresInMs, counted from a moment between request and response.
 	Refusal         event.Refusal
 	ExpiresInMs     int64
 	CancelRequested bool
@@ -43,7 +46,7 @@ func (n *Node) Renew(ctx context.Context, renewals []Renewal) ([]RenewResult, er
 }
 
 // LeaseRemaining returns how long the run's lease lasts from now, if this node is the leader and the run has a live
-// lease. It asks no other node. So the answer is out of date if this node was just replaced as leader.
+// lease. It asks no other node. So the result is out of date if this node was just replaced as leader.
 func (n *Node) LeaseRemaining(run event.RunID) (time.Duration, bool) {
 	return n.lessor.remaining(run, false)
 }
@@ -115,7 +118,7 @@ func (l *lessorClient) renewOnce(ctx context.Context, renewals []Renewal) ([]Ren
 // RenewArgs contains renewals for the leader.
 type RenewArgs struct{ Renewals []Renewal }
 
-// RenewReply contains an answer for each of them.
+// RenewReply contains a result for each of them.
 type RenewReply struct{ Answers []RenewAnswer }
 
 // RenewAnswer is a [RenewResult] as nodes send it: a refusal is a code and JSON.
@@ -126,7 +129,7 @@ type RenewAnswer struct {
 	Fields          []byte
 }
 
-// Renew answers the renewals of a follower. It does not wait for a leader: the follower does.
+// Renew responds to the renewals of a follower. It does not wait for a leader: the follower does.
 func (s *service) Renew(args *RenewArgs, reply *RenewReply) error {
 	lt := s.leaderTerm()
 	if lt == nil {
@@ -155,7 +158,7 @@ func (s *service) Renew(args *RenewArgs, reply *RenewReply) error {
 // Expiring returns the epochs of the runs whose live leases end within the given time. Only the leader knows them, so
 // a follower asks it. ErrUnavailable: there is no leader, or it does not know the leases yet.
 //
-// The leader does not confirm that it is still the leader. So the answer can be out of date after a change of leader.
+// The leader does not confirm that it is still the leader. So the result can be out of date after a change of leader.
 func (n *Node) Expiring(ctx context.Context, within time.Duration) (map[event.RunID]event.Epoch, error) {
 	soon, err := n.lessorClient.expiring(ctx, within)
 	if err != nil {
@@ -197,7 +200,7 @@ type ExpiringArgs struct{ Within time.Duration }
 // ExpiringReply lists them.
 type ExpiringReply struct{ Runs []lease.Expiring }
 
-// Expiring answers a follower's question.
+// Expiring responds to a follower's request.
 func (s *service) Expiring(args *ExpiringArgs, reply *ExpiringReply) error {
 	lt := s.leaderTerm()
 	if lt == nil {

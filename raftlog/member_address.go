@@ -10,6 +10,9 @@ import (
 	"github.com/runlog/runlog/internal/address"
 )
 
+// This file keeps the stored addresses of the members right. It follows a single node to its new address, and checks the
+// addresses when a node joins or moves.
+
 // storeOwnAddress stores this node's present address, if it is the only member. In a larger cluster, a node must ask
 // with [Node.AddNode], because its directory could be the copy of one that is in use. The caller has the lock.
 func (m *membership) storeOwnAddress(ctx context.Context) error {
@@ -24,8 +27,8 @@ func (m *membership) storeOwnAddress(ctx context.Context) error {
 	return nil
 }
 
-// checkMove rejects the new address of a member while another process answers for that member at the old one. moved is
-// the greeting from the new address. Both addresses can lead to one process, as a name and its IP address do.
+// checkMove rejects the new address of a member while another process responds as that member at the old one. moved is
+// the identity at the new address. Both addresses can lead to one process, as a name and its IP address do.
 func (m *membership) checkMove(ctx context.Context, old raft.ServerAddress, moved *Greeting) error {
 	there, err := m.peerIdentity.identify(ctx, old)
 	if err != nil || there.DirID != moved.DirID || there.Instance == moved.Instance {
@@ -54,7 +57,7 @@ func (m *membership) checkReachableFrom(ctx context.Context, conf raft.Configura
 		spec.ID, m.self, self.Address)
 }
 
-// GreetAt tells a leader who answers this node at an address. The reply is empty if nobody does.
+// GreetAt tells a leader which node this node reaches at an address. The reply is empty if it reaches none.
 func (s *service) GreetAt(addr *raft.ServerAddress, reply *Greeting) error {
 	*reply, _ = s.n.peerIdentity.identify(context.Background(), *addr)
 	return nil

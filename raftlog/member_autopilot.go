@@ -35,7 +35,8 @@ type autopilot struct {
 	logger       *slog.Logger
 }
 
-// run makes rounds while this node is the leader, until ctx ends. Every node stores the note of the members.
+// run reconciles the membership while this node is the leader, until ctx ends. On every node, it updates the list of the
+// members on disk.
 func (a *autopilot) run(ctx context.Context) {
 	tick := time.NewTicker(autopilotEvery)
 	defer tick.Stop()
@@ -95,7 +96,7 @@ func (a *autopilot) reconcile(ctx context.Context, caughtUp map[string]int) erro
 	return a.promote(ctx, conf, index, replies, caughtUp)
 }
 
-// raiseLevel raises the level to the highest one that all members support, unless one of them holds it.
+// raiseLevel raises the level to the highest one that all members support, unless one of them has Config.HoldLevel.
 func (a *autopilot) raiseLevel(ctx context.Context, replies []memberReply) error {
 	level := a.level
 	for _, r := range replies {

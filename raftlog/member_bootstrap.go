@@ -14,7 +14,9 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
-// pollListEvery is how often a node greets the others of its bootstrap list, as long as their answers matter.
+// This file creates a new cluster from the bootstrap list, unless one of the listed nodes belongs to a cluster already.
+
+// pollListEvery is how often a node polls the other nodes of its bootstrap list, as long as their responses matter.
 const pollListEvery = 500 * time.Millisecond
 
 // bootstrap writes the first configuration on a node without a history. Every member does this with the same list, so
@@ -47,7 +49,7 @@ func (n *Node) bootstrap(rc *raft.Config) error {
 	return nil
 }
 
-// bootstrapGuard keeps an empty node from creating a cluster while a node of its bootstrap list answers for an existing one.
+// bootstrapGuard keeps an empty node from creating a cluster while a node of its bootstrap list belongs to an existing one.
 type bootstrapGuard struct {
 	list         []Member
 	peerIdentity *peerIdentity
@@ -66,7 +68,7 @@ func (w *bootstrapGuard) empty() bool {
 	return err == nil && len(snapshots) == 0
 }
 
-// run looks again as long as this node is empty, because the node with the cluster can start later.
+// run polls the listed nodes as long as this node is empty, because the node with the cluster can start later.
 func (w *bootstrapGuard) run(ctx context.Context) {
 	for len(w.list) > 1 && w.empty() && sleep.For(ctx, pollListEvery) == nil {
 		if err := w.checkListed(ctx); err != nil && ctx.Err() == nil && w.empty() {
@@ -91,7 +93,7 @@ func (w *bootstrapGuard) checkListed(ctx context.Context) error {
 			existing = append(existing, other)
 		}
 	}
-	// A node that is still opening cannot name its members. Waiting is safe, and the next look decides.
+	// A node that is still opening cannot name its members. Waiting is safe, and the next check decides.
 	expected := slices.ContainsFunc(existing, func(other listedNode) bool { return other.Known || !other.Opened })
 	w.expected.Store(expected)
 	if expected || len(existing) == 0 {
@@ -101,13 +103,13 @@ func (w *bootstrapGuard) checkListed(ctx context.Context) error {
 		existing[0].ClusterID, w.peerIdentity.nodeID, existing[0].NodeID, existing[0].entry.HTTP)
 }
 
-// listedNode is a node that has answered at the address of an entry of the bootstrap list.
+// listedNode is a node that has responded at the address of an entry of the bootstrap list.
 type listedNode struct {
 	Greeting
 	entry Member
 }
 
-// identifyListed greets the other nodes of a bootstrap list, and returns those that answer.
+// identifyListed returns the identities of the other nodes of a bootstrap list, as far as they respond.
 func (g *peerIdentity) identifyListed(ctx context.Context, list []Member) []listedNode {
 	nodes := make([]listedNode, len(list))
 	var asked sync.WaitGroup

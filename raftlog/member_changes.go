@@ -15,6 +15,10 @@ import (
 	"github.com/runlog/runlog/raftlog/peer"
 )
 
+// This file adds and removes members. Any node accepts such a change, and sends it to the leader. The leader makes one change
+// at a time. A member is stored twice: in Raft's configuration, and in the state's roster, which has its data directory, its
+// HTTP address and whether it should vote.
+
 // NodeSpec describes a node that should become a member of the cluster.
 type NodeSpec struct {
 	ID    string
@@ -40,14 +44,15 @@ func rejectChange(format string, args ...any) error {
 	return &MembershipError{MemberRefused, fmt.Sprintf(format, args...)}
 }
 
-// unreachableError is a refusal that the network has caused. It can pass, for example when a name is no longer stale.
+// unreachableError is a rejection that the network has caused. A retry can succeed, for example when a DNS name is no longer
+// stale.
 type unreachableError struct{ *MembershipError }
 
 func unreachable(format string, args ...any) error {
 	return unreachableError{&MembershipError{MemberRefused, fmt.Sprintf(format, args...)}}
 }
 
-// Unwrap returns the refusal.
+// Unwrap returns the rejection.
 func (e unreachableError) Unwrap() error { return e.MembershipError }
 
 // Problem returns the code and the fields for the HTTP API.
@@ -55,12 +60,12 @@ func (e unreachableError) Problem() (code string, fields any) {
 	return e.Code, map[string]bool{"unreachable": true}
 }
 
-// MemberReply answers AddNode and RemoveNode. If it has no code and Done is false, another node is or becomes the
+// MemberReply is the response to AddNode and RemoveNode. If it has no code and Done is false, another node is or becomes the
 // leader.
 type MemberReply struct {
 	Code, Reason string
 	Done         bool
-	Unreachable  bool // the network has caused the refusal
+	Unreachable  bool // the network has caused the rejection
 }
 
 // NodeID is a node's id as an argument of the internal RPC.
@@ -152,12 +157,12 @@ func (m *membership) changeOnce(ctx context.Context, method string, args any, ch
 	return nil
 }
 
-// AddNode answers another node's call of [Node.AddNode].
+// AddNode responds to another node's call of [Node.AddNode].
 func (s *service) AddNode(args *NodeSpec, reply *MemberReply) error {
 	return s.change(reply, func(ctx context.Context) error { return s.n.membership.add(ctx, *args) })
 }
 
-// RemoveNode answers another node's call of [Node.RemoveNode].
+// RemoveNode responds to another node's call of [Node.RemoveNode].
 func (s *service) RemoveNode(args *NodeID, reply *MemberReply) error {
 	return s.change(reply, func(ctx context.Context) error { return s.n.membership.remove(ctx, args.ID) })
 }
@@ -274,7 +279,7 @@ func (m *membership) checkNewNode(ctx context.Context, conf raft.Configuration, 
 	return event.ClusterMember{ID: spec.ID, DirID: remote.DirID, HTTP: spec.HTTP, Voter: spec.Voter}, err
 }
 
-// identifyNode exchanges greetings with the node of spec. It uses a new connection, so that a name is looked up again.
+// identifyNode exchanges identities with the node of spec. It uses a new connection, so that a name is looked up again.
 func (m *membership) identifyNode(ctx context.Context, spec NodeSpec) (remote Greeting, err error) {
 	addr := raft.ServerAddress(spec.Raft)
 	if addr == m.address {
@@ -356,7 +361,7 @@ func (m *membership) stepDown(ctx context.Context) error {
 	return errNotLeader
 }
 
-// checkQuorumWithout returns an error unless the other voters can continue without id: a majority of them must answer and must
+// checkQuorumWithout returns an error unless the other voters can continue without id: a majority of them must respond and must
 // have caught up.
 func (m *membership) checkQuorumWithout(ctx context.Context, conf raft.Configuration, id raft.ServerID) error {
 	var voters, healthy int

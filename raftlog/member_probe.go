@@ -10,10 +10,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// memberProbeEvery is how often a node asks which members answer.
+// memberProbeEvery is how often a node checks which members respond.
 const memberProbeEvery = 5 * time.Second
 
-// memberProbe exports which members do not answer this node. Prometheus cannot see that itself: it drops the target of a pod that
+// memberProbe exports which members do not respond to this node. Prometheus cannot see that itself: it drops the target of a pod that
 // is missing.
 type memberProbe struct {
 	raft         *raft.Raft

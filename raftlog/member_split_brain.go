@@ -31,9 +31,9 @@ func (e *RivalError) Error() string {
 // Unwrap returns [ErrUnavailable].
 func (e *RivalError) Unwrap() error { return ErrUnavailable }
 
-// splitBrain stops the writes of a node that has always been alone, while a node of its bootstrap list answers for another
-// cluster. The operator has then meant them to be one cluster, and clients use both. On every other node, an outdated
-// list is normal.
+// splitBrain stops the writes of a node that has always been alone, while a node of its bootstrap list belongs to another
+// cluster. The operator has then meant them to be one cluster, and clients use both. The rule applies to no other node,
+// because an outdated list is normal there.
 //
 // The node stays the leader, so that all kinds of reads work.
 type splitBrain struct {
@@ -53,7 +53,7 @@ func (s *splitBrain) err() error {
 	return nil
 }
 
-// run looks until ctx ends, or until the cluster has a second member.
+// run polls the listed nodes until ctx ends, or until the cluster has a second member.
 func (s *splitBrain) run(ctx context.Context) {
 	for s.list != nil && isSoleMember(s.raft, s.peerIdentity.nodeID) {
 		if sleep.For(ctx, pollListEvery) != nil {
@@ -91,7 +91,7 @@ func (s *splitBrain) check() Check {
 	return Check{"cluster", true, "no conflict with another cluster"}
 }
 
-// newSplitBrain returns the part of a node whose Raft has started. It has looked once, so that no write comes first.
+// newSplitBrain is called when the node's Raft has started. It makes the first check, so that no write comes before that.
 func newSplitBrain(ctx context.Context, n *Node) (*splitBrain, error) {
 	s := &splitBrain{peerIdentity: n.peerIdentity, raft: n.raft, logger: n.logger}
 	alone, err := wasAlwaysAlone(n)

@@ -50,7 +50,7 @@ type Node struct {
 
 	configIndex configIndex
 
-	// The connections to other nodes. There are two to each node, for two reasons. If a question is abandoned, its
+	// The connections to other nodes. There are two to each node, for two reasons. If a request is abandoned, its
 	// connection is closed, and that must not make the outcome of a proposal unknown. And a large group must not delay
 	// a read index.
 	proposals, requests *peer.Client

@@ -23,7 +23,7 @@ func (n *Node) shutdown() error {
 	}
 	cancel()
 	n.stop()
-	// Raft may leave futures without an answer when it shuts down. So everything that waits for one must end first.
+	// Raft may leave futures without a result when it shuts down. So everything that waits for one must end first.
 	if !n.committer.drain() {
 		n.logger.Error("closing with proposals in flight")
 	}

@@ -18,7 +18,7 @@ import (
 )
 
 // A node can close if it is elected while it still replays its log. Raft then drops the start of the term without an
-// answer. The test uses the real clock, because the part of Raft that waits for this answer waits for ever.
+// response. The test uses the real clock, because the part of Raft that waits for this response waits for ever.
 func TestCloseBeforeTheTermHasStarted(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
@@ -47,7 +47,7 @@ func TestCloseBeforeTheTermHasStarted(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	// A power cut can lose the note of what is committed. Then the replay begins only after the election.
+	// A power cut can lose the record of what is committed. Then the replay begins only after the election.
 	if err := os.Truncate(filepath.Join(dir, "raft", "log-mark"), 0); err != nil {
 		t.Fatal(err)
 	}

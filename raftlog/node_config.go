@@ -37,7 +37,7 @@ type Config struct {
 	RaftAddr string
 	// RaftAdvertised is the address, host:port, at which the other nodes reach this one. The default is RaftAddr.
 	RaftAdvertised string
-	// Version names this build. The other nodes get it for people.
+	// Version names this build. The other nodes show it in their status.
 	Version string
 	// Security protects the connections to other nodes. By default they are plain.
 	Security Security
@@ -98,9 +98,9 @@ type Config struct {
 	// any goroutine and must not wait for Close.
 	Fatal func(error)
 
-	// OnTraced gets what other nodes tell with [Node.ShareTraced]. It can be nil, and must return at once.
+	// OnTraced gets what other nodes send with [Node.ShareTraced]. It can be nil, and must return at once.
 	OnTraced func(Traced)
-	// Answer answers what nodes ask with [Node.Ask] and [Node.AskLeader]. It can be nil. It is called only after Open has
+	// Answer handles the requests that nodes send with [Node.Ask] and [Node.AskLeader]. It can be nil. It is called only after Open has
 	// made the node, and can be called from several goroutines.
 	Answer func(ctx context.Context, request []byte) ([]byte, error)
 	// OnStopped is called by [Node.Close] after Raft has stopped. No entry is applied any more, and the state and

@@ -7,7 +7,7 @@ import (
 
 // These errors describe the state of the cluster. They are not refusals of the state machine.
 var (
-	// ErrUnavailable: no leader answered in time. Nothing was written.
+	// ErrUnavailable: no leader responded in time. Nothing was written.
 	ErrUnavailable = errors.New("no leader is available")
 	// ErrOverloaded: too many proposals are waiting. Nothing was written.
 	ErrOverloaded = errors.New("too many proposals are waiting")
@@ -24,5 +24,5 @@ var (
 // errNotAppended marks a group that is not in the log and never will be.
 var errNotAppended = errors.New("not appended")
 
-// errNoResponse is the outcome of a command that was sent, if nobody waited for its answer any longer.
+// errNoResponse is the outcome of a command that was sent, if nobody waited for its response any longer.
 var errNoResponse = fmt.Errorf("%w: no response in time", ErrOutcomeUnknown)

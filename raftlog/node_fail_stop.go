@@ -13,7 +13,7 @@ import (
 // failure ends the node when it must not continue. Any part can report an error, from any goroutine. Only the first
 // one counts.
 type failure struct {
-	dir    string // where damage is noted
+	dir    string // where damage is recorded
 	notify func(error)
 	logger *slog.Logger
 
@@ -21,7 +21,7 @@ type failure struct {
 	first atomic.Pointer[error] // nil: no failure
 }
 
-// markDamaged notes damage on disk at once, because the process may end soon in a panic of Raft.
+// markDamaged records damage on disk at once, because the process may end soon in a panic of Raft.
 func (f *failure) markDamaged(err error) {
 	part, markErr := damage.Condemn(f.dir, err)
 	if part != damage.None {
@@ -29,7 +29,7 @@ func (f *failure) markDamaged(err error) {
 	}
 }
 
-// fatal notes the damage that err reports, and ends the node.
+// fatal records the damage that err reports, and ends the node.
 func (f *failure) fatal(err error) {
 	f.markDamaged(err)
 	f.end(err)
@@ -77,6 +77,6 @@ func (n *Node) Abandon() {
 	ctx, cancel := context.WithTimeout(context.Background(), abandonTimeout)
 	defer cancel()
 	var closing sync.WaitGroup
-	closing.Go(func() { _ = n.network.Close() }) // no other node has to be told
+	closing.Go(func() { _ = n.network.Close() }) // the other nodes need no message
 	waitFor(ctx, &closing)
 }

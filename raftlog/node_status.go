@@ -13,6 +13,8 @@ import (
 	"github.com/runlog/runlog/raftlog/peer"
 )
 
+// This file reports the status of this node, and polls the other members for theirs.
+
 // The roles of a node.
 const (
 	RoleLeader    = "leader"
@@ -64,11 +66,11 @@ type NodeStatus struct {
 	ID    string `json:"id"`
 	HTTP  string `json:"http"`
 	Raft  string `json:"raft"`
-	Role  string `json:"role"` // RoleUnreachable when the node did not answer
+	Role  string `json:"role"` // RoleUnreachable when the node did not respond
 	Voter bool   `json:"voter"`
 	// Promoting: the node gets a vote when it has caught up.
 	Promoting bool `json:"promoting,omitempty"`
-	// AppliedIndex is nil if the node did not answer, and so is Lag. Lag is the distance to the highest commit index
+	// AppliedIndex is nil if the node did not respond, and so is Lag. Lag is the distance to the highest commit index
 	// that any node knows.
 	AppliedIndex *uint64 `json:"appliedIndex,omitempty"`
 	Lag          *uint64 `json:"lag,omitempty"`
@@ -84,10 +86,10 @@ type NodeStatus struct {
 	AdvertisedRaft string `json:"advertisedRaft,omitempty"`
 }
 
-// RoleUnreachable is the role of a node that did not answer.
+// RoleUnreachable is the role of a node that did not respond.
 const RoleUnreachable = "unreachable"
 
-// RoleStranger is the role of a node that answered with another data directory.
+// RoleStranger is the role of a node that responded with another data directory.
 const RoleStranger = "stranger"
 
 // ClusterStatus is the cluster as one node sees it.
@@ -96,7 +98,7 @@ type ClusterStatus struct {
 	Leader    string       `json:"leader"` // node id; empty: none known
 	Level     event.Level  `json:"level"`  // that all members support
 	Nodes     []NodeStatus `json:"nodes"`
-	// ComparedIndex is the log entry at which the answering node last compared all states. 0: none yet.
+	// ComparedIndex is the log entry at which the responding node last compared all states. 0: none yet.
 	ComparedIndex uint64 `json:"comparedIndex,omitempty"`
 }
 
@@ -131,7 +133,7 @@ func (n *Node) Status() Status {
 	return s
 }
 
-// Cluster asks every member for its status and waits at most a second. A member that does not answer is listed as
+// Cluster asks every member for its status and waits at most a second. A member that does not respond is listed as
 // unreachable. This is not an error.
 func (n *Node) Cluster(ctx context.Context) (ClusterStatus, error) {
 	conf := n.raft.GetConfiguration()
@@ -142,6 +144,7 @@ func (n *Node) Cluster(ctx context.Context) (ClusterStatus, error) {
 	return n.assemble(servers, n.statusPoller.ask(ctx, servers)), nil
 }
 
+// assemble combines the replies of the servers with what this node stores about them.
 func (n *Node) assemble(servers []raft.Server, replies []memberReply) ClusterStatus {
 	_, leader := n.raft.LeaderWithID()
 	roster := n.state.Roster()
@@ -199,10 +202,10 @@ func httpOf(bootstrap []Member, id raft.ServerID) string {
 	return ""
 }
 
-// statusTimeout limits how long a member can take to answer.
+// statusTimeout limits how long a member can take to respond.
 const statusTimeout = time.Second
 
-// statusPoller asks members for their status. It stores no answers, so an answer is never older than the question.
+// statusPoller asks members for their status. It stores no responses, so a response is never older than the request.
 type statusPoller struct {
 	self     raft.ServerID
 	status   func() Status // of this node
@@ -211,11 +214,11 @@ type statusPoller struct {
 
 // memberReply is the result of asking one member.
 type memberReply struct {
-	status   *Status // nil: it did not answer
-	stranger bool    // another data directory answers with its id
+	status   *Status // nil: it did not respond
+	stranger bool    // another data directory responds with its id
 
 	at   time.Time     // when the status came
-	took time.Duration // since the question
+	took time.Duration // since the request
 }
 
 // ask asks each server for its status and waits at most a second. The replies have the order of servers.

@@ -13,7 +13,7 @@ import (
 )
 
 // handshake implements transport.Handshake. Both ends of a Raft connection first exchange a message: a 16-bit length
-// and JSON. The node that opened the connection sends a [Greeting], and the other one answers with its own. So this
+// and JSON. The node that opened the connection sends a [Greeting], and the other one responds with its own. So this
 // node never gets a vote or an entry from a node with a wrong identity.
 type handshake struct {
 	peerIdentity   *peerIdentity
@@ -45,7 +45,7 @@ func (h handshake) Open(c net.Conn) error {
 	return err
 }
 
-// Accept answers on a connection that another node opened.
+// Accept responds on a connection that another node opened.
 func (h handshake) Accept(c net.Conn) error {
 	_ = c.SetDeadline(time.Now().Add(handshakeTimeout))
 	remote := new(Greeting)
@@ -69,7 +69,7 @@ func (h handshake) Accept(c net.Conn) error {
 }
 
 // mixesClusters reports whether the connection could create a second cluster, or mix the logs of two. A cluster gets its id
-// only after its first election, so the ids do not show this. mine is the answer to the caller.
+// only after its first election, so the ids do not show this. local is this node's response to the caller.
 func (h handshake) mixesClusters(local, remote *Greeting) bool {
 	switch {
 	case local.ClusterID != "":

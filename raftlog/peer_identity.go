@@ -14,7 +14,10 @@ import (
 	"github.com/runlog/runlog/raftlog/transport"
 )
 
-// Greeting is the first message that two nodes exchange on a new connection.
+// Raft knows neither a cluster id nor the identity of a disk. So two nodes exchange their identities on each new connection.
+// This file decides whether this node accepts the other one.
+
+// Greeting is the identity of a node: the first message that two nodes exchange on a new connection.
 type Greeting struct {
 	NodeID, DirID, ClusterID string
 	// Instance is a random id that the node gets at each start. It tells copies of a directory apart. Empty: unknown.
@@ -27,11 +30,11 @@ type Greeting struct {
 	Version string
 	// Applied is the last entry that the node's state includes. 0: none or unknown.
 	Applied uint64
-	// Refused is set in an answer: it says why the node rejects the other one. Empty: it accepts it.
+	// Refused is set in a response: it says why the node rejects the other one. Empty: it accepts it.
 	Refused string
 	// Stranger says that the node is rejected because its id belongs to another data directory.
 	Stranger bool
-	// Opened says that the answering node has its configuration. Known says that the other node is in it.
+	// Opened says that the responding node has its configuration. Known says that the other node is in it.
 	Opened, Known bool
 }
 
@@ -59,7 +62,7 @@ type peerIdentity struct {
 	failure *failure
 
 	mu     sync.Mutex
-	levels map[string]event.Level // of the nodes that greeted this one before its cluster had an id
+	levels map[string]event.Level // of the nodes that connected to this one before its cluster had an id
 }
 
 // greeting returns the first message of this node.
@@ -70,8 +73,7 @@ func (g *peerIdentity) greeting() Greeting {
 	}
 }
 
-// checkPeer returns why this node rejects the one that greeted it, or nil. Raft itself knows neither a cluster id nor
-// the identity of a disk.
+// checkPeer returns why this node rejects the node with that identity, or nil.
 func (g *peerIdentity) checkPeer(remote *Greeting) error {
 	if local := g.clusterID(); local != "" && remote.ClusterID != "" && local != remote.ClusterID {
 		return fmt.Errorf("node %s is of cluster %s, node %s of cluster %s", g.nodeID, local, remote.NodeID, remote.ClusterID)
@@ -84,8 +86,9 @@ func (g *peerIdentity) checkPeer(remote *Greeting) error {
 	if g.stateIsOfOldCluster() {
 		return nil // the state still has the members of another cluster
 	}
-	// A node that has applied more may have got another disk since then. The entry that says so may be one that this
-	// node still lacks and gets from that very node. A node that lost its history has applied nothing.
+	// The other node can have a new data directory for a good reason. If it has applied more entries than this node, one of
+	// them may record the new directory, and this node may have to get that entry from it. A node that has lost its history
+	// has applied nothing, and is still rejected.
 	if m, ok := g.state.Roster().Member(remote.NodeID); ok && m.DirID != remote.DirID && remote.Applied <= g.state.Applied() {
 		return fmt.Errorf("node %s: %w", remote.NodeID, ErrStranger)
 	}
@@ -106,7 +109,7 @@ func (g *peerIdentity) recordLevel(remote *Greeting) {
 }
 
 // firstLevel returns the level of a cluster that this node creates: the highest one that it and the nodes that it has
-// met support. A node with an older version that starts later is rejected.
+// connected with support. A node with an older version that starts later is rejected.
 func (g *peerIdentity) firstLevel() event.Level {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -117,7 +120,7 @@ func (g *peerIdentity) firstLevel() event.Level {
 	return level
 }
 
-// respondTo returns the answer to a greeting.
+// respondTo returns the response to a greeting.
 func (g *peerIdentity) respondTo(remote *Greeting) Greeting {
 	local := g.greeting()
 	if err := g.checkPeer(remote); err != nil {
@@ -130,7 +133,7 @@ func (g *peerIdentity) respondTo(remote *Greeting) Greeting {
 	return local
 }
 
-// checkResponse checks the answer to this node's greeting. If this node knows nothing of the cluster yet and its id belongs
+// checkResponse checks the response to this node's greeting. If this node knows nothing of the cluster yet and its id belongs
 // to another directory, it must stop. Otherwise the other node may only be behind.
 func (g *peerIdentity) checkResponse(remote *Greeting) error {
 	if remote.Stranger {
@@ -157,8 +160,8 @@ func (g *peerIdentity) checkDialed(addr raft.ServerAddress, c net.Conn, remote *
 	return g.checkResponse(remote)
 }
 
-// CheckCalled returns an error if another node answers at the address of a member, as it does while a name is stale. Its
-// answers would count as those of the member. And the connection would outlast the stale name.
+// CheckCalled returns an error if another node responds at the address of a member, as it does while a DNS name is stale. Its
+// responses would count as those of the member. And the connection would outlast the stale name.
 func (g *peerIdentity) CheckCalled(addr raft.ServerAddress, id string) error {
 	conf, opened := g.members()
 	if !opened {
@@ -181,7 +184,7 @@ func (g *peerIdentity) Greet(addr raft.ServerAddress, c net.Conn, call peer.Call
 	return remote.NodeID, g.checkDialed(addr, c, &remote)
 }
 
-// Hello answers a greeting.
+// Hello responds to a greeting.
 func (s *service) Hello(args *Greeting, reply *Greeting) error {
 	*reply = s.n.peerIdentity.respondTo(args)
 	return nil
@@ -196,8 +199,8 @@ func serverOf(c raft.Configuration, id string) (raft.Server, bool) {
 	return raft.Server{}, false
 }
 
-// Meet returns a function that greets the node at addr and returns its answer. It needs no [Node]: a program can find out
-// which node listens there, and whether that node accepts the one that mine describes.
+// Meet returns a function that exchanges identities with the node at addr. It needs no [Node]: a program can find out
+// which node listens there, and whether that node accepts the one that local describes.
 func Meet(security Security) func(ctx context.Context, addr string, local Greeting) (remote Greeting, err error) {
 	dial := transport.Dial(security)
 	return func(ctx context.Context, addr string, local Greeting) (Greeting, error) {
@@ -208,7 +211,7 @@ func Meet(security Security) func(ctx context.Context, addr string, local Greeti
 // dialPeer is [Network.DialPeer].
 type dialPeer = func(context.Context, raft.ServerAddress) (net.Conn, error)
 
-// exchangeGreetings uses a connection of its own, so that it also gets the answer of a node that rejects this one.
+// exchangeGreetings uses a connection of its own, so that it also gets the response of a node that rejects this one.
 func exchangeGreetings(ctx context.Context, dial dialPeer, addr raft.ServerAddress, local Greeting) (remote Greeting, err error) {
 	c := peer.NewClient(dial, func(peer.Call) error { return nil })
 	defer c.Close(ErrClosed)
@@ -216,23 +219,23 @@ func exchangeGreetings(ctx context.Context, dial dialPeer, addr raft.ServerAddre
 	return remote, err
 }
 
-// identify returns the greeting of whichever node answers at addr. It does not judge that node.
+// identify returns the greeting of whichever node responds at addr. It does not check that node.
 func (g *peerIdentity) identify(ctx context.Context, addr raft.ServerAddress) (Greeting, error) {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	return exchangeGreetings(ctx, g.dial, addr, g.greeting())
 }
 
-// restoredCluster is what a node with a restored state knows before that state does. The state still has the cluster id
-// and the members of the backup's cluster, until the first log entry, a [event.Refound], is committed. With this old
-// data, the nodes of the new cluster would reject each other: at once if they have the ids of old nodes, or later,
-// when the other nodes have the new cluster id.
+// restoredCluster is the new cluster of a node that starts from a restored state. That state still has the cluster id and the
+// members of the backup's cluster, until the first log entry, an [event.Refound], is committed. So the node reads the new id
+// from its log. With the old data, the nodes of the new cluster would reject each other: at once if they have the ids of old
+// nodes, or later, when the other nodes have the new cluster id.
 type restoredCluster struct {
 	index     uint64 // the index of the entry. 0: there is none
 	clusterID string
 }
 
-// readRestoredCluster finds the entry. A restore writes it directly after the state, and a recovery at the end of the log.
+// readRestoredCluster finds the entry with the event.Refound. A restore writes it directly after the state, and a recovery at the end of the log.
 func readRestoredCluster(log raft.LogStore, applied uint64) (restoredCluster, error) {
 	last, err := log.LastIndex()
 	if err != nil || last <= applied {

@@ -16,11 +16,14 @@ import (
 	"github.com/runlog/runlog/raftlog/transport"
 )
 
+// A node with damaged data fetches a snapshot from another node (package repair). This file has both ends of these calls: the
+// RPC methods of the healthy node, and the client of the damaged one ([Lenders]).
+
 // LogEndReply is the last index of a leader's log.
 type LogEndReply struct{ Index uint64 }
 
-// LogEnd returns the last index of the log, but only on a leader. Before it answers, a majority must confirm, after
-// the question, that it is in no later term. This also waits for a write in progress, whose entries a follower may
+// LogEnd returns the last index of the log, but only on a leader. Before it responds, a majority must confirm, after
+// the request, that it is in no later term. This also waits for a write in progress, whose entries a follower may
 // have acknowledged already.
 func (s *service) LogEnd(_ *Empty, reply *LogEndReply) error {
 	n := s.n
@@ -94,8 +97,8 @@ func (s *service) ReadCopy(args *PieceArgs, reply *repair.Piece) (err error) {
 	return err
 }
 
-// Lenders asks the other nodes on behalf of a node that repairs itself. It implements [repair.Lenders] with the
-// internal RPC and needs no [Node].
+// Lenders is the client with which a damaged node fetches a snapshot from the other nodes. It implements [repair.Lenders]
+// with the internal RPC and needs no [Node].
 type Lenders struct {
 	dir   string
 	level event.Level
@@ -139,7 +142,7 @@ func (l *Lenders) hello(call peer.Call) error {
 }
 
 // call closes the connection after an error, so that a stale name is looked up again. It does not compare ids: every member
-// can lend, and this node's list of them can be out of date.
+// can serve a snapshot, and this node's list of them can be out of date.
 func (l *Lenders) call(ctx context.Context, addr raft.ServerAddress, method string, args, reply any) error {
 	err := l.peers.Call(ctx, addr, method, args, reply)
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/runlog/runlog/raftlog/transport"
 )
 
-// lateNetwork delays the answers to a leader, as if its process were paused.
+// lateNetwork delays the responses to a leader, as if its process were paused.
 type lateNetwork struct {
 	Network
 	until atomic.Pointer[chan struct{}] // nil: no delay
@@ -38,7 +38,7 @@ func (l *lateTransport) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress)
 	return nil, raft.ErrPipelineReplicationNotSupported
 }
 
-// A leader is paused while another node becomes the leader. When it continues, it finds old answers. It must not act
+// A leader is paused while another node becomes the leader. When it continues, it finds old responses. It must not act
 // as the leader. Otherwise it would give a wrong end of the log to a node without a log, and a linearizable read
 // would miss acknowledged events.
 func TestAPausedLeaderKnowsNothing(t *testing.T) {
@@ -81,7 +81,7 @@ func pauseLeader(t *testing.T, ask func(*service) (uint64, error)) {
 		wake := sync.OnceFunc(func() { close(late) })
 		defer wake()
 		networks[c.nodes[old].id].until.Store(&late)
-		time.Sleep(c.nodes[old].cfg.HeartbeatTimeout / 5) // answers are on their way
+		time.Sleep(c.nodes[old].cfg.HeartbeatTimeout / 5) // responses are on their way
 		c.fabric.Isolate(raft.ServerAddress(c.nodes[old].id))
 		next, other := (old+1)%3, (old+2)%3
 		to := raft.ServerAddress(c.nodes[next].id)
@@ -98,7 +98,7 @@ func pauseLeader(t *testing.T, ask func(*service) (uint64, error)) {
 			_, err := ask(&service{c.nodes[old].Node})
 			answered <- err
 		}()
-		time.Sleep(time.Millisecond) // the question is sent
+		time.Sleep(time.Millisecond) // the request is sent
 		wake()
 		if err := <-answered; err == nil {
 			t.Errorf("the old leader answers; the log ends at %d now", c.nodes[next].raft.LastIndex())

@@ -11,6 +11,9 @@ import (
 	"github.com/runlog/runlog/raftlog/failover"
 )
 
+// This file declares the service of the internal RPC, with its small methods. The other methods are in the files of their
+// subjects. Nodes of different versions call each other, so the names of methods and fields must not change.
+
 // started returns an error until the node is open. Other nodes can call it before.
 func (n *Node) started() error {
 	select {
@@ -33,7 +36,7 @@ type connection struct {
 // on is a [peer.Receiver].
 func (s *service) on(ctx context.Context) any { return &connection{s, ctx} }
 
-// leaderTerm returns the node's tenure. It is also nil while the node starts.
+// leaderTerm returns the node's leader term. It is also nil while the node starts.
 func (s *service) leaderTerm() *leaderTerm {
 	if s.n.started() != nil {
 		return nil
@@ -62,7 +65,7 @@ func (s *service) Status(_ *Empty, reply *Status) error {
 	return nil
 }
 
-// LeaderGone answers a node whose connection to its leader was refused.
+// LeaderGone tells a node that cannot connect to its leader whether that leader's port refuses this node, too.
 func (s *service) LeaderGone(leader *failover.Leader, reply *failover.Finding) error {
 	if err := s.n.started(); err != nil {
 		return err
@@ -88,7 +91,7 @@ func (s *service) Transfer(_ *Empty, _ *Empty) error {
 	return s.n.leaderTransfer.transfer(context.Background())
 }
 
-// Question is a message for [Config.Answer], or its answer. This package does not know the content.
+// Question is a request for [Config.Answer], or its response. This package does not know the content.
 type Question struct {
 	Body      []byte
 	ForLeader bool
@@ -106,14 +109,14 @@ func (n *Node) Peers() (map[string]string, error) {
 	return peers, err
 }
 
-// Ask returns what [Config.Answer] says on the node with the Raft address addr. That node need not be a member.
+// Ask returns what [Config.Answer] returns on the node with the Raft address addr. That node need not be a member.
 func (n *Node) Ask(ctx context.Context, addr string, request []byte) ([]byte, error) {
 	var reply Question
 	err := n.requests.Ask(ctx, raft.ServerAddress(addr), "Answer", &Question{Body: request}, &reply)
 	return reply.Body, err
 }
 
-// AskLeader returns what [Config.Answer] says on the leader, which can be this node. After an error it asks again, until
+// AskLeader returns what [Config.Answer] returns on the leader, which can be this node. After an error it asks again, until
 // ctx ends or up to Config.HoldFor, and then returns [ErrUnavailable].
 func (n *Node) AskLeader(ctx context.Context, request []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.HoldFor)
@@ -136,7 +139,7 @@ func (n *Node) AskLeader(ctx context.Context, request []byte) ([]byte, error) {
 	}
 }
 
-// Answer answers another node's [Node.Ask] or [Node.AskLeader].
+// Answer responds to another node's [Node.Ask] or [Node.AskLeader].
 func (s *service) Answer(args *Question, reply *Question) (err error) {
 	if err := s.n.started(); err != nil {
 		return err
@@ -165,14 +168,14 @@ type Traced struct {
 	To   uint64 // the offset after the last event
 	// Parent is the span of the request, as the value of a traceparent header.
 	Parent string
-	// Exported is set in place of the other members. The leader has exported the runs before this offset of the stream of changes.
+	// Exported is set instead of the other fields. The leader has exported the runs before this offset of the stream of changes.
 	Exported uint64
 }
 
 // tracedWithin limits how long a member can take to accept a [Traced].
 const tracedWithin = time.Second
 
-// ShareTraced tells the other members. It returns when they have answered or a second has passed. Older versions do not
+// ShareTraced tells the other members. It returns when they have responded or a second has passed. Older versions do not
 // know the call and ignore it.
 func (n *Node) ShareTraced(t Traced) {
 	conf, err := configuration(n.raft)
@@ -198,7 +201,7 @@ func (n *Node) ShareTraced(t Traced) {
 	}
 }
 
-// Traced takes what another node tells with [Node.ShareTraced].
+// Traced receives what another node sends with [Node.ShareTraced].
 func (s *service) Traced(args *Traced, _ *Empty) error {
 	if s.n.cfg.OnTraced != nil {
 		s.n.cfg.OnTraced(*args)

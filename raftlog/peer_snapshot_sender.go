@@ -13,7 +13,7 @@ import (
 	"github.com/runlog/runlog/raftlog/transport"
 )
 
-// snapshotSender is a transport that exports the state only for a member that answers. Raft opens a snapshot before it
+// snapshotSender is a transport that exports the state only for a member that responds. Raft opens a snapshot before it
 // dials, and tries again every ten seconds while the member is down.
 type snapshotSender struct {
 	transport.Full
@@ -21,7 +21,7 @@ type snapshotSender struct {
 	exports  *atomic.Int32 // how many are running
 }
 
-// probeBytes is more than a jumbo frame. So a member that loses large packets does not answer the probe.
+// probeBytes is more than a jumbo frame. So a member that loses large packets does not respond to the probe.
 const probeBytes = 32 << 10
 
 // InstallSnapshot implements raft.Transport.
@@ -42,7 +42,7 @@ func (s snapshotSender) InstallSnapshot(id raft.ServerID, target raft.ServerAddr
 	return s.Full.InstallSnapshot(id, target, args, resp, data)
 }
 
-// probe asks a member for its status. Nodes of all versions answer, and ignore the padding.
+// probe asks a member for its status. Nodes of all versions respond, and ignore the padding.
 func (s snapshotSender) probe(target raft.ServerAddress) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 3*statusTimeout)
 	defer cancel()

@@ -9,7 +9,7 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// Propose sends cmd to the leader, waits until it is committed and applied there, and returns the answer of the state
+// Propose sends cmd to the leader, waits until it is committed and applied there, and returns the result of the state
 // machine. Result.Refusal is set if the state machine rejected the command.
 //
 // Without a leader, or during a change of leader, the proposal waits and is repeated, up to Config.HoldFor or until ctx
@@ -42,7 +42,7 @@ func (c *committer) propose(ctx context.Context, cmd event.Command) (event.Resul
 	defer c.stopDeadline(p.deadline)
 	r, err := p.run(ctx)
 	c.metrics.outcome(outcomeName(r, err))
-	if errors.Is(err, ErrOutcomeUnknown) && !errors.Is(err, context.Canceled) { // a client that left gets no answer
+	if errors.Is(err, ErrOutcomeUnknown) && !errors.Is(err, context.Canceled) { // a client that left gets no response
 		c.unknownOutcomeLog.record(err)
 	}
 	return r, err
@@ -145,7 +145,7 @@ func checkPermit(ctx context.Context) error {
 	return errBadPermit
 }
 
-// proposal is one command that may wait for several changes of leader.
+// proposal is one command that may be retried across several changes of leader.
 type proposal struct {
 	committer *committer
 	cmd       event.Command
@@ -153,9 +153,10 @@ type proposal struct {
 	deadline  *time.Timer
 	// unknownOutcome says why an earlier attempt may have been written, or may still be written. nil: none was.
 	unknownOutcome error
-	waited         bool // it was counted as held
+	waited         bool // it has waited for a leader, and the metric has counted that
 }
 
+// run sends the command until it has a final outcome, or until the deadline.
 func (p *proposal) run(ctx context.Context) (event.Result, error) {
 	for {
 		changed := p.committer.leadership.changed.C()
@@ -200,7 +201,7 @@ func (p *proposal) mayResend(ctx context.Context) error {
 	return err
 }
 
-// evaluate decides what the outcome of one attempt means for the proposal. If over is false, the command must be sent again.
+// evaluate decides what the outcome of one attempt means for the proposal. If final is false, the command must be sent again.
 func (p *proposal) evaluate(ctx context.Context, o outcome) (r event.Result, final bool, err error) {
 	switch {
 	case o.err == nil && p.unknownOutcome != nil:
@@ -247,7 +248,7 @@ func (p *proposal) wait(ctx context.Context, changed <-chan struct{}) error {
 	}
 }
 
-// leave stops waiting for a place.
+// leave stops waiting for a queued command. If its group was sent already, the outcome is unknown.
 func (p *proposal) leave(t queuedCommand, cause error) error {
 	if !p.committer.queue.withdraw(t) && p.unknownOutcome == nil {
 		p.unknownOutcome = errNoResponse
@@ -255,7 +256,7 @@ func (p *proposal) leave(t queuedCommand, cause error) error {
 	return p.giveUp(cause)
 }
 
-// giveUp returns what is known if no answer came. cause may be nil.
+// giveUp returns what is known if no response came. cause may be nil.
 func (p *proposal) giveUp(cause error) error {
 	err := p.unknownOutcome
 	if err == nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// Answer is the answer to one append of [Node.AppendAll].
+// Answer is the result of one append of [Node.AppendAll].
 type Answer struct {
 	At     int // the position of the append
 	Result event.Result
@@ -19,14 +19,14 @@ type Answer struct {
 // AppendAll proposes appends as one [Node.Propose] for each would do, but they share the cost. Appends to the same run are
 // applied in their order. Appends to different runs do not wait for each other.
 //
-// answer is called until each append has its answer, also from several goroutines at a time. Then AppendAll returns. It
-// keeps nothing of appends after that, and must not be given more than fit into one entry ([event.MaxEntryCommands],
-// [event.MaxEntryBytes], [event.MaxEntryCost]), unless it is a single one.
+// deliver is called until each append has its result, also from several goroutines at a time. Then AppendAll returns, and
+// keeps no reference to appends. Several appends must fit into one entry ([event.MaxEntryCommands], [event.MaxEntryBytes],
+// [event.MaxEntryCost]). A single one can be larger.
 func (n *Node) AppendAll(ctx context.Context, appends []*event.Append, deliver func([]Answer)) {
 	n.committer.appendAll(ctx, appends, deliver)
 }
 
-// appendAll implements [Node.AppendAll]. All appends are sent together. Those that must be repeated are then held one by
+// appendAll implements [Node.AppendAll]. All appends are sent together. Those that must be sent again are then retried one by
 // one, as if each had been proposed alone.
 func (c *committer) appendAll(ctx context.Context, appends []*event.Append, deliver func([]Answer)) {
 	if _, err := c.admitAppends(appends...); err != nil {
@@ -39,7 +39,7 @@ func (c *committer) appendAll(ctx context.Context, appends []*event.Append, deli
 	}
 	encoded := c.encoder.encodeAll(appends, c.level())
 	c.metrics.pending.Add(float64(len(encoded)))
-	// finished is called before answer, which can wait for a slow client. Meanwhile others must be able to write.
+	// finished is called before deliver, which can wait for a slow client. Meanwhile others must be able to write.
 	finished := func(appends, bytes int) {
 		c.admission.leave(appends, bytes)
 		c.metrics.pending.Sub(float64(appends))
@@ -80,7 +80,7 @@ func (c *committer) appendAll(ctx context.Context, appends []*event.Append, deli
 // countResult counts the result of a proposal.
 func (c *committer) countResult(i int, r event.Result, err error) Answer {
 	c.metrics.outcome(outcomeName(r, err))
-	if errors.Is(err, ErrOutcomeUnknown) && !errors.Is(err, context.Canceled) { // a client that left gets no answer
+	if errors.Is(err, ErrOutcomeUnknown) && !errors.Is(err, context.Canceled) { // a client that left gets no response
 		c.unknownOutcomeLog.record(err)
 	}
 	return Answer{i, r, err}

@@ -13,7 +13,7 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// appendAll returns the answers in the order of the appends.
+// appendAll returns the results in the order of the appends.
 func appendAll(t *testing.T, n *Node, appends ...*event.Append) []Answer {
 	t.Helper()
 	var mu sync.Mutex
@@ -88,7 +88,7 @@ func TestAppendAllIsHeldThroughAnElection(t *testing.T) {
 	})
 }
 
-// While an answer waits for a slow client, its appends do not count as pending. Otherwise a few such clients would stop
+// While a result waits for a slow client, its appends do not count as pending. Otherwise a few such clients would stop
 // all writes of the node.
 func TestAppendAllDeliversResultsWithoutAdmission(t *testing.T) {
 	t.Parallel()

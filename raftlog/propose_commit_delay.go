@@ -5,11 +5,11 @@ import (
 	"time"
 )
 
-// commitDelay lets the leader's next group wait for the writers of the last one.
+// commitDelay delays the leader's next group commit until the writers of the last group have sent their next commands.
 //
-// A busy writer sends its next command as soon as it has an answer. But the next group leaves at the moment of this answer.
-// So the writers form two halves that take turns, and each command waits for two commits. If the writers come back
-// in less time than a commit takes, it is faster to wait for them. If they do not, the leader stops waiting, and tries
+// A busy writer sends its next command as soon as it has a result. But the next group leaves at that very moment, without
+// this command. So the writers form two halves that take turns, and each command waits for two commits. If the writers come
+// back in less time than a commit takes, it is faster to wait for them. If they do not, the leader stops waiting, and tries
 // again much later.
 type commitDelay struct {
 	expected atomic.Pointer[expectation] // nil: the next group does not wait
@@ -21,7 +21,7 @@ type commitDelay struct {
 
 // expectation says when the writers of a group are back.
 type expectation struct {
-	count uint64    // of the queue
+	count uint64    // the queue's count when all of them have sent a command
 	until time.Time // the limit of the wait
 }
 
@@ -35,7 +35,7 @@ const (
 	undelayedGroups = 128
 )
 
-// expect is called before a group gets its answers. The group has this many commands, and its commit took this long.
+// expect is called before a group gets its results. The group has this many commands, and its commit took this long.
 func (g *commitDelay) expect(q *queue, commands int, took time.Duration) {
 	g.expected.Store(&expectation{q.count() + uint64(commands), time.Now().Add(min(took, maxCommitDelay))})
 }

@@ -100,7 +100,7 @@ func TestSingleWriterNeverWaits(t *testing.T) {
 	}
 }
 
-// Commands that do not depend on answers gain nothing from a wait, at any rate.
+// Commands that do not depend on responses gain nothing from a wait, at any rate.
 func TestIndependentWritersRarelyWait(t *testing.T) {
 	tier.Long(t)
 	const groups = 4000

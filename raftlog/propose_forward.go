@@ -13,14 +13,17 @@ import (
 	"github.com/runlog/runlog/raftlog/peer"
 )
 
+// A follower forwards its groups of commands to the leader. This file has both ends of that call, and the encoding of the
+// outcomes.
+
 // ForwardArgs contains a group of commands for the leader, encoded by event.AppendCommand.
 type ForwardArgs struct{ Commands [][]byte }
 
-// ForwardReply contains an answer for each command: a fate and, for outcomeDone, the result as event.AppendResult
-// encodes it. If there are no answers, the node is not the leader.
+// ForwardReply contains an outcome for each command: one of the codes below and, for outcomeDone, the result as
+// event.AppendResult encodes it. If there are no outcomes, the node is not the leader.
 type ForwardReply struct{ Answers [][]byte }
 
-// The fates of a forwarded command. Nodes of different versions exchange them, so they must stay stable. After
+// The outcome codes of a forwarded command. Nodes of different versions exchange them, so they must stay stable. After
 // outcomeUnknown, newer versions also send the reason.
 const (
 	outcomeDone        byte = 0
@@ -31,7 +34,7 @@ const (
 	outcomeNoSpace     byte = 5
 )
 
-// forward sends a group to the leader and takes its answers.
+// forward sends a group to the leader, and gives each command its outcome.
 func (c *committer) forward(g *group) {
 	leader, ok := c.leadership.remoteLeader()
 	if !ok {
@@ -62,8 +65,8 @@ func (c *committer) forward(g *group) {
 }
 
 // localCommands returns the commands that were proposed on this node, and their positions. Commands from other nodes and
-// withdrawn ones are answered here. So are commands above the level: an older leader would accept a kind that it does
-// not know, and every node of that version would stop at the entry.
+// withdrawn ones are not forwarded, and get their outcome here. So do commands above the level: an older leader would accept a
+// kind that it does not know, and every node of that version would stop at the entry.
 func (g *group) localCommands(level event.Level) (commands [][]byte, at []int) {
 	for i, c := range g.commands {
 		switch {
@@ -78,6 +81,7 @@ func (g *group) localCommands(level event.Level) (commands [][]byte, at []int) {
 	return commands, at
 }
 
+// forwardError turns the error of a call into an outcome: certainly not appended, or unknown.
 func forwardError(err error) error {
 	var serverErr rpc.ServerError
 	if errors.Is(err, peer.ErrNotSent) || errors.As(err, &serverErr) {
@@ -105,6 +109,7 @@ func (c *committer) callLeader(leader raft.ServerAddress, method string, args, r
 
 var errAbandoned = errors.New("no response, and another node is the leader now")
 
+// awaitCall waits for the result of a call to the leader. It gives up an election timeout after another node became the leader.
 func (c *committer) awaitCall(leader raft.ServerAddress, result chan error) error {
 	var grace <-chan time.Time
 	for {
@@ -124,7 +129,7 @@ func (c *committer) awaitCall(leader raft.ServerAddress, result chan error) erro
 	}
 }
 
-// accept commits the commands of another node on this node, the leader, and returns their answers. It does not keep
+// accept commits the commands of another node on this node, the leader, and returns their outcomes. It does not keep
 // them until there is a leader: the other node does that.
 func (c *committer) accept(commands [][]byte) ([][]byte, error) {
 	bytes := 0

@@ -27,7 +27,7 @@ const (
 // enqueueTimeout limits how long Raft's main loop can take to accept an entry.
 const enqueueTimeout = time.Second
 
-// committer brings commands to the log, wherever the leader is, and returns the answers of the state machine.
+// committer brings commands to the log, wherever the leader is, and returns the results of the state machine.
 // Commands wait in its queue and are sent in groups. The callers keep and repeat them (propose.go).
 type committer struct {
 	closeSignals
@@ -113,7 +113,7 @@ func (c *committer) nextGroup() *group {
 	}
 }
 
-// commit proposes the group as one log entry, and another goroutine waits for the result. The tenure may have ended
+// commit proposes the group as one log entry, and another goroutine waits for the result. The leader term may have ended
 // since it was loaded. Then Raft rejects the entry. If this node was elected again in between, Raft accepts the entry
 // before the LeaderStart of the new term. This does no harm, because Apply never lets time go back.
 func (c *committer) commit(lt *leaderTerm, g *group, done func()) {
@@ -141,7 +141,7 @@ func (c *committer) commit(lt *leaderTerm, g *group, done func()) {
 		c.metrics.commit.Observe(took.Seconds())
 		c.announcer.Committed(future.Index(), took, c.queue.waiting())
 		if len(assignments) > 0 {
-			c.announcer.Announce(future.Index()) // a follower needs the runs for its answer to the claim
+			c.announcer.Announce(future.Index()) // a follower needs the runs for its response to the claim
 		}
 		c.commitDelay.expect(c.queue, count, took)
 		results, err := c.results(future, count+len(assignments))
@@ -150,7 +150,7 @@ func (c *committer) commit(lt *leaderTerm, g *group, done func()) {
 	})
 }
 
-// entry encodes the count commands of the group that are left, and then the deals.
+// entry encodes the count commands of the group that are left, and then the assignments.
 func (g *group) entry(count int, assignments []*assignment, now event.Time) []byte {
 	size := 32 + len(assignments)*assignmentBytes
 	for _, command := range g.commands {
@@ -212,7 +212,7 @@ func (g *group) unwritten(rejected map[int]error) {
 	}
 }
 
-// results returns the answers of the state machine to an entry with count commands.
+// results returns the results of the state machine to an entry with count commands.
 func (c *committer) results(future raft.ApplyFuture, count int) ([]event.Result, error) {
 	results, ok := future.Response().([]event.Result)
 	if !ok || len(results) != count {
@@ -251,7 +251,7 @@ func applyError(err error, indexed bool) error {
 	return fmt.Errorf("%w: %w", ErrOutcomeUnknown, err)
 }
 
-// drainTimeout limits how long Close waits for open proposals. Raft answers them within an election timeout, unless
+// drainTimeout limits how long Close waits for open proposals. Raft finishes them within an election timeout, unless
 // its disk or the state machine hangs.
 const drainTimeout = 5 * time.Second
 

@@ -8,6 +8,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// The level is the version of the rules that all members support. This file finds the commands that need a higher level, so
+// that they are rejected before an older node has to apply them.
+
 // exceeds reports whether a command needs a higher level than the one that all members support.
 func exceeds(command []byte, level event.Level) bool {
 	if event.Kind(command[0]).Level() > level {
@@ -18,10 +21,10 @@ func exceeds(command []byte, level event.Level) bool {
 		return err != nil || exceeds(event.AppendCommand(nil, c.(*event.Conditional).Command), level)
 	}
 	if level < event.LevelRetries && hasInterruptWith(command, event.NeedsKey, func(t event.Terms) bool { return t.NeedsWrite }) {
-		return true // older versions would let everybody answer
+		return true // older versions would let everybody resume the interrupt
 	}
 	if level < event.LevelLifetimes && hasInterruptWith(command, event.ExpectsKey, func(t event.Terms) bool { return t.ExpectsApproval }) {
-		return true // older versions would accept every answer
+		return true // older versions would accept every decision
 	}
 	if level >= event.LevelSteps {
 		return false // the rules below would only cost time
@@ -36,7 +39,8 @@ func exceeds(command []byte, level event.Level) bool {
 // can apply that entry a moment later. It must not reject the command then, because its client has asked for nothing new.
 func provesLevel(command []byte) bool { return event.Kind(command[0]) == event.KindCompressedAppend }
 
-// hasInterruptWith reports whether a command asks a question with a term. It decodes only commands that contain the term's key.
+// hasInterruptWith reports whether a command raises an interrupt whose [event.Terms] satisfy hasTerm. It decodes only commands
+// that contain key, the JSON key of that term.
 func hasInterruptWith(command []byte, key string, hasTerm func(event.Terms) bool) bool {
 	return bytes.Contains(command, []byte(key)) && slices.ContainsFunc(eventsOf(command), func(e event.Event) bool {
 		return slices.ContainsFunc(slices.Collect(maps.Values(event.AskedTerms(e.Raw))), hasTerm)

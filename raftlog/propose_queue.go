@@ -7,7 +7,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// outcome is the result of one command of a group. If err is nil, result is the answer of the state machine.
+// This file has the queue in which proposals wait for the next group commit, and the admission that limits them.
+
+// outcome is the result of one command of a group. If err is nil, result is what the state machine has returned.
 // Otherwise err is errNotAppended, ErrOverloaded, ErrNoSpace, ErrUpgrading, a RivalError or ErrOutcomeUnknown, possibly wrapped.
 type outcome struct {
 	result event.Result
@@ -112,6 +114,7 @@ func (q *queue) reaches(n uint64) <-chan struct{} {
 	return q.reached
 }
 
+// enough reports whether the wait of reaches is over.
 func (q *queue) enough() bool { return q.added >= q.awaited || len(q.groups) > 1 }
 
 // makeRoom begins a new group if the last one has no room for all the commands.

@@ -12,8 +12,10 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// resolveRetry decides what the answer to a repeated command means for the whole request. If an earlier attempt may have
-// been written, a rejection of the repetition does not mean that nothing was.
+// After an unknown outcome, a command that cannot take effect twice is sent again. The first attempt may have been written, so
+// a refusal of the retry does not mean that nothing was. This file finds the right result for the caller.
+
+// resolveRetry decides what the result of a retry means for the whole request.
 func (p *proposal) resolveRetry(ctx context.Context, r event.Result) (event.Result, error) {
 	switch c := p.cmd.(type) {
 	case *event.Append:
@@ -22,7 +24,7 @@ func (p *proposal) resolveRetry(ctx context.Context, r event.Result) (event.Resu
 		if r.Refusal == nil && (r.Created || c.Key != (event.IdempotencyKey{})) {
 			return r, nil
 		}
-		// The run exists, and the first attempt may have created it. Or the repetition was rejected because of
+		// The run exists, and the first attempt may have created it. Or the retry was rejected because of
 		// something that the first attempt created.
 		return event.Result{}, p.giveUp(r.Refusal)
 	case event.DeleteRun:
@@ -60,6 +62,7 @@ func (p *proposal) resolveRetry(ctx context.Context, r event.Result) (event.Resu
 	return r, nil
 }
 
+// resolveAppendRetry is resolveRetry for an append.
 func (p *proposal) resolveAppendRetry(ctx context.Context, b *event.Batch, r event.Result) (event.Result, error) {
 	switch {
 	case r.Refusal == nil:
@@ -85,7 +88,7 @@ func beforeDuplicates(r event.Refusal) bool {
 }
 
 // compare checks whether the events of the batch are in the log at their expected offset. If they are, an earlier
-// attempt wrote them, and the answer is that of a successful append. Otherwise the rejection is right.
+// attempt wrote them, and the result is that of a successful append. Otherwise the rejection is right.
 func (p *proposal) compare(ctx context.Context, b *event.Batch, r event.Result) (event.Result, error) {
 	ours, err := p.isInLog(ctx, b, r.Index)
 	switch {
@@ -99,6 +102,7 @@ func (p *proposal) compare(ctx context.Context, b *event.Batch, r event.Result) 
 	}}, nil
 }
 
+// isInLog reports whether the run has the events of the batch at their expected offset, once the entry at index is applied.
 func (p *proposal) isInLog(ctx context.Context, b *event.Batch, index uint64) (bool, error) {
 	if err := p.committer.state.WaitApplied(ctx, index); err != nil {
 		return false, err
@@ -125,7 +129,7 @@ func (p *proposal) isInLog(ctx context.Context, b *event.Batch, index uint64) (b
 // of them.
 const logUnknownEvery = time.Second
 
-// unknownOutcomeLog logs why clients were told that the outcome of their commands is unknown.
+// unknownOutcomeLog logs why the outcome of commands is unknown.
 type unknownOutcomeLog struct {
 	logger *slog.Logger
 

@@ -95,7 +95,7 @@ func TestLeaderLostBetweenCommitAndResponse(t *testing.T) {
 					old := cl.leader()
 					release := stopResponses(cl, mark)
 					defer release()
-					// A command that was proposed through this old leader gets its answer when the leader is back.
+					// A command that was proposed through this old leader gets its response when the leader is back.
 					time.AfterFunc(4*time.Second, func() {
 						release()
 						cl.fabric.Heal(raft.ServerAddress(cl.nodes[old].id))

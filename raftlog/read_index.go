@@ -52,7 +52,7 @@ func (r *readIndexer) catchUp(ctx context.Context) error {
 	return nil
 }
 
-// retryRequest repeats a question to the leader until it gets an answer or ctx ends.
+// retryRequest repeats a request to the leader until it gets a response or ctx ends.
 func (r *readIndexer) retryRequest(ctx context.Context, request func(context.Context) (uint64, error)) (uint64, error) {
 	for {
 		changed := r.leadership.changed.C()
@@ -93,12 +93,12 @@ type ReadIndexArgs struct {
 // ReadIndexReply is a log index that includes everything committed before the read began.
 type ReadIndexReply struct{ Index uint64 }
 
-// ReadIndex answers a follower's request for a read index.
+// ReadIndex responds to a follower's request for a read index.
 func (s *service) ReadIndex(reader *ReadIndexArgs, reply *ReadIndexReply) (err error) {
 	if err := s.n.started(); err != nil {
 		return err
 	}
-	// A node that was replaced can still have a connection. It must not speak for its successor.
+	// A node that was replaced can still have a connection. It must not confirm the term for the new node with its id.
 	if member, ok := s.n.state.Roster().Member(reader.NodeID); ok && member.DirID == reader.DirID {
 		if reply.Index, err = s.n.quorumCheck.confirmedByReader(raft.ServerID(reader.NodeID), reader.Term); err == nil {
 			return nil
@@ -134,19 +134,19 @@ func (r *readIndexer) keyIndex(ctx context.Context) (uint64, error) {
 	var reply ReadIndexReply
 	err := r.requests.Ask(ctx, leader, "KeyIndex", &Empty{}, &reply)
 	if errors.As(err, new(rpc.ServerError)) {
-		return r.index(ctx) // the leader has an older version without this question
+		return r.index(ctx) // the leader has an older version without this request
 	}
 	return reply.Index, err
 }
 
-// keyIndexAsLeader answers the question on the leader. A later leader can have revoked a key only if a majority is in its term. So
-// a majority in this node's term shows that there was none.
+// keyIndexAsLeader returns the key index on the leader. A later leader can have revoked a key only if a majority is in its
+// term. So a majority in this node's term shows that there was none.
 func (r *readIndexer) keyIndexAsLeader(ctx context.Context) (uint64, error) {
 	_, err := r.quorumCheck.quick.await(ctx)
 	return r.state.KeysChanged(), err
 }
 
-// KeyIndex answers another node's question.
+// KeyIndex responds to another node's request.
 func (s *service) KeyIndex(_ *Empty, reply *ReadIndexReply) (err error) {
 	if err := s.n.started(); err != nil {
 		return err

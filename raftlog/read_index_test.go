@@ -144,7 +144,7 @@ func (m *machines) depose(leader *Node, nodes []*Node) {
 	rebels[1].leaderTransfer.nominate(m.t.Context(), raft.Server{ID: rebels[0].id, Address: rebels[0].membership.address})
 }
 
-// While the leader can call nobody, only a follower that completes its majority gets an answer.
+// While the leader can call nobody, only a follower that completes its majority gets a response.
 func TestFollowerIsAWitness(t *testing.T) {
 	t.Parallel()
 	inBubble(t, nil, func(t *testing.T, c *cluster) {

@@ -11,14 +11,15 @@ import (
 	"github.com/runlog/runlog/raftlog/peer"
 )
 
-// quorumCheck finds out whether this node is still the leader. It uses no clock: see docs/adr/0102-reads-count-terms.md.
+// quorumCheck confirms that this node is still the leader: a majority of the voters must be in no later term. Reads and lease
+// renewals need this. It uses no clock: see docs/adr/0102-reads-count-terms.md.
 type quorumCheck struct {
 	self       raft.ServerID
 	raft       *raft.Raft
 	leadership *leadership
 	requests   *peer.Client
 
-	// The rounds of both kinds return an index that includes everything that was committed before the call.
+	// A round is one such check. Both kinds return an index that includes everything that was committed before the call.
 	quick    sharedRounds // take one round trip
 	thorough sharedRounds // also wait for Raft's main loop
 	asking   sync.WaitGroup
@@ -35,7 +36,7 @@ func newQuorumCheck(self raft.ServerID, r *raft.Raft, l *leadership, requests *p
 }
 
 // commitIndex returns the commit index, if confirm finds a majority in no later term than this node's. The index counts only
-// during a tenure: before its LeaderStart is applied, a new leader may not know how far earlier leaders committed.
+// during a leader term: before its LeaderStart is applied, a new leader may not know how far earlier leaders committed.
 func (v *quorumCheck) commitIndex(confirm func(term uint64) error) (uint64, error) {
 	lt := v.leadership.leaderTerm.Load()
 	if lt == nil || v.raft.CurrentTerm() != lt.term {
@@ -51,8 +52,8 @@ func (v *quorumCheck) commitIndex(confirm func(term uint64) error) (uint64, erro
 	return index, nil
 }
 
-// confirmedByReader returns the commit index without a round, if this node and one other are a majority. That node was in
-// remoteTerm after its read began.
+// confirmedByReader returns the commit index without a round, if this node and the follower that reads are a majority. That
+// follower was in remoteTerm after its read began.
 func (v *quorumCheck) confirmedByReader(other raft.ServerID, remoteTerm uint64) (uint64, error) {
 	return v.commitIndex(func(term uint64) error {
 		voters, still := v.voters(), 0
@@ -68,7 +69,7 @@ func (v *quorumCheck) confirmedByReader(other raft.ServerID, remoteTerm uint64) 
 	})
 }
 
-// askVoters returns when a majority of the voters has said, after the question, that it is in no later term.
+// askVoters returns when a majority of the voters has said, after the request, that it is in no later term.
 func (v *quorumCheck) askVoters(term uint64) error {
 	ctx, cancel := context.WithTimeout(context.Background(), statusTimeout)
 	defer cancel()
@@ -98,8 +99,8 @@ func (v *quorumCheck) askVoters(term uint64) error {
 }
 
 // askRaftAndVoters returns late if Raft waits for its disk. The lessor must notice this, and [service.LogEnd] depends on it.
-// Raft's VerifyLeader alone is not enough. It counts answers that were sent earlier, and a leader that was paused finds such
-// answers when it continues.
+// Raft's VerifyLeader alone is not enough. It counts responses that were sent earlier, and a leader that was paused finds such
+// responses when it continues.
 func (v *quorumCheck) askRaftAndVoters(term uint64) error {
 	if err := v.raft.VerifyLeader().Error(); err != nil {
 		return fmt.Errorf("verify leadership: %w", err)
@@ -113,7 +114,7 @@ func (v *quorumCheck) voters() []raft.Server {
 }
 
 // close rejects new rounds and waits for the running ones. They must end before Raft shuts down, because Raft may
-// leave a question without an answer then.
+// leave a request without a response then.
 func (v *quorumCheck) close() {
 	v.quick.close()
 	v.thorough.close()

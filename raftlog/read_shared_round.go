@@ -5,8 +5,8 @@ import (
 	"sync"
 )
 
-// sharedRounds lets callers share the work of asking the other nodes. Each caller gets the result of a round that has begun after
-// its call.
+// sharedRounds lets concurrent callers share one round of requests to the other nodes. Unlike singleflight, a caller never
+// joins a running round: it gets the result of a round that has begun after its call.
 type sharedRounds struct {
 	doRound    func() (index uint64, err error) // one round
 	maxRunning int                              // rounds at the same time. Further callers share the next one
@@ -55,6 +55,7 @@ func (rs *sharedRounds) join() *round {
 	return rs.next
 }
 
+// run executes rounds until no caller waits.
 func (rs *sharedRounds) run() {
 	for r := rs.begin(); r != nil; r = rs.begin() {
 		r.index, r.err = rs.doRound()

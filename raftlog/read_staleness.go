@@ -12,12 +12,13 @@ import (
 const (
 	// staleAfter is the least time after which a node is stale. It is longer if the timeouts of Raft are.
 	staleAfter = 10 * time.Second
-	// staleChecks is how often a node looks at itself in that time. It counts looks and not time. So after a pause of its
+	// staleChecks is how often a node checks itself in that time. It counts checks and not time. So after a pause of its
 	// process, it first has time to catch up.
 	staleChecks = 20
 )
 
-// staleness finds out whether the state has all that was committed at any of the last looks.
+// staleness finds out whether this node is too far behind to serve live readers. At each check, it records the leader's
+// commit index. The node is stale if its state has reached none of the indexes of the last staleChecks checks.
 type staleness struct {
 	after    time.Duration
 	status   func() Status
@@ -27,7 +28,7 @@ type staleness struct {
 	stale atomic.Bool
 }
 
-// run looks until ctx ends.
+// run checks until ctx ends.
 func (s *staleness) run(ctx context.Context) {
 	var commits [staleChecks]uint64
 	checks, last := 0, time.Now()

@@ -48,7 +48,7 @@ func (c *cluster) markDamaged(t *testing.T, i int, err error) {
 // compacting makes snapshots frequent, so that no log has all entries from the first one.
 func compacting(_ string, c *Config) { c.SnapshotBytes, c.TrailingBytes = 80<<10, 1 }
 
-// A condemned state is replaced with another node's. Log and vote stay.
+// A state that is marked as damaged is replaced with another node's. Log and vote stay.
 func TestRepairState(t *testing.T) {
 	t.Parallel()
 	inBubble(t, compacting, func(t *testing.T, c *cluster) {

@@ -48,10 +48,10 @@ func (c *hashCheck) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		// The others have also applied by now what this node had applied a round ago.
+		// index is what this node had applied one tick ago. By now, the others have applied it, too.
 		now := c.compare(ctx, index)
 		if ctx.Err() != nil {
-			return // no node answered
+			return // no node responded
 		}
 		c.latest.Store(&now)
 		if now.confirmed {
@@ -87,7 +87,7 @@ func (c *hashCheck) compare(ctx context.Context, index uint64) hashComparison {
 		}
 		asked.Go(func() {
 			var reply StateHashReply
-			// A node of an older version does not know this question. It counts as a node that did not answer.
+			// A node of an older version does not know this request. It counts as a node that did not respond.
 			if err := c.requests.Ask(ctx, s.Address, "StateHash", &StateHashArgs{index}, &reply); err != nil || !reply.countsFor(s.ID) {
 				return
 			}
@@ -104,7 +104,7 @@ func (c *hashCheck) compare(ctx context.Context, index uint64) hashComparison {
 type hashStatus uint8
 
 const (
-	// stateUnknown: too few nodes answered.
+	// stateUnknown: too few nodes responded.
 	stateUnknown hashStatus = iota
 	// stateConfirmed: a majority has the same state.
 	stateConfirmed
@@ -124,8 +124,8 @@ type hashComparison struct {
 	hashes    map[string]uint64
 }
 
-// agree compares with the majority of the voters, because clients got their answers from a state that a majority has.
-// hashes does not contain the members that could not answer.
+// agree compares with the majority of the voters, because clients got their results from a state that a majority has.
+// hashes does not contain the members that could not respond.
 func agree(index, local uint64, hashes map[string]uint64, members []raft.Server) hashComparison {
 	a := hashComparison{index: index, local: local, hashes: hashes}
 	voters, votes := 0, map[uint64]int{}
@@ -184,7 +184,7 @@ type StateHashArgs struct{ Index uint64 }
 type StateHashReply struct {
 	Known bool
 	Hash  uint64
-	// NodeID is the node that answers. Older versions name it only in the greeting of the connection.
+	// NodeID is the node that responds. Older versions name it only in the greeting of the connection.
 	NodeID string
 }
 
@@ -193,7 +193,7 @@ func (r *StateHashReply) countsFor(member raft.ServerID) bool {
 	return r.Known && (r.NodeID == "" || r.NodeID == string(member))
 }
 
-// StateHash answers the comparison of another node.
+// StateHash responds to the comparison of another node.
 func (s *service) StateHash(args *StateHashArgs, reply *StateHashReply) error {
 	if err := s.n.started(); err != nil {
 		return err

@@ -11,7 +11,7 @@ func TestAgree(t *testing.T) {
 	const silent = 0
 	for _, c := range []struct {
 		name      string
-		hashes    []uint64 // of n1 (this node), n2 and so on; silent: no answer
+		hashes    []uint64 // of n1 (this node), n2 and so on; silent: no response
 		voters    int
 		want      hashStatus
 		confirmed bool

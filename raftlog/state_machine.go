@@ -24,7 +24,7 @@ type raftFSM struct {
 	failed          error // of the last Restore. Raft does not return it
 }
 
-// ApplyBatch implements raft.BatchingFSM. It notes that the entries are committed before a reader can see them.
+// ApplyBatch implements raft.BatchingFSM. It records that the entries are committed before a reader can see them.
 func (m *raftFSM) ApplyBatch(logs []*raft.Log) []any {
 	if last := len(logs) - 1; last >= 0 && logs[last].Index > m.Applied() {
 		m.recordCommitted(logs[last])
@@ -32,7 +32,7 @@ func (m *raftFSM) ApplyBatch(logs []*raft.Log) []any {
 	return m.apply(logs)
 }
 
-// apply applies entries. If the state cannot be read, the process ends in a panic. The damage is noted before.
+// apply applies entries. If the state cannot be read, the process ends in a panic. The damage is recorded before.
 func (m *raftFSM) apply(logs []*raft.Log) []any {
 	defer func() {
 		if p := recover(); p != nil {
@@ -116,6 +116,7 @@ func (e *exporter) export(ctx context.Context, w io.Writer) (uint64, error) {
 	return e.state.Export(ctx, spaceWriter{w, e})
 }
 
+// spaceWriter fails when the disk is nearly full, or when the node closes.
 type spaceWriter struct {
 	io.Writer
 	e *exporter

@@ -14,7 +14,7 @@ type brokenState struct{ State }
 
 func (brokenState) ApplyBatch([]*raft.Log) []any { panic(fmt.Errorf("apply: %w", stored.ErrDamaged)) }
 
-// If the state cannot be read while an entry is applied, the process ends at once. The damage must be noted before.
+// If the state cannot be read while an entry is applied, the process ends at once. The damage must be recorded before.
 func TestDamageInApplyIsNoted(t *testing.T) {
 	t.Parallel()
 	var noted error

@@ -195,7 +195,7 @@ func mustDefaults(t *testing.T, c Config) Config {
 	return c
 }
 
-// Each command of a group gets its own answer.
+// Each command of a group gets its own outcome.
 func TestForwardedOutcomesSurviveEncoding(t *testing.T) {
 	t.Parallel()
 	for _, o := range []outcome{

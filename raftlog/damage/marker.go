@@ -12,7 +12,7 @@ import (
 	"github.com/runlog/runlog/internal/durable"
 )
 
-// Note is a file which says that a part of a node's data must not be used again. Without it, a damaged database could
+// Note is the damage marker: a file which says that a part of a node's data must not be used again. Without it, a damaged database could
 // be opened again, because not all damage shows at that moment. Then the node would stop at the same read again and
 // again.
 type Note struct {
@@ -27,7 +27,7 @@ type Note struct {
 
 const markerFile = "damaged.json"
 
-// Condemn notes in the data directory that err makes a part of it unusable, so that the next start repairs this part.
+// Condemn marks the part of the data directory as damaged that err makes unusable, so that the next start repairs it.
 // It returns the part, or None if err is no damage that can be repaired. It can be called from any goroutine, also in
 // a process that is about to end.
 func Condemn(dir string, err error) (Part, error) {
@@ -38,7 +38,7 @@ func Condemn(dir string, err error) (Part, error) {
 	return part, Note{Part: part, Reason: err.Error(), Diverged: errors.Is(err, ErrDiverged)}.Write(dir)
 }
 
-// Write puts the note into the directory with the present time. Worse facts of an earlier note stay: that the log is
+// Write puts the marker into the directory with the present time. Worse facts of an earlier marker stay: that the log is
 // damaged, and that the state has diverged.
 func (n Note) Write(dir string) error {
 	if have, err := Noted(dir); err == nil && have != nil {
@@ -71,7 +71,7 @@ func (n Note) Write(dir string) error {
 	return nil
 }
 
-// Noted returns the note in the directory. nil: there is none, or the damage was repaired. If the note cannot be
+// Noted returns the marker in the directory. nil: there is none, or the damage was repaired. If the marker cannot be
 // read, it returns one for the log, which is the worst case.
 func Noted(dir string) (*Note, error) {
 	b, err := os.ReadFile(filepath.Join(dir, markerFile))
@@ -88,7 +88,7 @@ func Noted(dir string) (*Note, error) {
 	return d, nil
 }
 
-// Absolve removes the note, because the part was replaced or can be tried again.
+// Absolve removes the marker, because the part was replaced or can be tried again.
 func Absolve(dir string) error {
 	if err := os.RemoveAll(filepath.Join(dir, markerFile)); err != nil {
 		return err

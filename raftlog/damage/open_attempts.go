@@ -15,8 +15,8 @@ func openingFile(dir string, part Part) string { return filepath.Join(dir, "open
 // been killed from outside.
 const maxOpenings = 2
 
-// Opening notes that a part is going to be opened. The caller must call opened when the open has succeeded or failed
-// with an error. If earlier processes died in between, the part counts as damaged, and the error says so. The note is
+// Opening records that a part is going to be opened. The caller must call opened when the open has succeeded or failed
+// with an error. If earlier processes died in between, the part counts as damaged, and the error says so. The file is
 // not synced, because it is only about processes that die, not machines.
 func Opening(dir string, part Part) (opened func(), err error) {
 	path := openingFile(dir, part)

@@ -48,7 +48,7 @@ func Claim(dir, nodeID, logStore string) (Identity, error) {
 	return id, id.write(dir)
 }
 
-// twins returns the files that count. node.json is for people and for older versions.
+// twins returns the two copies of the identity that this version reads first. node.json is for people and for older versions.
 func twins(dir string) durable.Twins { return durable.Twins{Path: filepath.Join(dir, "node")} }
 
 // Read returns the directory's identity. [fs.ErrNotExist]: it has none yet.

@@ -7,6 +7,9 @@ import (
 	"github.com/runlog/runlog/internal/durable"
 )
 
+// An empty file marks a node that has always been the only member of its cluster. The nodes of its bootstrap list have never
+// had its data. The check for a split brain and the repair both need to know this.
+
 func alonePath(dir string) string { return filepath.Join(dir, "raft", "alone") }
 
 // Alone reports whether dir has the mark of a node that has always been the only member of its cluster.

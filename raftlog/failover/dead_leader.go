@@ -48,7 +48,7 @@ type Finding struct {
 	LastIndex uint64
 }
 
-// Run looks at the leader after each hangup, until ctx ends.
+// Run checks the leader after each hangup, until ctx ends.
 func (w *Watch) Run(ctx context.Context) {
 	for {
 		select {
@@ -64,7 +64,7 @@ func (w *Watch) Run(ctx context.Context) {
 	}
 }
 
-// try stands for election if the leader is gone and this node is its best successor. It reports whether there is nothing
+// try stands for election if the leader is gone and this node is the best candidate. It reports whether there is nothing
 // more to try.
 func (w *Watch) try(ctx context.Context) (done bool) {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
@@ -83,7 +83,7 @@ func (w *Watch) try(ctx context.Context) (done bool) {
 	return true
 }
 
-// Look tries the leader's port. Only a refusal counts: silence may come from the network.
+// Look tries to connect to the leader's port. Only a refused connection counts, because a timeout may come from the network.
 func (w *Watch) Look(ctx context.Context, leader Leader) Finding {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()

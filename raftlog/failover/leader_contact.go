@@ -16,9 +16,9 @@ import (
 
 // The limits count periods and not time. So a pause of the follower's own process does not count against the leader.
 const (
-	// cutOffAfter is after how many periods without an answer a follower is cut off.
+	// cutOffAfter is after how many periods without a response a follower is cut off.
 	cutOffAfter = 6
-	// reconnectAfter is after how many periods a call without an answer ends with its connection.
+	// reconnectAfter is after how many periods a call without a response ends with its connection.
 	reconnectAfter = 20
 )
 
@@ -33,10 +33,10 @@ type Contact struct {
 	Period time.Duration
 	Logger *slog.Logger
 
-	silence atomic.Pointer[silence] // nil: the last call was answered
+	silence atomic.Pointer[silence] // nil: the last call got a response
 }
 
-// silence says for how long a leader has not answered.
+// silence says for how long a leader has not responded.
 type silence struct {
 	leader  Leader
 	periods int
@@ -54,7 +54,7 @@ func (c *Contact) Err() error {
 	return nil
 }
 
-// silenceOf returns the silence of a leader. It has no periods if the leader answers, or was not called.
+// silenceOf returns the silence of a leader. It has no periods if the leader responds, or was not called.
 func (c *Contact) silenceOf(leader Leader) silence {
 	if s := c.silence.Load(); s != nil && s.leader == leader {
 		return *s
@@ -113,7 +113,7 @@ func (c *Contact) recordResponse(leader Leader, err error) {
 	}
 }
 
-// call asks the leader for its status with each client. Nodes of all versions answer this.
+// call asks the leader for its status with each client. Nodes of all versions respond to this.
 func (c *Contact) call(ctx context.Context, leader Leader, addr raft.ServerAddress) error {
 	for _, client := range c.Clients {
 		// A firewall that has forgotten a connection may never reset it. A node that is not ready gets no writes that would

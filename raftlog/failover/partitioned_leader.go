@@ -15,10 +15,10 @@ import (
 )
 
 const (
-	// campaignAfter is for how many periods a candidate waits for the handover. The leader may have an older version, or
+	// campaignAfter is for how many periods a candidate waits for the leadership transfer. The leader may have an older version, or
 	// may be unable to ask.
 	campaignAfter = 14
-	// requestTimeout limits a question to the other voters.
+	// requestTimeout limits a request to the other voters.
 	requestTimeout = time.Second
 )
 
@@ -41,7 +41,7 @@ type Succession struct {
 	starved  silence // for how long a leader has had entries that do not arrive
 }
 
-// Reach is what a node says about a leader.
+// Reach is what a node reports about its contact with a leader.
 type Reach struct {
 	// CutOff says that the node follows the leader, and cannot reach it or does not get its log.
 	CutOff bool
@@ -51,7 +51,7 @@ type Reach struct {
 	LastIndex uint64
 }
 
-// Reach answers another node.
+// Reach returns this node's contact with a leader. Other nodes request it.
 func (s *Succession) Reach(leader Leader) Reach {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -76,7 +76,7 @@ func (s *Succession) recordStarvation(ctx context.Context, leader Leader, addr r
 	}
 }
 
-// stuck reports whether the leader has entries that are not committed, and prepares no snapshot. No answer counts as yes.
+// stuck reports whether the leader has entries that are not committed, and prepares no snapshot. No response counts as yes.
 func (s *Succession) stuck(ctx context.Context, leader raft.ServerAddress) bool {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()

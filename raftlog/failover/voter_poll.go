@@ -10,6 +10,8 @@ import (
 	"github.com/runlog/runlog/raftlog/peer"
 )
 
+// This file has what both kinds of failover share: which leader a node follows, and a request about it to all other voters.
+
 // Leader names the leader that the asking node follows.
 type Leader struct {
 	ID   raft.ServerID
@@ -33,7 +35,7 @@ func votersOf(r *raft.Raft) []raft.Server {
 }
 
 // askVoters asks the voters about a leader, and returns the replies in their order. The reply is the zero value for self, for
-// the leader, for a node that does not answer, and for one with a version that does not know the question.
+// the leader, for a node that does not respond, and for one with a version that does not know the request.
 func askVoters[R any](ctx context.Context, requests *peer.Client, method string, self raft.ServerID, voters []raft.Server, leader Leader) []R {
 	replies := make([]R, len(voters))
 	var asking sync.WaitGroup

@@ -8,7 +8,7 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// The limits of the entries in memory.
+// The limits of the cache of the newest log entries.
 const (
 	recentSlots    = 256
 	recentMaxBytes = event.MaxEventBytes + 8<<20 // one entry with the largest event, and the next ones

@@ -29,7 +29,7 @@ const slowestDisk = 4 << 20
 type Log struct {
 	// Growth counts what was stored since the last snapshot.
 	Growth Growth
-	// Writing is told of entries that were checked and are about to be stored. The function that it returns is called
+	// Writing is called with entries that were checked and are about to be stored. The function that it returns is called
 	// when they are durable. Set it before Raft starts.
 	Writing func([]*raft.Log) (durable func())
 

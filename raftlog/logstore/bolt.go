@@ -17,7 +17,7 @@ import (
 
 const (
 	boltFile = "log.db"
-	// nextBoltFile replaces boltFile at the end of a renewal.
+	// nextBoltFile replaces boltFile at the end of a rewrite of the log (file_rewrite.go).
 	nextBoltFile = "log.db.next"
 )
 

@@ -9,15 +9,15 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// The file of the log's mark has a second record: index and term of a committed entry, and their CRC-32C. Raft forgets
-// what is committed when its process ends. Like the mark, the record is not synced, so it can be too old after a power
-// failure. Older versions ignore it.
+// Raft forgets its commit index when its process ends. So the file of the log's last index ([logMark]) has a second record:
+// index and term of a committed entry, and their CRC-32C. Like the first record, it is not synced, so it can be too old after
+// a power failure. Older versions ignore it.
 const (
 	committedAt    = markBytes
 	committedBytes = 20
 )
 
-// NoteCommitted notes that an entry is committed. It can be called while another goroutine writes the log.
+// NoteCommitted records that an entry is committed. It can be called while another goroutine writes the log.
 func (c *Log) NoteCommitted(l *raft.Log) error {
 	var b [committedBytes]byte
 	binary.BigEndian.PutUint64(b[:], l.Index)
@@ -27,7 +27,7 @@ func (c *Log) NoteCommitted(l *raft.Log) error {
 	return err
 }
 
-// Committed returns the index of the entry that was noted last. It returns 0 if the note is missing or damaged, or if the
+// Committed returns the index of the entry that was recorded last. It returns 0 if the record is missing or damaged, or if the
 // log does not have that very entry.
 func (c *Log) Committed() (uint64, error) {
 	var b [committedBytes]byte

@@ -159,7 +159,7 @@ func (c *Log) Check(known uint64) error {
 	return nil
 }
 
-// logError reports whether the files are the cause of an error of the log store.
+// logError wraps an error of the log store in [damage.ErrLog], unless the store is closed or the machine lacks a resource.
 func logError(err error) error {
 	switch {
 	case err == nil, errors.Is(err, damage.ErrLog), errors.Is(err, types.ErrClosed), errors.Is(err, os.ErrClosed), errors.Is(err, bolterrors.ErrDatabaseNotOpen), errors.Is(err, bolterrors.ErrTimeout):

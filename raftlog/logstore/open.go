@@ -65,7 +65,7 @@ func OpenLog(dir, kind string, logger *slog.Logger) (*Log, error) {
 	return openMarkedLog(dir, kind, 0, logger)
 }
 
-// openMarkedLog takes a panic for damage, because lengths are read from the files. The same holds for a memory fault, because
+// openMarkedLog treats a panic as damage, because lengths are read from the files. The same holds for a memory fault, because
 // bbolt maps its file, and that file may have been cut short.
 func openMarkedLog(dir, kind string, segmentBytes int, logger *slog.Logger) (c *Log, err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
@@ -98,6 +98,7 @@ func RemoveLog(dir string) error {
 	return nil
 }
 
+// closableLog is the store below a [Log]: raft-wal or bbolt.
 type closableLog interface {
 	raft.LogStore
 	io.Closer
@@ -149,6 +150,7 @@ func checkSegments(path string) error {
 	return err
 }
 
+// walLog is the log in raft-wal.
 type walLog struct {
 	*wal.WAL
 	meta     *metadb.BoltMetaDB

@@ -13,6 +13,8 @@ import (
 	"github.com/runlog/runlog/internal/durable"
 )
 
+// This file makes the syncs of raft-wal cheaper, by filling its segments with zeros ahead of the writes; see [segmentFS].
+
 // zeroAhead is how far a file is filled with zeros after the end of the log.
 const zeroAhead = 1 << 20
 

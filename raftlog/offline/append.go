@@ -7,8 +7,9 @@ import (
 	"github.com/runlog/runlog/raftlog/logstore"
 )
 
-// newClusterEntry returns the first entry of a cluster that starts with the state of another one. It has no time, so it
-// is the same on each node. The state can be from an older cluster, but each new member is prepared by a build with this level.
+// newClusterEntry returns the first entry of a cluster that starts with the state of another one. It has no time, so it is the
+// same on each node. It can raise the level even of an old state, because each new member is prepared by a build that
+// supports this level.
 func newClusterEntry(clusterID string, more ...event.Command) *raft.Log {
 	commands := append([]event.Command{event.RaiseLevel{Level: event.LevelLifetimes}, event.Refound{ClusterID: clusterID}}, more...)
 	return &raft.Log{Type: raft.LogCommand, Data: event.AppendEntry(nil, event.Entry{Commands: commands})}

@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// breaking is a connection that takes a number of bytes and never answers. Reads notice nothing before Close.
+// breaking is a connection that takes a number of bytes and never responds. Reads notice nothing before Close.
 type breaking struct {
 	net.Conn
 	room   int

@@ -30,9 +30,9 @@ type Client struct {
 	closed error // why calls are rejected. nil: they are not
 }
 
-// Greeter decides with whom a [Client] talks. An error of either method closes the connection.
+// Greeter checks the identity of the nodes that a [Client] calls. An error of either method closes the connection.
 type Greeter interface {
-	// Greet makes the first calls on a new connection to addr, and returns the id of the node that answers.
+	// Greet makes the first calls on a new connection to addr, and returns the id of the node that responds.
 	Greet(addr raft.ServerAddress, c net.Conn, call Call) (id string, err error)
 	// CheckCalled comes before each later call, because an address can get another owner while its connection is open.
 	CheckCalled(addr raft.ServerAddress, id string) error
@@ -43,7 +43,7 @@ func NewCheckingClient(dial func(context.Context, raft.ServerAddress) (net.Conn,
 	return &Client{dial: dial, greeter: greeter, byAddr: make(map[raft.ServerAddress]*node)}
 }
 
-// NewClient returns a client that talks with whichever node answers. hello is called first on each new connection and can
+// NewClient returns a client that talks with whichever node responds. hello is called first on each new connection and can
 // make calls on it. If it returns an error, the connection is closed.
 func NewClient(dial func(context.Context, raft.ServerAddress) (net.Conn, error), hello func(call Call) error) *Client {
 	return NewCheckingClient(dial, anyNode(hello))
@@ -60,6 +60,7 @@ func (hello anyNode) Greet(_ raft.ServerAddress, _ net.Conn, call Call) (string,
 // CheckCalled implements Greeter.
 func (anyNode) CheckCalled(raft.ServerAddress, string) error { return nil }
 
+// node has the connection to one address.
 type node struct {
 	// busy is the lock of conn, and is held during dialling. It is a channel, so that a call can stop waiting for it.
 	busy chan struct{}
@@ -111,7 +112,7 @@ func (c *Client) Call(ctx context.Context, addr raft.ServerAddress, method strin
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrNotSent, err)
 	}
-	// The answer can come after ctx has ended. Then nobody waits for it, but rpc still writes it.
+	// The response can come after ctx has ended. Then nobody waits for it, but rpc still writes it.
 	ownReply := reflect.New(reflect.TypeOf(reply).Elem())
 	call := conn.client.Go(service+"."+method, args, ownReply.Interface(), make(chan *rpc.Call, 1))
 	select {
@@ -129,10 +130,11 @@ func (c *Client) Call(ctx context.Context, addr raft.ServerAddress, method strin
 	}
 }
 
-// reconnectAfter is how long a question can stay without an answer before its connection is replaced.
+// reconnectAfter is how long a request can stay without a response before its connection is replaced.
 const reconnectAfter = time.Second
 
-// Ask makes a call that changes nothing on the other node.
+// Ask is [Client.Call] for a request that changes nothing on the other node. If ctx ends after the request has waited for
+// reconnectAfter, Ask closes the connection, because it may be dead.
 func (c *Client) Ask(ctx context.Context, addr raft.ServerAddress, method string, args, reply any) error {
 	began, checked := time.Now(), make(chan struct{})
 	dropIfSlow := func() {
@@ -202,7 +204,7 @@ func (c *Client) open(ctx context.Context, addr raft.ServerAddress) (*conn, erro
 		return nil, err
 	}
 	fresh := &conn{Conn: raw}
-	// If the greeting gets no answer, this ends it.
+	// If the greeting gets no response, this ends it.
 	stop := context.AfterFunc(ctx, func() { raw.Close() })
 	fresh.client = rpc.NewClient(fresh)
 	call := func(method string, args, reply any) error { return fresh.client.Call(service+"."+method, args, reply) }

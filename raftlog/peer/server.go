@@ -12,7 +12,7 @@ import (
 // service is the prefix of the methods' names. It must stay stable.
 const service = "Node"
 
-// Server answers the calls of other nodes.
+// Server responds to the calls of other nodes.
 type Server struct {
 	receiver Receiver
 	listener net.Listener
@@ -23,7 +23,7 @@ type Server struct {
 	closed bool
 }
 
-// Receiver returns the value that answers the calls on one connection. Its exported methods must have the form that
+// Receiver returns the value that responds to the calls on one connection. Its exported methods must have the form that
 // net/rpc needs. ctx ends when the other node has closed the connection.
 type Receiver func(ctx context.Context) any
 
@@ -32,7 +32,7 @@ func Serve(l net.Listener, receiver any) (*Server, error) {
 	return ServeEach(l, func(context.Context) any { return receiver })
 }
 
-// ServeEach answers calls on l. Close it at the end.
+// ServeEach responds to calls on l. Close it at the end.
 func ServeEach(l net.Listener, receiver Receiver) (*Server, error) {
 	s := &Server{receiver: receiver, listener: l, conns: make(map[net.Conn]struct{})}
 	if err := rpc.NewServer().RegisterName(service, receiver(context.Background())); err != nil {
@@ -66,7 +66,7 @@ func (s *Server) accept() {
 	}
 }
 
-// serve answers the calls on one connection.
+// serve responds to the calls on one connection.
 func (s *Server) serve(c net.Conn) {
 	ctx, end := context.WithCancel(context.Background())
 	defer end()
@@ -90,20 +90,20 @@ func (c watchedConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// readGrace is how long a closing server continues to read. Requests that arrive in this time get an error answer.
+// readGrace is how long a closing server continues to read. Requests that arrive in this time get an error response.
 const readGrace = 100 * time.Millisecond
 
-// drainTimeout limits how long a closing server waits until its last answers are sent.
+// drainTimeout limits how long a closing server waits until its last responses are sent.
 const drainTimeout = time.Second
 
-// Close accepts no more calls, and closes the connections after the open calls were answered. If a connection ended
+// Close accepts no more calls, and closes the connections after the open calls have their responses. If a connection ended
 // earlier, the other node would not know that its commands were not appended.
 func (s *Server) Close() {
 	s.listener.Close()
 	s.mu.Lock()
 	s.closed = true
 	for c := range s.conns {
-		_ = c.SetReadDeadline(time.Now().Add(readGrace)) // net/rpc then answers what it has read, and closes
+		_ = c.SetReadDeadline(time.Now().Add(readGrace)) // net/rpc then responds to what it has read, and closes
 	}
 	s.mu.Unlock()
 	finished := make(chan struct{})

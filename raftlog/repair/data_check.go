@@ -9,7 +9,7 @@ import (
 	"github.com/runlog/runlog/raftlog/logstore"
 )
 
-// checkIntactData checks the data that will be kept. If the log is damaged, it condemns the log, too.
+// checkIntactData checks the data that will be kept. If the log is damaged, it marks the log as damaged, too.
 func (r *repair) checkIntactData() error {
 	dir := filepath.Join(r.cfg.Dir, "raft")
 	votes, err := logstore.OpenVotes(dir)

@@ -10,8 +10,8 @@ import (
 // errFalseAlarm ends a repair that is not necessary.
 var errFalseAlarm = errors.New("the state was marked as damaged but is healthy")
 
-// falseAlarm reads the condemned state again and reports whether the node can continue with it. All nodes may have
-// condemned their states at the same time, because of a defect in the program or in similar machines. Then they would
+// falseAlarm reads the state that is marked as damaged again, and reports whether the node can continue with it. All nodes may
+// have marked their states at the same time, because of a defect in the program or in similar machines. Then they would
 // wait for each other for ever. This does not apply to a state that differs from the majority's, and not to a log: a
 // successful read does not prove that they are right.
 func (r *repair) falseAlarm(ctx context.Context) bool {

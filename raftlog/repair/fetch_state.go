@@ -42,7 +42,7 @@ func (f *stateFetcher) fetchFromAny(ctx context.Context, addrs []raft.ServerAddr
 	return errors.Join(errs...)
 }
 
-// requestTimeout limits how long a question to another node can take. That node may wait for a majority or for its disk.
+// requestTimeout limits how long a request to another node can take. That node may wait for a majority or for its disk.
 const requestTimeout = 15 * time.Second
 
 // leaderLastIndex returns the last index of a leader's log. A majority must have confirmed this leader just now.

@@ -24,8 +24,8 @@ type Config struct {
 	// DropState removes the files of the state. It is required. It is called when a new state is on disk.
 	DropState func() error
 	// VerifyState reads the whole state and returns the last entry that it includes. It returns an error if the state
-	// is damaged or cannot be checked. It is called if no other node can help. nil: a condemned state is never used
-	// again.
+	// is damaged or cannot be checked. It is called if no other node can help. nil: a state that is marked as damaged is
+	// never used again.
 	VerifyState func(context.Context) (applied uint64, err error)
 	Logger      *slog.Logger // nil: no logs
 }
@@ -36,8 +36,8 @@ var (
 	errNoHelp  = errors.New("no other node can help yet")
 )
 
-// Run replaces the data that [damage.Condemn] has condemned with those of other nodes. Without damage it returns at
-// once. It is called before the node is opened, so the node does not vote or answer meanwhile. When the node opens,
+// Run replaces the data that [damage.Condemn] has marked as damaged with those of other nodes. Without damage it returns at
+// once. It is called before the node is opened, so the node does not vote or respond meanwhile. When the node opens,
 // it restores the state that Run has stored as a received snapshot, and replays the log after it. Run waits for the
 // other nodes as long as necessary, with pauses, until ctx ends.
 //
@@ -129,7 +129,7 @@ func (r *repair) fetchState(ctx context.Context, history History) error {
 	return r.fetchWithRetry(ctx, slices.Concat(addrs[first:], addrs[:first]))
 }
 
-// removeDamaged removes the damaged data after the replacement is on disk, and the note last. After a crash in between, the
+// removeDamaged removes the damaged data after the replacement is on disk, and the marker last. After a crash in between, the
 // repair starts again.
 func (r *repair) removeDamaged() error {
 	if r.damage.Part == damage.Log {

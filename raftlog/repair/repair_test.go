@@ -61,7 +61,7 @@ func TestRepairAlone(t *testing.T) {
 	}
 }
 
-// If no other node can replace a condemned state, it is kept only if it is complete and matches the log.
+// If no other node can replace a state that is marked as damaged, it is kept only if it is complete and matches the log.
 func TestFalseAlarm(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {

@@ -11,7 +11,7 @@ import (
 	"github.com/runlog/runlog/raftlog/damage"
 )
 
-// The pauses between two rounds of questions to the other nodes. The pause doubles each time.
+// The pauses between two rounds of requests to the other nodes. The pause doubles each time.
 const (
 	firstRepairPause = time.Second
 	maxRepairPause   = 30 * time.Second
@@ -29,8 +29,8 @@ func (r *repair) fetchWithRetry(ctx context.Context, addrs []raft.ServerAddress)
 		if err == nil || isFinal(err) || ctx.Err() != nil {
 			return err
 		}
-		// This happens less often each time, because reading the state takes long, and meanwhile no other node is
-		// asked.
+		// The check runs only in rounds that are a power of two, because reading the state takes long, and meanwhile no
+		// other node is asked.
 		if round >= roundsBeforeRecheck && round&(round-1) == 0 && r.falseAlarm(ctx) {
 			return errFalseAlarm
 		}

@@ -11,7 +11,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// copyChunk is how much of a state one answer contains.
+// This file is the healthy node's side of a repair: it serves a snapshot in pieces.
+
+// copyChunk is how much of a state one response contains.
 const copyChunk = 1 << 20
 
 // copyIdleTimeout is how long a copy is kept if the other node asks for no more pieces.

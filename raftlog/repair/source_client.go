@@ -8,11 +8,11 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Lenders asks the other nodes for help. An error means that this node cannot help now, unless the error is [Final].
-// Each call returns at the latest when ctx ends.
+// Lenders is the client with which a damaged node fetches a snapshot from the other nodes. An error means that the called node
+// cannot help now, unless the error is [Final]. Each call returns at the latest when ctx ends.
 type Lenders interface {
 	// LogEnd returns the last index of the log of the node at addr. That node must be the leader, and a majority must
-	// have confirmed this after the question.
+	// have confirmed this after the request.
 	LogEnd(ctx context.Context, addr raft.ServerAddress) (uint64, error)
 	// OpenCopy asks the node at addr for a copy of its state for the node to. The state must include the entry
 	// atLeast.

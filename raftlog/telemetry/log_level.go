@@ -8,7 +8,7 @@ import (
 )
 
 // lowerLevels lists messages of hashicorp/raft with the level ERROR that come with every restart of a node and every
-// election. At ERROR, there should only be messages that an operator must look at.
+// election. At ERROR, there should only be messages that an operator must act on.
 var lowerLevels = map[string]hclog.Level{
 	// Another node cannot be reached, is slow, or is being stopped.
 	"failed to appendEntries to":                hclog.Warn,

@@ -19,7 +19,7 @@ const (
 // for each message. So with a slow disk, it keeps up only if the messages are long.
 //
 // Raft limits a message by its number of entries, and reads all of them before the transport sees their size. So Raft's
-// own limit must stay low. Raft looks at the message again after sending, and continues after its last entry.
+// own limit must stay low. Raft reads the message again after sending, and continues after its last entry.
 type Filling struct {
 	Full
 	Log interface {

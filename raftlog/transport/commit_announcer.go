@@ -7,6 +7,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
+// A follower can serve an entry only when it knows that the entry is committed. This file lets the leader send its commit index
+// at once, if no further entry will soon carry it.
+
 // commit says that a leader has committed its log up to an index, in this term or an earlier one.
 type commit struct{ index, term uint64 }
 

@@ -11,7 +11,7 @@ import (
 // A leader names the entry before those that it sends. If the follower does not have that entry, hashicorp/raft
 // rejects the message, unless that entry is the follower's very last one. The leader then goes back entry by entry,
 // to the first one if it still has that, and never gets further. A follower is in this situation if a snapshot,
-// received or from a repair, replaced its log and an answer was lost.
+// received or from a repair, replaced its log and a response was lost.
 //
 // Everything up to a snapshot is committed, so the leader has the same entries there (Ongaro's thesis, sections 3.6.3
 // and 5.1; docs/internals/workarounds.md). Matching removes these entries from the message, so the rest
@@ -75,7 +75,7 @@ func (m *Matching) forward() {
 	}
 }
 
-// install gives a snapshot to Raft, and waits for the answer. Raft takes no other message meanwhile.
+// install gives a snapshot to Raft, and waits for the response. Raft takes no other message meanwhile.
 func (m *Matching) install(rpc raft.RPC) {
 	m.Progress.installing.Store(true)
 	defer m.Progress.installing.Store(false)
@@ -106,7 +106,8 @@ func (m *Matching) Campaign() {
 	})
 }
 
-// match returns a, without the entries in the removed part of the log, and with a commit index that a proves.
+// match returns the message without the entries in the removed part of the log, and with a commit index that is not beyond
+// the message's last entry.
 func (m *Matching) match(a *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
 	gone := m.removed(a)
 	last := lastIndex(a)

@@ -9,6 +9,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
+// This file opens connections to other nodes, for Raft and for the internal RPC.
+
 // The first byte of a connection says what it is for. The values must stay stable.
 const (
 	streamRaft  byte = 'I' // followed by a handshake

@@ -5,7 +5,7 @@
 // [Handshake] checks this. It works around faults of hashicorp/raft (docs/internals/workarounds.md):
 //
 //   - Heartbeats change Raft's state only in its main loop ([Heartbeats]).
-//   - A pipeline whose answers nobody reads any more ends.
+//   - A pipeline whose responses nobody reads any more ends.
 //   - Entries that follow a snapshot are accepted ([Matching]).
 //   - A follower that is behind gets long messages ([Filling]).
 //

@@ -18,7 +18,7 @@ type Progress struct {
 	installing atomic.Bool // Raft receives or restores a snapshot
 }
 
-// record looks at a message from another node.
+// record updates the progress with a message from another node.
 func (p *Progress) record(command any) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -2,13 +2,13 @@ package transport
 
 import "github.com/hashicorp/raft"
 
-// Heartbeats is a transport that answers heartbeats itself, and lets Raft see them only in its main loop.
+// Heartbeats is a transport that responds to heartbeats itself, and lets Raft see them only in its main loop.
 //
-// A follower must answer heartbeats while it writes, or its leader would step down. For this, hashicorp/raft handles them
+// A follower must respond to heartbeats while it writes, or its leader would step down. For this, hashicorp/raft handles them
 // on the goroutine of their connection. There it changes its role and its term without a lock. So a node can vote in one
 // term, fall back to the term before, and help the old leader to commit (hashicorp/raft#695).
 //
-// The answer to a heartbeat says only that the node knows no later term. This needs no main loop: Raft stores a term
+// The response to a heartbeat says only that the node knows no later term. This needs no main loop: Raft stores a term
 // before it votes in it. Raft gets the heartbeat afterwards, like a message that was slow.
 type Heartbeats struct {
 	*Matching
@@ -26,7 +26,7 @@ func NewHeartbeats(m *Matching, term func() uint64) *Heartbeats {
 // SetHeartbeatHandler implements raft.Transport. Raft's handler is never called.
 func (h *Heartbeats) SetHeartbeatHandler(func(raft.RPC)) { h.Matching.SetHeartbeatHandler(h.respond) }
 
-// respond answers a heartbeat, and keeps it for Raft.
+// respond responds to a heartbeat, and keeps it for Raft.
 func (h *Heartbeats) respond(rpc raft.RPC) {
 	beat, storedTerm := rpc.Command.(*raft.AppendEntriesRequest), h.term()
 	rpc.Respond(&raft.AppendEntriesResponse{
@@ -36,7 +36,7 @@ func (h *Heartbeats) respond(rpc raft.RPC) {
 		return
 	}
 	select {
-	case h.waiting <- raft.RPC{Command: beat, RespChan: make(chan raft.RPCResponse, 1)}: // nobody reads Raft's answer
+	case h.waiting <- raft.RPC{Command: beat, RespChan: make(chan raft.RPCResponse, 1)}: // nobody reads Raft's response
 	default: // Raft is busy, and has not seen the last one yet
 	}
 }

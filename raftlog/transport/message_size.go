@@ -4,6 +4,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
+// This file limits the size of an AppendEntries message. The leader leaves out entries that do not fit, and splits very large
+// entries into pieces. The follower joins the pieces.
+
 // maxMessageBytes limits the entries in one message. Raft limits only their number, and an entry can have 16 MiB. So a
 // node that catches up would have to store and write hundreds of megabytes at once.
 const maxMessageBytes = 16 << 20
@@ -16,7 +19,7 @@ func limitSize(args *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
 	return &sent
 }
 
-// truncate removes entries from the end of a message that is too large. At least one stays. Raft looks at the message
+// truncate removes entries from the end of a message that is too large. At least one stays. Raft reads the message
 // again after sending, and continues after its last entry.
 func truncate(args *raft.AppendEntriesRequest) {
 	bytes := 0

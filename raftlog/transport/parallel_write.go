@@ -12,7 +12,7 @@ import (
 // Early is a transport that sends new entries while the leader writes them to its own disk. hashicorp/raft sends them
 // only afterwards, so that each entry would wait for two syncs in a row.
 //
-// Raft does not notice this. Its write still returns when the entries are durable, and it gets no answer to them before.
+// Raft does not notice this. Its write still returns when the entries are durable, and it gets no response to them before.
 // When it then sends them itself, this message is left out. docs/adr/0059-sending-while-writing.md says why this is safe.
 type Early struct {
 	Full

@@ -66,7 +66,7 @@ func (p *earlyPipeline) sendWrite(w *write) {
 	_, _ = p.send(&args, new(raft.AppendEntriesResponse)) // Raft gets the error with its next message
 }
 
-// send sends a message, and notes how far it goes. The caller holds the lock.
+// send sends a message, and records how far it goes. The caller holds the lock.
 func (p *earlyPipeline) send(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	future, err := p.inner.AppendEntries(args, resp) // this can shorten args
 	if p.broken = err; err != nil || lastIndex(args) < p.next.PrevLogEntry {
@@ -83,7 +83,7 @@ func (p *earlyPipeline) send(args *raft.AppendEntriesRequest, resp *raft.AppendE
 // Consumer implements raft.AppendPipeline.
 func (p *earlyPipeline) Consumer() <-chan raft.AppendFuture { return p.responses }
 
-// passResponses gives the follower's answers to Raft, in their order, until the pipeline is closed.
+// passResponses gives the follower's responses to Raft, in their order, until the pipeline is closed.
 func (p *earlyPipeline) passResponses() {
 	for {
 		select {

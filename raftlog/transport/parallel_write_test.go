@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// wire is a transport with one pipeline, whose follower answers each message at once.
+// wire is a transport with one pipeline, whose follower responds to each message at once.
 type wire struct {
 	Full
 	sent      []string
@@ -87,7 +87,7 @@ func (l *leading) replicate(after uint64, indexes ...uint64) error {
 	return err
 }
 
-// expect checks the new answers for Raft, by their last index, and the new messages for the follower.
+// expect checks the new responses for Raft, by their last index, and the new messages for the follower.
 func (l *leading) expect(responses []uint64, sent ...string) {
 	l.Helper()
 	var got []uint64

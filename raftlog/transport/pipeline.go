@@ -9,7 +9,7 @@ import (
 // transport is Raft's transport with messages of a limited size ([limitSize]), and with pipelines that end when they are
 // stuck.
 //
-// Raft stops reading the answers of a pipeline at the first one that is negative or has a newer term, but it may
+// Raft stops reading the responses of a pipeline at the first one that is negative or has a newer term, but it may
 // still send. With two messages on their way, the second such send would wait for ever. The follower would get
 // heartbeats but no entries, and the node could not shut down.
 type transport struct{ *raft.NetworkTransport }

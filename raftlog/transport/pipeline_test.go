@@ -14,7 +14,7 @@ import (
 	"github.com/runlog/runlog/internal/test/pipes"
 )
 
-// Raft stops reading the answers of a pipeline when a follower rejects entries or has a newer term. A message that it
+// Raft stops reading the responses of a pipeline when a follower rejects entries or has a newer term. A message that it
 // sends after that must not wait for ever.
 func TestPipelineNobodyReads(t *testing.T) {
 	t.Parallel()

@@ -18,11 +18,11 @@ const silenceLimit = 3 * time.Second
 // vote there may be no majority. So a transfer can take any time, but it must not stop: the sender may be paused or
 // gone. Between messages, a connection can be silent for any time.
 //
-// Reads and writes come from one goroutine, because Raft answers each message before it reads the next one.
+// Reads and writes come from one goroutine, because Raft responds to each message before it reads the next one.
 type stallConn struct {
 	net.Conn
 	limit time.Duration
-	began bool // a part of a message was read, and there is no answer yet
+	began bool // a part of a message was read, and there is no response yet
 }
 
 // Read implements net.Conn.
@@ -44,7 +44,7 @@ func (c *stallConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Write implements net.Conn. It answers a message.
+// Write implements net.Conn. It responds to a message.
 func (c *stallConn) Write(p []byte) (int, error) {
 	if c.began {
 		c.began = false

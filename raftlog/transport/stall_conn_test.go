@@ -21,7 +21,7 @@ func TestSilenceWithinAMessage(t *testing.T) {
 					time.Sleep(900 * time.Millisecond)
 					_, _ = theirs.Write([]byte("m"))
 				}
-				_, _ = theirs.Read(make([]byte, 1)) // the answer
+				_, _ = theirs.Read(make([]byte, 1)) // the response
 				time.Sleep(time.Hour)
 			}
 			_, _ = theirs.Write([]byte("m"))

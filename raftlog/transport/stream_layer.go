@@ -10,6 +10,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
+// Raft and the internal RPC share one port. This file gives each of them a listener of its own, and gives Raft its dialer.
+
 // stream is the listener for one kind of connections.
 type stream struct {
 	addr   net.Addr
@@ -27,6 +29,7 @@ func newStream(addr net.Addr) *stream {
 	return &stream{addr: addr, conns: make(chan net.Conn), closed: make(chan struct{})}
 }
 
+// offer passes a connection to Accept. It returns false if the stream is closed.
 func (s *stream) offer(c net.Conn) bool {
 	select {
 	case s.conns <- c:

@@ -25,10 +25,10 @@ const (
 // Handshake exchanges messages on a Raft connection before Raft gets it. So Raft never sees a vote or an entry of a
 // node with a wrong identity. Each method must return after a limited time.
 type Handshake interface {
-	// Open sends the greeting on a connection that this node opened. It closes the connection if either end rejects
+	// Open sends this node's identity on a connection that this node opened. It closes the connection if either end rejects
 	// the other.
 	Open(net.Conn) error
-	// Accept answers on a connection that another node opened. io.EOF means that the other node sent nothing.
+	// Accept responds on a connection that another node opened. io.EOF means that the other node sent nothing.
 	Accept(net.Conn) error
 }
 
@@ -124,6 +124,7 @@ func (t *TCP) accept() {
 	}
 }
 
+// dispatch passes an accepted connection to Raft or to the internal RPC, as its first byte says.
 func (t *TCP) dispatch(accepted *trackedConn) {
 	c, kind, err := t.open(accepted)
 	if err != nil {
@@ -153,7 +154,7 @@ func (t *TCP) open(accepted net.Conn) (c net.Conn, kind byte, err error) {
 	c = accepted
 	if t.tlsLayer != nil {
 		if c, err = t.tlsLayer.accept(accepted); err != nil {
-			if !errors.Is(err, io.EOF) { // nodes that look for each other close their connections at once
+			if !errors.Is(err, io.EOF) { // nodes that probe each other close their connections at once
 				host, _, _ := net.SplitHostPort(accepted.RemoteAddr().String())
 				t.logger.Warn("failed to accept a connection: it has no valid certificate", "peer", host, "error", err)
 			}

@@ -106,7 +106,7 @@ func TestOnlyNodeCertificatesConnect(t *testing.T) {
 		c, err := tls.Dial("tcp", addr, conf)
 		if err == nil {
 			if _, err = c.Write([]byte{streamPeers}); err == nil && name != "" {
-				_, err = c.Read(make([]byte, 1)) // with TLS 1.3, the answer says that the certificate is rejected
+				_, err = c.Read(make([]byte, 1)) // with TLS 1.3, the response says that the certificate is rejected
 			}
 		}
 		if name == "" {
