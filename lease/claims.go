@@ -98,7 +98,8 @@ func (w *Waiter) hasLeft() bool {
 	return slices.ContainsFunc(w.present, func(p *presence) bool { return p.left })
 }
 
-// endWaitsOfLeftHosts ends the waits of hosts that have left. A node or a proxy can keep a claim open after its host has aborted it.
+// endWaitsOfLeftHosts ends the waits of hosts that have left. A node or a proxy can keep a claim open after its host has
+// aborted it.
 func (cs *Claims) endWaitsOfLeftHosts(agent event.AgentName) {
 	if cs.waiting[agent] == nil {
 		return

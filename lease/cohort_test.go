@@ -12,20 +12,20 @@ import (
 // A run has waited for its limit longer than its window. Then a claim picks it, and its host is gone before the claim is applied.
 func TestRunThatWaitedForItsLimitIsLostAfterAWithdrawnClaim(t *testing.T) {
 	limited := &event.Dispatch{Limit: event.Limit{Key: "k", Max: 1}}
-	placed := event.LeaseView{
+	withSlot := event.LeaseView{
 		Run: "placed", Epoch: 1, Holder: "h", State: event.LeaseStateHeld, LeaseMs: 600_000,
 		Offer: event.Offer{Thread: "a", Order: 1, Dispatch: limited},
 	}
 	waiting := event.LeaseView{Run: "waiting", Tail: 1, TakeoverMs: new(int64(1000)), Offer: event.Offer{Thread: "b", Order: 2, Dispatch: limited}}
 	l := New()
-	l.Changed([]event.LeaseView{placed, waiting})
+	l.Changed([]event.LeaseView{withSlot, waiting})
 	l.Advance(time.Minute, true)
 	if due := l.Due(10); len(due) > 0 {
 		t.Fatalf("verdicts while the limit is full: %v", due)
 	}
 
-	placed.Ended = true
-	l.Changed([]event.LeaseView{placed})
+	withSlot.Ended = true
+	l.Changed([]event.LeaseView{withSlot})
 	claim := event.Claim{Holder: "gone", Reach: []event.Reach{{}}, Max: 1, LeaseMs: 1000, Key: event.IdempotencyKey{1}}
 	if picks := l.Claims().Leave(l.Claims().Enter(claim)); len(picks) != 1 {
 		t.Fatalf("picks: %v", picks)

@@ -13,10 +13,10 @@ import (
 	"github.com/runlog/runlog/internal/test/tier"
 )
 
-func (s *stage) setSlot(id event.RunID, place event.Place) {
+func (s *stage) setSlot(id event.RunID, slot event.Place) {
 	s.change(id, func(v *event.LeaseView) {
 		d := *v.Offer.Dispatch
-		d.Place = place
+		d.Place = slot
 		v.Offer.Dispatch = &d
 	})
 }
@@ -74,14 +74,14 @@ func (c *callers) nextSlot(id event.RunID) event.Place {
 }
 
 func (c *callers) canGoOn(id event.RunID) bool {
-	place := c.runs[id].Offer.Dispatch.Place
-	return c.hasHost(id) && (place != c.nextSlot(id) || place == event.PlaceTaken && !c.awaitsChild(id))
+	slot := c.runs[id].Offer.Dispatch.Place
+	return c.hasHost(id) && (slot != c.nextSlot(id) || slot == event.PlaceTaken && !c.awaitsChild(id))
 }
 
 func (c *callers) goOn(id event.RunID) {
-	switch place := c.nextSlot(id); {
-	case place != c.runs[id].Offer.Dispatch.Place:
-		c.setSlot(id, place)
+	switch slot := c.nextSlot(id); {
+	case slot != c.runs[id].Offer.Dispatch.Place:
+		c.setSlot(id, slot)
 	case c.open[id] || len(c.runs) > 30:
 		c.end(id)
 		delete(c.open, id)

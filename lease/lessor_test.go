@@ -40,12 +40,12 @@ func windowOf(ms *int64) func(*event.LeaseView) {
 
 // step is one event for a Lessor. After it exactly the verdicts in want are due.
 type step struct {
-	pass    time.Duration // sound time
-	stall   time.Duration // time that does not count
-	changed []event.LeaseView
-	renew   int64 // ms; 0: no renewal
-	answer  event.Command
-	want    []event.Command
+	pass     time.Duration // sound time
+	stall    time.Duration // time that does not count
+	changed  []event.LeaseView
+	renew    int64 // ms; 0: no renewal
+	finished event.Command
+	want     []event.Command
 }
 
 var (
@@ -67,11 +67,11 @@ func TestVerdicts(t *testing.T) {
 		"window 0: ends as soon as the lease lapsed": {sees(r), pass(10*second - 1), pass(1, expire), pass(second)},
 		"a window: lapses, then ends": {
 			sees(with(r, windowOf(window(5000)))), pass(10*second - 1), pass(1, lapse),
-			{changed: views(with(with(r, windowOf(window(5000))), lapsed)), answer: lapse}, pass(5*second - 1), pass(1, expire),
+			{changed: views(with(with(r, windowOf(window(5000))), lapsed)), finished: lapse}, pass(5*second - 1), pass(1, expire),
 		},
 		"no window: lapses and never ends": {
 			sees(with(r, windowOf(nil))), pass(10*second, lapse),
-			{changed: views(with(with(r, windowOf(nil)), lapsed)), answer: lapse}, pass(time.Hour),
+			{changed: views(with(with(r, windowOf(nil)), lapsed)), finished: lapse}, pass(time.Hour),
 		},
 		"an append renews": {sees(r), pass(9 * second), sees(with(r, appended)), pass(10*second - 1),
 			pass(1, event.ExpireRun{Run: "r", Epoch: 1, Tail: 5})},
@@ -100,14 +100,14 @@ func TestVerdicts(t *testing.T) {
 		"a free lock is forgotten":               {sees(lock), sees(event.LeaseView{Run: "r", Lock: true, Ended: true}), pass(time.Hour)},
 		"a lock and a run of one name":           {sees(lock), sees(r), pass(5*second, event.LapseLock{Name: "r", Epoch: 1}), pass(5*second, expire)},
 		"a stale verdict, after an append": {
-			sees(r), pass(10*second, expire), {changed: views(with(r, appended)), answer: expire}, pass(10*second - 1),
+			sees(r), pass(10*second, expire), {changed: views(with(r, appended)), finished: expire}, pass(10*second - 1),
 			pass(1, event.ExpireRun{Run: "r", Epoch: 1, Tail: 5}),
 		},
 		"an append while it is judged: not judged again before the answer": {
 			sees(r), pass(10*second, expire), sees(with(r, appended)), pass(20 * second),
-			{answer: expire, want: verdicts(event.ExpireRun{Run: "r", Epoch: 1, Tail: 5})},
+			{finished: expire, want: verdicts(event.ExpireRun{Run: "r", Epoch: 1, Tail: 5})},
 		},
-		"an unanswered question is put again": {sees(r), pass(10*second, expire), pass(time.Hour), {answer: expire}, pass(second - 1), pass(1, expire)},
+		"an unanswered question is put again": {sees(r), pass(10*second, expire), pass(time.Hour), {finished: expire}, pass(second - 1), pass(1, expire)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -116,8 +116,8 @@ func TestVerdicts(t *testing.T) {
 				l.Advance(s.pass, true)
 				l.Advance(s.stall, false)
 				l.Changed(s.changed)
-				if s.answer != nil {
-					l.Answered(s.answer, second)
+				if s.finished != nil {
+					l.Answered(s.finished, second)
 				}
 				if s.renew != 0 {
 					if _, err := l.Renew("r", 1, s.renew); err != nil {

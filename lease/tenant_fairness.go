@@ -15,7 +15,8 @@ const recentTurns = 64
 // idleAgents is how many agents without ready runs are remembered at least.
 const idleAgents = 1024
 
-// turns knows when each agent has last served a tenant. A turn is one run that gets a host. It changes no tree: see [readyRuns.rerank].
+// turns knows when each agent has last served a tenant. A turn is one run that gets a host. It changes no tree: see
+// [readyRuns.rerank].
 type turns struct {
 	agents  map[event.AgentName]*agentTurns
 	sweepAt int // the size at which idle agents are forgotten

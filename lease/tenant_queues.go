@@ -2,8 +2,8 @@ package lease
 
 import "github.com/runlog/runlog/event"
 
-// tenantQueues has the ready runs of one agent. Each tenant has a tree of its runs, and is itself a node in the agent's tree. So a run
-// that gets or loses a host moves only one node, however many runs of its tenant wait.
+// tenantQueues has the ready runs of one agent. Each tenant has a tree of its runs, and is itself a node in the agent's
+// tree. So a run that gets or loses a host moves only one node, however many runs of its tenant wait.
 type tenantQueues struct {
 	tree        *node
 	tenants     map[string]*tenant

@@ -8,7 +8,7 @@ import (
 func TestEachNodeLearnsHowAgentsAreServed(t *testing.T) {
 	withAssignments(t, func(t *testing.T, l *leasing) {
 		l.must(l.asking("r", "t"))
-		answer := l.claim(t.Context(), 0, "host", "other", 1)
+		pending := l.claim(t.Context(), 0, "host", "other", 1)
 		time.Sleep(time.Second) // virtual time
 		for i, n := range l.nodes {
 			agents, err := n.Claims().Service(t.Context())
@@ -16,6 +16,6 @@ func TestEachNodeLearnsHowAgentsAreServed(t *testing.T) {
 				t.Errorf("node %d has %+v, %v", i, agents, err)
 			}
 		}
-		<-answer
+		<-pending
 	})
 }

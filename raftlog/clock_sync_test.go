@@ -49,7 +49,7 @@ func TestWrongClocksOfLeadersChangeNothing(t *testing.T) {
 		for _, next := range []int{0, 1, 2, 1, 0} {
 			time.Sleep(time.Minute)
 			if c.leader() != next {
-				c.handOver(t, next)
+				c.transferLeadership(t, next)
 			}
 			c.checkClocks(t, "after a handover", 0, 0, 1, 2)
 		}
@@ -77,7 +77,7 @@ func TestLogStaysAheadWhenClocksAreCorrected(t *testing.T) {
 		if time.Sleep(time.Minute); c.nodes[c.leader()].fake.Applied() != applied {
 			t.Error("an idle cluster writes")
 		}
-		c.handOver(t, c.follower())
+		c.transferLeadership(t, c.follower())
 		c.checkClocks(t, "after a handover in an idle cluster", time.Hour, 0, 1, 2)
 
 		restarted := c.follower()

@@ -85,7 +85,8 @@ func (c *compactor) run(ctx context.Context) {
 	}
 }
 
-// snapshot takes a snapshot if the log has grown by at least the given number of bytes. Raft then releases all but trailing bytes of the log.
+// snapshot takes a snapshot if the log has grown by at least the given number of bytes. Raft then releases all but trailing
+// bytes of the log.
 func (c *compactor) snapshot(least, trailing int64) {
 	bytes, entries := c.growth.Counted()
 	if bytes < least {

@@ -115,10 +115,10 @@ func cutPowerDuringWrite(t *testing.T, c *cluster, logs map[string]*haltingLog, 
 	for i, step := range steps {
 		logs[c.nodes[(l+i)%3].id].at.Store(step)
 	}
-	leader, answer := c.nodes[l].Node, make(chan error, 1)
+	leader, result := c.nodes[l].Node, make(chan error, 1)
 	go func() {
 		_, err := leader.Propose(t.Context(), appendOf("r", cutEvent))
-		answer <- err
+		result <- err
 	}()
 	time.Sleep(100 * time.Millisecond)
 	committed := steps[0] == stepReturned && slices.Contains(steps[1:], stepReturned)
@@ -138,7 +138,7 @@ func cutPowerDuringWrite(t *testing.T, c *cluster, logs map[string]*haltingLog, 
 	for _, n := range c.nodes {
 		c.fabric.Heal(raft.ServerAddress(n.id))
 	}
-	err := <-answer
+	err := <-result
 	if committed && err != nil || !committed && !errors.Is(err, ErrOutcomeUnknown) {
 		t.Errorf("committed: %v, and the answer is %v", committed, err)
 	}

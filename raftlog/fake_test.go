@@ -97,7 +97,7 @@ func (s *fakeState) encode() []byte {
 func (s *fakeState) Apply(l *raft.Log) any { return s.ApplyBatch([]*raft.Log{l})[0] }
 
 func (s *fakeState) ApplyBatch(logs []*raft.Log) []any {
-	answers := make([]any, len(logs))
+	entryResults := make([]any, len(logs))
 	for i, l := range logs {
 		if l.Type != raft.LogCommand {
 			s.mu.Lock()
@@ -127,13 +127,13 @@ func (s *fakeState) ApplyBatch(logs []*raft.Log) []any {
 				results[k] = s.applyOne(c)
 				results[k].Index = l.Index
 			}
-			answers[i] = results
+			entryResults[i] = results
 			s.img.Applied = l.Index
 		}
 		s.mu.Unlock()
 	}
 	s.changed.Notify()
-	return answers
+	return entryResults
 }
 
 func (s *fakeState) applyOne(c event.Command) event.Result {

@@ -73,7 +73,7 @@ func behindFirewalls(t *testing.T, test func(t *testing.T, c *cluster, wall *fir
 			wall := &firewall{silent: silent}
 			inBubble(t, wall.adjust, func(t *testing.T, c *cluster) {
 				time.Sleep(5 * time.Second)
-				c.handOver(t, 0)
+				c.transferLeadership(t, 0)
 				time.Sleep(time.Second)
 				test(t, c, wall, c.nodes[0].raft.CurrentTerm())
 			})

@@ -120,8 +120,8 @@ func (n *testNode) write(raw string) error {
 	return err
 }
 
-// handOver makes node to the leader.
-func (c *cluster) handOver(t *testing.T, to int) {
+// transferLeadership makes node to the leader.
+func (c *cluster) transferLeadership(t *testing.T, to int) {
 	t.Helper()
 	if from := c.leader(); from != to {
 		if err := c.nodes[from].leaderTransfer.transferTo(t.Context(), []raft.Server{c.nodes[to].server()}); err != nil {
@@ -173,7 +173,7 @@ func heartbeatDuringVote(t *testing.T, loseOldLeader func(*cluster)) {
 	}, func(t *testing.T, c *cluster) {
 		old, next := c.nodes[0], c.nodes[1]
 		time.Sleep(5 * time.Second) // a new cluster writes some entries of its own
-		c.handOver(t, 1)
+		c.transferLeadership(t, 1)
 
 		// n3 misses the term of n1. A heartbeat of that term is on its way until n3 stores the term of n2.
 		voting := make(chan struct{})
@@ -190,7 +190,7 @@ func heartbeatDuringVote(t *testing.T, loseOldLeader func(*cluster)) {
 			}
 			return from != "n3" && (m == nominationMessage || !nominated.Load())
 		})
-		c.handOver(t, 0)
+		c.transferLeadership(t, 0)
 		time.Sleep(100 * time.Millisecond)
 		oldTerm, begin := old.raft.CurrentTerm(), sync.OnceFunc(func() { close(voting) })
 		defer begin()
@@ -292,7 +292,7 @@ func TestLeaderWritesAfterFailedTransfers(t *testing.T) {
 		c.fabric.Heal(leader.server().Address)
 		writing.Wait()
 		time.Sleep(15 * time.Second)
-		c.handOver(t, l)
+		c.transferLeadership(t, l)
 		if err := leader.write(`"again"`); err != nil {
 			t.Error(err)
 		}

@@ -141,8 +141,8 @@ func TestQuietTimeIsNoGap(t *testing.T) {
 			t.Error("the lease is not known")
 		}
 		time.Sleep(5 * time.Second)
-		if gap := counted(n.metrics.leaseStall); gap != 0 {
-			t.Errorf("%v s of gaps", gap)
+		if stall := counted(n.metrics.leaseStall); stall != 0 {
+			t.Errorf("%v s of gaps", stall)
 		}
 	})
 }

@@ -26,7 +26,7 @@ func TestDeadLeaderIsReplacedAtOnce(t *testing.T) {
 		var messages filter
 		inBubble(t, messages.adjust, func(t *testing.T, c *cluster) {
 			time.Sleep(5 * time.Second)
-			c.handOver(t, 0)
+			c.transferLeadership(t, 0)
 			time.Sleep(time.Second)
 			messages.set(func(from, to raft.ServerID, m message) bool {
 				return from != "n1" || to != behind || m != entriesMessage
@@ -77,7 +77,7 @@ func TestLivingLeaderIsNotReplaced(t *testing.T) {
 		}
 	}, func(t *testing.T, c *cluster) {
 		time.Sleep(5 * time.Second)
-		c.handOver(t, 0)
+		c.transferLeadership(t, 0)
 		firewall.Store(true)
 		term := c.nodes[0].raft.CurrentTerm()
 		for i := range 20 {

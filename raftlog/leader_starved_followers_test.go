@@ -19,7 +19,7 @@ func TestLeaderWhoseEntriesAreLostIsReplaced(t *testing.T) {
 	var messages filter
 	inBubble(t, messages.adjust, func(t *testing.T, c *cluster) {
 		time.Sleep(5 * time.Second)
-		c.handOver(t, 0)
+		c.transferLeadership(t, 0)
 		term := c.nodes[0].raft.CurrentTerm()
 		messages.set(func(_, to raft.ServerID, m message) bool { return to != "n2" || m != entriesMessage })
 		c.proposeBig(t, 0, 0, 3)
@@ -56,7 +56,7 @@ func TestLeaderStaysDuringASnapshot(t *testing.T) {
 		c.State = hugeState{c.State}
 	}, func(t *testing.T, c *cluster) {
 		time.Sleep(5 * time.Second)
-		c.handOver(t, 0)
+		c.transferLeadership(t, 0)
 		leader, term := c.nodes[0], c.nodes[0].raft.CurrentTerm()
 		c.kill(2)
 		if err := leader.write(`"` + strings.Repeat("x", 2<<20) + `"`); err != nil { // Raft gives a larger snapshot more time
@@ -82,7 +82,7 @@ func TestFollowerThatIsFarBehindIsStale(t *testing.T) {
 		}
 	}, func(t *testing.T, c *cluster) {
 		time.Sleep(10 * time.Second)
-		c.handOver(t, 0)
+		c.transferLeadership(t, 0)
 		c.proposeBig(t, 0, 0, 60)
 		await.Within(t, staleAfter+time.Second, "the follower is stale", func() bool { return c.nodes[2].Status().Stale })
 		c.stands(t, c.nodes[0].raft.CurrentTerm(), "n1", "n2")

@@ -159,7 +159,7 @@ func TestLagCountsFromTheLeader(t *testing.T) {
 		}
 	}, func(t *testing.T, c *cluster) {
 		time.Sleep(5 * time.Second)
-		c.handOver(t, 0)
+		c.transferLeadership(t, 0)
 		slow.Store(true)
 		noise := make([]byte, 256<<10) // it does not compress
 		rand.Read(noise)

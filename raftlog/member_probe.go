@@ -13,8 +13,8 @@ import (
 // memberProbeEvery is how often a node checks which members respond.
 const memberProbeEvery = 5 * time.Second
 
-// memberProbe exports which members do not respond to this node. Prometheus cannot see that itself: it drops the target of a pod that
-// is missing.
+// memberProbe exports which members do not respond to this node. Prometheus cannot see that itself: it drops the target of a
+// pod that is missing.
 type memberProbe struct {
 	raft         *raft.Raft
 	statusPoller *statusPoller

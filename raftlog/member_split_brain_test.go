@@ -14,7 +14,7 @@ func TestSingleNodeTakesNoWritesBesideAnotherCluster(t *testing.T) {
 		moved := m.single("n1")
 		m.must(moved.raft.Snapshot().Error()) // now the log does not show that it was always alone
 		m.must(moved.Close())
-		rival := m.single("n2")
+		otherCluster := m.single("n2")
 
 		n1 := m.start("n1", "n1", "n2", "n3")
 		err := m.write(n1)
@@ -30,7 +30,7 @@ func TestSingleNodeTakesNoWritesBesideAnotherCluster(t *testing.T) {
 		}
 		m.must(n1.ReadIndex(t.Context()))
 
-		m.must(rival.Close())
+		m.must(otherCluster.Close())
 		await.Within(t, 5*time.Second, "writes resume", func() bool { return m.write(n1) == nil })
 		m.start("n2", "n2")
 		await.Within(t, 5*time.Second, "writes stop again", func() bool { return errors.As(m.write(n1), new(*RivalError)) })

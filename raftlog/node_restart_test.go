@@ -263,10 +263,10 @@ func TestFailStop(t *testing.T) {
 				}
 				f := c.follower()
 				began := time.Now()
-				answer := make(chan error, 1)
+				result := make(chan error, 1)
 				go func() {
 					_, err := c.nodes[f].Propose(t.Context(), producing(appendOf("r", `{"a":1}`), "p", 0))
-					answer <- err
+					result <- err
 				}()
 				err := <-c.nodes[l].fatal
 				if waited := time.Since(began); err == nil || waited > 6*time.Second {
@@ -277,7 +277,7 @@ func TestFailStop(t *testing.T) {
 				}
 				stopped := time.Now()
 				c.fabric.Isolate(raft.ServerAddress(c.nodes[l].id)) // the process exits
-				if err := <-answer; err != nil {
+				if err := <-result; err != nil {
 					t.Errorf("held through the fail-stop: %v", err)
 				}
 				if waited := time.Since(stopped); waited > 200*time.Millisecond {

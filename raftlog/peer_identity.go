@@ -235,7 +235,8 @@ type restoredCluster struct {
 	clusterID string
 }
 
-// readRestoredCluster finds the entry with the event.Refound. A restore writes it directly after the state, and a recovery at the end of the log.
+// readRestoredCluster finds the entry with the event.Refound. A restore writes it directly after the state, and a recovery
+// at the end of the log.
 func readRestoredCluster(log raft.LogStore, applied uint64) (restoredCluster, error) {
 	last, err := log.LastIndex()
 	if err != nil || last <= applied {

@@ -93,14 +93,14 @@ func pauseLeader(t *testing.T, ask func(*service) (uint64, error)) {
 		if c.nodes[old].leadership.leaderTerm.Load() == nil {
 			t.Fatal("the old leader has noticed; it was to be paused")
 		}
-		answered := make(chan error)
+		result := make(chan error)
 		go func() {
 			_, err := ask(&service{c.nodes[old].Node})
-			answered <- err
+			result <- err
 		}()
 		time.Sleep(time.Millisecond) // the request is sent
 		wake()
-		if err := <-answered; err == nil {
+		if err := <-result; err == nil {
 			t.Errorf("the old leader answers; the log ends at %d now", c.nodes[next].raft.LastIndex())
 		}
 		c.fabric.Heal(raft.ServerAddress(c.nodes[old].id))

@@ -75,16 +75,16 @@ func TestConnectionIsOlderThanTheMember(t *testing.T) {
 		n1 := m.single("n1")
 		m.start("n2")
 		m.start("n9")
-		answerer := func(client *peer.Client) string {
+		responder := func(client *peer.Client) string {
 			var status Status
 			m.must(client.Ask(t.Context(), "n2", "Status", &Empty{}, &status))
 			return status.NodeID
 		}
 		m.fabric.Point("n2", "n9")
-		before := answerer(n1.requests) + answerer(n1.proposals)
+		before := responder(n1.requests) + responder(n1.proposals)
 		m.fabric.Point("n2", "n2")
 		m.must(n1.AddNode(t.Context(), NodeSpec{ID: "n2", Raft: "n2"}))
-		if after := answerer(n1.requests) + answerer(n1.proposals); before != "n9n9" || after != "n2n2" {
+		if after := responder(n1.requests) + responder(n1.proposals); before != "n9n9" || after != "n2n2" {
 			t.Errorf("first %s answer, and then %s", before, after)
 		}
 	})

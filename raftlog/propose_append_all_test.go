@@ -17,19 +17,19 @@ import (
 func appendAll(t *testing.T, n *Node, appends ...*event.Append) []Answer {
 	t.Helper()
 	var mu sync.Mutex
-	answers, seen := make([]Answer, len(appends)), 0
+	results, seen := make([]Answer, len(appends)), 0
 	n.AppendAll(t.Context(), appends, func(some []Answer) {
 		mu.Lock()
 		defer mu.Unlock()
 		for _, a := range some {
-			answers[a.At] = a
+			results[a.At] = a
 			seen++
 		}
 	})
 	if seen != len(appends) {
 		t.Errorf("%d answers to %d appends", seen, len(appends))
 	}
-	return answers
+	return results
 }
 
 // numbered returns appends to a few runs in turn.
@@ -95,8 +95,8 @@ func TestAppendAllDeliversResultsWithoutAdmission(t *testing.T) {
 	inBubble(t, func(_ string, c *Config) { c.MaxPending = 3 }, func(t *testing.T, c *cluster) {
 		node := c.nodes[c.leader()]
 		called := 0
-		node.AppendAll(t.Context(), numbered(3, func(a *event.Append, _ int) *event.Append { return a }), func(answers []Answer) {
-			called += len(answers)
+		node.AppendAll(t.Context(), numbered(3, func(a *event.Append, _ int) *event.Append { return a }), func(results []Answer) {
+			called += len(results)
 			for _, a := range appendAll(t, node.Node, numbered(3, func(a *event.Append, _ int) *event.Append { return a })...) {
 				if a.Err != nil {
 					t.Errorf("append during an answer: %v", a.Err)
@@ -126,13 +126,13 @@ func TestAppendAllWithoutResponse(t *testing.T) {
 					release()
 					c.fabric.Heal(raft.ServerAddress(c.nodes[old].id))
 				})
-				answers := appendAll(t, node, numbered(30, func(a *event.Append, i int) *event.Append {
+				results := appendAll(t, node, numbered(30, func(a *event.Append, i int) *event.Append {
 					if produced {
 						return producing(a, "p", uint64(i/3))
 					}
 					return a
 				})...)
-				for i, a := range answers {
+				for i, a := range results {
 					if produced && (a.Err != nil || !a.Result.Appended.Duplicate) || !produced && !errors.Is(a.Err, ErrOutcomeUnknown) {
 						t.Errorf("append %d: %+v", i, a)
 					}

@@ -29,7 +29,7 @@ type noState struct {
 func (s *noState) Apply(l *raft.Log) any { return s.ApplyBatch([]*raft.Log{l})[0] }
 
 func (s *noState) ApplyBatch(logs []*raft.Log) []any {
-	answers := make([]any, len(logs))
+	entryResults := make([]any, len(logs))
 	for i, l := range logs {
 		if l.Type == raft.LogCommand {
 			if err := event.CheckEntry(l.Data); err != nil {
@@ -40,7 +40,7 @@ func (s *noState) ApplyBatch(logs []*raft.Log) []any {
 			for k := range results {
 				results[k].Index = l.Index
 			}
-			answers[i] = results
+			entryResults[i] = results
 			if count <= 2 { // a LeaderStart is alone or with the first level
 				if e, err := event.DecodeEntry(l.Data); err == nil {
 					if c, ok := e.Commands[0].(event.LeaderStart); ok {
@@ -52,7 +52,7 @@ func (s *noState) ApplyBatch(logs []*raft.Log) []any {
 		s.applied.Store(l.Index)
 	}
 	s.changed.Notify()
-	return answers
+	return entryResults
 }
 
 func (s *noState) Applied() uint64    { return s.applied.Load() }

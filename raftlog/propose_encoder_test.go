@@ -60,8 +60,8 @@ func TestLargeEventsAreCompressedInTheLog(t *testing.T) {
 			run := event.RunID(fmt.Sprint("r", i))
 			before, _ := leader.guard.Growth.Counted()
 			r, err := c.nodes[i].Propose(t.Context(), appendOf(run, large))
-			answers := appendAll(t, c.nodes[i].Node, appendOf(run, "1"), appendOf(run, large, other), appendOf(run, "2"))
-			for _, a := range append(answers, Answer{Result: r, Err: err}) {
+			results := appendAll(t, c.nodes[i].Node, appendOf(run, "1"), appendOf(run, large, other), appendOf(run, "2"))
+			for _, a := range append(results, Answer{Result: r, Err: err}) {
 				var l raft.Log
 				if err := errors.Join(a.Err, leader.guard.GetLog(a.Result.Index, &l)); err != nil || len(l.Data) > 1000 {
 					t.Errorf("an entry of %d bytes: %v", len(l.Data), err)

@@ -158,9 +158,9 @@ func TestSettle(t *testing.T) {
 	key := event.HashKey("create", "k")
 	plain, produced := appendOf("r", `{}`), producing(appendOf("r", `{}`), "p", 1)
 	for name, c := range map[string]struct {
-		cmd     event.Command
-		answer  event.Result
-		unknown bool
+		cmd         event.Command
+		retryResult event.Result
+		unknown     bool
 	}{
 		"created":                     {event.CreateRun{Run: "r"}, event.Result{Created: true}, false},
 		"exists, perhaps ours":        {event.CreateRun{Run: "r"}, event.Result{}, true},
@@ -174,7 +174,7 @@ func TestSettle(t *testing.T) {
 		"a later sequence is missing": {produced, event.Result{Refusal: &event.ProducerGap{}}, false},
 	} {
 		h := proposal{cmd: c.cmd, unknownOutcome: ErrOutcomeUnknown}
-		_, err := h.resolveRetry(context.Background(), c.answer)
+		_, err := h.resolveRetry(context.Background(), c.retryResult)
 		if errors.Is(err, ErrOutcomeUnknown) != c.unknown || (!c.unknown && err != nil) {
 			t.Errorf("%s: %v", name, err)
 		}

@@ -127,7 +127,8 @@ func (m *machines) disturbReads(rnd *rand.Rand, voters int) *observer {
 	return users
 }
 
-// depose lets the smallest majority elect a new leader at once. The old leader and all other nodes notice nothing, as if they were paused.
+// depose lets the smallest majority elect a new leader at once. The old leader and all other nodes notice nothing, as if
+// they were paused.
 func (m *machines) depose(leader *Node, nodes []*Node) {
 	voters := leader.quorumCheck.voters()
 	rebels := slices.DeleteFunc(slices.Clone(nodes), func(n *Node) bool {
@@ -179,10 +180,10 @@ func TestFollowerIsAWitness(t *testing.T) {
 func TestRoundsOverlapAndAreShared(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var begun atomic.Uint64
-		answer := make(chan struct{})
+		respond := make(chan struct{})
 		rs := sharedRounds{maxRunning: 2, doRound: func() (uint64, error) {
 			number := begun.Add(1)
-			<-answer
+			<-respond
 			return number, nil
 		}}
 		got := make([]uint64, 5)
@@ -191,7 +192,7 @@ func TestRoundsOverlapAndAreShared(t *testing.T) {
 			callers.Go(func() { got[i], _ = rs.await(t.Context()) })
 			synctest.Wait()
 		}
-		close(answer)
+		close(respond)
 		callers.Wait()
 		rs.close()
 		if !slices.Equal(got, []uint64{1, 2, 3, 3, 3}) {

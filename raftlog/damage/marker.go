@@ -12,8 +12,8 @@ import (
 	"github.com/runlog/runlog/internal/durable"
 )
 
-// Note is the damage marker: a file which says that a part of a node's data must not be used again. Without it, a damaged database could
-// be opened again, because not all damage shows at that moment. Then the node would stop at the same read again and
+// Note is the damage marker: a file which says that a part of a node's data must not be used again. Without it, a damaged
+// database could be opened again, because not all damage shows at that moment. Then the node would stop at the same read again and
 // again.
 type Note struct {
 	Part   Part      `json:"part"`

@@ -109,8 +109,8 @@ func (s *Succession) Run(ctx context.Context) {
 	}
 }
 
-// transferToCandidate gives this node's leadership to a candidate, if there is one. Unlike an election, this makes no outcome of a write
-// unknown, and the candidate cannot lose because its log is short.
+// transferToCandidate gives this node's leadership to a candidate, if there is one. Unlike an election, this makes no
+// outcome of a write unknown, and the candidate cannot lose because its log is short.
 func (s *Succession) transferToCandidate(ctx context.Context, self Leader) {
 	voters := votersOf(s.Contact.Raft)
 	var candidates []raft.Server

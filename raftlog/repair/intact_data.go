@@ -11,7 +11,7 @@ import (
 	"github.com/runlog/runlog/raftlog/startup"
 )
 
-// intactData describes the data that the node keeps while the rest is replaced.
+// kept describes the data that the node keeps while the rest is replaced.
 type intactData struct {
 	snapshots *snapshot.Store
 	// need is the lowest index that a new state must include to match the snapshots and the log.

@@ -65,20 +65,20 @@ func TestRepairAlone(t *testing.T) {
 func TestFalseAlarm(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		condemned  []error
-		applied    uint64
-		unsound    error
-		intactData bool
+		markedBy []error
+		applied  uint64
+		unsound  error
+		kept     bool
 	}{
-		"sound":                        {condemned: []error{stored.ErrDamaged}, intactData: true},
-		"damaged":                      {condemned: []error{stored.ErrDamaged}, unsound: stored.ErrDamaged},
-		"ahead of the log":             {condemned: []error{stored.ErrDamaged}, applied: 5},
-		"diverged":                     {condemned: []error{damage.ErrDiverged}},
-		"diverged, then found damaged": {condemned: []error{damage.ErrDiverged, stored.ErrDamaged}},
-		"a log":                        {condemned: []error{damage.ErrLog}},
+		"sound":                        {markedBy: []error{stored.ErrDamaged}, kept: true},
+		"damaged":                      {markedBy: []error{stored.ErrDamaged}, unsound: stored.ErrDamaged},
+		"ahead of the log":             {markedBy: []error{stored.ErrDamaged}, applied: 5},
+		"diverged":                     {markedBy: []error{damage.ErrDiverged}},
+		"diverged, then found damaged": {markedBy: []error{damage.ErrDiverged, stored.ErrDamaged}},
+		"a log":                        {markedBy: []error{damage.ErrLog}},
 	} {
 		dir := loneDir(t)
-		for _, err := range c.condemned {
+		for _, err := range c.markedBy {
 			if _, err := damage.Condemn(dir, err); err != nil {
 				t.Fatal(err)
 			}
@@ -88,10 +88,10 @@ func TestFalseAlarm(t *testing.T) {
 			DropState:   func() error { t.Errorf("%s: dropped the state", name); return nil },
 			VerifyState: func(context.Context) (uint64, error) { return c.applied, c.unsound },
 		})
-		if c.intactData && err != nil || !c.intactData && !errors.Is(err, ErrNoPeers) {
+		if c.kept && err != nil || !c.kept && !errors.Is(err, ErrNoPeers) {
 			t.Errorf("%s: %v", name, err)
 		}
-		if d, err := damage.Noted(dir); err != nil || (d == nil) != c.intactData {
+		if d, err := damage.Noted(dir); err != nil || (d == nil) != c.kept {
 			t.Errorf("%s: the note is %+v, %v", name, d, err)
 		}
 	}
