@@ -76,12 +76,14 @@ func (s *search) openTenant(t *tenant) {
 func (s *search) firstOpen() *cursor {
 	for len(s.open) > 0 {
 		c := s.open[0]
-		if s.advance(c); c.head == nil {
+		s.advance(c)
+		if c.head == nil {
 			heap.Pop(&s.open)
 			continue
 		}
 		was := c.rank
-		if c.rank = s.fairRank(c.head); c.rank == was {
+		c.rank = s.fairRank(c.head)
+		if c.rank == was {
 			return c
 		}
 		heap.Fix(&s.open, 0)
@@ -93,7 +95,8 @@ func (s *search) firstOpen() *cursor {
 func (s *search) advance(c *cursor) {
 	for c.head == nil || !s.available(c.head) {
 		p := c.runs.next()
-		if c.head = nil; p.node == nil {
+		c.head = nil
+		if p.node == nil {
 			return
 		}
 		if o := p.of.(*offer); p.reach.Covers(o.thread(), o.item.id) {

@@ -106,7 +106,8 @@ func (cs *Claims) endWaitsOfLeftHosts(agent event.AgentName) {
 	}
 	for e := cs.waiting[agent].Front(); e != nil; {
 		w := e.Value.(*Waiter)
-		if e = e.Next(); w.hasLeft() {
+		e = e.Next()
+		if w.hasLeft() {
 			cs.stopWaiting(w)
 		}
 	}
@@ -160,7 +161,8 @@ func (cs *Claims) Reserve(c *event.CreateRun, keysChanged uint64) (chosen *Waite
 
 // Settle ends the reservations of a claim. If over is false, the claim waits again at its old position in the queue.
 func (cs *Claims) Settle(w *Waiter, over bool) {
-	if w.reserved = 0; over {
+	w.reserved = 0
+	if over {
 		cs.stopWaiting(w)
 	} else if w.queueEntry != nil {
 		cs.readyRuns.dirtyAgents[w.claim.Agent] = struct{}{}
@@ -183,7 +185,8 @@ func (cs *Claims) stopWaiting(w *Waiter) {
 		return
 	}
 	queue := cs.waiting[w.claim.Agent]
-	if queue.Remove(w.queueEntry); queue.Len() == 0 {
+	queue.Remove(w.queueEntry)
+	if queue.Len() == 0 {
 		delete(cs.waiting, w.claim.Agent)
 	}
 	w.queueEntry = nil

@@ -79,8 +79,10 @@ func (rr *readyRuns) joinCohort(o *offer) {
 func (rr *readyRuns) leaveCohort(o *offer) {
 	c := rr.cohortOf(o)
 	rr.unlistCohort(c)
-	if c.runs = c.runs.without(&o.node); c.runs == nil {
-		if delete(c.limit.cohorts[c.max], c.agent); len(c.limit.cohorts[c.max]) == 0 {
+	c.runs = c.runs.without(&o.node)
+	if c.runs == nil {
+		delete(c.limit.cohorts[c.max], c.agent)
+		if len(c.limit.cohorts[c.max]) == 0 {
 			delete(c.limit.cohorts, c.max)
 		}
 	}
@@ -103,7 +105,8 @@ func (rr *readyRuns) review(key event.LimitKey) {
 			rr.reviewCohort(c)
 		}
 	}
-	if lim.reviewed = lim.usedSlots; len(lim.cohorts) == 0 && lim.usedSlots == 0 {
+	lim.reviewed = lim.usedSlots
+	if len(lim.cohorts) == 0 && lim.usedSlots == 0 {
 		delete(rr.limits, key)
 	}
 }

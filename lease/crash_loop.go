@@ -37,7 +37,8 @@ func (hs holders) add(id hostID, o *offer, s event.Suspicion) {
 		h = &holder{runs: make(map[*offer]event.Suspicion), atOnce: make(map[int]int)}
 		hs[id] = h
 	}
-	if h.runs[o] = s; s.Deaths > 0 {
+	h.runs[o] = s
+	if s.Deaths > 0 {
 		h.suspects++
 		h.atOnce[s.AtOnce]++
 	}
@@ -47,14 +48,16 @@ func (hs holders) add(id hostID, o *offer, s event.Suspicion) {
 func (hs holders) remove(id hostID, o *offer) (suspect bool) {
 	h := hs[id]
 	s := h.runs[o]
-	if delete(h.runs, o); len(h.runs) == 0 {
+	delete(h.runs, o)
+	if len(h.runs) == 0 {
 		delete(hs, id)
 	}
 	if s.Deaths == 0 {
 		return false
 	}
 	h.suspects--
-	if h.atOnce[s.AtOnce]--; h.atOnce[s.AtOnce] == 0 {
+	h.atOnce[s.AtOnce]--
+	if h.atOnce[s.AtOnce] == 0 {
 		delete(h.atOnce, s.AtOnce)
 	}
 	return true
@@ -171,7 +174,8 @@ func (below suspectsBelow) add(o *offer) {
 
 func (below suspectsBelow) remove(o *offer) {
 	for caller := range o.run().Callers() {
-		if delete(below[caller], o); len(below[caller]) == 0 {
+		delete(below[caller], o)
+		if len(below[caller]) == 0 {
 			delete(below, caller)
 		}
 	}

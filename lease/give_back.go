@@ -46,8 +46,10 @@ func (l *Lessor) watchGivenBack(o *offer, gracePeriod time.Duration) {
 func (l *Lessor) dueGivenBack(due []event.Command, limit int, now time.Duration) []event.Command {
 	for len(due) < limit && len(l.givenBackChecks) > 0 && l.givenBackChecks[0].at <= now {
 		next, it := l.givenBackChecks[0], l.givenBackChecks[0].offer.item
-		if l.givenBackChecks[0], l.givenBackChecks = (givenBackCheck{}), l.givenBackChecks[1:]; it.offer != next.offer {
-			continue
+		l.givenBackChecks[0] = givenBackCheck{} // so that the array does not keep the offer alive
+		l.givenBackChecks = l.givenBackChecks[1:]
+		if it.offer != next.offer {
+			continue // the run has changed since this check was planned
 		}
 		if next.notBefore <= now && !it.pending && l.noHostIsLeft(it.offer) {
 			l.unschedule(it)

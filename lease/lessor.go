@@ -128,7 +128,8 @@ func (l *Lessor) change(v *event.LeaseView) {
 		if v.Epoch != it.epoch {
 			l.claims.recordHost(it, v, picked)
 		}
-		if it.change(v, l.start()); slept && it.windowMs != nil {
+		it.change(v, l.start())
+		if slept && it.windowMs != nil {
 			it.windowEnd = l.start() + ms(*it.windowMs)
 		}
 		l.offer(it, v, company)

@@ -79,7 +79,8 @@ func (it *leaseItem) sleeps() bool { return it.offer != nil && it.offer.dispatch
 func (l *Lessor) postpone(it *leaseItem) bool {
 	o := it.offer
 	if o != nil && o.givenUp && l.readyRuns.keepsWaiting(o.agent()) {
-		if o.givenUp = false; o.claimable() {
+		o.givenUp = false
+		if o.claimable() {
 			l.readyRuns.enqueue(o)
 		}
 	}

@@ -68,7 +68,8 @@ func (n *node) recount() *node {
 		if child == nil {
 			continue
 		}
-		if n.end = max(n.end, child.end); child.first.before(n.first) {
+		n.end = max(n.end, child.end)
+		if child.first.before(n.first) {
 			n.first = child.first
 		}
 	}
@@ -182,7 +183,8 @@ func (w *walk) Pop() any {
 
 // add lets the walk visit a subtree, with the reach and cohort of like. It skips a subtree that ends before the reach.
 func (w *walk) add(like walkPart, subtree *node) {
-	if like.node = subtree; subtree != nil && subtree.end >= like.reach.Threads {
+	like.node = subtree
+	if subtree != nil && subtree.end >= like.reach.Threads {
 		heap.Push(w, like)
 	}
 }
@@ -212,7 +214,8 @@ func (w *walk) open(p walkPart) {
 		return
 	}
 	w.add(p, p.right)
-	if p.rootOnly = true; p.last >= wanted {
+	p.rootOnly = true
+	if p.last >= wanted {
 		heap.Push(w, p)
 	}
 }

@@ -120,7 +120,10 @@ func (rr *readyRuns) enqueue(o *offer) {
 	rr.recount(o, places.Ready)
 	if o.needsSlot() {
 		rr.joinCohort(o)
-	} else if rr.addToTenant(o.agent(), &o.node); o.hasSlot() {
+		return
+	}
+	rr.addToTenant(o.agent(), &o.node)
+	if o.hasSlot() {
 		rr.byAgent[o.agent()].slotHolders[o] = struct{}{}
 	}
 }

@@ -47,12 +47,14 @@ func (rr *readyRuns) addToTenant(agent event.AgentName, n *node) {
 func (rr *readyRuns) removeFromTenant(agent event.AgentName, n *node) {
 	all := rr.byAgent[agent]
 	t := all.tenants[event.Tenant(n.name)]
-	if t.runs = t.runs.without(n); t.runs != nil {
+	t.runs = t.runs.without(n)
+	if t.runs != nil {
 		rr.rerank(agent, t.name)
 		return
 	}
 	delete(all.tenants, t.name)
-	if all.tree = all.tree.without(&t.node); all.tree == nil {
+	all.tree = all.tree.without(&t.node)
+	if all.tree == nil {
 		delete(rr.byAgent, agent)
 	}
 }

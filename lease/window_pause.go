@@ -97,7 +97,8 @@ func (ps *windowPauses) set(e *windowPause, lasts bool, more time.Duration) {
 		e.until = forever
 		delete(ps.ending, e)
 	case e.until == forever:
-		if e.until = ps.now() + more; more > 0 || len(e.parked) > 0 {
+		e.until = ps.now() + more
+		if more > 0 || len(e.parked) > 0 {
 			ps.ending[e] = struct{}{}
 		}
 	}
@@ -214,8 +215,14 @@ func (ps *windowPauses) covering(o *offer) iter.Seq[*presence] {
 			return true
 		}
 		agent := o.agent()
-		for n, more := 0, of(claimTarget{agent, o.name, true}); more && n <= len(o.name); n++ {
-			more = of(claimTarget{agent, o.name[:n], false})
+		// First the hosts that claim exactly this thread, then those that claim one of its prefixes.
+		if !of(claimTarget{agent: agent, threads: o.name, oneThread: true}) {
+			return
+		}
+		for n := range len(o.name) + 1 {
+			if !of(claimTarget{agent: agent, threads: o.name[:n]}) {
+				return
+			}
 		}
 	}
 }

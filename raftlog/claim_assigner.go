@@ -62,7 +62,8 @@ func (a *assigner) enter(ctx context.Context, lt *leaderTerm, c event.Claim) (w 
 	for w == nil {
 		var earlier *assignment
 		serves := a.lessor.withClaims(lt, func(cs *lease.Claims) {
-			if earlier = a.inFlight[c.Key]; earlier == nil {
+			earlier = a.inFlight[c.Key]
+			if earlier == nil {
 				w = cs.Enter(c)
 			}
 		})

@@ -107,7 +107,8 @@ func (a *assigner) finish(lt *leaderTerm, assignments []*assignment, results []e
 			assigned.err = err
 		}
 		claimEnds := assigned.err != nil || len(assigned.result.Claimed()) > 0
-		if delete(a.inFlight, assigned.command.Key); !claimEnds {
+		delete(a.inFlight, assigned.command.Key)
+		if !claimEnds {
 			delete(a.undelivered, assigned.waiter)
 		}
 		close(assigned.done)

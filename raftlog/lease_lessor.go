@@ -174,7 +174,8 @@ func (l *lessor) step(lt *leaderTerm) {
 	l.mu.Lock()
 	now := time.Now()
 	elapsed := now.Sub(l.last)
-	counts := l.stalls.observe(now, err == nil && elapsed <= l.maxStep() && l.leadership.leaderTerm.Load() == lt, l.maxStep(), l.state.Applied(), l.raft.LastIndex())
+	contact := err == nil && elapsed <= l.maxStep() && l.leadership.leaderTerm.Load() == lt
+	counts := l.stalls.observe(now, contact, l.maxStep(), l.state.Applied(), l.raft.LastIndex())
 	// Everything that was applied until here was applied before now. The core learns of it before the time advances,
 	// so that no lease begins too early.
 	l.updateCore()
@@ -250,7 +251,8 @@ func (s *stallDetector) observe(now time.Time, contact bool, bound time.Duration
 	case now.Sub(s.since) > bound:
 		counts = false
 	}
-	if s.streak++; !counts {
+	s.streak++
+	if !counts {
 		s.streak = 0
 	}
 	return counts

@@ -47,7 +47,8 @@ func (l *lessor) renew(ctx context.Context, lt *leaderTerm, renewals []Renewal) 
 		if err := l.write(ctx, renewals, results, write); err != nil {
 			return nil, err
 		}
-		if todo = awaitingVerdict; len(todo) == 0 {
+		todo = awaitingVerdict
+		if len(todo) == 0 {
 			break
 		}
 		select {

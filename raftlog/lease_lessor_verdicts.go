@@ -65,7 +65,8 @@ func (l *lessor) startRuns(lt *leaderTerm, alarm *time.Timer) {
 	next, ok := l.core.NextStart()
 	l.wakeIfNeeded() // a start that fails changes nothing, so only a tick repeats it
 	l.mu.Unlock()
-	if alarm.Stop(); ok {
+	alarm.Stop()
+	if ok {
 		// The timer stands still while the machine is suspended, and the log's time does not.
 		alarm.Reset(min(max(time.Duration(next-lt.now())*time.Millisecond, minTick), time.Minute))
 	}

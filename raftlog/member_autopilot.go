@@ -155,7 +155,8 @@ func (a *autopilot) promote(ctx context.Context, conf raft.Configuration, index 
 			delete(caughtUp, string(s.ID))
 			continue
 		}
-		if caughtUp[string(s.ID)]++; caughtUp[string(s.ID)] < 2 {
+		caughtUp[string(s.ID)]++
+		if caughtUp[string(s.ID)] < 2 {
 			continue
 		}
 		a.logger.Info("member has caught up and gets its vote", "member", string(s.ID))

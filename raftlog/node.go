@@ -135,7 +135,8 @@ func Open(cfg Config) (n *Node, err error) {
 		},
 	}
 	n.bootstrapGuard = &bootstrapGuard{list: cfg.Bootstrap, peerIdentity: n.peerIdentity, log: n.guard, snapshots: n.snapshots}
-	if n.network = cfg.Network; n.network == nil {
+	n.network = cfg.Network
+	if n.network == nil {
 		if n.network, err = transport.Listen(cfg.RaftAddr, cfg.RaftAdvertised, handshake{n.peerIdentity, n.bootstrapGuard}, cfg.Security, n.logger); err != nil {
 			n.network = nil
 			return n, err

@@ -79,7 +79,8 @@ func (n *Node) makeParts(changes *leaseChanges, ends *endReport) (loops []func(c
 
 	n.committer = &committer{
 		closeSignals: n.closeSignals, raft: n.raft, leadership: n.leadership, lessor: n.lessor, assigner: n.assigner, proposals: n.proposals, state: n.state,
-		noSpace: &n.space.short, fatal: n.failure.fatal, metrics: n.metrics, unknownOutcomeLog: unknownOutcomeLog{logger: n.logger}, leaderWait: cfg.HoldFor, electionTimeout: cfg.ElectionTimeout,
+		noSpace: &n.space.short, fatal: n.failure.fatal, metrics: n.metrics,
+		unknownOutcomeLog: unknownOutcomeLog{logger: n.logger}, leaderWait: cfg.HoldFor, electionTimeout: cfg.ElectionTimeout,
 		admission: admission{maxCommands: int64(cfg.MaxPending), maxBytes: int64(cfg.MaxPendingBytes)}, queue: queue, pauses: pauses,
 		announcer: transport.Announcer{Announce: n.announce}, splitBrain: n.splitBrain, encoder: newEncoder(),
 	}

@@ -66,7 +66,10 @@ func (g *commitDelay) wait(q *queue) {
 	}
 	if time.Now().Before(e.until) { // a timer can be a millisecond late, so the clock decides
 		g.credit = min(g.credit+1, maxCredit)
-	} else if g.credit -= missCost; g.credit < 0 {
+		return
+	}
+	g.credit -= missCost
+	if g.credit < 0 {
 		g.credit, g.pause = 0, undelayedGroups
 	}
 }

@@ -108,7 +108,8 @@ func (q *queue) count() uint64 {
 func (q *queue) reaches(n uint64) <-chan struct{} {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.awaited, q.reached = n, nil; !q.enough() {
+	q.awaited, q.reached = n, nil
+	if !q.enough() {
 		q.reached = make(chan struct{})
 	}
 	return q.reached

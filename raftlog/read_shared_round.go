@@ -67,7 +67,8 @@ func (rs *sharedRounds) run() {
 func (rs *sharedRounds) begin() (r *round) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
-	if r, rs.next = rs.next, nil; r == nil {
+	r, rs.next = rs.next, nil
+	if r == nil {
 		rs.running--
 	}
 	return r

@@ -103,7 +103,8 @@ func (c *Contact) recordPeriod(leader Leader) {
 
 func (c *Contact) recordResponse(leader Leader, err error) {
 	s := c.silenceOf(leader)
-	if s.cause = err; err != nil {
+	s.cause = err
+	if err != nil {
 		c.silence.Store(&s)
 		return
 	}

@@ -98,7 +98,8 @@ func (s *Succession) Run(ctx context.Context) {
 			s.transferToCandidate(ctx, leader)
 		}
 		candidate, first := s.checkCandidacy(ctx, leader)
-		if waited++; !candidate {
+		waited++
+		if !candidate {
 			waited = 0
 		}
 		if waited >= campaignAfter && first && s.Campaign != nil && s.Reach(leader).CutOff {
@@ -147,7 +148,8 @@ func (s *Succession) checkCandidacy(ctx context.Context, leader Leader) (candida
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.replaces = (Leader{}); candidate {
+	s.replaces = Leader{}
+	if candidate {
 		s.replaces = leader
 	}
 	return candidate, first

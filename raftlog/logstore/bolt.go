@@ -173,7 +173,8 @@ func copyNewEntries(to, from raft.LogStore) error {
 		if err := from.GetLog(index, l); err != nil {
 			return fmt.Errorf("copy entry %d: %w", index, err)
 		}
-		if batch, bytes = append(batch, l), bytes+len(l.Data); bytes < copyBytes && index < last {
+		batch, bytes = append(batch, l), bytes+len(l.Data)
+		if bytes < copyBytes && index < last {
 			continue
 		}
 		if err := to.StoreLogs(batch); err != nil {

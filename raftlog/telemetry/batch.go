@@ -54,7 +54,8 @@ func (b *batch) SetGaugeWithLabels(name []string, value float32, labels []gometr
 func (b *batch) add(m measurement) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.waiting = append(b.waiting, m); len(b.waiting) == batchSize {
+	b.waiting = append(b.waiting, m)
+	if len(b.waiting) == batchSize {
 		b.pass()
 	}
 }

@@ -102,7 +102,8 @@ func (a *Announcer) Coming() {
 	if a.late != nil {
 		a.late.Stop()
 	}
-	if a.streak++; time.Now().After(a.soon) {
+	a.streak++
+	if time.Now().After(a.soon) {
 		a.streak = 0
 	}
 }

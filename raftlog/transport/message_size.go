@@ -24,7 +24,8 @@ func limitSize(args *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
 func truncate(args *raft.AppendEntriesRequest) {
 	bytes := 0
 	for i, l := range args.Entries {
-		if bytes += len(l.Data); bytes > maxMessageBytes && i > 0 {
+		bytes += len(l.Data)
+		if bytes > maxMessageBytes && i > 0 {
 			args.Entries = args.Entries[:i]
 			return
 		}

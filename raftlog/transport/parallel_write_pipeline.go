@@ -69,7 +69,8 @@ func (p *earlyPipeline) sendWrite(w *write) {
 // send sends a message, and records how far it goes. The caller holds the lock.
 func (p *earlyPipeline) send(args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	future, err := p.inner.AppendEntries(args, resp) // this can shorten args
-	if p.broken = err; err != nil || lastIndex(args) < p.next.PrevLogEntry {
+	p.broken = err
+	if err != nil || lastIndex(args) < p.next.PrevLogEntry {
 		return future, err
 	}
 	p.next = *args
