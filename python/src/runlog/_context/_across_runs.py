@@ -1,7 +1,8 @@
-"""A context that lasts from run to run of a branch.
+"""A context object that lasts from run to run of a branch (the option `start_with_last_context`).
 
-An invocation begins with the step `%context`. Its value has all that tools have changed on the branch, as one list of
-changes. So the next run reads only that value and the records of the tools after it.
+Each run gets a fresh object from the program, so the changes of earlier runs must be applied to it. An invocation
+begins with the step `%context` for that. Its value is one list of all changes that tools have made on the branch. So
+the next run reads only that value and the records of the tools after it.
 """
 
 import asyncio
@@ -44,7 +45,7 @@ class LastingContexts:
 
     def __init__(self, execution: Execution) -> None:
         self._execution, self._lock = execution, asyncio.Lock()
-        self._loaded: set[int] = set()  # the keepers hold these objects, so their ids stay in use
+        self._loaded: set[int] = set()  # the change trackers hold these objects, so their ids stay in use
 
     async def load(self, context: object) -> bool:
         """Applies the changes of the branch to an object, once. Returns False if the run has begun without them."""
@@ -59,12 +60,14 @@ class LastingContexts:
         return keeper.lasts
 
     def _has_begun_without(self) -> bool:
-        """A deploy can turn the option on while a run is open."""
+        """Returns whether an earlier host has begun the run without the step. A deploy can turn the option on."""
         scopes = self._execution.scopes
         names = (name.rpartition("/")[2] for name in scopes.order().recorded)
         return not scopes.is_next(_STEP) and any(name.startswith(_STEPS_OF_INVOKE) for name in names)
 
     async def _perform(self, context: object) -> None:
+        """Performs the step `%context`. If another host has finished it, this applies its stored value."""
+
         async def merge(_: Step) -> JsonObject:
             return {"changes": self._merge(context, await self._read())}
 
@@ -86,6 +89,7 @@ class LastingContexts:
             raise self._execution.fail(context_lost("chat", error)) from error
 
     def _apply(self, context: object, change: _Change) -> bool:
+        """Returns whether the change was applied. If a required one cannot be applied, the run fails."""
         run_id = self._execution.held_run.run_id
         try:
             if "changes" not in change.stored:

@@ -1,4 +1,8 @@
-"""Stores the changes of a context object with the records of tools, and restores them."""
+"""Stores the changes of a context object with the records of tools, and restores them.
+
+A new host skips finished tools, so its object would lack what they have written. The tracker takes a snapshot before
+and after each tool, and stores the difference.
+"""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -17,11 +21,14 @@ _MAX_BYTES = 900_000  # beside a large result, an append has room for 1 MiB
 
 
 class Keeper:
-    """Keeps one context object. Its methods run in the event loop of the run.
+    """Tracks one context object. Its methods run in the event loop of the run.
 
-    The record of a tool that has changed the object gets the member `context`. It has the name of the `tool`, and
-    either the reason why the change is `lost`, or the `changes` and the attempts of the tools that still ran `beside`.
-    It also says if the change `lasts`.
+    The record of a tool that has changed the object gets the field `context`, with these fields:
+
+    - `tool`: the name of the tool.
+    - `changes`, or else `lost`: the reason why they could not be stored.
+    - `beside`: the attempt number of each other tool that was still running.
+    - `lasts`: whether later runs begin with the changes.
     """
 
     def __init__(self, execution: Execution, context: object) -> None:
@@ -59,6 +66,7 @@ class Keeper:
             states.append(snapshot(self._context))
 
     def _describe(self, attempt: Attempt, olds: list[Node], now: Node) -> JsonObject:
+        """Returns the `changes` and `beside` of a tool's record, or `lost`. It is empty if nothing has changed."""
         others = {other: states for other, states in self._running.items() if not attempt.is_inside(other)}
         try:
             if not (changes := changes_between(olds, now, whole_lists=self.lasts)):

@@ -1,4 +1,4 @@
-"""The state of an object and of the data in it, at one moment.
+"""A snapshot is the state of an object and of the data in it, at one moment. It is a graph of nodes.
 
 Dataclasses, pydantic models, collections and the program's own classes count as data, at any depth. So do dates, enums,
 Decimal, UUID and Path. Other objects of installed packages do not.
@@ -15,11 +15,12 @@ from contextlib import suppress
 from typing import Any, Literal
 
 Key = tuple[Literal["item", "key", "member", "attribute", "slot"], Any]
-"""Where a part is: in a sequence, a dict or a set, or in the `__dict__` or a slot of an object."""
+"""The kind and the name of a part: an index of a sequence, a key of a dict, a member of a set, or the name of an
+attribute or a slot."""
 
 _CONTAINERS = (object, list, tuple, set, frozenset, dict, bytearray, types.SimpleNamespace, *argparse.Namespace.__mro__)
 _HARMLESS_MODULES = ("abc", "collections", "contextlib", "typing")  # containers, and base classes without state
-_HEAP_TYPE = 1 << 9
+_HEAP_TYPE = 1 << 9  # Py_TPFLAGS_HEAPTYPE. Classes that are written in Python have this flag
 
 
 @dataclasses.dataclass(eq=False)
@@ -28,7 +29,7 @@ class Node:
 
     value: Any
     parts: "dict[Key, Node] | None" = None
-    """None for a value that is not looked into: a number, a text, a client, a lock, a function."""
+    """None for a value whose content is not tracked: a number, a text, a client, a lock, a function."""
 
 
 def snapshot(root: object) -> Node:
@@ -96,6 +97,7 @@ def remove_part(holder: Any, key: Key) -> None:
 
 
 def _parts_of(value: Any) -> Iterator[tuple[Key, Any]]:
+    """Yields the key and the value of each part."""
     # Each container is copied at once, because a tool in another thread may change it.
     if isinstance(value, dict):
         yield from ((("key", key), part) for key, part in list(value.items()))
@@ -123,7 +125,10 @@ def _layout_of(cls: type) -> tuple[list[str], set[str]]:
 
 @functools.lru_cache(maxsize=1024)
 def _has_parts(cls: type, own_package: str) -> bool:
-    """The plain classes of libraries are mostly clients. Their state changes with each use, and it is not data."""
+    """Returns whether a snapshot includes the content of an instance.
+
+    The plain classes of libraries are mostly clients. Their state changes with each use, and it is not data.
+    """
     if dataclasses.is_dataclass(cls) or hasattr(cls, "__pydantic_validator__") or _package_of(cls) == own_package:
         return is_transparent(cls)
     file = getattr(sys.modules.get(cls.__module__), "__file__", None) or ""
@@ -132,6 +137,7 @@ def _has_parts(cls: type, own_package: str) -> bool:
 
 
 def _is_transparent_base(base: type) -> bool:
+    """A class that is written in C, or belongs to the standard library, can have hidden state."""
     if base in _CONTAINERS or _package_of(base) in _HARMLESS_MODULES:
         return True
     compiled = not base.__flags__ & _HEAP_TYPE or isinstance(vars(base).get("__new__"), types.BuiltinFunctionType)

@@ -1,4 +1,7 @@
-"""Python's data as JSON. Unlike pickle, reading it imports no module and calls no function that the data names."""
+"""Encodes the values in a context object as JSON, with their classes and their shared references.
+
+Unlike pickle, decoding imports no module and calls no function that the data names.
+"""
 
 import base64
 import datetime
@@ -18,6 +21,8 @@ from .._records._class_names import class_name, loaded_class
 from ._snapshot import Key, Node, get_part, is_transparent, set_part, snapshot
 
 Path = tuple[Key, ...]
+"""The keys that lead from a root object to one of its parts."""
+
 
 _MAX_DEPTH = 60  # an event may have 256 levels, and each level of data needs 3
 
@@ -36,6 +41,7 @@ def _datetime_of(text: str) -> datetime.datetime:
     return value.astimezone(zoneinfo.ZoneInfo(zone)) if zone else value
 
 
+# For each class whose values are stored as a text: the function that writes the text, and the one that reads it.
 _TEXTS: dict[type, tuple[Callable[[Any], str], Callable[[str], Any]]] = {
     bytes: (lambda value: base64.b64encode(value).decode(), base64.b64decode),
     datetime.datetime: (_datetime_text, _datetime_of),
@@ -122,6 +128,7 @@ class Decoder:
         return functools.reduce(get_part, map(decode_key, path), self._root)
 
     def _new(self, cls: Any, parts: list[Any], maxlen: int | None) -> Any:
+        """Creates an object from its encoded parts, without calling the constructor of its class."""
         if not is_transparent(cls):
             raise Unstorable(f"a {cls.__name__} is not data")
         if issubclass(cls, tuple):
@@ -150,7 +157,7 @@ def decode(encoded: Any) -> Any:
 
 
 def encode_path(path: Path) -> list[Any]:
-    """Returns the JSON for the way from a root to one of its parts."""
+    """Returns the JSON for the path from a root to one of its parts."""
     return [_encode_key(key) for key in path]
 
 

@@ -1,4 +1,4 @@
-"""An exception as JSON, and the exception that another host makes of that.
+"""Encodes an exception as the `cause` of a step record, and recreates it from that on another host.
 
 All languages know `name`, `message`, `code`, `status`, and `refusal`: a text of runlog itself, which readers may see.
 `public` has the `code` and the `message` of a PublicError.
@@ -26,7 +26,10 @@ _GROUP_MODULES = ("builtins", "exceptiongroup")
 
 
 def cause_of(error: BaseException, room: int = _MAX_EXCEPTIONS) -> JsonObject:
-    """Returns what a record keeps of an exception. A group of one has the `code` and `status` of its member."""
+    """Returns what a record keeps of an exception. `room` is how many exceptions that may include.
+
+    A group with only one exception gets the `code` and `status` of that exception.
+    """
     error = original_of(error)
     cls, inside = type(error), exceptions_in(error)[: room - 1]
     members = [cause_of(one, (room - 1) // len(inside)) for one in inside]
@@ -58,11 +61,12 @@ def exception_of(cause: JsonObject) -> BaseException:
 
 
 def cut(text: str) -> str:
-    """Returns as much of a text as a record takes."""
+    """Returns the start of a text that fits into a record."""
     return text.encode(errors="backslashreplace")[:MAX_TEXT_BYTES].decode(errors="ignore")
 
 
 def _made(cls: Any, cause: JsonObject, *, is_base: bool) -> BaseException:
+    """Creates an exception with the stored message. `is_base` says that `cls` is only a base of the stored class."""
     message = cause["message"]
     if cause.get("exceptions") and cls.__module__ in _GROUP_MODULES and cls.__name__.endswith("ExceptionGroup"):
         group: BaseException = cls(cause.get("args", [message])[0], [exception_of(one) for one in cause["exceptions"]])
@@ -73,6 +77,7 @@ def _made(cls: Any, cause: JsonObject, *, is_base: bool) -> BaseException:
 
 
 def _instance(cls: Any, cause: JsonObject) -> BaseException:
+    """Creates an instance with the constructor of its built-in base, and sets the stored attributes."""
     base: Any = next(one for one in cls.__mro__ if one.__module__ == "builtins" and issubclass(one, BaseException))
     args = cause.get("args", [cause["message"]])
     error: BaseException = base.__new__(cls, *args)

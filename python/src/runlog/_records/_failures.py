@@ -18,7 +18,7 @@ from .._errors import (
 from .._events import INTERRUPTED, TIMED_OUT
 from ._exception_codec import MAX_TEXT_BYTES, cause_of, cut, exception_of
 
-_MAX_BY = 100
+_MAX_BY = 100  # step names in the field `by` of a record
 _STEP = "_runlog_step"  # an attribute of an exception: the run and the name of the step that has failed with it
 _STORED = "_runlog_stored"  # an attribute of a StepFailed: the `cause`, `code` and `runId` of its record
 _PUBLIC = "_runlog_public"  # an attribute of a StepFailed and of its `__cause__`: the `public` of the stored cause
@@ -36,12 +36,15 @@ def error_members(error: BaseException, run_id: str) -> JsonObject:
 
 
 def unstored_members(error: BaseException) -> JsonObject:
-    """Returns what the record of a step says whose function has returned a value that cannot be stored."""
+    """Returns the fields for the record of a step whose function has returned a value that cannot be stored."""
     return attempt_members(error) | {"cause": cause_of(error), "code": RESULT_NOT_STORED}
 
 
 def is_unstored(record: JsonObject) -> bool:
-    """Returns whether the step's own function has returned. A step around it, or a call, only inherits the code."""
+    """Returns whether the step's own function has returned a value that could not be stored.
+
+    A step around it, or the call of a child, only inherits the error code.
+    """
     return record.get("code") == RESULT_NOT_STORED and "by" not in record and "runId" not in record
 
 
@@ -53,7 +56,7 @@ def timeout_error(name: str, seconds: float) -> TimeoutError:
 
 
 def timeout_members(error: TimeoutError, *, repeat: bool) -> JsonObject:
-    """Returns what the record of a step says that has timed out. Its function may still have its effect."""
+    """Returns the fields for the record of a step that has timed out. Its function may still have its effect."""
     outcome: JsonObject = {"error": str(error), "cause": cause_of(error)} if repeat else {"interrupted": True}
     return outcome | {"code": STEP_TIMEOUT}
 
@@ -114,7 +117,7 @@ def error_of(record: JsonObject, run_id: str, raised: BaseException | None = Non
 
 
 def note_failed(error: BaseException, run_id: str, name: str) -> None:
-    """Notes that a step has failed with an exception. A retry of the run must know which steps have ended its agent."""
+    """Marks an exception as the failure of a step. A retry of the run must know which steps have ended its agent."""
     vars(error)[_STEP] = run_id, name
 
 
@@ -143,13 +146,14 @@ def _stored_cause(record: JsonObject) -> JsonObject:
 
 
 def _by(error: BaseException, run_id: str) -> JsonObject:
+    """Returns the field `by`: the steps of this run whose failures have led to an exception."""
     steps = (vars(one)[_STEP] for one in _tree_of(error) if _STEP in vars(one))
     names = [*dict.fromkeys(name for run, name in steps if run == run_id)][:_MAX_BY]
     return {"by": names} if names else {}
 
 
 def _tree_of(error: BaseException, *, with_contexts: bool = True) -> Iterator[BaseException]:
-    """Yields an exception and those behind it. What is behind the error of a step belongs to that step."""
+    """Yields an exception, its causes and the exceptions in its groups. It stops at the error of a step."""
     found, seen = [error], {id(error)}
     for one in found:
         yield one

@@ -1,4 +1,7 @@
-"""What the earlier hosts of a run have stored."""
+"""The journal: what the earlier hosts of a run have stored, indexed by the names of the steps.
+
+A host reads it once when it gets the run. The replay then looks up each step here.
+"""
 
 import math
 from collections import Counter, defaultdict
@@ -23,7 +26,7 @@ class Journal:
     """The state of a run at the moment when this host got it."""
 
     first_input: JsonObject | None = None
-    """Of a run that answers a question, or of a deferred child: the input with which its work began, if known."""
+    """For a run that resumes an interrupt, or a deferred child: the input with which its work began, if known."""
     first_unset: object = None
     """The fields of `first_input` that were not set."""
     started: JsonObject | None = None
@@ -52,7 +55,7 @@ class Journal:
     retried_calls: set[str] = field(default_factory=set)
     """The calls among them that belong to the failed runs before a retry."""
     has_turns: bool = False
-    """Whether those runs have optional records, and the node has given them an order."""
+    """Whether those runs have optional records, and the node has numbered them with a `turn`."""
     usage: list[JsonObject] = field(default_factory=list)
     """The tokens of each model call of this run, on all hosts."""
     told: set[str] = field(default_factory=set)
@@ -74,12 +77,12 @@ class Journal:
 
     @property
     def has_answers(self) -> bool:
-        """Whether the run answers questions of an earlier run."""
+        """Whether the run resumes interrupts of an earlier run."""
         input = (self.started or {}).get("input")
         return isinstance(input, dict) and bool(input.get("resume"))
 
     def note_retried(self, read: StepRecords) -> None:
-        """Notes what the failed runs before a retry have done, as if they had been earlier hosts of this run."""
+        """Records what the failed runs before a retry have done, as if they had been earlier hosts of this run."""
         for stored in read.retried:
             record = with_content(stored) | {"retried": True}  # tokens in its value do not count for this run
             if not (name := name_of(record)):
@@ -98,7 +101,7 @@ class Journal:
             self.calls.setdefault(call_id, call_id in read.retried_results)
 
     def note_events(self, events: Iterable[JsonObject], offset: float = math.inf) -> None:
-        """Notes the tool calls that have started or have got their results."""
+        """Records the tool calls that have started or have got their results."""
         for event in events:
             kind, call_id = event.get("type"), str(event.get("toolCallId"))
             if kind in ("TOOL_CALL_START", "TOOL_CALL_RESULT"):
@@ -107,7 +110,7 @@ class Journal:
                 self._first_starts.setdefault(call_id, offset)
 
     def note_record(self, record: JsonObject, offset: int | None = None) -> str:
-        """Notes the begin, outcome, cancel or retry of a step, and returns the step's name.
+        """Records the begin, outcome, cancel or retry of a step, and returns the step's name.
 
         A record that was read in this run has an offset.
         """
@@ -129,14 +132,14 @@ class Journal:
         return name
 
     def note_inner_outcome(self, record: JsonObject) -> None:
-        """Notes what this host has stored for a step that it may call again."""
+        """Records what this host has stored for a step that it may call again."""
         if _is_repeated_by_retry(record):
             self._failed_here.add(record["step"])
         else:
             self.finished[record["step"]] = record
 
     def is_optional(self, name: str) -> bool:
-        """Returns whether a step has an outcome from a failed run that the agent of the retry need not ask for."""
+        """Returns whether a step has an outcome from a failed run that the agent of the retry need not call."""
         return name in self.finished and "optional" in self.finished[name]
 
     def is_cut_off(self, name: str) -> bool:
@@ -181,7 +184,10 @@ class Journal:
             self.scopes[prefix][:0] = records
 
     def _reset_inside(self, prefix: str) -> None:
-        """The next attempt has a new order. It finds the values of inner steps, and repeats those that failed."""
+        """Prepares the steps inside a step for its next attempt, which has a new order.
+
+        That attempt reuses the values of inner steps, and repeats those that failed.
+        """
         for scope in [scope for scope in self.scopes if scope.startswith(prefix)]:
             del self.scopes[scope]
         for name in [name for name in self.begun if name.startswith(prefix)]:
@@ -194,7 +200,7 @@ class Journal:
 
 
 async def read_journal(nodes: Nodes, held_run: HeldRun) -> Journal:
-    """Reads a run that this host has acquired, unless the answer to its claim says everything."""
+    """Reads a run that this host has acquired, unless the response to its claim contains everything."""
     run_id, claim = held_run.run_id, held_run.claim or {}
     journal = Journal(takeovers=held_run.lease_number - 1)
     events: dict[int, JsonObject] = {}  # those to which a record can refer, by offset
@@ -261,7 +267,7 @@ async def read_journal(nodes: Nodes, held_run: HeldRun) -> Journal:
 
 
 def _complete(record: JsonObject, offset: int, events: dict[int, JsonObject]) -> None:
-    """Adds to a record what the events before it have."""
+    """Adds the data that a record does not repeat, because the events right before it contain that data."""
     before = [events.get(offset - back, {}) for back in range(record.get("emitted", 1), 0, -1)]
     if "emitted" in record:
         record["value"] = with_texts(record["value"], before)
@@ -279,7 +285,10 @@ def _tokens_in(record: JsonObject) -> list[JsonObject]:
 
 
 def _is_repeated_by_retry(outcome: JsonObject) -> bool:
-    """The error of a tool is the only result of its call. A function that has returned has had its effect."""
+    """Returns whether the next attempt of the outer step runs an inner step again. That is so for most errors.
+
+    But the error of a tool is the only result of its call, and a function that has returned has had its effect.
+    """
     is_tool = outcome.get("step", "").rpartition("/")[2].startswith("tool:")
     return "error" in outcome and not is_tool and not is_unstored(outcome)
 
@@ -297,6 +306,7 @@ def _without_graphs(records: list[Timed]) -> list[Timed]:
 
 
 def _note_open(withdrawals: dict[tuple[str, str], JsonObject], event: JsonObject) -> None:
+    """Keeps `withdrawals` up to date: an event that starts a message or a call adds one, and its end removes it."""
     stream, _, edge = event["type"].rpartition("_")
     if stream not in _STREAMS or not isinstance(id := event.get(_STREAMS[stream]), str):
         return

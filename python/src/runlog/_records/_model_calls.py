@@ -1,4 +1,8 @@
-"""The step of a model call is named after its request. So a changed prompt is another step."""
+"""Decides which recorded model calls a new host may leave out.
+
+The step of a model call is named after its request. So after a deploy that changes a prompt, the agent calls another
+step than the recorded one. That is no divergence if nothing has used the old reply.
+"""
 
 import itertools
 import re
@@ -16,10 +20,10 @@ def is_model_call(name: str) -> bool:
 
 
 class Replies:
-    """Decides which recorded model calls a scope can do without.
+    """The recorded model calls of one scope.
 
-    The function of a step needs none after which only other model calls began, because nothing has acted on these
-    replies. They keep their order until this host sends another request.
+    The function of a step may drop the model calls at the end of its records, because no other step has acted on their
+    replies. They stay in the replay order until this host sends a different request.
     """
 
     def __init__(self, prefix: str = "", records: Sequence[Timed] = ()) -> None:
@@ -36,7 +40,7 @@ class Replies:
         self._stored = {*self.dropped}
 
     def ask(self, name: str, *, is_recorded: bool) -> set[str]:
-        """Notes a model call, and returns the calls that it drops."""
+        """Records a model call, and returns the recorded calls that are dropped because of it."""
         is_new = not is_recorded or name in self.dropped  # as after a rollback
         self._has_asked = True
         self.spare.discard(name)
@@ -49,7 +53,7 @@ class Replies:
         return dropped
 
     def take_members(self) -> JsonObject:
-        """Returns what the next first `begin` must tell later hosts."""
+        """Returns the field `dropped` for the next `begin` record, if it has changed since it was last stored."""
         if self.dropped == self._stored:
             return {}
         self._stored = {*self.dropped}

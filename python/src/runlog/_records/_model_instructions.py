@@ -1,4 +1,7 @@
-"""What a model is told beside the conversation. One reader serves the requests of all providers and frameworks."""
+"""Stores what a request sends to a model beside the conversation: instructions, names of tools, and settings.
+
+The same code reads the requests of all providers and frameworks.
+"""
 
 import hashlib
 import json
@@ -14,7 +17,7 @@ _SETTING_CHARS = 4000
 _MAX_TOOLS = 500
 _NAME_CHARS = 128
 
-# The members of a request that are stored, without case and "_". Others can have messages, keys, or ids of one call.
+# The fields of a request that are stored, without case and "_". Others can have messages, keys, or ids of one call.
 _SETTING = re.compile(
     "model|temperature|topp|topk|seed|n|stop|stopsequences|maxtokens|maxoutputtokens|maxcompletiontokens"
     "|presencepenalty|frequencypenalty|toolchoice|toolconfig|paralleltoolcalls|responseformat|text|verbosity"
@@ -54,7 +57,7 @@ def _texts_in(value: object) -> list[str]:
 
 
 def _names_of(tool: JsonObject) -> list[object]:
-    """A tool of the provider has only a type, or one member."""
+    """Returns the names in one entry of `tools`. A provider's built-in tool has only a type, or only one field."""
     if inner := dicts_in(tool.get("functionDeclarations"), tool.get("function_declarations")):
         return [one.get("name") for one in inner]
     owners = dicts_in([tool.get("function"), tool.get("custom"), tool])
@@ -63,6 +66,7 @@ def _names_of(tool: JsonObject) -> list[object]:
 
 
 def _storable(setting: object) -> Any:
+    """Returns a setting as JSON, without secrets and with a limited size."""
     try:
         text = json.dumps(setting, default=_plain, allow_nan=False)
     except (TypeError, ValueError):
@@ -72,7 +76,7 @@ def _storable(setting: object) -> Any:
 
 
 def _plain(value: Any) -> object:
-    """The text of another object can have a key or an address in memory."""
+    """Replaces an object that is not JSON. Its `str` could contain an API key or a memory address."""
     if isinstance(value, type):
         return value.__name__
     return value.model_dump(exclude_none=True) if hasattr(value, "model_dump") else type(value).__name__

@@ -1,4 +1,7 @@
-"""The results of a failed run that the agent of its retry need not ask for."""
+"""Orders the optional results of a retry.
+
+A retry inherits the results of the failed run. Some are optional: the agent need not call their steps again.
+"""
 
 import asyncio
 import heapq
@@ -6,7 +9,7 @@ from collections.abc import Callable
 
 
 class OptionalResults:
-    """They have no place among the calls of the retry. But they keep their own order, so a race keeps its winner."""
+    """They have no position in the replay order. But they keep their own order, so a race keeps its winner."""
 
     def __init__(self, after_reactions: Callable[[Callable[[], None]], None]) -> None:
         self._after_reactions = after_reactions
@@ -14,7 +17,7 @@ class OptionalResults:
         self._is_busy = False
 
     async def wait(self, turn: float) -> None:
-        """Returns when the code has reacted to each result with an earlier turn that it has asked for."""
+        """Returns when the code has reacted to each result with an earlier turn whose step it has called."""
         future: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         heapq.heappush(self._waiting, (turn, id(future), future))
         if not self._is_busy:

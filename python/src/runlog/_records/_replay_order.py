@@ -1,4 +1,9 @@
-"""The order in which the code of one scope calls steps, cancels them and gets their results."""
+"""The order in which the code of one scope calls steps, cancels them and gets their results.
+
+With parallel steps, the agent's decisions can depend on which result comes first. So a new host returns the stored
+results in their recorded order, and lets the code react to each before the next. If the code does not repeat a
+recorded call or cancel in time, the run has diverged.
+"""
 
 import asyncio
 import time
@@ -15,14 +20,19 @@ from ._scope_history import Entry, scope_of
 GRACE = 10.0
 """How many seconds more than an earlier host the code may need for a recorded call or cancel."""
 
-_HURRIED_GRACE = 2.0
-_TURNS = 20  # asyncio cannot tell when code has reacted to a result. Each task, gather or wait between adds up to 3
+_HURRIED_GRACE = 2.0  # instead of GRACE, in a test or a check
+# A turn is one iteration of the event loop. asyncio cannot tell when code has reacted to a result, so we wait for so
+# many turns. Each task, gather or wait between the step and the code needs up to 3.
+_TURNS = 20
 _RESULTS_IN_TURN = 32  # a task that is alone gets so many stored results. Then timers and the network have a turn
-_MAX_DUE = 32  # so many callbacks of an event loop are worth a look
+_MAX_DUE = 32  # an event loop with more due callbacks counts as busy, without inspecting them
 
 
 class Verdict:
-    """Why a run must fail, whatever its agent does. Then no step begins or returns."""
+    """Holds the error with which a run must fail, whatever its agent does.
+
+    Once it is set, no step begins or returns.
+    """
 
     def __init__(self) -> None:
         self.error: RunlogError | None = None
@@ -51,18 +61,23 @@ class Verdict:
 
 
 class ByName:
-    """A scope inside a framework that skips and retries parts of the agent. Its steps have no order."""
+    """Matches the steps of a scope with their records only by name, without an order.
+
+    That is needed inside a framework that skips and retries parts of the agent. `Order` adds the order for all other
+    scopes.
+    """
 
     def __init__(self, entries: Sequence[Entry]) -> None:
         self.recorded = {entry.name for entry in entries}
         """The steps that earlier hosts have called."""
         self.replies = Replies()
         self.changes: dict[str, bool] = {}
-        """The answers of `Run.changed`."""
+        """The results of `Run.changed`."""
         self.deciding = 0
         """The number of races that are choosing their winner. No result may overtake them."""
         self.last_outcome = ""
         """The step whose result or failure the code has got last."""
+        # For each kind of entry: the steps with such a record that this host has not repeated yet.
         self._unused: dict[str, set[str]] = {"call": {*self.recorded}, "cancel": set(), "result": set()}
 
     @property
@@ -81,12 +96,12 @@ class ByName:
         return self.owes_calls
 
     def call(self, name: str) -> JsonObject:
-        """Notes a call, which `stored_result` must follow at once. It returns what a first `begin` says about it."""
+        """Records a call, which `stored_result` must follow at once. It returns fields for the step's first `begin`."""
         self._unused["call"].discard(name)
         return {}
 
     def cancel(self, name: str) -> JsonObject | None:
-        """Notes that the code has cancelled a step. It returns the record for that, if one is needed."""
+        """Records that the code has cancelled a step. It returns the record for that, if one is needed."""
         return None
 
     def forget(self, name: str) -> None:
@@ -98,7 +113,7 @@ class ByName:
         """Returns when a step may hand over its stored result, or may run if it has none."""
 
     async def optional_result(self, turn: float) -> None:
-        """Returns when a step may hand over a result that has no place in the order."""
+        """Returns when a step may hand over a result that has no position in the order."""
 
     async def new_result(self, name: str) -> None:
         """Returns when a step may hand over the result that it has just stored."""
@@ -132,11 +147,12 @@ class Order(ByName):
         self._entries, self._verdict = deque(entries), verdict
         self._entered = time.monotonic()
         self._seen = 0  # the number of results that were handed over
+        # `_line` lets new results pass one at a time. `_pausing` is set while the code reacts to a stored result.
         self._open: dict[str, int] = {}  # `_seen` at the call of each step that has not ended
         self._line, self._optional = asyncio.Lock(), OptionalResults(_after_reactions)
         self._replaying, self._pausing = bool(entries), False
         self._waiting: dict[object, asyncio.Future[None]] = {}
-        self._limit: asyncio.TimerHandle | None = None
+        self._limit: asyncio.TimerHandle | None = None  # ends the wait for a missing call or cancel
         self._taker: object = None  # the task that has last waited in `_take_next`
         self.on_replayed: Callable[[], None] = lambda: None
         """Is called when this host has caught up with the earlier ones."""
@@ -193,7 +209,7 @@ class Order(ByName):
         self._seen += 1
 
     async def handed_over(self) -> None:
-        await let_code_run()  # a step whose record has just been stored gets into the line
+        await let_code_run()  # a step whose record has just been stored queues for the lock
         async with self._line:
             await let_code_run()
 
@@ -207,7 +223,10 @@ class Order(ByName):
         self._unused["cancel"] -= names
 
     def _time(self) -> JsonObject:
-        """A later host needs time for the earlier records before it writes its first. No time in the log shows that."""
+        """Returns the field `ms`: how long this host has been in the scope, if that is a second or more.
+
+        A later host needs time for the earlier records before it writes its first. No time in the log shows that.
+        """
         milliseconds = round((time.monotonic() - self._entered) * 1000)
         return {"ms": milliseconds} if self.recorded and milliseconds >= 1000 else {}
 
@@ -236,6 +255,7 @@ class Order(ByName):
             self._advance()
 
     async def _wait(self, key: object) -> None:
+        """Waits for the stored result of the step `key`. With any other key, it waits for the end of the replay."""
         self._verdict.check()
         future = self._waiting[key] = asyncio.get_running_loop().create_future()
         self._verdict.waiting.add(future)
@@ -279,6 +299,7 @@ class Order(ByName):
         return name
 
     def _hand_over(self) -> None:
+        """Gives the next stored result to its step, or ends the replay if none is left."""
         self._pausing = False
         if self._entries:
             _resolve(self._waiting.pop(self._pass_result(), None))
@@ -295,6 +316,8 @@ class Order(ByName):
             self._limit = None
 
     def _expire(self, entry: Entry) -> None:
+        """Fails the run, because the code has not repeated a recorded call or cancel in time."""
+
         def diverge() -> None:
             if self._waiting and self._is_unused(entry):
                 done = "cancelled" if entry.kind == "cancel" else "called"
@@ -338,7 +361,10 @@ def _after_reactions(callback: Callable[[], None], turns: int = _TURNS) -> None:
 
 
 def _has_work(loop: asyncio.AbstractEventLoop) -> bool:
-    """asyncio has no public list of the callbacks that are due. Another event loop, such as uvloop, always has work."""
+    """Returns whether other callbacks are due in an event loop.
+
+    asyncio has no public list of them. Another event loop, such as uvloop, always counts as busy.
+    """
     if (due := getattr(loop, "_ready", None)) is None or len(due) > _MAX_DUE:
         return True
     return bool(due) and any(handle._callback is not _after_reactions for handle in [*due])  # threads can add some

@@ -1,4 +1,8 @@
-"""Notices when the steps with one name may get each other's results."""
+"""Detects when steps with the same name may get each other's results.
+
+Such steps are numbered in the order of their calls. A call is early if it comes before a result that it has followed
+on an earlier host. It can then come from another parallel branch of the code, and get the wrong number.
+"""
 
 from collections.abc import Callable, Collection
 
@@ -11,10 +15,7 @@ REORDERED = (
 
 
 class EarlyCalls:
-    """The numbers of steps follow the order of the calls.
-
-    So a call that comes before a result that it has followed on an earlier host can be that of another branch.
-    """
+    """Watches the calls of one scope, and reports the first early one whose name is used more than once."""
 
     def __init__(self, recorded: Collection[str], on_reordered: Callable[[str], None]) -> None:
         self._recorded, self._on_reordered = recorded, on_reordered
@@ -23,7 +24,7 @@ class EarlyCalls:
         """The first early step whose name repeats."""
 
     def call(self, step: str, *, is_early: bool) -> None:
-        """Notes the call of any step."""
+        """Records the call of any step."""
         if self.reordered or not (is_early or self._early):
             return
         name, _, number = step.rpartition("#")

@@ -41,7 +41,7 @@ def entries_of(records: Sequence[Timed]) -> list[Entry]:
     results = 0
     starts: dict[int, int] = {}  # of each host. Time without a host does not count
     called: set[str] = set()
-    # A model call that was once dropped has lost its place. A later host can have made it at any time.
+    # A model call that was once dropped has lost its position. A later host can have made it at any time.
     unplaced = {scope_of(names[0]) + name for record, _, _ in records for name in record.get("dropped", ())}
     for (record, epoch, time), name in zip(records, names, strict=True):
         milliseconds = time - starts.setdefault(epoch, time)

@@ -1,6 +1,6 @@
 """The value of a model call repeats texts of its events, such as signatures and arguments.
 
-An append has room for only one large event. So the value can refer to a text of an event in the place of a copy.
+An append has room for only one large event. So the value can refer to a text of an event instead of copying it.
 """
 
 import functools
@@ -11,14 +11,14 @@ from typing import Any
 from .._api_types import JsonObject
 from .._events import step_record, to_bytes
 
-_REFERENCE = "runlog.textAt"  # the only member of a reference. It has the path of the text in the list of events
+_REFERENCE = "runlog.textAt"  # the only field of a reference. It has the path of the text in the list of events
 _WRAPPER = "runlog.shared"  # around such a value. Earlier versions fail on it. They would take a reference for the text
 _LONG_TEXT = 16_000
 _ROOM = 1 << 20  # for all events of an append except the largest
 
 
 def shared(record: JsonObject, events: list[JsonObject]) -> JsonObject:
-    """Returns the members of a record that let its value fit into one append with some events.
+    """Returns the fields of a record that let its value fit into one append with some events.
 
     There are none if it fits as it is, because earlier versions of this package cannot read references.
     """
@@ -29,7 +29,7 @@ def shared(record: JsonObject, events: list[JsonObject]) -> JsonObject:
 
 
 def with_texts(value: Any, events: list[Any]) -> Any:
-    """Returns the value that `shared` has got."""
+    """Replaces the references in a stored value with their texts. This reverses `shared`."""
     if isinstance(value, list):
         return [with_texts(item, events) for item in value]
     if not isinstance(value, dict):

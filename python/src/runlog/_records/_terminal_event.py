@@ -1,10 +1,11 @@
-"""The last event of a run."""
+"""Builds the terminal event of a run: RUN_FINISHED or RUN_ERROR."""
 
 from .._api_types import JsonObject
 from .._errors import RunlogError
 from .._events import with_metadata
 from ._failures import public_in, refusal_in
 
+# The texts of these errors come from runlog and have no user data, so readers may see them.
 _SHOWN_CODES = (
     "steps_diverged",
     "context_lost",
@@ -25,7 +26,7 @@ def finished_event(run_id: str, thread_id: str, notes: list[JsonObject]) -> Json
 
 
 def usage_member(calls: list[JsonObject], notes: list[JsonObject]) -> JsonObject:
-    """Returns the tokens of model calls for the last event. Earlier versions have stored them as notes."""
+    """Returns the field `usage` of the terminal event. Earlier versions have stored the tokens as notes."""
     sums = _sum_by_model([*calls, *(note["usage"] for note in notes if "usage" in note)])
     usage = [total for total in sums if total.keys() - {"provider", "model"}]
     return {"usage": usage} if usage else {}

@@ -1,6 +1,7 @@
-"""The steps of earlier runs that answered the same questions as this run, and then did not complete.
+"""The steps of earlier runs that resumed the same interrupts as this run, and then did not complete.
 
-An answer and its effect belong to the call, not to the run. The node selects and prepares these steps.
+For example, a run executes an approved tool call and then fails. If the call is approved again, its effect must not
+happen twice. So the new run continues the steps of the failed one. The node selects and prepares these steps.
 """
 
 import json
@@ -14,7 +15,7 @@ _OUTCOME = ("value", "error", "interrupted", "notes", "context", "shape", "code"
 
 
 class EarlierStep:
-    """One item of the member `earlier` in a page of step records."""
+    """One item of the field `earlier` in a page of step records."""
 
     def __init__(self, item: JsonObject) -> None:
         self.run_id: str = item["runId"]
@@ -104,7 +105,7 @@ def value_of(record: JsonObject) -> object:
 
 
 def with_content(stored: JsonObject) -> JsonObject:
-    """Returns a record that a node has brought from another run. It gets what it has left to its events."""
+    """Returns a record of another run, completed with the data that only its events contain."""
     record: JsonObject = stored["event"]
     if "emitted" in record:
         return record | {"value": with_texts(record["value"], stored["events"])}

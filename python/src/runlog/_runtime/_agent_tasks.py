@@ -1,4 +1,8 @@
-"""The asyncio tasks that an agent and its frameworks create. A task factory finds them, and changes no others."""
+"""Tracks the asyncio tasks that an agent and its frameworks create.
+
+A task factory wraps them, to count their cancels, to detect races, and to keep their SystemExit from ending the
+process. It changes no other tasks.
+"""
 
 import asyncio
 import contextlib
@@ -73,6 +77,8 @@ async def freeze() -> NoReturn:
 
 
 class _Factory:
+    """The task factory. `given` is the one that the program had set, if any."""
+
     def __init__(self, given: Any) -> None:
         self._given = given
 
@@ -94,7 +100,7 @@ class _Factory:
 
 
 class TaskCancel:
-    """Takes the place of a task's method `cancel`. A task whose work is given up must not hold up the exit."""
+    """Replaces a task's method `cancel`. A task whose work is given up must not delay the exit of the process."""
 
     def __init__(self, task: asyncio.Task[Any], held_run: HeldRun, attempt: Attempt | None) -> None:
         self.count = 0

@@ -1,4 +1,7 @@
-"""The program's hook around its agents and steps. Whatever the hook does at its exit, their outcomes stay."""
+"""Calls the program's hook `around`, a context manager that encloses each agent and each step.
+
+The exit of the hook cannot change their outcomes: an exception there is only logged.
+"""
 
 import asyncio
 from collections.abc import Awaitable, Callable
@@ -76,6 +79,7 @@ async def hooked_in_task(held_run: HeldRun, attempt: Attempt | None, work: Calla
 
 
 def _details_of(error: BaseException | None) -> tuple[Any, Any, Any]:
+    """Returns the arguments of `__exit__`."""
     return (None, None, None) if error is None else (type(error), error, error.__traceback__)
 
 

@@ -8,7 +8,7 @@ from typing import Any
 from .._lease._leases import HeldRun
 from ._agent_tasks import TaskCancel, current_run
 
-# Those of timeout and async_timeout; of wait_for and wait; of as_completed; of the cancel scopes of anyio.
+# The names of timer callbacks, in this order: timeout and async_timeout; wait_for and wait; as_completed; anyio.
 _CALLBACKS = ("_on_timeout", "_release_waiter", "_handle_timeout", "_timeout")
 
 

@@ -1,4 +1,4 @@
-"""Mistakes of an agent that do harm only after a crash. A refusal would break programs that work, so a host warns."""
+"""Warns of an agent's mistakes that do harm only after a crash. An error would break programs that work."""
 
 import asyncio
 import inspect
@@ -20,7 +20,7 @@ _unordered: ContextVar[object | None] = ContextVar("runlog_unordered_branch", de
 
 @contextmanager
 def noting_branch() -> Iterator[None]:
-    """Marks the task that the block creates if `asyncio.as_completed` asks for it, which has no fixed order."""
+    """Marks the task that the block creates if it is for `asyncio.as_completed`, which starts tasks in no fixed order."""
     token = _unordered.set(object()) if _is_in_as_completed() else None
     try:
         yield
@@ -66,7 +66,7 @@ def check_replay(run_id: str, steps: int, seconds: float) -> None:
 
 
 def check_pause(scope: str, begun: Collection[str]) -> None:
-    """Warns if a node or a tool of a graph pauses for a question after it has called a step."""
+    """Warns if a node or a tool of a graph pauses for an interrupt after it has called a step."""
     inside = (name.removeprefix(f"{scope}/") for name in begun if name.startswith(f"{scope}/"))
     if step := next((name for name in inside if "/" not in name and not name.startswith(("%", "tool:"))), None):
         warn_once(
@@ -75,7 +75,7 @@ def check_pause(scope: str, begun: Collection[str]) -> None:
 
 
 def check_questions(notes: list[JsonObject], calls: Collection[str], messages: list[JsonObject]) -> None:
-    """Warns if a question names a call that neither the run nor the conversation before it has."""
+    """Warns if an interrupt names a call that neither the run nor the conversation before it has."""
     for question in (note["interrupt"] for note in notes if "interrupt" in note):
         call_id = question.get("toolCallId")
         earlier = (call.get("id") for message in messages for call in message.get("toolCalls") or ())

@@ -1,4 +1,7 @@
-"""The tasks that are inside the steps of one run, and the calls that come too late."""
+"""Tracks the steps of one run that are in progress, and rejects the calls of steps that come too late.
+
+A call is too late if the agent has returned, the run has stopped, or the step around the call is over.
+"""
 
 import asyncio
 import contextlib
@@ -21,14 +24,14 @@ WARNING_TIME = 10.0
 _MAX_ERRORS = 3  # a task that has got so many errors gets CancelledError, which `except Exception` does not catch
 _MAX_REFUSALS = 8  # a task that has caught so many is in a loop
 _PROMPT_REFUSALS = 32  # of all tasks together
-_JOB_PAUSE = 0.02  # the longest for a bound job. Other runs wait for its place in a queue
+_JOB_PAUSE = 0.02  # the longest for a bound job. Other runs wait for its slot
 
 bound_to: ContextVar[object] = ContextVar("runlog_bound_to", default=None)
 """The run or the step to which the program has bound the caller."""
 
 
 class Progress:
-    """The end of a run waits for these tasks, and the stop of a run cancels them."""
+    """The open steps of one run. The end of the run waits for their tasks, and its stop cancels them."""
 
     def __init__(self, held_run: HeldRun) -> None:
         self._held_run = held_run
@@ -54,7 +57,7 @@ class Progress:
         return asyncio.CancelledError() if self._held_run.has_stopped else None
 
     async def refuse(self, error: BaseException) -> NoReturn:
-        """Raises a refusal, so that `finally` blocks run. But a loop that catches all exceptions cannot spin."""
+        """Raises the error, so that `finally` blocks run. It slows down a loop that catches all exceptions."""
         refusals = await self.count_refusal()
         self._all_refusals += 1
         self._first_refusal = self._first_refusal or time.monotonic()
@@ -64,7 +67,7 @@ class Progress:
         raise error if refusals <= _MAX_ERRORS else asyncio.CancelledError
 
     async def count_refusal(self) -> int:
-        """Returns how often the current task has been refused. It never returns to a task that is in a loop."""
+        """Returns how often the current task has been rejected. It never returns to a task that is in a loop."""
         task = this_task()
         refusals = self._refusals[task] = self._refusals.get(task, 0) + 1
         if refusals > _MAX_REFUSALS:
@@ -82,12 +85,12 @@ class Progress:
             self.end(key)
 
     def begin_step(self, name: str, outer: Attempt | None, task: asyncio.Task[Any] | None = None) -> object:
-        """Notes that a task, by default the current one, is in a step. It returns the argument for `end`."""
+        """Records that a task, by default the current one, is in a step. It returns the argument for `end`."""
         self._tasks[key := object()] = task or this_task(), outer, name
         return key
 
     def end(self, key: object) -> None:
-        """Notes that a task has left a step."""
+        """Records that a task has left a step."""
         del self._tasks[key]
         self._step_ended.set()
 
@@ -99,7 +102,7 @@ class Progress:
             task.cancel()
 
     async def wait_until(self, condition: Callable[[], bool]) -> None:
-        """Returns when a condition holds. It looks after the end of each step."""
+        """Returns when a condition holds. It checks after the end of each step."""
         while not condition():
             self._step_ended.clear()
             await self._step_ended.wait()

@@ -1,7 +1,7 @@
 """Guesses whether a task has lost a race: somebody has stopped waiting for it, and nobody waits for it now.
 
 A task that nobody has ever waited for is a listener, and has lost nothing. asyncio has no public list of the callbacks
-of a task, so this module reads private members. Without them, no task has lost.
+of a task, so this module reads private attributes. Without them, no task has lost.
 
 This stays for programs without `Run.race`. Do not extend it.
 """
@@ -13,7 +13,7 @@ from typing import Any
 
 
 class _Watch:
-    """Takes the place of a task's method `remove_done_callback`. `asyncio.wait` calls that when it stops waiting."""
+    """Replaces a task's method `remove_done_callback`. `asyncio.wait` calls that when it stops waiting."""
 
     def __init__(self, task: asyncio.Task[Any], creator: asyncio.Task[Any] | None) -> None:
         self.task, self.creator = weakref.ref(task), creator and weakref.ref(creator)

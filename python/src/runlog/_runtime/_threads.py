@@ -35,6 +35,7 @@ _Work = Callable[[], Callable[[], object] | None]
 
 _IDLE_TIME = 60.0  # then a thread ends
 
+# The context of the agent code that has given this thread its work.
 _origin: ContextVar[Context | None] = ContextVar("runlog_origin", default=None)  # a job with its own context has none
 _idle: list[SimpleQueue[_Work]] = []  # one queue for each thread that waits for work
 _pools: "weakref.WeakKeyDictionary[Attempt | HeldRun, _Pool]" = weakref.WeakKeyDictionary()
@@ -189,7 +190,7 @@ class _Job(Future[Any]):
 
 
 class _Pool:
-    """Takes the place of the event loop's executor. So jobs that hang block neither other steps nor the exit."""
+    """Replaces the event loop's executor. So jobs that hang block neither other steps nor the exit."""
 
     def __init__(self, size: int) -> None:
         self._lock, self._free = threading.Lock(), size
@@ -230,6 +231,7 @@ def _idle_thread() -> SimpleQueue[_Work]:
 
 
 def _serve(queue: SimpleQueue[_Work]) -> None:
+    """The main function of a thread. It ends after `_IDLE_TIME` without work."""
     process = os.getpid()
     while os.getpid() == process:  # if the work has forked, the child ends with this thread
         try:

@@ -66,7 +66,7 @@ async def detached(
     """
     attempt.is_detached = True
     task = asyncio.create_task(attached(attempt, work))
-    task.add_done_callback(lambda _: task.cancelled() or task.exception())  # nobody may ask for it
+    task.add_done_callback(lambda _: task.cancelled() or task.exception())  # marks the exception as retrieved
     with progress.running(attempt.name, attempt, task):
         cancel = await _wait(held_run, attempt, task, timeout)
         if not task.done() and not attempt.is_cut_off:
@@ -90,7 +90,7 @@ async def in_loop(loop: asyncio.AbstractEventLoop, work: Coroutine[Any, Any, T])
 
 
 async def awaited(result: Any) -> Any:
-    """Takes the result of a function that may be async."""
+    """Returns the result of a function that may be async, and awaits it if necessary."""
     return await result if inspect.isawaitable(result) else result
 
 
@@ -146,5 +146,8 @@ async def _wait(
 
 
 def _nobody_has_cancelled() -> RuntimeError:
-    """It is a failure. If it counted as a cancel, a new host would wait until the agent cancels the step again."""
+    """Returns the error for a function that raises CancelledError although nobody has cancelled it.
+
+    If that counted as a cancel, a new host would wait until the agent cancels the step again.
+    """
     return RuntimeError("the function of the step raised CancelledError")

@@ -1,4 +1,4 @@
-"""What the steps share that one host performs in one run."""
+"""An execution is the work of one host on one run. It holds the state that all steps of that run share."""
 
 import asyncio
 import itertools
@@ -37,7 +37,7 @@ T = TypeVar("T")
 
 
 class Execution:
-    """Begins attempts and stores their records. `Task.finish` decides what a call of a step does."""
+    """Begins attempts and stores their records. `StepCall.finish` decides what a call of a step does."""
 
     def __init__(
         self, nodes: Nodes, levels: Levels, held_run: HeldRun, writer: RunWriter, journal: Journal, branch: JsonObject
@@ -114,7 +114,8 @@ class Execution:
     async def begin(self, record: JsonObject, call_id: str | None, *, may_defer: bool) -> None:
         """Stores the `begin` of an attempt. It waits for that only if a later host or run must know of the attempt.
 
-        After an answer of a person, a begin gives the step its key for the next answer, and limits what that may do.
+        In a run that resumes an interrupt, it always waits. The `begin` gives the step its key if the interrupt is
+        resumed again, and limits what that run may do.
         """
         if call_id:
             self.begun_calls.add(call_id)
@@ -125,7 +126,7 @@ class Execution:
             await self.commit([], self.with_host(record))
 
     def store_instructions(self, step: str, request: JsonObject) -> None:
-        """Stores what a request tells the model, behind the `begin` of its step. Any thread may call this."""
+        """Stores the instructions in a model request, after the `begin` of its step. Any thread may call this."""
         self.writer.defer(told_record(step, request, self.journal.told))
 
     async def retire(self, attempt: Attempt, time_left: float | None) -> None:
@@ -172,12 +173,12 @@ class Execution:
             await self.gate.hold_back()
 
     async def end_check(self) -> None:
-        """Holds the agent of a check back before it continues a graph, unless the records of further steps follow."""
+        """In a check, stops the agent before it continues a graph, unless the records of further steps follow."""
         if self.held_run.is_read_only and not self.scopes.agent.behind:
             await self.admit()
 
     async def read_branch_runs(self) -> None:
-        """Adds the members about runs to `branch`. The answer to a claim can lack them."""
+        """Adds the fields about runs to `branch`. The response to a claim can lack them."""
         if "runIds" not in self.branch:
             runs = await read_branch(
                 self.nodes, self.held_run.run_id, messages=0, retry_timeout=self.held_run.retry_timeout
@@ -221,7 +222,7 @@ class Execution:
     async def show_earlier_results(self) -> None:
         """Gives readers and the agent the results that earlier runs have got for the calls of this branch."""
         answers = self.journal.has_answers
-        # A call has one result in a run. A graph may run its tool again after a new answer, so its results wait.
+        # A call has one result in a run. A graph may run its tool again after a new decision, so its results wait.
         await self._show_results([tool for tool in self.journal.earlier.tools if not (answers and tool.is_of_graph)])
         self.journal.earlier.add_results(self.branch["messages"])
 
@@ -236,7 +237,7 @@ class Execution:
         self.scopes.agent_has_raised = not returned
         self.waits.end_agent(returned=returned)
         if returned:
-            with suppress(RunlogError):  # it is the verdict
+            with suppress(RunlogError):  # the run fails with that error anyway
                 await self.scopes.agent.caught_up()
         await self.progress.finish()
         for check in self.last_checks if returned else ():

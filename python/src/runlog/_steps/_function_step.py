@@ -1,4 +1,4 @@
-"""A step that runs a function of the user."""
+"""A step that runs a function of the user: its attempts, their timeouts and retries, and the records of these."""
 
 import asyncio
 import functools
@@ -29,7 +29,7 @@ class Options:
 
     repeat: bool = True
     call_id: str | None = None
-    """It makes the step a tool."""
+    """The id of a tool call. With it, the step is a tool."""
     backoff: Backoff = field(default_factory=Backoff)
     timeout: float | None = None
     may_be_left: bool = False
@@ -50,7 +50,7 @@ async def perform(execution: Execution, escaped: str, fn: Callable[[Step], Any],
 
 
 async def changed(execution: Execution, escaped: str) -> bool:
-    """Returns False if a host has called further steps in the caller's scope without this question."""
+    """Implements `Run.changed`. Returns False if an earlier host has passed this point without that call."""
     scopes, name = execution.scopes, f"%changed:{escaped}"
     order = scopes.order()
     # A call that is due can come from a parallel task now. For a later call, a wait would let other results overtake.
@@ -94,7 +94,7 @@ class _FunctionTask(Task):
         self._members = attempt.record_fields
         if not self._repeat:
             begin = begin | {"once": True}
-        # A place in a graph is part of the key. It comes from a checkpoint, which can still be on its way to the log.
+        # The scope in a graph is part of the key. It comes from a checkpoint, which can still be on its way to the log.
         may_defer = self._repeat and not attempt.framework_scope and not self.order.replies.acts_on_reply(self.name)
         await self.execution.begin(begin, self._call_id, may_defer=may_defer)
         try:

@@ -1,4 +1,8 @@
-"""A race that cancels the inboxes of its losers, and loses no message."""
+"""Implements `Run.race`: a race that cancels the inboxes of its losers, and loses no message.
+
+An inbox removes messages from the queue. So if a branch has begun to take some, it wins, even if another branch has
+finished first.
+"""
 
 import asyncio
 from collections.abc import Awaitable, Sequence
@@ -74,7 +78,7 @@ def _start(execution: Execution, branch: Awaitable[Any]) -> Racer:
 
     execution.racers.add(racer := asyncio.create_task(run(this_task())))
     racer.add_done_callback(execution.racers.remove)
-    racer.add_done_callback(_has_returned)  # nobody else asks for the exception of a loser
+    racer.add_done_callback(_has_returned)  # nobody else retrieves the exception of a loser
     return racer
 
 

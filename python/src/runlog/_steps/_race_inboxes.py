@@ -1,4 +1,7 @@
-"""The inboxes that a race can cancel. One inside a step belongs to that step, which a new host may skip."""
+"""Tracks the open inboxes of a scope, so that a race can cancel those of its losers.
+
+A race cancels no inbox inside a step. That inbox belongs to the step, which a new host may skip.
+"""
 
 import asyncio
 import weakref
@@ -31,7 +34,7 @@ class Listener:
 
 
 class Inboxes:
-    """Those of one scope."""
+    """The inboxes of one scope."""
 
     def __init__(self) -> None:
         self.losers = weakref.WeakSet[Racer]()

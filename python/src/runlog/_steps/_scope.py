@@ -1,4 +1,4 @@
-"""Where in the agent a caller is, and so which name and which order its next step has.
+"""Finds the scope in which a caller runs. That decides the name and the replay order of its next step.
 
 A scope is the agent, or the function of one step.
 """
@@ -126,7 +126,7 @@ class Scopes:
         return known.behind if known else bool(self._journal.scopes.get(prefix))
 
     def inboxes(self) -> Inboxes:
-        """Returns those of the caller's scope."""
+        """Returns the inboxes of the caller's scope."""
         return self._inboxes.setdefault(self.order(), Inboxes())
 
     def new_order(self, prefix: str) -> Order:
@@ -145,6 +145,7 @@ class Scopes:
             warn_once(f"run %s: {REORDERED}", self._held_run.run_id, step, about=name)
 
     def _prefix(self) -> str:
+        """Returns what the names of the caller's steps begin with: the outer step, and the part of a framework."""
         outer, place = self.attempt(), current_framework.get().place()
         prefix = f"{outer.name}/" if outer else ""
         return f"{prefix}{escape(place)}#1/" if place and not (outer and outer.framework_scope == place) else prefix

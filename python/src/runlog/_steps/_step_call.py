@@ -1,4 +1,7 @@
-"""One call of a step, from the call to its result."""
+"""One call of a step, from the call to its result. This is the base class of all kinds of steps.
+
+It decides whether the call replays a stored outcome, adopts that of an earlier run, or produces a new one.
+"""
 
 import asyncio
 import math
@@ -17,7 +20,7 @@ from ._execution import Execution
 from ._race_inboxes import racers_around
 from ._wait import Abandoned
 
-_MAX_LATE_CALLS = 100  # an agent that calls so many steps after the verdict catches it in a loop
+_MAX_LATE_CALLS = 100  # an agent that calls so many steps after a fatal error catches it in a loop
 
 
 class Task(ABC):
@@ -89,7 +92,7 @@ class Task(ABC):
         """Stores the outcome of a step that has none, and returns its result when it is its turn."""
 
     async def _finish_or_note(self) -> Any:
-        """Notes why a step gets no outcome, if a later host or the steps around it must know that."""
+        """Records why a step gets no outcome, if a later host or the steps around it must know that."""
         execution = self.execution
         try:
             return await self.finish()
@@ -103,7 +106,7 @@ class Task(ABC):
             raise
 
     def _note_cancel(self) -> None:
-        """The agent has cancelled the step."""
+        """Handles a cancel by the agent: stores it, or applies the record that an earlier host has stored."""
         journal = self.execution.journal
         if not journal.is_optional(self.name) and (cancel := self.order.cancel(self.name)):
             self.execution.writer.stream(step_record(cancel | self._members))
@@ -121,7 +124,7 @@ class Task(ABC):
         return None if self._repeat else journal.earlier.others.get(self.name)
 
     def _begin(self) -> JsonObject:
-        """Notes the call, and returns the record with which the step would begin."""
+        """Records the call, and returns the record with which the step would begin."""
         begin = {"begin": self.name, **self.order.call(self.name)}
         return begin | {"late": True} if self.execution.scopes.has_raised() else begin
 
@@ -147,6 +150,7 @@ class Task(ABC):
         return self._result_of(record, raised)
 
     def _recalled(self, record: JsonObject) -> Any:
+        """Returns the result of a record from another host or run, and restores its notes and other side effects."""
         for note in record.get("notes") or ():
             self.execution.note(note)
         self._recall(record)

@@ -8,11 +8,14 @@ from .._errors import RunlogError
 from .._lease._leases import HeldRun
 from ._waits import Waits
 
-_WAIT = 20.0
+_WAIT = 20.0  # seconds for which the node keeps the request open
 
 
 class Skips:
-    """Keeps a request open while a client has runs at such a node. It reports which of them only wait."""
+    """Keeps a request open while a client has runs at such a node.
+
+    The request reports which runs are idle. Its response says how much time the test has skipped.
+    """
 
     def __init__(self, nodes: Nodes) -> None:
         self._nodes = nodes
@@ -24,7 +27,7 @@ class Skips:
         """`waits` returns the waits of the run, if they are all that is left of its work."""
         if held_run.clock.can_skip:
             self._runs[held_run] = waits
-            held_run.clock.skip_to(self._skipped)  # the skip can be faster than the answer that gives the run
+            held_run.clock.skip_to(self._skipped)  # the skip can be faster than the response that gives the run
             self._task = self._task or asyncio.create_task(self._follow())
 
     def forget(self, held_run: HeldRun) -> None:

@@ -1,4 +1,4 @@
-"""The tokens that a run has used, for its own agent."""
+"""Implements `Run.usage`: the tokens that a run and its ended children have used so far."""
 
 import math
 

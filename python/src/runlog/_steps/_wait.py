@@ -1,4 +1,4 @@
-"""One step that waits."""
+"""The state of a step that waits for a time, a message or a child, and the set of a run's open waits."""
 
 import asyncio
 import itertools
@@ -35,7 +35,7 @@ IN_AGENT = Surroundings([], (), lambda: True)
 
 @dataclass(eq=False)
 class Wait:
-    """Is over at a time, with a message, or at the end of a child."""
+    """One wait. It is over at a time, with a message, or at the end of a child."""
 
     name: str
     around: Surroundings
@@ -49,7 +49,7 @@ class Wait:
     checked: bool = False
     """Whether the cluster was asked for the message or the child at least once."""
     has_missed: bool = False
-    """Whether a message has come while the inbox was deaf."""
+    """Whether a message has come while nobody awaited the inbox."""
     happened: float = math.inf
     """When the message was noticed, or the child has ended."""
     ending: JsonObject = field(default_factory=dict)
@@ -69,7 +69,7 @@ class Wait:
 
     @property
     def is_watched(self) -> bool:
-        """Whether the host asks for messages. For a deaf inbox, it does so only to warn."""
+        """Whether the host polls for messages. For an inbox that nobody awaits, it does so only to warn."""
         return self.message or (self.is_deaf and not self.has_missed)
 
     @property
@@ -79,17 +79,17 @@ class Wait:
 
 
 class OpenWaits:
-    """The waits of one run. The agent can have thousands of children, so looking at the waits does not visit each."""
+    """The waits of one run. The agent can have thousands of children, so a check of the waits does not visit each."""
 
     def __init__(self) -> None:
         self.by_name: dict[str, Wait] = {}
         self.running: dict[str, Wait] = {}
         """The calls whose children exist and are not known to have ended, by their keys."""
-        self._alike: dict[str, Wait] = {}  # those of them that are IN_AGENT
+        self._alike: dict[str, Wait] = {}  # those of them outside all steps and frameworks
         self._others: dict[str, Wait] = {}
 
     def add(self, wait: Wait) -> None:
-        """Takes a wait that begins."""
+        """Adds a wait that begins."""
         self.remove(wait.name)
         self.by_name[wait.name] = self._others[wait.name] = wait
 
@@ -102,7 +102,7 @@ class OpenWaits:
                 self.running.pop(wait.call["key"], None)
 
     def note_child(self, wait: Wait) -> None:
-        """Notes that the child of a call exists, or has ended."""
+        """Records that the child of a call exists, or has ended."""
         if not wait.call or self.by_name.get(wait.name) is not wait:
             return
         if wait.happened < math.inf:

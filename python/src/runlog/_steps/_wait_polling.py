@@ -1,4 +1,4 @@
-"""Learns of the messages and the children that a kept run waits for."""
+"""Polls the cluster for the messages and children that a run waits for, while its host keeps the run."""
 
 import asyncio
 import math
@@ -11,11 +11,11 @@ from .._cluster._nodes import POLL_TIME
 from ._wait import OpenWaits, Wait, conditions_of, warn_of_held_message
 from ._wait_requests import WaitRequests
 
-_AFTER_NOTHING = 0.1  # a node that shuts down answers early
+_AFTER_NOTHING = 0.1  # seconds between empty polls. A node that shuts down responds early
 
 
 class Watching:
-    """Notes in the waits of one run what has happened. It has at most one open request for that."""
+    """Records in the waits of one run what has happened. It has at most one open request for that."""
 
     def __init__(self, requests: WaitRequests, clock: Clock, waits: OpenWaits, notify: Callable[[], None]) -> None:
         self._requests, self._clock, self._waits, self._notify = requests, clock, waits, notify
@@ -23,10 +23,10 @@ class Watching:
         self._inboxes: set[Wait] = set()  # that the open request serves
         self._lacks_calls = False  # whether children are newer than the open request
         self._node = ""  # that has got the open request
-        self._known_until = -math.inf  # an answer has told everything that had happened by then
+        self._known_until = -math.inf  # a response has reported everything that had happened by then
 
     async def check_new(self) -> None:
-        """Creates the children of new calls, and looks into the inbox for new waits."""
+        """Creates the children of new calls, and checks the inbox for new waits."""
         waits, began = self._waits.distinct(), self._clock.now()
         new = [wait for wait in waits if not wait.checked]
         if calls := {wait.call["key"]: wait for wait in new if wait.call}:

@@ -20,14 +20,14 @@ _WRONG_CALL = ("bad_request", "invalid_event", "too_large")
 
 
 class WaitRequests:
-    """Repeats each request until it has an answer. If the cluster rejects the host, the work on the run stops."""
+    """Repeats each request until it has a response. If the cluster rejects the host, the work on the run stops."""
 
     def __init__(self, nodes: Nodes, levels: Levels, held_run: HeldRun) -> None:
         self.nodes, self._levels, self._held_run = nodes, levels, held_run
         self._headers = {"Run-Epoch": held_run.epoch}
 
     async def require(self, level: int, what: str) -> None:
-        """Raises RunlogError with the code `upgrade_pending` if a node would ignore a new member of a call."""
+        """Raises RunlogError with the code `upgrade_pending` if a node would ignore a new field of a call."""
         while not self._held_run.has_stopped:
             try:
                 return await self._levels.require(level, what)
@@ -46,7 +46,7 @@ class WaitRequests:
         return await self._send("POST", "/inbox", {}, raises=["forbidden"])
 
     async def has_message(self) -> bool:
-        """Returns whether `read_inbox` has something to say. That can also be that the host may not read the inbox."""
+        """Returns whether `read_inbox` is worth a call: it would return messages, or raise `forbidden`."""
         try:
             answer = await self._send("POST", "/wait", {"message": True, "waitMs": 0}, raises=["forbidden"])
         except RunlogError:
@@ -65,11 +65,11 @@ class WaitRequests:
         await self.nodes.send("POST", run_path(self._held_run.run_id, "/wait"), what, headers=self._headers)
 
     async def give_up_place(self) -> None:
-        """Lets another run with the same limit begin."""
+        """Frees the run's slot in its concurrency limit, so that another run can begin. The API calls it a place."""
         await self._send("DELETE", "/place", None)
 
     async def take_place(self) -> None:
-        """Returns when the run has its place in the limit again."""
+        """Returns when the run has its slot in the limit again."""
         pause = 0.05
         while True:
             try:
@@ -121,6 +121,7 @@ class WaitRequests:
 
 
 def _groups(calls: Sequence[JsonObject]) -> Iterator[list[JsonObject]]:
+    """Splits calls into groups that fit into one request each."""
     group: list[JsonObject] = []
     size = 0
     for call in calls:

@@ -113,7 +113,7 @@ class CallTask(_WaitTask):
 class _InboxTask(_WaitTask):
     """Takes the runs that are queued behind this one. With a time, it waits until then for the first one.
 
-    It takes nothing while it has lost a race, because the agent would never hear that message. For the same reason,
+    It takes nothing while it has lost a race, because the agent would never get that message. For the same reason,
     it returns the messages that it has begun to take when a cancel arrives.
     """
 
@@ -144,6 +144,7 @@ class _InboxTask(_WaitTask):
                     return record
 
     async def _take(self, *, may_be_empty: bool) -> JsonObject | None:
+        """Takes the queued messages and stores the step's record. It returns None if the step must wait on."""
         execution, rejected = self.execution, None
         while True:
             inbox = await execution.requests.read_inbox()

@@ -1,4 +1,8 @@
-"""Ends the waits of one run, and decides whether the host keeps the run meanwhile."""
+"""Ends the waits of one run, and decides whether the host keeps the run meanwhile.
+
+If all open steps wait, and for long, the host releases the run. The cluster makes it ready again when a wait is over,
+and a host replays it. During a short wait, the host keeps the run and polls.
+"""
 
 import asyncio
 import math
@@ -28,7 +32,7 @@ _DEAF_PAUSE = 0.1  # nothing tells when the agent awaits an inbox again
 
 
 class Waits:
-    """One task looks at all waits of the run whenever something has changed."""
+    """One task checks all waits of the run whenever something has changed."""
 
     def __init__(self, requests: WaitRequests, held_run: HeldRun, gate: DrainGate, *, replayed_steps: int) -> None:
         self._requests, self._held_run, self._gate = requests, held_run, gate
@@ -70,7 +74,7 @@ class Waits:
         await self._watching.check_before(self._held_run.clock.now())
 
     def begin_step(self, name: str, *, of_agent: bool) -> None:
-        """Notes that a step is in progress. The host releases the run only if all such steps wait."""
+        """Records that a step is in progress. The host releases the run only if all such steps wait."""
         self._steps.add(name)
         self._working.add(name)
         if of_agent:
@@ -78,7 +82,7 @@ class Waits:
         self._changed.set()
 
     def end_step(self, name: str, *, of_agent: bool) -> None:
-        """Notes that a step is no longer in progress."""
+        """Records that a step is no longer in progress."""
         self._steps.discard(name)
         self._working.discard(name)
         self._last_progress = time.monotonic()
@@ -250,7 +254,7 @@ class Waits:
         return held_run.has_stopped
 
     async def _uncount(self) -> None:
-        """Lets the children have the slot and the place of the run."""
+        """Gives up the run's slots, on this host and in the cluster's limit, so that its children can have them."""
         if self.counted.is_set():
             self.counted.clear()
             if self._held_run.slots:
@@ -259,7 +263,10 @@ class Waits:
                 await self._requests.give_up_place()
 
     async def _count(self) -> None:
-        """Takes the place first. A run that has a place can wait for a slot, so the other order could block both."""
+        """Takes the slots back, that of the cluster's limit first.
+
+        A run with a slot in the limit can wait for a slot of the host. So the other order could deadlock two runs.
+        """
         if not self.counted.is_set():
             if self._held_run.has_limit:
                 await self._requests.take_place()

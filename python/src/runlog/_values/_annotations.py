@@ -1,4 +1,4 @@
-"""The value that an annotation makes of plain JSON, which can come from any language."""
+"""Converts plain JSON, which can come from any language, to the type that an annotation names."""
 
 import collections.abc
 import dataclasses
@@ -20,7 +20,7 @@ Arguments = Mapping[Any, Any]
 
 
 class Mismatch(TypeError):
-    """JSON does not fit an annotation. The text names the place, but not the value."""
+    """JSON does not fit an annotation. The text names the location, but not the value."""
 
 
 def from_json(data: Any, annotation: Any, place: Place, arguments: Arguments | None = None) -> Any:
@@ -99,7 +99,7 @@ def _unwrapped(annotation: Any, arguments: Arguments) -> Any:
 
 
 def _read_union(data: Any, options: tuple[Any, ...], place: Place, arguments: Arguments) -> Any:
-    """Prefers the first option that loses nothing, because a class ignores the members that it does not have."""
+    """Prefers the first option that loses nothing, because a class ignores the fields that it does not have."""
     fitting, reasons = [], []
     for option in options:
         try:
@@ -160,6 +160,7 @@ def _read_mapping(data: dict[str, Any], cls: Any, args: tuple[Any, ...], place: 
 
 
 def _read_key(key: str, annotation: Any, place: Place, arguments: Arguments) -> Any:
+    """JSON has only texts as keys. So a key that does not fit as a text is parsed, for example as a number."""
     try:
         return from_json(key, annotation, f"a key of {place}", arguments)
     except Mismatch:

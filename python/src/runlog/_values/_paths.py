@@ -1,4 +1,4 @@
-"""The parts of a value, and their names in errors."""
+"""Names the parts of a value in error messages, for example "the field items[0] of the result"."""
 
 import dataclasses
 from collections.abc import Callable, Mapping
@@ -9,7 +9,7 @@ from ._scalars import is_model
 
 
 class Part(NamedTuple):
-    """A place inside another one. `path` is such as `.name` or `[0]`."""
+    """A location inside another one. `path` is for example `.name` or `[0]`."""
 
     whole: "Place"
     path: str
@@ -23,6 +23,7 @@ class Part(NamedTuple):
 
 
 Place = str | Part
+"""Where a value is: the name of a whole value, such as "the result", or a part of one."""
 
 
 def parts_of(value: Any) -> dict[str, Any]:
@@ -40,13 +41,14 @@ def parts_of(value: Any) -> dict[str, Any]:
 
 
 def with_place(error: TypeError | ValueError, value: Any, place: Place, write: Callable[[Any], object]) -> Exception:
-    """Returns an error that also names the innermost part of the value that `write` refuses."""
+    """Returns an error that also names the innermost part of the value that `write` rejects."""
     if (found := _unwritable(value, place, write)) is place:
         return error
     return (TypeError if isinstance(error, TypeError) else ValueError)(f"{found} cannot travel as JSON: {error}")
 
 
 def _unwritable(value: Any, place: Place, write: Callable[[Any], object]) -> Place:
+    """Descends into the first part that cannot be written, as deep as possible, and returns its location."""
     seen = set()
     while id(value) not in seen:
         seen.add(id(value))

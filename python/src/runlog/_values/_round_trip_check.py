@@ -1,6 +1,6 @@
-"""Whether the other side of a TypedAgent gets the value that was sent.
+"""Checks that the input or result of a TypedAgent is still the same after its conversion to JSON and back.
 
-It does not with a date or a tuple in `Any`, a SecretStr, a subclass that the annotation lacks, or a validator that
+It changes with a date or a tuple in `Any`, a SecretStr, a subclass that the annotation lacks, or a validator that
 changes a value each time. `inf` raises ValueError, and so do bytes in a model that are not UTF-8.
 """
 
@@ -24,7 +24,7 @@ _ITEMS = (list, tuple, set, frozenset)
 def check_arrival(value: Any, data: Any, annotation: Any, place: Place, *, must_fit: bool) -> None:
     """Raises TypeError if the JSON of a value becomes another value.
 
-    With `must_fit`, it must also be readable. Otherwise, the members of an unreadable value are checked one by one.
+    With `must_fit`, it must also be readable. Otherwise, the fields of an unreadable value are checked one by one.
     """
     try:
         got = from_json(data, annotation, place)
@@ -40,6 +40,7 @@ def check_arrival(value: Any, data: Any, annotation: Any, place: Place, *, must_
 
 
 def _check_members(sent: Any, data: JsonObject, cls: type, place: Place) -> None:
+    """Compares the fields that `cls` can read, for a value that it cannot read as a whole."""
     fields = field_annotations(cls)
     names = {field.alias: name for name, field in _model_fields(cls).items()}
     keys = {name: field.serialization_alias for name, field in _model_fields(type(sent)).items()}
@@ -79,7 +80,7 @@ def _warn_of_factories(sent: Any, got: Any, place: Place, seen: set[int]) -> Non
 
 
 def _compare(sent: Any, got: Any, named: list[type], place: Place) -> None:
-    """`named` are the classes in the annotation of the nearest field."""
+    """Raises TypeError if the values differ. `named` has the classes in the annotation of the nearest field."""
     has_equality = any("__eq__" in vars(cls) for cls in type(sent).__mro__[:-1])
     try:
         if sent == got:
@@ -142,6 +143,7 @@ def _members_of(value: Any) -> Mapping[Any, Any] | None:
 
 
 def _has_objects(value: Any) -> bool:
+    """Returns whether a value is or contains a dataclass or a pydantic model."""
     if isinstance(value, Mapping):
         return any(map(_has_objects, value.values()))
     return any(map(_has_objects, value)) if isinstance(value, _ITEMS) else _members_of(value) is not None

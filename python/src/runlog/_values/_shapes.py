@@ -1,8 +1,8 @@
-"""A value as JSON and its shape: where the JSON stands for something else. A plain value has no shape.
+"""Splits a value into JSON and a shape, and joins them again. The shape has the types that JSON loses.
 
-A shape has `scalar`, `class` or `built_in`. `parts` has the shapes of the members or items, `each` the shape of all
-items, and `keys` the shapes of the keys of a dict. `subclass` names a class such as Counter, and `factory` that of a
-defaultdict. No constructor runs again, and nothing is imported.
+A plain value has no shape. Any other shape has `scalar`, `class` or `built_in`. `parts` has the shapes of the fields or
+items, `each` the shape of all items, and `keys` the shapes of the keys of a dict. `subclass` names a class such as
+Counter, and `factory` that of a defaultdict. No constructor runs again, and nothing is imported.
 """
 
 import dataclasses
@@ -42,10 +42,10 @@ class Shapes:
     """Takes values apart, and puts them together again."""
 
     def __init__(self, is_annotated: Callable[[type], bool] = lambda _: False) -> None:
-        """Other subclasses of built-in classes than those of `collections` count only if they are annotated."""
+        """A subclass of a built-in class is kept only if it is from `collections`, or an annotation names it."""
         self._is_annotated = is_annotated
         self.subclasses: set[type] = set()
-        """Those that `split` has met, and that count."""
+        """The subclasses that `split` has met, and whose class it keeps."""
         self.lost: set[str] = set()
         """The attributes that `split` has left out, and that `join` does not make again, as `Class.name`."""
         self._classes: dict[str, type] = {}
@@ -248,6 +248,7 @@ def _subclass_instance(cls: type, data: Any) -> Any:
 
 
 def _instance(cls: Any, data: Any, shape: JsonObject) -> Any:
+    """Creates an enum, a pydantic model, a named tuple or a dataclass from its joined data."""
     if issubclass(cls, enum.Enum):
         return member_of(cls, data)
     if is_model(cls) and shape.get("validates"):

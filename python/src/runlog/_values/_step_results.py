@@ -1,4 +1,4 @@
-"""The result of a step's function on its way into a record, and back.
+"""Encodes the result of a step's function for its record, and decodes it with its types.
 
 A Counter, an OrderedDict and a defaultdict keep their class. A defaultdict loses a factory that is not a class like
 `list`, and the host warns.
@@ -62,7 +62,7 @@ class Results:
             warn_once(_LOST, step, lost, about=lost)
 
     def read(self, step: str, data: Any, shape: JsonObject) -> Any:
-        """Returns a stored value. If its class has moved or has another name now, the annotation takes its place."""
+        """Returns a stored value. If its class has moved or has another name now, the annotation is used instead."""
         for cls in classes_in(annotation := self._annotation):
             self._shapes.prefer(cls)
         try:
@@ -103,6 +103,7 @@ class Results:
 
     @functools.cached_property
     def _annotation(self) -> Any:
+        """The return annotation of the function, without Awaitable. It is Any if it cannot be read."""
         fn: Any = self._fn
         while isinstance(fn := inspect.unwrap(fn), functools.partial):
             fn = fn.func
@@ -126,7 +127,7 @@ def _is_plain(value: Any) -> bool:
 
 
 def _with_forms_of_json(value: Any, keeps: Callable[[type], bool] = lambda _: False) -> Any:
-    """`keeps` says which named tuples stay as they are."""
+    """Returns a value with lists for its tuples and texts for its keys. `keeps` selects named tuples that stay."""
     if isinstance(value, dict):
         return {as_text(key): _with_forms_of_json(part, keeps) for key, part in value.items()}
     if not isinstance(value, list | tuple) or (hasattr(value, "_fields") and keeps(type(value))):

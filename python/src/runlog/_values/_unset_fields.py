@@ -1,4 +1,6 @@
-"""Which fields of the pydantic models in a value were not set. The value's JSON has their defaults.
+"""Records which fields of the pydantic models in a value were not set, and restores that after a trip through JSON.
+
+The value's JSON has the defaults of these fields. So a description of them travels beside it.
 
 The description is a list of entries, and its last one is that of the whole value. An entry has the `unset` fields of a
 model. It names other entries by their indexes: in `members` by name, in `items` by position, or in `each` for all
@@ -120,6 +122,6 @@ def _json_of(value: Any) -> Any:
 
 
 def _names_of(owner: Any, name: str) -> list[str]:
-    """The writer can have had a dict with the aliases in place of the model."""
+    """The writer can have had a dict with the aliases instead of the model."""
     field = type(owner).model_fields.get(name) if is_model(type(owner)) else None
     return [name, *filter(None, (field.alias, field.serialization_alias))] if field else [name]

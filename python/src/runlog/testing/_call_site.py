@@ -1,4 +1,4 @@
-"""Where in the user's code a step or an effect is called."""
+"""Inspects the user's code for crash tests: which line calls a step or an effect, and whether it loops over a set."""
 
 import asyncio
 import gc

@@ -1,4 +1,7 @@
-"""Tries a crash at each point of an agent."""
+"""The crash test: runs an agent once for each point at which a host can die, and compares the runs.
+
+Each of these runs is a trial. Two trials without a crash come first. They give the points and the expected report.
+"""
 
 import itertools
 import warnings
@@ -63,11 +66,11 @@ async def crash_test(
     run must have the same status, result, transcript and effects. After a crash inside a step with `repeat=False`, the
     run must only end, and that step's effects must not come twice. Sleeps are skipped.
 
-    - `status` is what the run must reach without a crash. After answers, the last run counts. Without it, an agent that
-      always fails in the same way passes the test.
+    - `status` is what the run must reach without a crash. After interrupts, the last run counts. Without it, an agent
+      that always fails in the same way passes the test.
     - `agent` and `input` are those of `Client.ask`. An agent that takes a typed input needs its TypedAgent.
-    - `metadata` is that of the run, and of the runs that get its answers.
-    - `answer` gets each question, and returns the payload of its answer.
+    - `metadata` is that of the run, and of the runs that resume its interrupts.
+    - `answer` gets each interrupt, and returns the payload of the decision.
     - `agents` has the agents of children by their names or TypedAgents. It can also be a function that gets `effect`
       and returns them.
     - `summarize` is that of `Client.serve`. To test summaries, give `input` enough messages.
@@ -146,10 +149,10 @@ class _CrashTest:
 
 
 class _Places:
-    """Counts the points of a trial. A point gets the same place in each trial, also if parallel steps change order."""
+    """Gives each point of a trial an id that is the same in all trials, also if parallel steps change their order."""
 
     def __init__(self, fixed_parts: Collection[str]) -> None:
-        """The names of the other parts contain new ids."""
+        """`fixed_parts` has the steps and nodes whose names are the same in all trials. The others contain new ids."""
         self._fixed_parts, self._counts = fixed_parts, Counter[object]()
 
     def of(self, point: Point) -> object:

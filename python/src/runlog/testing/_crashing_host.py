@@ -1,4 +1,4 @@
-"""A host that can die at each point."""
+"""A simulated host for crash tests, which can die at each point, and the probe that reports these points."""
 
 import asyncio
 import operator

@@ -1,4 +1,4 @@
-"""What the hosts of one trial have done to the world."""
+"""Records the side effects that an agent reports in one trial of a crash test, to find those that happen twice."""
 
 from typing import NamedTuple, Protocol
 
@@ -34,7 +34,7 @@ class Effects:
         self.all: list[Reported] = []
 
     def add(self, host: Host, name: str, key: object) -> None:
-        """Notes an effect, unless its host is dead."""
+        """Records an effect, unless its host is dead."""
         if not isinstance(name, str) or not name:
             raise TypeError("effect needs a name, and the idempotency key if the effect has one")
         if not host.is_dead:

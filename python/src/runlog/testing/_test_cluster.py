@@ -1,4 +1,4 @@
-"""One real node with temporary data."""
+"""The cluster for users' tests: one real node with temporary data, and with a clock that a test can move."""
 
 import asyncio
 import importlib
@@ -63,7 +63,7 @@ class TestCluster:
         """Moves the cluster's time on by a number of seconds or a timedelta.
 
         It first waits until the hosts have stored the waits that they have begun. Sleeps, delays between attempts,
-        `start_at`, schedules, the timeouts of runs and calls, and the expiry of questions become due. Leases do not.
+        `start_at`, schedules, the timeouts of runs and calls, and the expiry of interrupts become due. Leases do not.
         If a step still runs after ten seconds, it jumps with a warning.
         """
         if (seconds := seconds_of(time, "the time of a skip")) > LONGEST_SKIP:

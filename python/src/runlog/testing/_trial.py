@@ -1,4 +1,7 @@
-"""One run of the agent with its answers and children, and with at most one crash."""
+"""A trial of a crash test: one run of the agent with at most one crash.
+
+It includes the run's children, and the runs that resume its interrupts.
+"""
 
 import asyncio
 import copy
@@ -20,7 +23,7 @@ from .._typed import AnyAgent, name_of_agent
 from ._crashing_host import Host, Point, RunProbe
 from ._effects import Effect, Effects
 
-Agents = Mapping[Any, Agent]  # by AnyAgent. With that type, mypy would refuse a dict[str, Agent]
+Agents = Mapping[Any, Agent]  # by AnyAgent. With that type, mypy would reject a dict[str, Agent]
 
 _USAGE = "the first argument of crash_test must be a function that takes `effect` and returns the agent"
 _current: ContextVar["tuple[Effects, Host]"] = ContextVar("runlog_trial")  # an agent can keep an older `effect`
@@ -47,13 +50,13 @@ class Trial:
         self.thread_id = f"{self.prefix}thread"
         self.hosts: list[Host] = []
         self.agents: dict[str | None, Agent] = {}
-        """Those of the newest host."""
+        """The agents of the newest host."""
         self.effects = Effects()
         self.points: list[Point] = []
-        """Those that the first host has reached."""
+        """The points that the first host has reached."""
         self.inputs: dict[str, JsonObject] = {}
         self.runs: list[JsonObject] = []
-        """The runs at the last look, the oldest first."""
+        """The runs at the last check, the oldest first."""
         self._subject, self._dies_at = subject, dies_at
         self._answered: set[str] = set()
         self._changes, self._changes_at_look = 0, -1
@@ -67,7 +70,7 @@ class Trial:
 
     @property
     def probes(self) -> list[RunProbe]:
-        """Those of all hosts, the oldest first."""
+        """The probes of all hosts, the oldest first."""
         return [run for host in self.hosts for run in host.runs]
 
     @property
@@ -100,7 +103,10 @@ class Trial:
         return result
 
     async def rest(self, time_of_log: Callable[[], float]) -> float | None:
-        """Answers the open questions. If no run works or can begin, it returns the seconds until something is due."""
+        """Resumes open interrupts. If the trial is idle, it returns the seconds until something is due, or else None.
+
+        A trial is idle if none of its runs works or can begin.
+        """
         if self._broken:
             raise self._broken
         if not self._host_rests():
@@ -190,7 +196,7 @@ class Trial:
         await self.log._session.asking.ask(ids | members, None)
 
     async def _answer(self) -> bool:
-        """Creates the runs that answer new questions, and returns whether there were any."""
+        """Creates the runs that resume new interrupts, and returns whether there were any."""
         answer = self._subject.answer
         asking = [run for run in self.runs if run.get("pendingInterrupts") and run["runId"] not in self._answered]
         if not answer or not asking:
@@ -208,4 +214,5 @@ class Trial:
 
 
 def _wait_of(run: JsonObject) -> str | None:
+    """Returns what a run waits for, as a list of runs names it."""
     return (run.get("wait") or {}).get("for")

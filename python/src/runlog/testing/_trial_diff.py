@@ -1,4 +1,4 @@
-"""The first difference between two trials, in plain words."""
+"""Finds the first difference between two trials of a crash test, and describes it in plain words."""
 
 import json
 from collections.abc import Collection
@@ -21,7 +21,10 @@ class Difference(NamedTuple):
 
 
 def difference_of(got: Report, wanted: Report, there: str, fixed_keys: Collection[str] = ()) -> Difference | None:
-    """`there` says where `wanted` is from. `fixed_keys` names the effects that always have the same keys."""
+    """Compares two reports. `there` names the trial of `wanted` in the text, for example "without a crash".
+
+    `fixed_keys` names the effects that always have the same keys.
+    """
     if got.is_interrupted:
         for name in got.effects.of_interrupted_steps():
             if len(got.keys[name]) > len(wanted.keys.get(name, ())):
@@ -41,7 +44,7 @@ def difference_of(got: Report, wanted: Report, there: str, fixed_keys: Collectio
 
 
 def _in_runs(got: list[RunReport], wanted: list[RunReport], there: str) -> str | None:
-    """Time decides how far a child has come that its caller has left."""
+    """Pairs the runs by name and compares them. It skips cancelled children, whose progress depends on timing."""
     cancelled = {run.who for run in (*got, *wanted) if run.who and run.status == "cancelled"}
     left = [run for run in got if run.who not in cancelled]
     for run in (run for run in wanted if run.who not in cancelled):
@@ -90,7 +93,7 @@ def _counts(name: str, got: Report, wanted: Report, there: str, line: str = "") 
 
 
 def _first_change(got: Any, wanted: Any, path: str) -> tuple[str, Any, Any]:
-    """Returns the path of the first member in which two JSON values differ, and both its values."""
+    """Returns the path of the first field in which two JSON values differ, and both its values."""
     if isinstance(got, dict) and isinstance(wanted, dict) and got.keys() == wanted.keys():
         name = next(name for name in wanted if got[name] != wanted[name])
         return _first_change(got[name], wanted[name], f"{path}[{name!r}]")

@@ -1,4 +1,7 @@
-"""What a trial has left behind, without the ids that are new in each trial."""
+"""The report of a trial of a crash test: the statuses, results, transcripts and effects of its runs.
+
+Ids are new in each trial, so the report replaces them. Two reports can then be compared.
+"""
 
 import dataclasses
 import json
@@ -28,7 +31,7 @@ class RunReport:
     transcript: list[JsonObject]
     questions: list[JsonObject]
     error: str
-    """It is only shown."""
+    """For messages only. It is not compared."""
     has_parallel_steps: bool
     """Then its messages have no fixed order."""
 
@@ -39,7 +42,7 @@ class Report:
 
     runs: list[RunReport]
     last: RunReport
-    """The first run, or the one that has got its last answer."""
+    """The first run, or the one that has resumed its last interrupt."""
     effects: Effects
     keys: dict[str, list[str]]
     """The keys of each effect, in a form that two trials can share."""
@@ -109,12 +112,13 @@ def _shown(message: JsonObject, calls: JsonObject) -> JsonObject:
 
 
 def _pattern_of(ids: Iterable[str]) -> re.Pattern[str]:
+    """Returns a pattern that matches each of the ids."""
     longest_first = sorted({id for id in ids if len(id) >= _SHORTEST_ID}, key=len, reverse=True)
     return re.compile("|".join(map(re.escape, longest_first)))
 
 
 def _plain(value: Any, ids: re.Pattern[str]) -> Any:
-    """Copies any value as JSON, with `<id>` in the place of some ids."""
+    """Copies any value as JSON, with `<id>` instead of the ids that the pattern matches."""
     if value is None or isinstance(value, int):
         return value
     if isinstance(value, float):

@@ -1,4 +1,4 @@
-"""Runs trials side by side on one cluster."""
+"""Runs the trials of a crash test side by side on one cluster, and skips the time in which they only wait."""
 
 import asyncio
 import functools
@@ -18,7 +18,7 @@ _SETTLE_TIME = 0.25  # a run that waits for its caller or for a limit becomes re
 
 
 class Bench:
-    """Skips time only while all trials rest, and only until something is due. So waits end in their real order."""
+    """Skips time only while all trials are idle, and only until something is due. So waits end in their real order."""
 
     def __init__(self, cluster: TestCluster, now: float, timeout: float) -> None:
         """`now` is the time of the log. A test can have frozen the clocks of the module `time`."""
