@@ -15,6 +15,7 @@ from ._lease._live_message import LiveMessage
 from ._lease._run_writer import RunWriter
 from ._option_names import check_names, meant_by, with_checked_methods
 from ._records._replay_order import ByName
+from ._records._unfinished_steps import StepOrigin
 from ._warnings import warn_once
 
 _USAGE_FIELDS = (
@@ -34,7 +35,7 @@ SUMMARY_STEP = "%summary"
 class Attempt:
     """What a step has produced so far. The integrations use more of it than `Step` offers."""
 
-    def __init__(self, writer: RunWriter, name: str, origin: tuple[str, str], number: int, message_id: str) -> None:
+    def __init__(self, writer: RunWriter, name: str, origin: StepOrigin, number: int, message_id: str) -> None:
         """`origin` is the run and the name with which the step first began."""
         self.writer, self.name = writer, name
         self.outer: Attempt | None = None
@@ -250,7 +251,7 @@ class Step:
         self._work.events += json.loads(to_text(events))  # a copy, because the caller may change the events later
 
 
-def key_of(origin: tuple[str, str]) -> str:
+def key_of(origin: StepOrigin) -> str:
     """Returns the idempotency key of a step, from the run and the name with which the step first began."""
     return hashlib.sha256("\0".join(origin).encode(errors="surrogatepass")).hexdigest()[:32]
 

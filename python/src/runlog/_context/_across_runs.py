@@ -7,7 +7,7 @@ the next run reads only that value and the records of the tools after it.
 
 import asyncio
 from collections.abc import Iterator
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from .._api_types import JsonObject
 from .._cluster._nodes import logger
@@ -20,7 +20,7 @@ from .._steps._execution import Execution
 from .._steps._function_step import Options, perform
 from ._change_tracker import check_size, context_lost, keeper_of
 from ._snapshot import snapshot
-from ._snapshot_diff import carry_changes, changes_between, mark_as_changed
+from ._snapshot_diff import Change, carry_changes, changes_between, mark_as_changed
 from ._values import Unstorable
 
 _STEP = "%context"
@@ -77,7 +77,7 @@ class LastingContexts:
 
         await perform(self._execution, _STEP, merge, Options(recall=restore))
 
-    def _merge(self, context: object, changes: list[_Change]) -> list[Any]:
+    def _merge(self, context: object, changes: list[_Change]) -> list[Change]:
         """Applies the changes, and returns one list that has the same effect."""
         fresh = snapshot(context)
         for change in changes:
@@ -120,8 +120,12 @@ class LastingContexts:
         execution, held_run = self._execution, self._execution.held_run
         await execution.read_branch_runs()
         run_ids: list[str] = execution.branch["runIds"]
-        earlier = run_ids[: run_ids.index(held_run.first_run_id)] if held_run.first_run_id in run_ids else run_ids
-        return [*earlier, held_run.run_id] if sum(map(_is_step, execution.journal.begun)) > 1 else earlier
+        if held_run.first_run_id in run_ids:
+            run_ids = run_ids[: run_ids.index(held_run.first_run_id)]
+        context_steps = [name for name in execution.journal.begun if _is_step(name)]
+        if len(context_steps) > 1:
+            return [*run_ids, held_run.run_id]
+        return run_ids
 
     async def _records_of(self, run_id: str) -> list[JsonObject]:
         nodes, held_run = self._execution.nodes, self._execution.held_run
@@ -133,7 +137,8 @@ class LastingContexts:
             if error.code in ("run_not_found", "run_deleted"):
                 return []
             raise
-        return [*(stored["event"] for stored in read.retried), *(row[3] for row in read.rows)]
+        retried = [stored["event"] for stored in read.retried]
+        return retried + [record for _offset, _epoch, _time, record in read.rows]
 
 
 def _is_step(name: str) -> bool:

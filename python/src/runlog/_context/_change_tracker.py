@@ -6,7 +6,6 @@ and after each tool, and stores the difference.
 
 from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import Any
 
 from .._api_types import JsonObject
 from .._errors import RunlogError
@@ -14,7 +13,7 @@ from .._events import to_bytes
 from .._step import Attempt
 from .._steps._execution import Execution
 from ._snapshot import Node, snapshot
-from ._snapshot_diff import apply_changes, changes_between
+from ._snapshot_diff import Change, apply_changes, changes_between
 from ._values import Unstorable
 
 _MAX_BYTES = 900_000  # beside a large result, an append has room for 1 MiB
@@ -46,9 +45,13 @@ class Keeper:
         try:
             yield
         finally:
-            olds, now = self._running.pop(attempt), snapshot(self._context)
-            if stored := self._describe(attempt, olds, now):
-                attempt.record_fields["context"] = {"tool": tool, **stored} | ({"lasts": True} if self.lasts else {})
+            olds = self._running.pop(attempt)
+            now = snapshot(self._context)
+            if described := self._describe(attempt, olds, now):
+                stored = {"tool": tool, **described}
+                if self.lasts:
+                    stored["lasts"] = True
+                attempt.record_fields["context"] = stored
                 self.has_changed = True
                 for states in self._running.values():
                     states.append(now)
@@ -61,9 +64,11 @@ class Keeper:
             self._apply(stored)
         except Exception as error:
             raise self._execution.fail(context_lost(f"tool {stored.get('tool')}", error)) from error
-        self._restored[record.get("step", "")], self.has_changed = stored, True
-        for states in self._running.values() if self.lasts else ():  # a later run applies this record, too
-            states.append(snapshot(self._context))
+        self._restored[record.get("step", "")] = stored
+        self.has_changed = True
+        if self.lasts:  # a later run applies this record, too
+            for states in self._running.values():
+                states.append(snapshot(self._context))
 
     def _describe(self, attempt: Attempt, olds: list[Node], now: Node) -> JsonObject:
         """Returns the `changes` and `beside` of a tool's record, or `lost`. It is empty if nothing has changed."""
@@ -72,15 +77,18 @@ class Keeper:
             if not (changes := changes_between(olds, now, whole_lists=self.lasts)):
                 return {}
             if others:  # the change can build on what they had done before this tool began. No record has that yet
-                states = dict.fromkeys(state for states in (olds, *others.values()) for state in states)
-                changes = changes_between([*states], now, whole_lists=self.lasts)
+                all_olds = [state for states in (olds, *others.values()) for state in states]
+                distinct_olds = list(dict.fromkeys(all_olds))
+                changes = changes_between(distinct_olds, now, whole_lists=self.lasts)
             check_size(changes)
         except Unstorable as error:  # the tool has had its effect, so this host goes on
             return {"lost": str(error)}
         except Exception as error:
             return {"lost": f"storing it raised {type(error).__name__}"}
-        beside = {other.name: other.step.attempt for other in others}
-        return {"changes": changes} | ({"beside": beside} if beside else {})
+        described: JsonObject = {"changes": changes}
+        if others:
+            described["beside"] = {other.name: other.step.attempt for other in others}
+        return described
 
     def _apply(self, stored: JsonObject) -> None:
         if "changes" not in stored:
@@ -90,7 +98,10 @@ class Keeper:
             raise Unstorable("a tool that ran at the same time was cut off, and may have made a part of it")
         # Those tools have ended later. Only the steps of one scope in one run return in the order of their records.
         later = [self._restored[name] for name in beside if name in self._restored]
-        for one in (stored, *sorted(later, key=lambda one: -len(one.get("beside", ())))):
+        later.sort(
+            key=lambda one: -len(one.get("beside", ()))
+        )  # the more tools still ran beside one, the earlier it ended
+        for one in (stored, *later):
             apply_changes(self._context, one["changes"])
 
 
@@ -100,7 +111,7 @@ def keeper_of(execution: Execution, context: object) -> Keeper:
     return keepers.setdefault(id(context), Keeper(execution, context))
 
 
-def check_size(changes: list[Any]) -> list[Any]:
+def check_size(changes: list[Change]) -> list[Change]:
     """Returns changes that fit into a step record, or raises Unstorable."""
     if len(to_bytes(changes)) > _MAX_BYTES:
         raise Unstorable(f"it has more than {_MAX_BYTES} bytes")

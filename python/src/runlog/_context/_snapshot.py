@@ -117,9 +117,9 @@ def _parts_of(value: Any) -> Iterator[tuple[Key, Any]]:
 @functools.lru_cache(maxsize=1024)
 def _layout_of(cls: type) -> tuple[list[str], set[str]]:
     """Returns the slots of a class, and the attributes that Python computes again if they are missing."""
-    members = [(name, member) for base in cls.__mro__ for name, member in vars(base).items()]
-    slots = [name for name, member in members if isinstance(member, types.MemberDescriptorType) and name != "__dict__"]
-    caches = {name for name, member in members if isinstance(member, functools.cached_property)}
+    attributes = [item for base in cls.__mro__ for item in vars(base).items()]
+    slots = [name for name, value in attributes if isinstance(value, types.MemberDescriptorType) and name != "__dict__"]
+    caches = {name for name, value in attributes if isinstance(value, functools.cached_property)}
     return slots, {"__orig_class__", *caches}
 
 

@@ -1,84 +1,121 @@
-"""The difference between snapshots of an object.
+"""Computes the changes between snapshots of an object, and applies them to another object.
 
 A change says what a part is now, and not what was done to it. So it does no harm to apply it twice.
 """
 
 from collections import deque
 from collections.abc import Sequence
-from typing import Any
+from typing import Any, NamedTuple
 
 from ._snapshot import Key, Node, remove_part, set_part
 from ._values import Decoder, Encoder, Path, decode_key, encode_path, is_scalar
 
+Change = list[Any]
+"""A change as JSON. It has one of three forms:
 
-def changes_between(olds: Sequence[Node], now: Node, *, whole_lists: bool = False) -> list[Any]:
+- `["set", path, value]` adds or replaces a part.
+- `["remove", path]` removes a part. In a sequence, it also removes all later items.
+- `["last", path]` moves a key to the end of its dict.
+"""
+
+_Parts = dict[Key, Node]
+
+
+class _Edit(NamedTuple):
+    """A change before it is encoded."""
+
+    action: str
+    path: Path
+    new_node: Node | None = None
+
+
+class _Comparison(NamedTuple):
+    """An object that is at the same path in all snapshots. Its parts can still differ."""
+
+    path: Path
+    old_nodes: Sequence[Node]
+    node: Node
+
+
+def changes_between(olds: Sequence[Node], now: Node, *, whole_lists: bool = False) -> list[Change]:
     """Returns JSON that brings the object from each of its old states to the present one, or raises Unstorable.
 
     With `whole_lists`, it has all items of a list in which one was added, replaced or removed. The list of the reader
     can then have any length.
     """
-    places: dict[int, Path] = {}  # of the objects that have stayed where they were
-    found: list[tuple[str, Path, Node | None]] = []
-    unread: deque[tuple[Path, Sequence[Node], Node]] = deque([((), olds, now)])
-    while unread:
-        path, olds, node = unread.popleft()
-        if is_scalar(node.value) or id(node.value) in places:
+    unmoved: dict[int, Path] = {}  # the paths of the objects that have stayed where they were, by their ids
+    edits: list[_Edit] = []
+    queue = deque([_Comparison((), olds, now)])
+    while queue:
+        path, old_nodes, node = queue.popleft()
+        if is_scalar(node.value) or id(node.value) in unmoved:
             continue
-        places[id(node.value)] = path
-        parts, old_parts = node.parts or {}, [old.parts or {} for old in olds]
-        gone = dict.fromkeys(key for old in old_parts for key in old if key not in parts)
-        kept = {key for key in parts if all(key in old and _same(old[key], parts[key]) for old in old_parts)}
-        if whole_lists and any(key[0] == "item" and key not in kept for key in (*parts, *gone)):
-            kept = {key for key in kept if key[0] != "item"}
-            gone["item", sum(key[0] == "item" for key in parts)] = None
-        found += [
-            ("remove", (*path, key), None)
-            for key in gone
-            if key[0] != "item" or key[1] == 0 or ("item", key[1] - 1) in parts
-        ]
+        unmoved[id(node.value)] = path
+        parts = node.parts or {}
+        old_parts = [old.parts or {} for old in old_nodes]
+        unchanged, removed = _compare_parts(old_parts, parts, whole_lists=whole_lists)
+        for key in removed:
+            if _needs_removal(key, parts):
+                edits.append(_Edit("remove", (*path, key)))
         for key, part in parts.items():
-            if key in kept:
-                unread.append(((*path, key), [old[key] for old in old_parts], part))
+            if key in unchanged:
+                queue.append(_Comparison((*path, key), [old[key] for old in old_parts], part))
             else:
-                found.append(("set", (*path, key), part))
+                edits.append(_Edit("set", (*path, key), part))
         if any(_is_reordered(old, parts) for old in old_parts):
-            found += [("last", (*path, key), None) for key in parts if key[0] == "key"]
-    encoder = Encoder(places)
-    return [[action, encode_path(path), *([encoder.value(node)] if node else [])] for action, path, node in found]
+            edits += [_Edit("last", (*path, key)) for key in _dict_keys(parts)]
+    encoder = Encoder(unmoved)
+    return [_encode(edit, encoder) for edit in edits]
 
 
-def apply_changes(root: object, changes: list[Any]) -> None:
+def apply_changes(root: object, changes: list[Change]) -> None:
     """Changes an object in place. It can raise any exception if the object differs from that of the writer."""
     decoder = Decoder(root)
-    for action, path, *value in changes:
-        _change(action, decoder.at(path[:-1]), decode_key(path[-1]), *map(decoder.value, value))
+    for action, path, *encoded in changes:
+        holder = decoder.at(path[:-1])
+        key = decode_key(path[-1])
+        values = [decoder.value(one) for one in encoded]  # one for "set", and otherwise none
+        _apply(action, holder, key, *values)
 
 
-def carry_changes(root: object, changes: list[Any]) -> bool:
-    """Is `apply_changes` for the root of a later run. Returns False if that lacks an object which they name.
+def carry_changes(root: object, changes: list[Change]) -> bool:
+    """Like `apply_changes`, for the root of a later run. Returns False if it lacks an object that the changes name.
 
     A change inside such an object is left out, and a reference to it becomes None.
     """
     decoder = _LenientDecoder(root)
-    for action, path, *value in changes:
-        holder, key, values = decoder.at(path[:-1]), decode_key(path[-1]), [*map(decoder.value, value)]
-        if holder is not None and (action != "last" or key[1] in holder):
-            _change(action, holder, key, *values)
+    for action, path, *encoded in changes:
+        holder = decoder.at(path[:-1])
+        key = decode_key(path[-1])
+        values = [decoder.value(one) for one in encoded]
+        if holder is None:
+            continue
+        _, name = key
+        if action == "last" and name not in holder:
+            continue
+        _apply(action, holder, key, *values)
     return decoder.has_found_all
 
 
-def mark_as_changed(old: Node, changes: list[Any]) -> None:
-    """Makes the parts that some changes set differ from every later state, also from one with the same value."""
-    for path in (path for action, path, *_ in changes if action == "set"):
-        *way, last = map(decode_key, path)
+def mark_as_changed(old: Node, changes: list[Change]) -> None:
+    """Replaces each part of a snapshot that the changes set with a unique placeholder.
+
+    `changes_between` then reports that part, even if its new value equals the one that the snapshot had.
+    """
+    for action, path, *_ in changes:
+        if action != "set":
+            continue
+        *parent_keys, last_key = map(decode_key, path)
         parts = old.parts or {}
-        for key in way:
+        for key in parent_keys:
             parts = (parts[key].parts or {}) if key in parts else {}
-        if last in parts:
-            parts[last] = Node(object())
+        if last_key in parts:
+            parts[last_key] = Node(object())
 
 
 class _LenientDecoder(Decoder):
+    """Returns None for a path that the root lacks."""
+
     has_found_all = True
 
     def at(self, path: list[Any]) -> Any:
@@ -86,21 +123,53 @@ class _LenientDecoder(Decoder):
             found = super().at(path)
         except (AttributeError, LookupError, TypeError):
             found = None
-        self.has_found_all &= found is not None
+        if found is None:
+            self.has_found_all = False
         return found
 
 
-def _change(action: str, holder: Any, key: Key, value: Any = None) -> None:
+def _compare_parts(old_parts: list[_Parts], parts: _Parts, *, whole_lists: bool) -> tuple[set[Key], list[Key]]:
+    """Returns the keys whose parts are the same in all snapshots, and the keys that the reader must remove."""
+    removed = dict.fromkeys(key for old in old_parts for key in old if key not in parts)  # a set with an order
+    unchanged: set[Key] = set()
+    for key, part in parts.items():
+        if all(key in old and _same(old[key], part) for old in old_parts):
+            unchanged.add(key)
+    if whole_lists and any(_is_item(key) and key not in unchanged for key in (*parts, *removed)):
+        # Set all items again, and cut the reader's list off behind them.
+        unchanged = {key for key in unchanged if not _is_item(key)}
+        length = sum(_is_item(key) for key in parts)
+        removed["item", length] = None
+    return unchanged, list(removed)
+
+
+def _needs_removal(key: Key, parts: _Parts) -> bool:
+    """The removal of an item also removes the later ones. So only the first missing item needs a change."""
+    if not _is_item(key):
+        return True
+    _, index = key
+    return index == 0 or ("item", index - 1) in parts
+
+
+def _encode(edit: _Edit, encoder: Encoder) -> Change:
+    change: Change = [edit.action, encode_path(edit.path)]
+    if edit.new_node is not None:
+        change.append(encoder.value(edit.new_node))
+    return change
+
+
+def _apply(action: str, holder: Any, key: Key, value: Any = None) -> None:
     if action == "set":
         set_part(holder, key, value)
     elif action == "last":
-        holder[key[1]] = holder.pop(key[1])
+        _, name = key
+        holder[name] = holder.pop(name)
     else:
         remove_part(holder, key)
 
 
 def _same(old: Node, new: Node) -> bool:
-    """Returns whether a place still has the same object, or an equal one that cannot change."""
+    """Returns whether two nodes have the same object, or equal ones that cannot change."""
     if old.value is new.value:
         return True
     if type(old.value) is not type(new.value):
@@ -110,7 +179,18 @@ def _same(old: Node, new: Node) -> bool:
     return is_scalar(new.value) and repr(old.value) == repr(new.value)
 
 
-def _is_reordered(old: dict[Key, Node], new: dict[Key, Node]) -> bool:
+def _is_reordered(old: _Parts, new: _Parts) -> bool:
     """Returns whether the keys of a dict have another order than removing and adding keys gives them."""
-    keys = [key for key in new if key[0] == "key"]
-    return keys != [key for key in old if key[0] == "key" and key in new] + [key for key in keys if key not in old]
+    keys = _dict_keys(new)
+    remaining = [key for key in _dict_keys(old) if key in new]
+    added = [key for key in keys if key not in old]
+    return keys != remaining + added
+
+
+def _is_item(key: Key) -> bool:
+    kind, _ = key
+    return kind == "item"
+
+
+def _dict_keys(parts: _Parts) -> list[Key]:
+    return [(kind, name) for kind, name in parts if kind == "key"]

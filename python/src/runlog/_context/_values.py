@@ -78,7 +78,8 @@ class Encoder:
         if cls in _JSON or (cls is float and math.isfinite(value)):
             return value
         if cls in _TEXTS:
-            return {"type": cls.__name__, "text": _TEXTS[cls][0](value)}
+            write, _ = _TEXTS[cls]
+            return {"type": cls.__name__, "text": write(value)}
         if isinstance(value, enum.Enum):
             return {"enum": class_name(cls), "member": value.value if isinstance(value, enum.Flag) else value.name}
         if isinstance(value, type):
@@ -94,7 +95,10 @@ class Encoder:
         if not isinstance(value, tuple | frozenset):
             self._numbers[id(value)] = len(self._numbers)
         parts = [[*_encode_key(key), self.value(part, depth + 1)] for key, part in node.parts.items()]
-        return {"new": class_name(cls), "parts": parts} | ({"maxlen": value.maxlen} if isinstance(value, deque) else {})
+        encoded: dict[str, Any] = {"new": class_name(cls), "parts": parts}
+        if isinstance(value, deque):
+            encoded["maxlen"] = value.maxlen
+        return encoded
 
 
 class Decoder:
@@ -110,7 +114,8 @@ class Decoder:
             case {"type": name, "text": text}:
                 return _READERS[name](text)
             case {"enum": name, "member": member}:
-                if not issubclass(cls := _class_of(name), enum.Enum):
+                cls = _class_of(name)
+                if not issubclass(cls, enum.Enum):
                     raise Unstorable(f"{cls.__name__} is not an enum")
                 return cls[member] if isinstance(member, str) else cls(member)
             case {"class": name}:
@@ -132,9 +137,9 @@ class Decoder:
         if not is_transparent(cls):
             raise Unstorable(f"a {cls.__name__} is not data")
         if issubclass(cls, tuple):
-            made: Any = tuple.__new__(cls, [self.value(part[2]) for part in parts if part[0] == "item"])
+            made: Any = tuple.__new__(cls, [self.value(value) for kind, _, value in parts if kind == "item"])
         elif issubclass(cls, frozenset):
-            made = frozenset.__new__(cls, [decode(part[1]) for part in parts if part[0] == "member"])
+            made = frozenset.__new__(cls, [decode(name) for kind, name, _ in parts if kind == "member"])
         else:
             made = cls.__new__(cls)
             self._made.append(made)
@@ -170,7 +175,8 @@ def _encode_key(key: Key) -> list[Any]:
     kind, name = key
     if type(name) in _JSON:
         return [kind, name]
-    if decode(encoded := encode(name)) != name:
+    encoded = encode(name)
+    if decode(encoded) != name:
         raise Unstorable(f"a {type(name).__name__} is a key that no other process can find")
     return [kind, encoded]
 

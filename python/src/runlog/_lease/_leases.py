@@ -32,7 +32,7 @@ from ._running_functions import RunningFunctions
 _RENEWALS_PER_REQUEST = 1000
 _CLEANUP_TIME, _CLEANUP_TIME_AFTER_DRAIN = 2.0, 0.5
 _RENEWER_END_TIME = 0.5
-_EPOCHS_PER_CYCLE = 1_000_000_000
+EPOCHS_PER_CYCLE = 1_000_000_000
 _MAX_ACQUIRE_POLL_TIME = 10.0
 
 
@@ -46,7 +46,7 @@ class HeldRun:
         self.thread_id: str = run["threadId"]
         self.epoch: int = run["epoch"]
         # How many leases the run has had. A cluster that forgets ids adds a multiple of a billion to its epochs.
-        self.lease_number = self.epoch % _EPOCHS_PER_CYCLE
+        self.lease_number = self.epoch % EPOCHS_PER_CYCLE
         self.holder: str = run["holder"]
         self.first_run_id: str = run.get("firstRunId") or self.run_id
         """In a retry, the run whose work it continues, with that run's input and keys. Otherwise `run_id`."""

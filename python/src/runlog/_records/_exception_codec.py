@@ -71,9 +71,13 @@ def _made(cls: Any, cause: JsonObject, *, is_base: bool) -> BaseException:
     if cause.get("exceptions") and cls.__module__ in _GROUP_MODULES and cls.__name__.endswith("ExceptionGroup"):
         group: BaseException = cls(cause.get("args", [message])[0], [exception_of(one) for one in cause["exceptions"]])
         return group
-    if not is_base and cut(message_of(error := _instance(cls, cause))) == message:
-        return error
-    return _instance(type(cause["name"], (cls,), {"__str__": lambda _: message, "__module__": __name__}), cause)
+    if not is_base:
+        error = _instance(cls, cause)
+        if cut(message_of(error)) == message:
+            return error
+    # A new subclass gives the exception its stored name and message.
+    subclass = type(cause["name"], (cls,), {"__str__": lambda _: message, "__module__": __name__})
+    return _instance(subclass, cause)
 
 
 def _instance(cls: Any, cause: JsonObject) -> BaseException:
@@ -83,8 +87,10 @@ def _instance(cls: Any, cause: JsonObject) -> BaseException:
     error: BaseException = base.__new__(cls, *args)
     with contextlib.suppress(TypeError):  # its arguments were not JSON
         base.__init__(error, *args)
-    known = {} if "class" in cause else {name: cause[name] for name in ("code", "status") if name in cause}
-    vars(error).update({name: value for name, value in cause.get("attributes", known).items() if name[0] != "_"})
+    # A record from another language has no attributes, but it can have a code and a status.
+    fallback = {} if "class" in cause else {name: cause[name] for name in ("code", "status") if name in cause}
+    attributes = cause.get("attributes", fallback)
+    vars(error).update({name: value for name, value in attributes.items() if name[0] != "_"})
     return error
 
 
@@ -96,7 +102,9 @@ def _args_of(error: BaseException) -> list[Any] | None:
 
 
 def _attributes_of(error: BaseException) -> JsonObject:
-    public = [item for item in vars(error).items() if not item[0].startswith("_") and _is_small_json(item[1])]
+    public = [
+        (name, value) for name, value in vars(error).items() if not name.startswith("_") and _is_small_json(value)
+    ]
     return dict(public[:_MAX_ATTRIBUTES])
 
 
@@ -117,7 +125,8 @@ def _code_of(error: BaseException) -> str | float | None:
 def _status_of(error: BaseException) -> int | None:
     for owner in (error, _attribute(error, "response")):
         for name in ("status", "status_code"):
-            if isinstance(status := _attribute(owner, name), int) and _is_number(status):
+            status = _attribute(owner, name)
+            if isinstance(status, int) and _is_number(status):
                 return status
     return None
 

@@ -96,7 +96,8 @@ def failed_result(record: JsonObject) -> str:
 
 def error_of(record: JsonObject, run_id: str, raised: BaseException | None = None) -> StepFailed:
     """Returns the error of a failed or interrupted step. `raised` is the exception, if the function has run here."""
-    name, stored = record["step"], {member: record[member] for member in ("code", "runId") if record.get(member)}
+    name = record["step"]
+    stored = {field: record[field] for field in ("code", "runId") if record.get(field)}
     if record.get("interrupted"):
         what = "has timed out" if record.get("code") == STEP_TIMEOUT else "was cut off"
         error: StepFailed = StepInterrupted(f"the step {name} {what}, and may have had its effect")
@@ -128,7 +129,9 @@ def has_failed_a_step(error: BaseException) -> bool:
 
 def _with_public(cause: JsonObject, error: BaseException) -> JsonObject:
     private = {name: value for name, value in cause.items() if name != "public"}
-    return private | {"public": public} if (public := public_in(error)) else private
+    if public := public_in(error):
+        return private | {"public": public}
+    return private
 
 
 def _cause_of_step_in(error: BaseException) -> JsonObject | None:
@@ -157,8 +160,10 @@ def _tree_of(error: BaseException, *, with_contexts: bool = True) -> Iterator[Ba
     found, seen = [error], {id(error)}
     for one in found:
         yield one
+        if _STEP in vars(one):
+            continue
         context = one.__context__ if with_contexts else None
-        for other in () if _STEP in vars(one) else (*exceptions_in(one), one.__cause__, context):
+        for other in (*exceptions_in(one), one.__cause__, context):
             if other is not None and id(other) not in seen:
                 seen.add(id(other))
                 found.append(other)

@@ -12,12 +12,17 @@ from .._api_types import JsonObject
 from .._cluster._nodes import Nodes
 from .._cluster._run_reads import StepRecords, read_input, read_other_events, read_step_records
 from .._events import WITHDRAWN
-from .._lease._leases import HeldRun
+from .._lease._leases import EPOCHS_PER_CYCLE, HeldRun
 from ._failures import is_unstored
 from ._scope_history import Timed, name_of, scope_of
 from ._shared_texts import with_texts
 from ._unfinished_steps import Earlier, EarlierStep, with_content
 
+# Stand-ins for offsets in the failed runs before a retry. There, the tools count as begun before the calls started.
+_RETRIED_RECORD_OFFSET = -2
+_RETRIED_CALL_OFFSET = -1
+
+# For each kind of event that has a start and an end: the field with its id.
 _STREAMS = {"TEXT_MESSAGE": "messageId", "REASONING_MESSAGE": "messageId", "TOOL_CALL": "toolCallId"}
 
 
@@ -87,16 +92,18 @@ class Journal:
             record = with_content(stored) | {"retried": True}  # tokens in its value do not count for this run
             if not (name := name_of(record)):
                 continue
-            self.note_record(record, -2)  # a tool that has begun there is not the tool of a later call
+            self.note_record(
+                record, _RETRIED_RECORD_OFFSET
+            )  # a tool that has begun there is not the tool of a later call
             if stored.get("optional"):
                 record["optional"] = True
                 self.begins.pop(name, None)
                 self.has_turns |= "turn" in record
             else:
-                self.scopes[scope_of(name)].append((record, 0, 0))
+                self.scopes[scope_of(name)].append(Timed(record))
         self.failures.clear()
         self.retried_calls = {*read.retried_calls}
-        self._first_starts = dict.fromkeys(read.retried_calls, -1) | self._first_starts
+        self._first_starts = dict.fromkeys(read.retried_calls, _RETRIED_CALL_OFFSET) | self._first_starts
         for call_id in (*read.retried_calls, *read.retried_results):
             self.calls.setdefault(call_id, call_id in read.retried_results)
 
@@ -125,7 +132,8 @@ class Journal:
             self.cancelled[name] = record
         elif "retry" in record:
             self.failures[name] += 1
-            self.retry_times[name], self._closed[name] = record.get("until") or 0, self.begun[name]
+            self.retry_times[name] = record.get("until") or 0
+            self._closed[name] = self.begun[name]
             self._reset_inside(f"{name}/")
         elif name:
             self.finished[name] = record
@@ -148,10 +156,12 @@ class Journal:
 
     def has_ended(self, name: str, attempt: int) -> bool:
         """Returns whether an attempt at a step has ended with a record, in this run or an earlier one."""
-        record, attempts = self.finished.get(name) or self.cancelled.get(name), self.begun[name]
+        record = self.finished.get(name) or self.cancelled.get(name)
+        attempts = self.begun[name]
         for tool in self.earlier.tools:
             if tool.name == name and tool.outcome:
-                record, attempts = tool.outcome, sum(one.get("begin") == name for one in tool.records)
+                record = tool.outcome
+                attempts = sum(one.get("begin") == name for one in tool.records)
         return record is not None and not record.get("interrupted") and attempts == attempt
 
     def take_earlier(self, call_id: str, name: str) -> EarlierStep | None:
@@ -179,7 +189,7 @@ class Journal:
             if "begin" in record or (step != name and step not in finished_here):
                 self.note_record(record)
                 if step != name:
-                    inner[scope_of(step)].append((record, 0, 0))
+                    inner[scope_of(step)].append(Timed(record))
         for prefix, records in inner.items():
             self.scopes[prefix][:0] = records
 
@@ -232,9 +242,11 @@ async def read_journal(nodes: Nodes, held_run: HeldRun) -> Journal:
         read = StepRecords()
     else:
         read = await read_step_records(nodes, run_id, held_run.thread_id, resumes=journal.has_answers)
-    for stored in (*read.retried, *(one for step in read.earlier for one in step.get("records") or ())):
+    earlier_records = [stored for step in read.earlier for stored in step.get("records") or ()]
+    for stored in (*read.retried, *earlier_records):
         held_run.clock.convert(stored["event"])
-    journal.earlier, journal.answered = Earlier(read.earlier), read.first_read_at
+    journal.earlier = Earlier(read.earlier)
+    journal.answered = read.first_read_at
     journal.note_retried(read)
     last_result = -1
     for offset, its_epoch, time, record in read.rows:
@@ -249,18 +261,20 @@ async def read_journal(nodes: Nodes, held_run: HeldRun) -> Journal:
         if "shown" in record:
             journal.shown.add(str(record["shown"]))
         if name := journal.note_record(record, offset):
-            journal.scopes[scope_of(name)].append((record, its_epoch, time))
+            journal.scopes[scope_of(name)].append(Timed(record, its_epoch, time))
         if "step" in record and not record.get("interrupted"):  # a host that dies in each step gets nowhere
-            journal.takeovers, last_result = held_run.lease_number - its_epoch % 1_000_000_000, offset
+            journal.takeovers = held_run.lease_number - its_epoch % EPOCHS_PER_CYCLE
+            last_result = offset
             journal.cut_offs = 0
             if "emitted" in record or "result" in record:
                 _complete(record, offset, events)
         elif record.get("released"):
             journal.takeovers -= 1
-            journal.cut_offs += record.get("cutOff") is True
+            if record.get("cutOff") is True:
+                journal.cut_offs += 1
     journal.releases_to_wait = len(waits)
     journal.takeovers -= sum(offset > last_result for offset in waits)
-    journal.has_graph = any(_is_of_graph(record) for record, _, _ in journal.scopes[""])
+    journal.has_graph = any(_is_of_graph(timed.record) for timed in journal.scopes[""])
     if journal.has_graph:
         journal.scopes[""] = _without_graphs(journal.scopes[""])
     return journal
@@ -281,7 +295,8 @@ def _tokens_in(record: JsonObject) -> list[JsonObject]:
     is_old_tool = name_of(record).rpartition("/")[2].startswith("tool:") and "step" in record and "tookMs" not in record
     if not isinstance(usage, list) or (is_old_tool and "graph" not in record):
         return []
-    return [tokens for one in usage if isinstance(tokens := one[-1] if isinstance(one, list) else one, dict)]
+    counts = [one[-1] if isinstance(one, list) else one for one in usage]
+    return [tokens for tokens in counts if isinstance(tokens, dict)]
 
 
 def _is_repeated_by_retry(outcome: JsonObject) -> bool:
@@ -302,7 +317,7 @@ def _without_graphs(records: list[Timed]) -> list[Timed]:
 
     Its tools look like those of `Run.tool`. So these have no order either in a run with a graph.
     """
-    return [timed for timed in records if not name_of(timed[0]).startswith(("%graph", "tool:"))]
+    return [timed for timed in records if not name_of(timed.record).startswith(("%graph", "tool:"))]
 
 
 def _note_open(withdrawals: dict[tuple[str, str], JsonObject], event: JsonObject) -> None:

@@ -27,7 +27,7 @@ class Replies:
     """
 
     def __init__(self, prefix: str = "", records: Sequence[Timed] = ()) -> None:
-        contents = [record for record, _, _ in records] if prefix else []
+        contents = [timed.record for timed in records] if prefix else []
         steps = dict.fromkeys(map(name_of, contents))
         self.spare = set(itertools.takewhile(is_model_call, reversed(steps)))
         """The calls that this host has not made, and may drop."""

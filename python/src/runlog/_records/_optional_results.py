@@ -28,6 +28,7 @@ class OptionalResults:
     def _hand_over(self) -> None:
         self._is_busy = bool(self._waiting)
         if self._waiting:
-            if not (future := heapq.heappop(self._waiting)[2]).done():
+            _turn, _id, future = heapq.heappop(self._waiting)
+            if not future.done():
                 future.set_result(None)
             self._after_reactions(self._hand_over)

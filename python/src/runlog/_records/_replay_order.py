@@ -141,7 +141,8 @@ class Order(ByName):
                 self._result_before[entry.name] = result
             else:
                 self._unused[entry.kind].add(entry.name)
-                result = entry.name if entry.kind == "result" else result
+                if entry.kind == "result":
+                    result = entry.name
         self._ended = self._unused["cancel"] | self._unused["result"]
         self._drop(replies.dropped)
         self._entries, self._verdict = deque(entries), verdict
@@ -177,13 +178,16 @@ class Order(ByName):
         self._open[name] = self._seen
         if name in self.recorded:
             return {}
-        return ({} if alone else {"seen": self._seen}) | self._time() | self.replies.take_members()
+        fields: JsonObject = {} if alone else {"seen": self._seen}
+        return fields | self._time() | self.replies.take_members()
 
     def cancel(self, name: str) -> JsonObject | None:
         self._open.pop(name, None)
         self._unused["cancel"].discard(name)
         self._advance()
-        return None if name in self._ended else {"cancelled": name, "seen": self._seen} | self._time()
+        if name in self._ended:
+            return None
+        return {"cancelled": name, "seen": self._seen} | self._time()
 
     def forget(self, name: str) -> None:
         super().forget(name)
@@ -280,8 +284,10 @@ class Order(ByName):
             self._stop_limit()
         elif not self._limit:
             entry = self._entries[0]
-            hurried = self._verdict.is_hurried and entry.kind == "call"
-            seconds = min(entry.seconds, GRACE) + _HURRIED_GRACE if hurried else entry.seconds + GRACE
+            if self._verdict.is_hurried and entry.kind == "call":
+                seconds = min(entry.seconds, GRACE) + _HURRIED_GRACE
+            else:
+                seconds = entry.seconds + GRACE
             self._limit = asyncio.get_running_loop().call_later(seconds, self._expire, entry)
 
     def _is_unused(self, entry: Entry) -> bool:

@@ -8,8 +8,16 @@ from typing import Literal, NamedTuple
 
 from .._api_types import JsonObject
 
-Timed = tuple[JsonObject, int, int]
-"""The content of a step record, and the epoch and the millisecond in which it was stored."""
+
+class Timed(NamedTuple):
+    """The content of a step record, with the epoch and the millisecond in which it was stored.
+
+    Both are 0 for a record from another run.
+    """
+
+    record: JsonObject
+    epoch: int = 0
+    time: int = 0
 
 
 class Entry(NamedTuple):
@@ -34,7 +42,7 @@ def scope_of(name: str) -> str:
 
 def entries_of(records: Sequence[Timed]) -> list[Entry]:
     """Orders the records of a scope. A call or a cancel can be stored after results that the code had not seen yet."""
-    names = [name_of(record) for record, _, _ in records]
+    names = [name_of(timed.record) for timed in records]
     endings = _endings_of(records, names)
     entries: list[Entry] = []
     places: list[int] = []  # of each entry: how many results the code had seen with it
@@ -42,10 +50,12 @@ def entries_of(records: Sequence[Timed]) -> list[Entry]:
     starts: dict[int, int] = {}  # of each host. Time without a host does not count
     called: set[str] = set()
     # A model call that was once dropped has lost its position. A later host can have made it at any time.
-    unplaced = {scope_of(names[0]) + name for record, _, _ in records for name in record.get("dropped", ())}
+    unplaced = {scope_of(names[0]) + name for timed in records for name in timed.record.get("dropped", ())}
     for (record, epoch, time), name in zip(records, names, strict=True):
         milliseconds = time - starts.setdefault(epoch, time)
-        seconds = (max(record["ms"], milliseconds) if "ms" in record else milliseconds) / 1000
+        if "ms" in record:
+            milliseconds = max(record["ms"], milliseconds)
+        seconds = milliseconds / 1000
         seen = min(record["seen"], results) if "seen" in record else results
         if name not in called:
             called.add(name)
@@ -53,7 +63,8 @@ def entries_of(records: Sequence[Timed]) -> list[Entry]:
             places.append(len(records) if name in unplaced else seen)
         if endings.get(name) is record:
             if "step" in record:
-                seen = results = results + 1
+                results += 1
+                seen = results
             entries.append(Entry("result" if "step" in record else "cancel", name, seconds))
             places.append(seen)
     return [entries[index] for index in sorted(range(len(entries)), key=places.__getitem__)]

@@ -23,7 +23,10 @@ def shared(record: JsonObject, events: list[JsonObject]) -> JsonObject:
     There are none if it fits as it is, because earlier versions of this package cannot read references.
     """
     paths = dict(_long_texts(events, []))
-    if not paths or sum(sorted(len(to_bytes(one)) for one in (step_record(record), *events))[:-1]) <= _ROOM:
+    if not paths:
+        return {}
+    sizes = sorted(len(to_bytes(one)) for one in (step_record(record), *events))
+    if sum(sizes[:-1]) <= _ROOM:
         return {}
     return {"value": {_WRAPPER: _with_references(record["value"], paths)}, "emitted": len(events)}
 

@@ -22,7 +22,8 @@ def finished_event(run_id: str, thread_id: str, notes: list[JsonObject]) -> Json
     event: JsonObject = {"type": "RUN_FINISHED", "threadId": thread_id, "runId": run_id}
     if interrupts := {note["interrupt"]["id"]: note["interrupt"] for note in notes if "interrupt" in note}:
         event["outcome"] = {"type": "interrupt", "interrupts": list(interrupts.values())}
-    return with_metadata(event, {name: value for note in notes for name, value in note.get("metadata", {}).items()})
+    metadata = {name: value for note in notes for name, value in note.get("metadata", {}).items()}
+    return with_metadata(event, metadata)
 
 
 def usage_member(calls: list[JsonObject], notes: list[JsonObject]) -> JsonObject:

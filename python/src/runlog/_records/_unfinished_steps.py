@@ -6,12 +6,20 @@ happen twice. So the new run continues the steps of the failed one. The node sel
 
 import json
 from collections.abc import Sequence
+from typing import NamedTuple
 
 from .._api_types import JsonObject
 from ._scope_history import name_of, scope_of
 from ._shared_texts import with_texts
 
 _OUTCOME = ("value", "error", "interrupted", "notes", "context", "shape", "code")
+
+
+class StepOrigin(NamedTuple):
+    """The run in which a step first began, and its name there. The step's idempotency key comes from these."""
+
+    run_id: str
+    name: str
 
 
 class EarlierStep:
@@ -52,11 +60,15 @@ class EarlierStep:
 
     def records_under(self, name: str) -> list[JsonObject]:
         """Returns the records as if the step had another name."""
-        names = ("begin", "step", "cancelled", "retry")
-        return [
-            record | {member: name + record[member][len(self.name) :] for member in names if member in record}
-            for record in self.records
-        ]
+        renamed = []
+        for record in self.records:
+            copy = dict(record)
+            for field in ("begin", "step", "cancelled", "retry"):
+                if field in record:
+                    inner_path = record[field][len(self.name) :]
+                    copy[field] = name + inner_path
+            renamed.append(copy)
+        return renamed
 
 
 class Earlier:
@@ -76,27 +88,23 @@ class Earlier:
         by_id = (step for step in free if step.call_id == call_id)
         return next(by_id, None) or next((step for step in free if step.original_id == call_id), None)
 
-    def origin_of(self, name: str) -> tuple[str, str] | None:
+    def origin_of(self, name: str) -> StepOrigin | None:
         """Returns the run and the name with which a step of this run first began, if that was an earlier run."""
         for taken in sorted(self.taken, key=len, reverse=True):
             if f"{name}/".startswith(f"{taken}/"):
-                return self.taken[taken].run_id, self.taken[taken].name + name[len(taken) :]
-        return (self.others[name].run_id, name) if name in self.others else None
+                tool = self.taken[taken]
+                return StepOrigin(tool.run_id, tool.name + name[len(taken) :])
+        return StepOrigin(self.others[name].run_id, name) if name in self.others else None
 
     def add_results(self, messages: list[JsonObject]) -> None:
         """Inserts the results that a conversation lacks, each behind its call."""
         for step in self.tools:
             if not step.result:
                 continue
-            calls = ((n, call) for n, message in enumerate(messages) for call in message.get("toolCalls") or ())
-            asking = (n for n, call in calls if call["id"] == step.call_id)
-            at = max(asking, default=len(messages) - 1) + 1
-            while at < len(messages) and messages[at]["role"] == "tool":
-                at += 1
+            index = _index_for_result(messages, step.call_id)
             message = {"id": step.result["messageId"], "role": "tool", "toolCallId": step.call_id}
-            messages.insert(
-                at, message | {name: step.result[name] for name in ("content", "metadata") if name in step.result}
-            )
+            message |= {name: step.result[name] for name in ("content", "metadata") if name in step.result}
+            messages.insert(index, message)
 
 
 def value_of(record: JsonObject) -> object:
@@ -110,6 +118,18 @@ def with_content(stored: JsonObject) -> JsonObject:
     if "emitted" in record:
         return record | {"value": with_texts(record["value"], stored["events"])}
     return record | {"content": stored["events"][-1]["content"]} if "result" in record else record
+
+
+def _index_for_result(messages: list[JsonObject], call_id: str | None) -> int:
+    """Returns the index behind the last message with a call, and behind the results that follow that message."""
+    index = len(messages)
+    for position, message in enumerate(messages):
+        for call in message.get("toolCalls") or ():
+            if call["id"] == call_id:
+                index = position + 1
+    while index < len(messages) and messages[index]["role"] == "tool":
+        index += 1
+    return index
 
 
 def _without_last_cancels(records: list[JsonObject]) -> list[JsonObject]:

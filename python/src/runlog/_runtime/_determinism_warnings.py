@@ -20,7 +20,7 @@ _unordered: ContextVar[object | None] = ContextVar("runlog_unordered_branch", de
 
 @contextmanager
 def noting_branch() -> Iterator[None]:
-    """Marks the task that the block creates if it is for `asyncio.as_completed`, which starts tasks in no fixed order."""
+    """Marks the task that the block creates for `asyncio.as_completed`, which starts tasks in no fixed order."""
     token = _unordered.set(object()) if _is_in_as_completed() else None
     try:
         yield
@@ -68,7 +68,8 @@ def check_replay(run_id: str, steps: int, seconds: float) -> None:
 def check_pause(scope: str, begun: Collection[str]) -> None:
     """Warns if a node or a tool of a graph pauses for an interrupt after it has called a step."""
     inside = (name.removeprefix(f"{scope}/") for name in begun if name.startswith(f"{scope}/"))
-    if step := next((name for name in inside if "/" not in name and not name.startswith(("%", "tool:"))), None):
+    steps = (name for name in inside if "/" not in name and not name.startswith(("%", "tool:")))
+    if step := next(steps, None):
         warn_once(
             "the step %s stands before an interrupt(), so the run with the decision calls its function again", step
         )

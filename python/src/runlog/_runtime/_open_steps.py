@@ -9,7 +9,7 @@ import time
 import weakref
 from collections.abc import Callable, Iterator
 from contextvars import ContextVar
-from typing import Any, NoReturn
+from typing import Any, NamedTuple, NoReturn
 
 from .._cluster._nodes import logger
 from .._errors import RunlogError
@@ -30,12 +30,19 @@ bound_to: ContextVar[object] = ContextVar("runlog_bound_to", default=None)
 """The run or the step to which the program has bound the caller."""
 
 
+class _OpenStep(NamedTuple):
+    task: asyncio.Task[Any]
+    outer: Attempt | None
+    """The attempt in whose function the task runs."""
+    name: str
+
+
 class Progress:
     """The open steps of one run. The end of the run waits for their tasks, and its stop cancels them."""
 
     def __init__(self, held_run: HeldRun) -> None:
         self._held_run = held_run
-        self._tasks: dict[object, tuple[asyncio.Task[Any], Attempt | None, str]] = {}
+        self._tasks: dict[object, _OpenStep] = {}
         self._step_ended = asyncio.Event()
         self._is_over = False
         self._refusals: weakref.WeakKeyDictionary[asyncio.Task[Any], int] = weakref.WeakKeyDictionary()
@@ -44,7 +51,7 @@ class Progress:
     @property
     def tasks(self) -> set[asyncio.Task[Any]]:
         """The tasks that are inside a step."""
-        return {task for task, _, _ in self._tasks.values()}
+        return {step.task for step in self._tasks.values()}
 
     def refusal(self, outer: Attempt | None) -> BaseException | None:
         """Returns what a call raises if no step may begin any more. `outer` is the step around the caller."""
@@ -64,7 +71,9 @@ class Progress:
         # A loop with `gather` has new tasks in each round. Its pauses double.
         pause = 0 if self._all_refusals <= _PROMPT_REFUSALS else time.monotonic() - self._first_refusal
         await asyncio.sleep(min(pause, _JOB_PAUSE) if bound_to.get() else pause)
-        raise error if refusals <= _MAX_ERRORS else asyncio.CancelledError
+        if refusals > _MAX_ERRORS:
+            raise asyncio.CancelledError
+        raise error
 
     async def count_refusal(self) -> int:
         """Returns how often the current task has been rejected. It never returns to a task that is in a loop."""
@@ -86,7 +95,8 @@ class Progress:
 
     def begin_step(self, name: str, outer: Attempt | None, task: asyncio.Task[Any] | None = None) -> object:
         """Records that a task, by default the current one, is in a step. It returns the argument for `end`."""
-        self._tasks[key := object()] = task or this_task(), outer, name
+        key = object()
+        self._tasks[key] = _OpenStep(task or this_task(), outer, name)
         return key
 
     def end(self, key: object) -> None:
@@ -97,7 +107,8 @@ class Progress:
     def cut_off(self, attempt: Attempt) -> None:
         """Cancels the function of an attempt and the steps inside it. They get no records, as if the host had died."""
         attempt.cut_off()
-        for task in {task for task, around, _ in self._tasks.values() if around and around.is_inside(attempt)}:
+        inner_tasks = {step.task for step in self._tasks.values() if step.outer and step.outer.is_inside(attempt)}
+        for task in inner_tasks:
             disown(task)
             task.cancel()
 
@@ -121,7 +132,8 @@ class Progress:
         self._is_over = True
 
     def _warn(self) -> None:
-        names = ", ".join([*dict.fromkeys(name for _, _, name in self._tasks.values())][:10])
+        distinct_names = list(dict.fromkeys(step.name for step in self._tasks.values()))
+        names = ", ".join(distinct_names[:10])
         advice = "To limit the time of a step, give it a `timeout`"
         logger.warning(
             "the agent of run %s has ended, and the run waits for %s. %s", self._held_run.run_id, names, advice

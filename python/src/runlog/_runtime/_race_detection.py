@@ -16,11 +16,13 @@ class _Watch:
     """Replaces a task's method `remove_done_callback`. `asyncio.wait` calls that when it stops waiting."""
 
     def __init__(self, task: asyncio.Task[Any], creator: asyncio.Task[Any] | None) -> None:
-        self.task, self.creator = weakref.ref(task), creator and weakref.ref(creator)
+        self.task = weakref.ref(task)
+        self.creator = weakref.ref(creator) if creator else None
         self._was_left = False
 
     def __call__(self, callback: Any) -> int:
-        self._was_left, task = True, self.task()
+        self._was_left = True
+        task = self.task()
         return type(task).remove_done_callback(task, callback) if task else 0
 
     def has_lost(self) -> bool:

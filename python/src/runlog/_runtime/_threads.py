@@ -125,7 +125,8 @@ def watch_threads() -> None:
             return submit(pool, fn, *arguments, **options)
         work = functools.partial(fn, *arguments, **options)
         if pool._thread_name_prefix != "asyncio" or held_run.dropped.is_set():
-            return _counted(held_run, outside_runs().run(submit, pool, functools.partial(_with_origin, context, work)))
+            job_with_origin = functools.partial(_with_origin, context, work)
+            return _counted(held_run, outside_runs().run(submit, pool, job_with_origin))
         if (attempt := context.get(current_attempt)) and attempt.returned:
             attempt = None
         work = functools.partial(hooked_in_thread, held_run, attempt, work, is_job=True)
@@ -238,7 +239,8 @@ def _serve(queue: SimpleQueue[_Work]) -> None:
             _do(queue.get(timeout=_IDLE_TIME), queue)
         except Empty:
             with contextlib.suppress(ValueError):  # somebody has just taken this thread
-                return _idle.remove(queue)
+                _idle.remove(queue)
+                return
 
 
 def _do(work: _Work, queue: SimpleQueue[_Work]) -> None:

@@ -107,7 +107,8 @@ async def uninterrupted(work: Coroutine[Any, Any, T], hurry: Callable[[], None] 
     """Finishes work even if the caller is cancelled again, as it is when asyncio.run and `serve` both end."""
     task, cancel = asyncio.create_task(work), None
     while not task.done():
-        if cancel := await cancel_during(asyncio.wait([task])) or cancel:
+        cancel = await cancel_during(asyncio.wait([task])) or cancel
+        if cancel:
             hurry()
     if cancel:
         raise cancel

@@ -22,7 +22,7 @@ from .._records._failures import failed_result, timeout_error, timeout_members
 from .._records._journal import Journal
 from .._records._model_instructions import told_record
 from .._records._replay_order import Verdict
-from .._records._unfinished_steps import EarlierStep
+from .._records._unfinished_steps import EarlierStep, StepOrigin
 from .._runtime._determinism_warnings import check_questions, check_replay
 from .._runtime._open_steps import Progress
 from .._step import Attempt
@@ -98,18 +98,22 @@ class Execution:
         self.scopes.leave_to_framework(name)
         self.journal.begun[name] += 1
         attempt = Attempt(self.writer, name, self.origin_of(name), self.journal.begun[name], self.next_message_id())
-        attempt.run_usage, attempt.span = self.journal.usage, self.spans.of_attempt(name)
-        attempt.outer, attempt.framework_scope = self.scopes.attempt(), current_framework.get().place()
+        attempt.run_usage = self.journal.usage
+        attempt.span = self.spans.of_attempt(name)
+        attempt.outer = self.scopes.attempt()
+        attempt.framework_scope = current_framework.get().place()
         return attempt
 
-    def origin_of(self, name: str) -> tuple[str, str]:
+    def origin_of(self, name: str) -> StepOrigin:
         """Returns the run and the name with which a step first began."""
-        return self.journal.earlier.origin_of(name) or (self.held_run.first_run_id, name)
+        return self.journal.earlier.origin_of(name) or StepOrigin(self.held_run.first_run_id, name)
 
     def with_host(self, begin: JsonObject) -> JsonObject:
         """Returns a `begin` as it is stored. The first one of this host has its name."""
-        is_first, self._has_named_host = not self._has_named_host, True
-        return begin | {"host": self.held_run.holder} if is_first else begin
+        if self._has_named_host:
+            return begin
+        self._has_named_host = True
+        return begin | {"host": self.held_run.holder}
 
     async def begin(self, record: JsonObject, call_id: str | None, *, may_defer: bool) -> None:
         """Stores the `begin` of an attempt. It waits for that only if a later host or run must know of the attempt.
@@ -169,7 +173,8 @@ class Execution:
         await self.waits.counted.wait()
         if not self.held_run.draining or self.gate.steps.intersection(self.scopes.enclosing()):
             return
-        if (cut_off or current_framework.get().cut_off)():
+        give_up = cut_off or current_framework.get().cut_off
+        if give_up():
             await self.gate.hold_back()
 
     async def end_check(self) -> None:
@@ -240,8 +245,9 @@ class Execution:
             with suppress(RunlogError):  # the run fails with that error anyway
                 await self.scopes.agent.caught_up()
         await self.progress.finish()
-        for check in self.last_checks if returned else ():
-            check()
+        if returned:
+            for check in self.last_checks:
+                check()
         check_questions(self.notes, self.calls, self.branch["messages"])
         await self._show_results([tool for tool in self.journal.earlier.tools if tool.original_id not in self.calls])
 

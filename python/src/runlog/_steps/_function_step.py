@@ -169,8 +169,9 @@ class _FunctionTask(Task):
         else:
             record = attempt.record(result="text" if isinstance(value, str) else "json")
             events.append(result_event(call_id, text, attempt.result_metadata))
-        record |= {"shape": shape} if shape else {}
-        stored = record | shared(record, events) if attempt.is_model_call else record
+        if shape:
+            record["shape"] = shape
+        stored = (record | shared(record, events)) if attempt.is_model_call else record
         return await self._storing(attempt, record | {"content": text}, self.execution.commit(events, stored))
 
     async def _store_failure(self, attempt: Attempt, members: JsonObject) -> JsonObject:
@@ -194,9 +195,8 @@ class _FunctionTask(Task):
 
     async def _storing(self, attempt: Attempt, record: JsonObject, append: Awaitable[None]) -> JsonObject:
         """Awaits the append with a record. It goes on if the step is cancelled or cut off meanwhile."""
-        self._members = {
-            name: value for name, value in attempt.record_fields.items() if name != "usage"
-        }  # it counts once
+        # The tokens must count only once, so the record of a cancel leaves them out.
+        self._members = {name: value for name, value in attempt.record_fields.items() if name != "usage"}
         try:
             await append
         except asyncio.CancelledError:

@@ -36,10 +36,12 @@ async def race(execution: Execution, branches: Sequence[Awaitable[Any]]) -> tupl
     cancel = await cancel_during(asyncio.wait(candidates, return_when=asyncio.FIRST_COMPLETED))
     if execution.held_run.has_stopped:  # the host cancels the branches
         raise cancel or asyncio.CancelledError
-    first, late = [one for one in candidates if one.done()], [one for one in candidates if not one.done()]
+    first = [racer for racer in candidates if racer.done()]
+    late = [racer for racer in candidates if not racer.done()]
     listeners = inboxes.dismiss(late)
     cancel = await _deliver(execution.scopes, listeners, late) or cancel
-    inboxes.losers -= {*racers} - {*own}  # the program can still await its tasks, so their later inboxes listen
+    # The program can still await the tasks that it has passed in, so their later inboxes must work.
+    inboxes.losers -= set(racers) - set(own)
 
     heard = [racer for racer in (*late, *first) if racer in inboxes.with_messages and _has_returned(racer)]
     if cancel:
@@ -48,11 +50,13 @@ async def race(execution: Execution, branches: Sequence[Awaitable[Any]]) -> tupl
         if not heard:
             raise cancel
         cancel_again(cancel)
-    index = racers.index(winner := (heard or first)[0])
+    winner = (heard or first)[0]
+    index = racers.index(winner)
     if name and not stored and _has_returned(winner):
         dismissed = [at for at, racer in enumerate(racers) if any(racer in one.owners for one in listeners)]
         execution.writer.stream(step_record({"begin": name}))
-        execution.writer.stream(step_record(record := {"step": name, "value": index, "dismissed": dismissed}))
+        record = {"step": name, "value": index, "dismissed": dismissed}
+        execution.writer.stream(step_record(record))
         execution.journal.note_inner_outcome(record)
     if _has_returned(winner):
         _store_losses(execution, {*racers} - {winner}, own)
@@ -76,7 +80,8 @@ def _start(execution: Execution, branch: Awaitable[Any]) -> Racer:
         racers_around.set((*racers_around.get(), caller, this_task()))
         return await branch
 
-    execution.racers.add(racer := asyncio.create_task(run(this_task())))
+    racer = asyncio.create_task(run(this_task()))
+    execution.racers.add(racer)
     racer.add_done_callback(execution.racers.remove)
     racer.add_done_callback(_has_returned)  # nobody else retrieves the exception of a loser
     return racer
@@ -98,9 +103,11 @@ async def _deliver(scopes: Scopes, listeners: list[Listener], late: list[Racer])
 
 def _name_for_winner(scopes: Scopes) -> str:
     """A scope without an order cannot repeat a race, so it stores the winner as a step. Others need no name."""
-    if isinstance(order := scopes.order(), Order):
+    order = scopes.order()
+    if isinstance(order, Order):
         return ""
-    order.forget(name := scopes.next_name("%race"))
+    name = scopes.next_name("%race")
+    order.forget(name)
     scopes.leave_to_framework(name)
     return name
 

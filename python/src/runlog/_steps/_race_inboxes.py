@@ -55,8 +55,9 @@ class Inboxes:
 
     def dismiss(self, losers: Iterable[Racer]) -> list[Listener]:
         """Dismisses the open and the later inboxes of some branches. It returns the open ones."""
-        self.losers |= (new := set(losers))
-        listeners = [one for one in self._open if not new.isdisjoint(one.owners)]
+        new_losers = set(losers)
+        self.losers |= new_losers
+        listeners = [one for one in self._open if not new_losers.isdisjoint(one.owners)]
         for listener in listeners:
             listener.dismiss()
         return listeners

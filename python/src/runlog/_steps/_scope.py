@@ -80,7 +80,8 @@ class Scopes:
 
     def has_raised(self) -> bool:
         """Returns whether the function of the caller's scope has raised. Its other tasks can go on."""
-        return outer.raised if (outer := self.attempt()) else self.agent_has_raised
+        outer = self.attempt()
+        return outer.raised if outer else self.agent_has_raised
 
     def next_name(self, escaped: str) -> str:
         """Returns the name of the next step record with this name, such as `outer#1/inner#2`."""
@@ -92,7 +93,9 @@ class Scopes:
 
     def count_of(self, escaped: str) -> int:
         """Returns how often this host has used a name in the caller's scope."""
-        return (outer.uses if (outer := self.attempt()) else self._uses)[self._prefix() + escaped]
+        outer = self.attempt()
+        uses = outer.uses if outer else self._uses
+        return uses[self._prefix() + escaped]
 
     def is_next(self, escaped: str) -> bool:
         """Returns whether a further step with a name agrees with what earlier hosts have done in the caller's scope."""
@@ -148,4 +151,6 @@ class Scopes:
         """Returns what the names of the caller's steps begin with: the outer step, and the part of a framework."""
         outer, place = self.attempt(), current_framework.get().place()
         prefix = f"{outer.name}/" if outer else ""
-        return f"{prefix}{escape(place)}#1/" if place and not (outer and outer.framework_scope == place) else prefix
+        if not place or (outer and outer.framework_scope == place):
+            return prefix
+        return f"{prefix}{escape(place)}#1/"

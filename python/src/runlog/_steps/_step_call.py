@@ -37,8 +37,13 @@ class Task(ABC):
     ) -> None:
         """`recall` gets the record with which the step has ended elsewhere. Only a tool has a `call_id`."""
         scopes = execution.scopes
-        self.execution, self.name, self.order = execution, scopes.next_name(escaped), scopes.order()
-        self._outer, self._recall, self._repeat, self._call_id = scopes.attempt(), recall, repeat, call_id
+        self.execution = execution
+        self.name = scopes.next_name(escaped)
+        self.order = scopes.order()
+        self._outer = scopes.attempt()
+        self._recall = recall
+        self._repeat = repeat
+        self._call_id = call_id
         self._members: JsonObject = {}  # what an integration adds to the record of a cancel
 
     async def run(self) -> Any:
@@ -138,7 +143,8 @@ class Task(ABC):
         """Stores that the step was cut off and must not run again."""
         record = {"step": self.name, "interrupted": True}
         begins = [step_record(self.execution.with_host(begin))] if earlier else []
-        await self.execution.store_failure(begins, record, None if earlier and earlier.answered else self._call_id)
+        has_result = earlier is not None and earlier.answered
+        await self.execution.store_failure(begins, record, None if has_result else self._call_id)
         return await self._hand_over(record)
 
     async def _hand_over(self, record: JsonObject, raised: Exception | None = None) -> Any:

@@ -39,8 +39,11 @@ class Skips:
     async def _follow(self) -> None:
         number = 0
         while self._task is asyncio.current_task():
-            resting = [held_run for held_run, of in self._runs.items() if (waits := of()) and waits.rests]
-            waiting = [{"runId": held_run.run_id, "epoch": held_run.epoch} for held_run in resting]
+            waiting = []
+            for held_run, get_waits in self._runs.items():
+                waits = get_waits()
+                if waits and waits.rests:
+                    waiting.append({"runId": held_run.run_id, "epoch": held_run.epoch})
             body = {"round": number, "waiting": waiting, "waitMs": milliseconds(_WAIT)}
             try:
                 answer = await self._nodes.send("POST", "/v1/test/clock", body, retry_timeout=0, wait=_WAIT)

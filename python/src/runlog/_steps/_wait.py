@@ -131,5 +131,9 @@ def warn_of_held_message(inbox: str) -> None:
 
 def conditions_of(keys: Iterable[str], *, message: bool) -> JsonObject:
     """Returns what the cluster must watch for some calls and inboxes."""
-    calls = [*itertools.islice(keys, _MAX_KEYS)]
-    return ({"message": True} if message else {}) | ({"calls": calls} if calls else {})
+    conditions: JsonObject = {}
+    if message:
+        conditions["message"] = True
+    if calls := list(itertools.islice(keys, _MAX_KEYS)):
+        conditions["calls"] = calls
+    return conditions

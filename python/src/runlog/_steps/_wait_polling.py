@@ -84,7 +84,8 @@ class Watching:
 
     async def _ask(self, inboxes: Collection[Wait]) -> None:
         began = time.monotonic()
-        if not (conditions := conditions_of(self._waits.running, message=any(wait.is_watched for wait in inboxes))):
+        conditions = conditions_of(self._waits.running, message=any(wait.is_watched for wait in inboxes))
+        if not conditions:
             return  # an inbox has just lost its race
         answer = await self._requests.watch(conditions, POLL_TIME)
         self._note_calls(answer.get("calls") or (), self._waits.running)

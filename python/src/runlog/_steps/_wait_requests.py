@@ -82,9 +82,8 @@ class WaitRequests:
     async def _create(self, calls: list[JsonObject]) -> list[JsonObject]:
         post = partial(self._send, "POST", "/calls", raises=_WRONG_CALL)
         try:
-            states: list[JsonObject] = (await post({"calls": calls}, look_up=partial(look_up_calls, post, calls)))[
-                "calls"
-            ]
+            response = await post({"calls": calls}, look_up=partial(look_up_calls, post, calls))
+            states: list[JsonObject] = response["calls"]
         except RunlogError as error:
             if len(calls) == 1:
                 return [{"key": calls[0]["key"], "ended": True, "error": str(error), "cause": cause_of(error)}]

@@ -52,7 +52,8 @@ class _WaitTask(Task):
         if stored := execution.journal.begins.get(self.name):
             self._until = stored.get("until", self._until)
         else:
-            begin |= {} if self._until is None else execution.held_run.clock.wait_fields(self._until)
+            if self._until is not None:
+                begin |= execution.held_run.clock.wait_fields(self._until)
             execution.journal.note_record(begin)
             await execution.writer.commit_shared(step_record(execution.with_host(begin)))
         try:
@@ -86,7 +87,8 @@ class CallTask(_WaitTask):
         execution = self.execution
         call = {"key": key_of(execution.origin_of(self.name)), **self._call}
         needed = LEVEL_16_UNSET_FIELDS if "defer" in call else LEVEL_11_JOBS
-        if [*call.get("metadata", ())] == [UNSET] and not await execution.levels.has(needed, math.inf):
+        has_only_unset = list(call.get("metadata", ())) == [UNSET]
+        if has_only_unset and not await execution.levels.has(needed, math.inf):
             warn_once(ALL_SET_WARNING, call.get("agent"), f"the cluster is below level {needed}")
             del call["metadata"]
         if "defer" in call:
@@ -97,7 +99,8 @@ class CallTask(_WaitTask):
             await execution.requests.require(LEVEL_11_JOBS, "the metadata of a call")
         if "timeoutMs" in call:
             await execution.requests.require(LEVEL_10_ENDINGS, "the timeout of a call")
-        await execution.waits.wait(wait := Wait(self.name, self._around, call=call))
+        wait = Wait(self.name, self._around, call=call)
+        await execution.waits.wait(wait)
         return await self._store_outcome(wait.ending)
 
     async def _store_outcome(self, state: JsonObject) -> JsonObject:

@@ -50,7 +50,8 @@ class Waits:
         """Is set while the run counts against `concurrency` and `limit`, so that a step may begin."""
         self.counted.set()
         self._task: asyncio.Task[None] | None = None
-        gate.on_change, held_run.clock.on_skip = self._note_part, self._changed.set
+        gate.on_change = self._note_part
+        held_run.clock.on_skip = self._changed.set
 
     @property
     def rests(self) -> bool:
@@ -155,7 +156,8 @@ class Waits:
             await self._watching.check_new()
             for wait in new:
                 self._held_run.probe.reach("waits", wait.name)
-        for wait in self._open.all() if self._agent_ended else self._waits():
+        candidates = self._open.all() if self._agent_ended else self._waits()
+        for wait in candidates:
             if wait.checked and self._is_abandoned(wait):
                 self._end(wait, over=False)
         if self._due(self._held_run.clock.now()):
@@ -179,7 +181,10 @@ class Waits:
             pause = min(pause, _WATCHING_PAUSE)
         if any(wait.is_deaf for wait in waits):
             pause = min(pause, _DEAF_PAUSE)
-        await (self._uncount() if only_waits and has_children else self._count())
+        if only_waits and has_children:
+            await self._uncount()
+        else:
+            await self._count()
         return min(pause, reaction if reaction > 0 else math.inf, _LONGEST_PAUSE)
 
     def _waits(self) -> list[Wait]:
@@ -246,7 +251,9 @@ class Waits:
             times = [wait.until for wait in waits if wait.until is not None]
             keys = (wait.call["key"] for wait in self._open.all() if wait.call)  # one may have ended just now
             conditions = conditions_of(keys, message=any(wait.message for wait in waits))
-            held_run.release_until(conditions | ({"until": min(times)} if times else {}))
+            if times:
+                conditions["until"] = min(times)
+            held_run.release_until(conditions)
         elif held_run.draining:
             can_repeat = all(attempt.repeat for wait in waits for attempt in wait.around.attempts)
             if not is_inside or (is_long and can_repeat):  # other steps get the time to finish

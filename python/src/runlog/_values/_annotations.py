@@ -40,7 +40,12 @@ def classes_in(annotation: Any) -> list[type]:
         found.append(_unwrapped(annotation, {}))
         for one in found:
             found += [inner for arg in get_args(one) if (inner := _unwrapped(arg, {})) not in found]
-    return [cls for one in found if isinstance(cls := get_origin(one) or one, type) and one not in (Any, object)]
+    classes = []
+    for one in found:
+        cls = get_origin(one) or one
+        if isinstance(cls, type) and one not in (Any, object):
+            classes.append(cls)
+    return classes
 
 
 def field_annotations(cls: Any) -> dict[str, Any]:
@@ -142,7 +147,9 @@ def _read_items(data: list[Any], cls: Any, args: tuple[Any, ...], place: Place, 
     items = [from_json(part, args[at], Part(place, f"[{at}]"), arguments) for at, part in enumerate(data)]
     if issubclass(list, cls):
         return items
-    return cls(*items) if is_named else set(items) if issubclass(set, cls) else cls(items)
+    if is_named:
+        return cls(*items)
+    return set(items) if issubclass(set, cls) else cls(items)
 
 
 def _read_mapping(data: dict[str, Any], cls: Any, args: tuple[Any, ...], place: Place, arguments: Arguments) -> Any:

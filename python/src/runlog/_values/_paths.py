@@ -42,9 +42,11 @@ def parts_of(value: Any) -> dict[str, Any]:
 
 def with_place(error: TypeError | ValueError, value: Any, place: Place, write: Callable[[Any], object]) -> Exception:
     """Returns an error that also names the innermost part of the value that `write` rejects."""
-    if (found := _unwritable(value, place, write)) is place:
+    found = _unwritable(value, place, write)
+    if found is place:
         return error
-    return (TypeError if isinstance(error, TypeError) else ValueError)(f"{found} cannot travel as JSON: {error}")
+    error_class = TypeError if isinstance(error, TypeError) else ValueError
+    return error_class(f"{found} cannot travel as JSON: {error}")
 
 
 def _unwritable(value: Any, place: Place, write: Callable[[Any], object]) -> Place:

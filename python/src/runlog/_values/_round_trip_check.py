@@ -88,7 +88,8 @@ def _compare(sent: Any, got: Any, named: list[type], place: Place) -> None:
     except ValueError:  # an array compares each of its items
         has_equality = False
     is_converted = type(sent) is not type(got)
-    if isinstance(got, str) and hasattr(sent, "get_secret_value") and got == str(sent) != sent.get_secret_value():
+    is_secret = isinstance(got, str) and hasattr(sent, "get_secret_value")
+    if is_secret and got == str(sent) != sent.get_secret_value():  # only its mask has arrived
         raise _changed(place)
     if is_converted and not _stands_for(sent, got, named):
         why = f"its class would change from {type(sent).__name__} to {type(got).__name__}"

@@ -52,7 +52,8 @@ class Shapes:
 
     def prefer(self, cls: type) -> str:
         """Returns the name of a class. A function can define many classes with one name, and this one counts."""
-        self._classes[name := class_name(cls)] = cls
+        name = class_name(cls)
+        self._classes[name] = cls
         return name
 
     def split(self, value: Any) -> tuple[Any, JsonObject]:
@@ -73,7 +74,10 @@ class Shapes:
             return self._split_model(value)
         if scalar := scalar_of(cls):
             zone = getattr(getattr(value, "tzinfo", None), "key", None)
-            return scalar.write(value), {"scalar": scalar.cls.__name__} | ({"zone": zone} if zone else {})
+            scalar_shape = {"scalar": scalar.cls.__name__}
+            if zone:
+                scalar_shape["zone"] = zone
+            return scalar.write(value), scalar_shape
         raise TypeError(f"Object of type {cls.__name__} is not JSON serializable")
 
     def join(self, data: Any, shape: JsonObject | None) -> Any:
@@ -127,7 +131,7 @@ class Shapes:
             data[name], shape = self.split(part)
             if shape:
                 parts[name] = shape
-        return data, {name: member for name, member in {"parts": parts, "keys": keys}.items() if member}
+        return data, {field: shapes for field, shapes in {"parts": parts, "keys": keys}.items() if shapes}
 
     def _split_items(self, value: Any) -> tuple[list[Any], JsonObject]:
         items = [self.split(item) for item in value]

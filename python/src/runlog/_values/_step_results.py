@@ -63,7 +63,8 @@ class Results:
 
     def read(self, step: str, data: Any, shape: JsonObject) -> Any:
         """Returns a stored value. If its class has moved or has another name now, the annotation is used instead."""
-        for cls in classes_in(annotation := self._annotation):
+        annotation = self._annotation
+        for cls in classes_in(annotation):
             self._shapes.prefer(cls)
         try:
             return self._shapes.join(data, shape)
@@ -85,8 +86,10 @@ class Results:
             if _with_forms_of_json(value, keeps=self._is_annotated) == value != json.loads(text):
                 return shape
         with suppress(Exception):  # an annotation that does not fit must not fail a step
-            if (annotated := from_json(json.loads(text), self._annotation, "the result")) == value:
-                if (given := _with_forms_of_json(annotated)) != annotated:
+            annotated = from_json(json.loads(text), self._annotation, "the result")
+            if annotated == value:
+                given = _with_forms_of_json(annotated)
+                if given != annotated:
                     warn_once(_FORMS_OF_JSON, self._annotation)
                 return self._shapes.split(given)[1]
         return {}

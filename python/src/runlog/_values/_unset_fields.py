@@ -30,23 +30,19 @@ def describe_unset(value: Any) -> list[JsonObject]:
     indexes: dict[str, int] = {}
 
     def add(part: Any) -> int | None:
+        """Adds the entries of a part, and returns the index of its own. It returns None if the part needs none."""
         if part is None or isinstance(part, str | int | float):
             return None
         entry: JsonObject = {}
         if is_model(type(part)) and (unset := sorted(_optional_fields(part) - part.model_fields_set)):
             entry["unset"] = unset
-        members = {name: add(one) for name, one in _members_of(part).items()}
-        if (distinct := {*members.values()}) - {None}:
-            if isinstance(part, Mapping) and len(distinct) == 1:
-                entry["values"] = distinct.pop()
-            else:
-                key_of = _hash_of if isinstance(part, Mapping) else str
-                entry["members"] = {key_of(name): at for name, at in members.items() if at is not None}
-        if (distinct := set(items := [*map(add, _items_of(part))])) - {None}:
-            entry |= {"each": items[0]} if len(distinct) == 1 else {"items": items}
+        field_indexes = {name: add(one) for name, one in _members_of(part).items()}
+        entry |= _describe_fields(field_indexes, is_mapping=isinstance(part, Mapping))
+        entry |= _describe_items([add(item) for item in _items_of(part)])
         if not entry:
             return None
-        if (text := to_text(entry)) not in indexes:
+        text = to_text(entry)
+        if text not in indexes:
             indexes[text] = len(entries)
             entries.append(entry)
         return indexes[text]
@@ -62,7 +58,10 @@ def restore_unset(value: Any, entries: Any, *, without: Collection[str] = ()) ->
     """
 
     def restore(part: Any, at: Any, skipped: Collection[str] = ()) -> None:
-        if type(at) is not int or not 0 <= at < len(entries) or not isinstance(entry := entries[at], dict):
+        if type(at) is not int or not 0 <= at < len(entries):
+            return
+        entry = entries[at]
+        if not isinstance(entry, dict):
             return
         described, members = object_in(entry, "members"), _members_of(part)
         names = {name: _names_of(part, name) for name in members}
@@ -71,11 +70,12 @@ def restore_unset(value: Any, entries: Any, *, without: Collection[str] = ()) ->
             part.model_fields_set.difference_update(_optional_fields(part).intersection(applying, map(str, unset)))
         for name in applying:
             keys = (key for one in names[name] for key in (one, _hash_of(one)))
-            restore(members[name], next((described[key] for key in keys if key in described), entry.get("values")))
+            index = next((described[key] for key in keys if key in described), entry.get("values"))
+            restore(members[name], index)
         items = _items_of(part)
-        places = entry["items"] if isinstance(entry.get("items"), list) else [entry.get("each")] * len(items)
-        for item, place in zip(items, places, strict=False):
-            restore(item, place)
+        indexes = entry["items"] if isinstance(entry.get("items"), list) else [entry.get("each")] * len(items)
+        for item, index in zip(items, indexes, strict=False):
+            restore(item, index)
 
     if isinstance(entries, list):
         restore(value, len(entries) - 1, without)
@@ -86,6 +86,25 @@ def can_have_unset(value: Any) -> bool:
     if is_model(type(value)) and _optional_fields(value):
         return True
     return any(map(can_have_unset, (*_members_of(value).values(), *_items_of(value))))
+
+
+def _describe_fields(indexes: dict[str, int | None], *, is_mapping: bool) -> JsonObject:
+    """Returns the `values` or `members` of an entry. `indexes` names the entry of each field, if it has one."""
+    distinct = set(indexes.values())
+    if distinct <= {None}:
+        return {}
+    if is_mapping and len(distinct) == 1:
+        return {"values": distinct.pop()}
+    key_of = _hash_of if is_mapping else str
+    return {"members": {key_of(name): index for name, index in indexes.items() if index is not None}}
+
+
+def _describe_items(indexes: list[int | None]) -> JsonObject:
+    """Returns the `each` or `items` of an entry. `indexes` names the entry of each item, if it has one."""
+    distinct = set(indexes)
+    if distinct <= {None}:
+        return {}
+    return {"each": indexes[0]} if len(distinct) == 1 else {"items": indexes}
 
 
 def _hash_of(key: str) -> str:

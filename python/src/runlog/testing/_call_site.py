@@ -19,7 +19,11 @@ def line_of_caller() -> str:
             return line
         frame = frame.f_back
     task: Any = asyncio.current_task() if frame else None
-    while task and (creator := getattr(task.remove_done_callback, "creator", None)) and (task := creator()):
+    while task:
+        creator = getattr(task.remove_done_callback, "creator", None)  # `watch_races` has stored this weak reference
+        task = creator() if creator else None
+        if not task:
+            break
         for coroutine in reversed([*_coroutines_of(task)]):
             if line := _line_of(coroutine.cr_frame):
                 return line

@@ -86,7 +86,8 @@ async def crash_test(
     if type(concurrency) is not int or concurrency < 1:
         raise ValueError(f"concurrency must be a whole number from 1, not {concurrency!r}")
     members = input_fields({} if input is None else input, agent, metadata)
-    if not isinstance(input := members["input"], dict):
+    input = members["input"]
+    if not isinstance(input, dict):
         raise TypeError(f"input must be a dict, not {type(input).__name__}. For a typed input, pass the TypedAgent")
     subject = Subject(create, agent, input, members["metadata"], answer, agents or {}, summarize)
     seconds = seconds_of(timeout, "timeout")
@@ -105,7 +106,8 @@ class _CrashTest:
 
     async def run(self, concurrency: int, status: _Status | None) -> int:
         first, wanted = await self._undisturbed()
-        if status not in (None, (last := wanted.last).status):
+        last = wanted.last
+        if status not in (None, last.status):
             why = "It ends with an interrupt. Pass answer." if last.status == "waiting" else last.error
             outcome = f"{last.who or 'the run'} ends as {last.status}, not as {status}"
             raise CrashTestFailed(f"Without a crash, {outcome}.\n{why}".rstrip())
@@ -113,9 +115,11 @@ class _CrashTest:
         if difference := difference_of(other, wanted, "in the first run"):
             fork = _fork_of(first.points, second.points)
             raise CrashTestFailed(f"Two runs without a crash differ.\n{difference.text}\n{fork}{_SCRIPT_ADVICE}")
-        for run in (run for run in wanted.runs if run.status == "failed" and (run is not last or not status)):
-            warning = f"in this crash test, {run.who or 'the run'} fails even without a crash: {run.error}"
-            warnings.warn(warning, stacklevel=3)
+        for run in wanted.runs:
+            is_expected = run is last and status is not None
+            if run.status == "failed" and not is_expected:
+                warning = f"in this crash test, {run.who or 'the run'} fails even without a crash: {run.error}"
+                warnings.warn(warning, stacklevel=3)
         fixed_keys = [name for name, keys in wanted.keys.items() if keys == other.keys[name]]
         fixed_parts = {point.part for point in first.points} & {point.part for point in second.points}
         places = [*map(_Places(fixed_parts).of, first.points)]
@@ -135,8 +139,10 @@ class _CrashTest:
         return sum(trial.crash is not None for trial in failures)
 
     async def _undisturbed(self) -> tuple[Trial, Report]:
-        await self._bench.start([trial := self._new_trial(lambda _: False)])
-        if isinstance(ending := (await self._bench.endings())[trial], str):
+        trial = self._new_trial(lambda _: False)
+        await self._bench.start([trial])
+        ending = (await self._bench.endings())[trial]
+        if isinstance(ending, str):
             raise CrashTestFailed(f"The run does not end.\n{ending}")
         if step := next((probe.step_in_set for probe in trial.probes if probe.step_in_set), None):
             raise CrashTestFailed(

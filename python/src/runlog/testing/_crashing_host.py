@@ -154,7 +154,8 @@ class RunProbe(CrashProbe):
 
     def _look_for_sets(self, task: asyncio.Task[Any], step: str) -> None:
         for loop in loops_over_sets(task):
-            if self._loops.setdefault(loop, left := operator.length_hint(loop)) != left:
+            items_left = operator.length_hint(loop)
+            if self._loops.setdefault(loop, items_left) != items_left:  # the loop has advanced between two steps
                 self.step_in_set = self.step_in_set or step
 
 

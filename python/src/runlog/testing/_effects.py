@@ -27,6 +27,13 @@ class Reported(NamedTuple):
     line: str
 
 
+class RepeatedEffect(NamedTuple):
+    """An effect of the dead host that the new host has repeated."""
+
+    line: str
+    advice: str
+
+
 class Effects:
     """The effects of one trial."""
 
@@ -40,13 +47,15 @@ class Effects:
         if not host.is_dead:
             context = context_of_caller()
             held_run, attempt = context.get(current_run), context.get(current_attempt)
-            run_id, step = held_run.run_id if held_run else "", attempt.name if attempt else None
+            run_id = held_run.run_id if held_run else ""
+            step = attempt.name if attempt else None
             self.all.append(Reported(name, None if key is None else str(key), host, run_id, step, line_of_caller()))
 
     def keys_of(self, name: str) -> list[str]:
         """Returns one entry for each time that an effect has happened. It is empty for a call without a key."""
         keys = [one.key for one in self.all if one.name == name]
-        return [*{key for key in keys if key is not None}, *[""] * keys.count(None)]
+        distinct_keys = {key for key in keys if key is not None}
+        return list(distinct_keys) + [""] * keys.count(None)
 
     def line_of(self, name: str) -> str:
         """Returns the line of the last call."""
@@ -60,7 +69,7 @@ class Effects:
             if any(one.run_id == run and f"{one.step}/".startswith(f"{step}/") for run, step in one.host.interrupted)
         ]
 
-    def repetition_of(self, name: str) -> tuple[str, str] | None:
+    def repetition_of(self, name: str) -> RepeatedEffect | None:
         """Returns the line of an effect of the dead host that the new one has repeated, and the reason."""
         calls = [one for one in self.all if one.name == name]
         for first in reversed([one for one in calls if one.host.is_dead]):
@@ -75,5 +84,5 @@ class Effects:
                 )
             else:
                 advice = f"Its key changes when the step {first.step} runs again. Use the step's key."
-            return first.line, advice
+            return RepeatedEffect(first.line, advice)
         return None

@@ -97,9 +97,11 @@ class Trial:
         probe = RunProbe(host, execution, None if run.thread_id == self.thread_id else name)
         self.inputs.setdefault(run.run_id, copy.deepcopy(run._input))
         _current.set((self.effects, host))
-        is_stored, execution.result_is_stored = execution.result_is_stored, True  # adapters then say what counts
+        is_stored = execution.result_is_stored
+        execution.result_is_stored = True  # adapters then say which part of their result counts
         result = await self.agents[name](run)
-        probe.result, execution.result_is_stored = execution.for_caller(result), is_stored
+        probe.result = execution.for_caller(result)
+        execution.result_is_stored = is_stored
         return result
 
     async def rest(self, time_of_log: Callable[[], float]) -> float | None:
@@ -111,18 +113,23 @@ class Trial:
             raise self._broken
         if not self._host_rests():
             return None
-        changes, held = self._changes, {probe.held_run.run_id: probe.execution.waits for probe in self._held()}
+        changes = self._changes
+        held = {probe.held_run.run_id: probe.execution.waits for probe in self._held()}
         self.runs = [cast(JsonObject, run) async for run in self.log.runs(prefix=self.prefix)][::-1]
         assert self.runs, "the list lacks the run of the trial"
         open = [run for run in self.runs if not run["ended"]]
-        if any(run.get("cancelRequested") if run["runId"] in held else self._gets_host(run) for run in open):
-            return None
+        for run in open:
+            has_work = run.get("cancelRequested") if run["runId"] in held else self._gets_host(run)
+            if has_work:
+                return None
         if await self._answer():
             return None
         await asyncio.gather(*(waits.refresh() for waits in held.values()), return_exceptions=True)
         self._changes_at_look = changes
         timeouts = [run["timeoutAt"] / 1000 - time_of_log() for run in open if "timeoutAt" in run]
-        return min([math.inf, *timeouts, *(w.seconds_left for w in held.values())]) if self.still_rests else None
+        if not self.still_rests:
+            return None
+        return min([math.inf, *timeouts, *(waits.seconds_left for waits in held.values())])
 
     def obstacle(self) -> str | None:
         """Says why a trial in which nothing will happen is not over. A deferred child needs no agent."""
@@ -166,7 +173,8 @@ class Trial:
         return self._dies_at(point)
 
     async def _start_host(self) -> None:
-        self.hosts.append(host := Host(self._reached))
+        host = Host(self._reached)
+        self.hosts.append(host)
 
         def effect(name: str, key: object = None) -> None:
             effects, caller = context_of_caller().get(_current, (self.effects, host))
@@ -179,7 +187,9 @@ class Trial:
         if not callable(agent):
             raise TypeError(_USAGE)
         children = self._subject.agents
-        if not isinstance(children := children(effect) if callable(children) else children, Mapping):
+        if callable(children):
+            children = children(effect)
+        if not isinstance(children, Mapping):
             raise TypeError(f"agents must be a dict from names to agents, not {type(children).__name__}")
         for name, child in children.items():
             if not callable(child):

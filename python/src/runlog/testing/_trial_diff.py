@@ -35,8 +35,10 @@ def difference_of(got: Report, wanted: Report, there: str, fixed_keys: Collectio
     for name in wanted.keys | got.keys:
         keys, others = got.keys.get(name, []), wanted.keys.get(name, [])
         if len(keys) != len(others):
-            line, advice = (len(keys) > len(others) and got.effects.repetition_of(name)) or ("", None)
-            return Difference(_counts(name, got, wanted, there, line), advice)
+            repeated = got.effects.repetition_of(name) if len(keys) > len(others) else None
+            if repeated:
+                return Difference(_counts(name, got, wanted, there, repeated.line), repeated.advice)
+            return Difference(_counts(name, got, wanted, there))
         if keys != others and name in fixed_keys:
             key, other = _shown(_without(keys, others)[0]), _shown(_without(others, keys)[0])
             return Difference(f'The effect "{name}"{got.effects.line_of(name)} has the key {key}, but {other} {there}.')
@@ -47,8 +49,11 @@ def _in_runs(got: list[RunReport], wanted: list[RunReport], there: str) -> str |
     """Pairs the runs by name and compares them. It skips cancelled children, whose progress depends on timing."""
     cancelled = {run.who for run in (*got, *wanted) if run.who and run.status == "cancelled"}
     left = [run for run in got if run.who not in cancelled]
-    for run in (run for run in wanted if run.who not in cancelled):
-        if not (same := next((one for one in left if one.who == run.who), None)):
+    for run in wanted:
+        if run.who in cancelled:
+            continue
+        same = next((one for one in left if one.who == run.who), None)
+        if not same:
             return f"The test lacks {_cut(run.who)}, which exists {there}."
         left.remove(same)
         if text := _in_run(same, run, there):
@@ -62,7 +67,8 @@ def _in_run(got: RunReport, wanted: RunReport, there: str) -> str | None:
         return f"The status is {status}, but {other} {there}."
     if got.result != wanted.result:
         path, value, other = _first_change(got.result, wanted.result, "")
-        return f"The result{path and f' at {path}'} is {_shown(value)}, but {_shown(other)} {there}."
+        at_path = f" at {path}" if path else ""
+        return f"The result{at_path} is {_shown(value)}, but {_shown(other)} {there}."
     if text := _in_transcript(got, wanted, there):
         return text
     if _without(got.questions, wanted.questions) or _without(wanted.questions, got.questions):

@@ -52,46 +52,85 @@ class Report:
 
 async def report_of(trial: Trial) -> Report:
     """Reads the runs of a trial that has ended."""
-    messages = {run["runId"]: (await trial.log.transcript(run["runId"]))["messages"] for run in trial.runs}
-    threads = {run["threadId"] for run in trial.runs if run["status"] == "waiting"}
-    asked = [one for thread_id in threads for one in (await trial.log.thread(thread_id))["interrupts"]]
-    said = [message for some in messages.values() for message in some]
-    calls = {call["id"]: call["function"] for message in said for call in message.get("toolCalls") or ()}
-    ids = [*calls, *messages, *(run["threadId"] for run in trial.runs), *(message["id"] for message in said)]
-    ids += [*(one["interruptId"] for one in asked), *(key for probe in trial.probes for key in probe.keys)]
-    pattern = _pattern_of(ids)
+    transcripts: dict[str, list[JsonObject]] = {}  # by run id
+    for run in trial.runs:
+        transcripts[run["runId"]] = (await trial.log.transcript(run["runId"]))["messages"]
+    interrupts: list[JsonObject] = []
+    for thread_id in {run["threadId"] for run in trial.runs if run["status"] == "waiting"}:
+        interrupts += (await trial.log.thread(thread_id))["interrupts"]
+    messages = [message for transcript in transcripts.values() for message in transcript]
+    calls = {call["id"]: call["function"] for message in messages for call in message.get("toolCalls") or ()}
+    ids = _pattern_of(
+        [
+            *calls.keys(),
+            *transcripts.keys(),
+            *(run["threadId"] for run in trial.runs),
+            *(message["id"] for message in messages),
+            *(listed["interruptId"] for listed in interrupts),
+            *(key for probe in trial.probes for key in probe.keys),
+        ]
+    )
 
     reports = []
     for run in trial.runs:
-        probes = [probe for probe in trial.probes if probe.held_run.run_id == run["runId"]]
-        whole = await trial.log.run(run["runId"]) if run["status"] == "failed" else None  # a list lacks the error
-        error: JsonObject = dict((whole and whole.get("error")) or {})
-        thrown = probes[-1].error if probes else None
-        was_stopped = run["status"] == "cancelled" or error.get("code") == "run_timeout"  # time decides how far it came
-        questions = [_question(one["interrupt"], calls) for one in asked if one["runId"] == run["runId"]]
-        report = RunReport(
-            who=_name_of(trial, run, pattern),
-            status=run["status"],
-            code=error.get("code"),
-            result=_plain(probes[-1].result, pattern) if probes and run["status"] == "completed" else None,
-            transcript=[] if was_stopped else _plain([_shown(one, calls) for one in messages[run["runId"]]], pattern),
-            questions=_plain(questions, pattern),
-            error=describe(thrown) if thrown and error else error.get("message", ""),
-            has_parallel_steps=any(probe.has_parallel_steps for probe in probes),
-        )
-        reports.append(report)
-    *_, last = (one for one, run in zip(reports, trial.runs, strict=True) if run["threadId"] == trial.thread_id)
-    reports.sort(key=lambda one: (one.who, one.status, repr(one.result), sorted(map(repr, one.transcript))))
-    names = dict.fromkeys(one.name for one in trial.effects.all)
-    keys = {name: sorted(_plain(trial.effects.keys_of(name), pattern)) for name in names}
-    return Report(reports, last, trial.effects, keys, any(host.interrupted for host in trial.hosts))
+        run_id = run["runId"]
+        own_interrupts = [listed["interrupt"] for listed in interrupts if listed["runId"] == run_id]
+        reports.append(await _report_of_run(trial, run, transcripts[run_id], own_interrupts, calls, ids))
+    in_main_thread = [
+        report for report, run in zip(reports, trial.runs, strict=True) if run["threadId"] == trial.thread_id
+    ]
+    last = in_main_thread[-1]
+    reports.sort(key=_sort_key)
+
+    effect_names = dict.fromkeys(effect.name for effect in trial.effects.all)
+    keys = {name: sorted(_plain(trial.effects.keys_of(name), ids)) for name in effect_names}
+    is_interrupted = any(host.interrupted for host in trial.hosts)
+    return Report(reports, last, trial.effects, keys, is_interrupted)
+
+
+async def _report_of_run(
+    trial: Trial,
+    run: JsonObject,
+    messages: list[JsonObject],
+    interrupts: list[JsonObject],
+    calls: JsonObject,
+    ids: re.Pattern[str],
+) -> RunReport:
+    """`calls` has the function of each tool call in the trial, by the call's id."""
+    status = run["status"]
+    probes = [probe for probe in trial.probes if probe.held_run.run_id == run["runId"]]
+    error: JsonObject = {}
+    if status == "failed":  # the list of runs lacks the error
+        details = await trial.log.run(run["runId"])
+        error = dict(details.get("error") or {})
+    raised = probes[-1].error if probes else None
+    result = probes[-1].result if probes and status == "completed" else None
+    if status == "cancelled" or error.get("code") == "run_timeout":
+        messages = []  # timing decides how far the run has come
+    return RunReport(
+        who=_name_of(trial, run, ids),
+        status=status,
+        code=error.get("code"),
+        result=_plain(result, ids),
+        transcript=_plain([_shown(message, calls) for message in messages], ids),
+        questions=_plain([_question(interrupt, calls) for interrupt in interrupts], ids),
+        error=describe(raised) if raised and error else error.get("message", ""),
+        has_parallel_steps=any(probe.has_parallel_steps for probe in probes),
+    )
+
+
+def _sort_key(report: RunReport) -> tuple[str, str, str, list[str]]:
+    """Gives the runs the same order in each trial, also children with the same name."""
+    return report.who, report.status, repr(report.result), sorted(map(repr, report.transcript))
 
 
 def _name_of(trial: Trial, run: JsonObject, ids: re.Pattern[str]) -> str:
+    """Returns a name for a run that is the same in each trial. It is empty for the first run."""
     thread = [one["runId"] for one in trial.runs if one["threadId"] == run["threadId"]]
-    after = f" after decision {answers}" if (answers := thread.index(run["runId"])) else ""
+    decisions = thread.index(run["runId"])
+    after = f" after decision {decisions}" if decisions else ""
     if run["threadId"] == trial.thread_id:
-        return after and f"the run{after}"
+        return f"the run{after}" if decisions else ""
     input = {name: one for name, one in trial.inputs.get(thread[0], {}).items() if name not in ("runId", "threadId")}
     child = f"the child {run['agent']}" if run.get("agent") else "the child"
     return f"{child} with the input {json.dumps(_plain(input, ids), sort_keys=True, ensure_ascii=False)}{after}"

@@ -68,17 +68,24 @@ class Bench:
         return await self._trials[run.thread_id.partition(":")[0] + ":"].work(run, name)
 
     async def _round(self) -> dict[Trial, Ending]:
+        """Checks all trials once, skips time if they are all idle, and returns those that have ended."""
         began, trials = self._clock(), [*self._time_left]
-        dues = dict(zip(trials, await asyncio.gather(*(trial.rest(self._now) for trial in trials)), strict=True))
+        # For each trial: None while it works, or else the seconds until something is due in it.
+        seconds_until_due = await asyncio.gather(*(trial.rest(self._now) for trial in trials))
+        dues = dict(zip(trials, seconds_until_due, strict=True))
         all_rest = None not in dues.values() and all(trial.still_rests for trial in trials)
         due = min((due for due in dues.values() if due is not None), default=math.inf)
-        self._stuck_since = min(self._stuck_since, began) if all_rest and due == math.inf else math.inf
+        if all_rest and due == math.inf:
+            self._stuck_since = min(self._stuck_since, began)
+        else:
+            self._stuck_since = math.inf
         is_stuck = began > self._stuck_since + _SETTLE_TIME
         resting = [one for one in trials if dues[one] == math.inf]
         if over := [one for one in resting if is_stuck or all(run["ended"] for run in one.runs)]:
             self._stuck_since = math.inf
             return dict(zip(over, await asyncio.gather(*map(_ending_of, over)), strict=True))
-        if skips := all_rest and due < math.inf:
+        skips = all_rest and due < math.inf
+        if skips:
             seconds = min(math.ceil(max(due, 0) * 1000) / 1000, LONGEST_SKIP)
             self._ahead = await jump(self._cluster.url, seconds) - self._clock()
             self._skipped += seconds
