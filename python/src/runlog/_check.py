@@ -163,7 +163,7 @@ class _Replay(AppendBatcher):
 
     async def _call(self, run: Run) -> object:
         self._execution = run._execution
-        self._execution.verdict.is_hurried = True
+        self._execution.fatal.is_hurried = True
         if not _has_steps(self._execution):
             self._held_run.stop(_check_over_error())
             return None
@@ -181,16 +181,18 @@ class _Replay(AppendBatcher):
 
     def _divergence(self, execution: Execution, error: BaseException | None) -> Diverged | None:
         """Returns how the agent differs from the records, if it does. `error` is what it has raised."""
-        entry, verdict = execution.scopes.agent.missing, execution.verdict.error
-        if entry and entry.kind == "cancel" and not verdict and not error:  # a long timeout may still cancel it
+        entry, fatal_error = execution.scopes.agent.missing, execution.fatal.error
+        if entry and entry.kind == "cancel" and not fatal_error and not error:  # a long timeout may still cancel it
             return None
-        if verdict and verdict.code == "context_lost" and self._is_held:  # the tool that seems cut off still runs
+        if (
+            fatal_error and fatal_error.code == "context_lost" and self._is_held
+        ):  # the tool that seems cut off still runs
             return None
-        if not entry and not (execution.owes_graph and (verdict or error)):
+        if not entry and not (execution.owes_graph and (fatal_error or error)):
             return None
         step = entry.name if entry else _GRAPH
-        if verdict:
-            message = verdict.detail
+        if fatal_error:
+            message = fatal_error.detail
         elif error:
             message = f"The agent throws before it calls the step {step}: {describe(error)}"
         else:

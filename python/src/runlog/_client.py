@@ -995,7 +995,7 @@ class Client:
             appends=session.appends,
             leases=session.leases,
             levels=session.levels,
-            test_clock=session.skips,
+            test_clock=session.test_clock,
             max_takeovers=self._max_takeovers,
             publishes_result=publishes_result,
             tenant=self._tenant,

@@ -57,7 +57,7 @@ async def read_decisions(execution: Execution) -> tuple[list[Decision], list[Jso
     interrupts = await read_thread_interrupts(execution.nodes, held_run.thread_id, held_run.retry_timeout)
     run_ids = {*branch["runIds"][:-1]}
     by_id = {one["interruptId"]: one for one in interrupts}
-    resume = (journal.started or {})["input"]["resume"] if journal.has_answers else ()
+    resume = (journal.started or {})["input"]["resume"] if journal.has_decisions else ()
     decisions = []
     for resumed in resume:
         id = resumed["interruptId"]

@@ -27,7 +27,7 @@ from ._lease._leases import HeldRun, Leases
 from ._lease._run_writer import REJECTIONS, RunWriter
 from ._records._failures import failure_of
 from ._records._journal import Journal, read_journal
-from ._records._terminal_event import error_event, finished_event, usage_member
+from ._records._terminal_event import error_event, finished_event, usage_field
 from ._run import Agent, Run, run_of_agent
 from ._runtime._agent_tasks import current_run, watch_tasks, working_runs
 from ._runtime._around_hook import hooked_in_task
@@ -35,7 +35,7 @@ from ._runtime._process_exit import contained
 from ._runtime._threads import watch_threads
 from ._runtime._user_functions import uninterrupted
 from ._steps._execution import Execution
-from ._steps._test_clock import Skips
+from ._steps._test_clock import TestClockFollower
 from ._steps._waits import Waits
 from ._typed import result_to_json, unset_of_result
 
@@ -72,7 +72,7 @@ class Host:
     appends: AppendBatcher
     leases: Leases
     levels: Levels
-    test_clock: Skips
+    test_clock: TestClockFollower
     max_takeovers: int
     publishes_result: bool
     """Whether RUN_FINISHED gets what the agent returns."""
@@ -153,7 +153,7 @@ class Hosting:
         if self._execution:
             if not self._held_run.has_stopped:
                 await self._execution.finish(returned=failure is None)
-            failure = self._execution.verdict.error or failure
+            failure = self._execution.fatal.error or failure
             self._held_run.probe.reach("end")
         elif isinstance(failure, RunlogError) and failure.code in _NOT_THE_AGENTS_FAULT:
             self._held_run.stop(failure)
@@ -210,12 +210,12 @@ class Hosting:
             held_run.created_by = (await find_run(self._nodes, held_run.first_run_id) or {}).get("createdBy")
         if held_run.metadata is None:
             held_run.metadata = (await find_run(self._nodes, held_run.run_id) or {}).get("metadata") or {}
-        if journal.has_answers or held_run.run.get("callerStatus"):  # a deferred child has no metadata
+        if journal.has_decisions or held_run.run.get("callerStatus"):  # a deferred child has no metadata
             journal.first_input, journal.first_unset = await read_first_input(self._nodes, held_run.run_id)
         execution = Execution(self._nodes, self._host.levels, held_run, self._writer, journal, await self._branch())
         execution.result_is_stored |= self._host.publishes_result
-        execution.verdict.on_divergence = self._stop_diverged
-        await execution.show_earlier_results()
+        execution.fatal.on_divergence = self._stop_diverged
+        await execution.publish_earlier_results()
         self._execution = execution
         return execution
 
@@ -280,7 +280,7 @@ class Hosting:
 
     def _usage(self) -> JsonObject:
         assert self._journal is not None
-        return usage_member(self._journal.usage, self._execution.notes if self._execution else [])
+        return usage_field(self._journal.usage, self._execution.notes if self._execution else [])
 
     async def _leave(self, work: asyncio.Task[Outcome]) -> Outcome:
         """Cancels the agent, and tells the cluster what it needs to know after the run has stopped."""
@@ -288,7 +288,7 @@ class Hosting:
         run_id, reason = self._held_run.run_id, self._held_run.stopped.result()
         if reason.code == "cancelled" and self._execution:  # the cluster may not wait for the agent's cleanup
             self._execution.provisional.withdraw()
-        tasks = {work, *(self._execution.progress.tasks if self._execution else ())}
+        tasks = {work, *(self._execution.open_steps.tasks if self._execution else ())}
         for task in tasks:
             task.cancel()
         began = time.monotonic()
@@ -301,7 +301,7 @@ class Hosting:
         if reason.code in ("fenced", "producer_fenced"):
             return Outcome(run_id, "fenced", error=reason)
         # After too_large, a proxy rejects live events or a call. Another host would only repeat their step.
-        has_fatal_error = self._execution and reason is self._execution.verdict.error
+        has_fatal_error = self._execution and reason is self._execution.fatal.error
         if reason.code == "too_large" or has_fatal_error:
             with contextlib.suppress(RunlogError, asyncio.TimeoutError):  # then the next host comes to the same end
                 if await self._leases.last_requests.send(self._give_back(reason)):

@@ -25,12 +25,12 @@ from ._runtime._threads import context_of_caller
 from ._runtime._user_functions import in_loop
 from ._step import Step
 from ._steps._execution import Execution
-from ._steps._function_step import Options, changed, perform
+from ._steps._function_step import StepOptions, changed, perform
 from ._steps._race import race
 from ._steps._scope import escape
-from ._steps._step_call import Task
+from ._steps._step_call import StepCall
 from ._steps._token_usage import spent_so_far
-from ._steps._wait_steps import CallTask, SleepTask, take_inbox
+from ._steps._wait_steps import CallStep, SleepStep, take_inbox
 from ._typed import (
     AnyAgent,
     Input,
@@ -67,7 +67,7 @@ else:
 
 _REJECTION_PAUSE = 0.02  # a thread that catches all exceptions in a loop must not spin
 _WHY_UNKNOWN = "the run that began this work is deleted, this credential may not read it, or the node is too old"
-_USUAL_OPTIONS = {is_exact: Options(keeps_types=True, is_exact=is_exact) for is_exact in (False, True)}
+_USUAL_OPTIONS = {is_exact: StepOptions(keeps_types=True, is_exact=is_exact) for is_exact in (False, True)}
 
 
 class _Attempts(TypedDict, total=False):
@@ -140,7 +140,7 @@ class Run(Generic[RunInput]):
         lacks, except `messages`. The sender of the decision can replace them.
         """
         with_typed_input, journal = self._execution.declared, self._execution.journal
-        if not with_typed_input or not journal.has_answers:
+        if not with_typed_input or not journal.has_decisions:
             return self._with_own_unset(read_input(self._input, with_typed_input))
         if journal.first_input is None:
             logger.warning("the input of run %s has only the fields of the decision: %s", self.run_id, _WHY_UNKNOWN)
@@ -161,11 +161,11 @@ class Run(Generic[RunInput]):
         that run, this raises RunlogError with the code `no_first_input`.
         """
         journal = self._execution.journal
-        first = journal.first_input if journal.has_answers else self._input
+        first = journal.first_input if journal.has_decisions else self._input
         if first is None:
             raise RunlogError("no_first_input", _WHY_UNKNOWN)
         value = read_input(first, self._execution.declared)
-        if not journal.has_answers:
+        if not journal.has_decisions:
             return self._with_own_unset(value)
         return cast(RunInput, restore_input(value, first, journal.first_unset))
 
@@ -263,7 +263,7 @@ class Run(Generic[RunInput]):
         seconds, the host releases it and cancels the agent. Any host calls the agent again when the wait is over.
         """
         until = end_of(time, self._execution.held_run.clock)
-        await self._on_host(self._wait(SleepTask, name, until))
+        await self._on_host(self._wait(SleepStep, name, until))
 
     async def inbox(
         self, name: str, *, wait: float | timedelta = 0.0, keep_listening: bool = False
@@ -316,7 +316,7 @@ class Run(Generic[RunInput]):
         code `step_timeout`.
         """
         fields = _child_fields(input, agent, metadata, limit=checked_limit(limit), timeoutMs=timeout_ms(timeout))
-        returned, unset = await self._on_host(self._wait(CallTask, name, fields))
+        returned, unset = await self._on_host(self._wait(CallStep, name, fields))
         result = read_returned(returned, agent)
         restore_unset(result, unset)
         return result
@@ -359,7 +359,7 @@ class Run(Generic[RunInput]):
             raise ValueError(f"on must be a list with some of the statuses {get_args(EndStatus)}, not {on!r}")
         ends = {} if on is None else {"on": sorted({*on})}
         fields = _child_fields(input, agent, None, limit=checked_limit(limit), defer=ends)
-        await self._on_host(self._wait(CallTask, name, fields))
+        await self._on_host(self._wait(CallStep, name, fields))
 
     async def changed(self, name: str) -> bool:
         """Returns whether this run takes the new path at a point where the agent's steps have changed.
@@ -415,25 +415,25 @@ class Run(Generic[RunInput]):
         details = {name: value for name, value in given.items() if value}
         requirements = needs_metadata(needs) | expects_metadata(expects)
         interrupt = with_metadata({"id": id, "reason": reason, **details}, requirements)
-        context_of_caller().run(self._execution.note, {"interrupt": interrupt})
+        context_of_caller().run(self._execution.add_note, {"interrupt": interrupt})
 
     def _with_own_unset(self, value: Any) -> RunInput:
         """Restores which fields of this run's own input were not set."""
         journal = self._execution.journal
-        of_deferred_child = None if journal.has_answers else journal.first_unset
+        of_deferred_child = None if journal.has_decisions else journal.first_unset
         unset = (self._execution.held_run.metadata or {}).get(UNSET, of_deferred_child)
         return cast(RunInput, restore_input(value, self._input, unset))
 
     def _options(
         self, repeat: bool, call_id: str | None, retry: Retry | None, timeout: float | timedelta | None
-    ) -> Options:
+    ) -> StepOptions:
         if isinstance(repeat, str):  # "false" would repeat the effect
             raise TypeError(f"repeat must be True or False, not {repeat!r}")
         is_exact = self._execution.declared is not None
         if repeat is True and call_id is None and retry is None and timeout is None:
             return _USUAL_OPTIONS[is_exact]
         backoff = Backoff.of(retry)
-        return Options(repeat, call_id, backoff, timeout_of(timeout), keeps_types=True, is_exact=is_exact)
+        return StepOptions(repeat, call_id, backoff, timeout_of(timeout), keeps_types=True, is_exact=is_exact)
 
     async def _on_host(self, work: Coroutine[Any, Any, T]) -> T:
         """Awaits work in the host's event loop, unless the caller may not use the run."""
@@ -447,13 +447,13 @@ class Run(Generic[RunInput]):
             work.close()
             advice = "Start its thread with asyncio.to_thread or contextvars.copy_context().run"
             raise RuntimeError(f"with global_hooks=False, the caller of a step needs the agent's context. {advice}")
-        if asyncio.get_running_loop() is not loop and (refusal := self._execution.progress.refusal(None)):
+        if asyncio.get_running_loop() is not loop and (rejection := self._execution.open_steps.rejection(None)):
             work.close()  # the host's event loop can end at any moment
             await asyncio.sleep(_REJECTION_PAUSE)
-            raise refusal
+            raise rejection
         return await in_loop(loop, work)
 
-    async def _wait(self, task: Callable[[Execution, str, T], Task], name: str, what: T) -> Any:
+    async def _wait(self, task: Callable[[Execution, str, T], StepCall], name: str, what: T) -> Any:
         """A task gets its name when it is made, so that must happen in the host's event loop."""
         return await task(self._execution, escape(name), what).run()
 
@@ -465,7 +465,7 @@ def with_typed_input(fn: "Agent", agent: AnyAgent | None) -> "Agent":
 
     async def with_input(run: Run[Any]) -> Any:
         run._execution.declared = agent
-        if not run._execution.journal.has_answers:  # the first input can be gone, and the agent may not need it
+        if not run._execution.journal.has_decisions:  # the first input can be gone, and the agent may not need it
             run.input = run._with_own_unset(read_input(run._input, agent))
         return await fn(run)
 

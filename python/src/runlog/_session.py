@@ -22,7 +22,7 @@ from ._cluster._nodes import Nodes
 from ._errors import RunlogError
 from ._lease._leases import Leases
 from ._runtime._user_functions import in_loop
-from ._steps._test_clock import Skips
+from ._steps._test_clock import TestClockFollower
 from ._wakes import WakeVerifier
 
 
@@ -51,7 +51,7 @@ class Session:
         self.levels = Levels(self.nodes)
         self.asking = RunCreator(self.nodes, self.levels)
         self.leases = Leases(self.nodes, settings.lease, settings.takeover, settings.holder)
-        self.skips = Skips(self.nodes)
+        self.test_clock = TestClockFollower(self.nodes)
         self.wakes = WakeVerifier()
         self.producer_epochs = itertools.count(1)
         self.appending = KeyedLock()

@@ -14,7 +14,7 @@ from ._events import BY_ALIAS, WITHDRAWN, call_events, step_record, to_text, wit
 from ._lease._live_message import LiveMessage
 from ._lease._run_writer import RunWriter
 from ._option_names import check_names, meant_by, with_checked_methods
-from ._records._replay_order import ByName
+from ._records._replay_order import StepsByName
 from ._records._unfinished_steps import StepOrigin
 from ._warnings import warn_once
 
@@ -59,7 +59,7 @@ class Attempt:
         """Whether the step stores the reply of a model, and shows it. Then its requests need no steps of their own."""
         self.uses: Counter[str] = Counter()
         """How often each name was used for a step inside this one."""
-        self.order: ByName | None = None
+        self.order: StepsByName | None = None
         """The order of the steps inside this one."""
         self.fails_run = False
         """Whether a step inside this one has raised the error with which the run must fail."""

@@ -72,7 +72,7 @@ class _Summaries:
         execution, journal = self._execution, self._execution.journal
         begun = {*journal.begun, *journal.finished}
         # A new summary may only come before the agent's first step, and not in a run that resumes an interrupt.
-        may_begin = not journal.has_answers and all(name.startswith(SUMMARY_STEP) for name in begun)
+        may_begin = not journal.has_decisions and all(name.startswith(SUMMARY_STEP) for name in begun)
         execution.view["summarized"] = True
         for number in itertools.count(1):
             due = None

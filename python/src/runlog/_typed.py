@@ -13,7 +13,7 @@ from typing import Any, Generic, TypeVar, overload
 from ._api_types import JsonObject
 from ._events import UNSET, to_bytes
 from ._values._annotations import Mismatch, from_json
-from ._values._paths import with_place
+from ._values._paths import with_location
 from ._values._round_trip_check import check_arrival
 from ._values._shapes import to_json
 from ._values._unset_fields import describe_unset, restore_unset
@@ -186,7 +186,7 @@ def _to_json_at(value: Any, location: str) -> Any:
     try:
         return to_json(value)
     except (TypeError, ValueError) as error:
-        raise with_place(error, value, location, to_json) from None
+        raise with_location(error, value, location, to_json) from None
 
 
 def _forbids_resume(error: Mismatch) -> bool:

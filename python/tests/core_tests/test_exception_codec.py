@@ -8,7 +8,7 @@ import httpx
 import pytest
 
 import runlog
-from runlog._records._failures import error_members, error_of, failure_of
+from runlog._records._failures import error_fields, error_of, failure_of
 
 if sys.version_info < (3, 11):
     from exceptiongroup import ExceptionGroup
@@ -32,7 +32,7 @@ class NeedsItsObject(ConnectionError):
 
 
 def stored(error: BaseException, step: str = "step#1") -> dict[str, Any]:
-    return json.loads(json.dumps({"step": step, **error_members(error, "run")}))
+    return json.loads(json.dumps({"step": step, **error_fields(error, "run")}))
 
 
 def local_error() -> Exception:

@@ -14,7 +14,7 @@ import pytest
 
 import runlog
 from runlog._typed import input_to_json, read_input, read_returned, result_to_json
-from runlog._values._step_results import Results
+from runlog._values._step_results import ResultCodec
 from runlog._warnings import _warned
 from stage import Stage
 
@@ -161,8 +161,8 @@ def test_a_value_gets_its_annotated_class(value: Any, annotation: Any, arrived: 
 def test_a_step_keeps_a_subclass(value: Any, annotation: Any, exact: bool) -> None:
     def work() -> annotation: ...
 
-    text, shape = Results(work, exact=exact).write(value)
-    got = Results(work, exact=exact).read("work", json.loads(text), json.loads(json.dumps(shape)))
+    text, shape = ResultCodec(work, exact=exact).write(value)
+    got = ResultCodec(work, exact=exact).read("work", json.loads(text), json.loads(json.dumps(shape)))
     assert (type(got), repr(got)) == (type(value), repr(value))
 
 
@@ -184,8 +184,8 @@ def test_a_step_warns_of_what_it_leaves_out(
     def work() -> type(value): ...
 
     _warned.clear()
-    text, shape = Results(work, exact=exact).write(value)
-    got = Results(work, exact=exact).read("work", json.loads(text), shape)
+    text, shape = ResultCodec(work, exact=exact).write(value)
+    got = ResultCodec(work, exact=exact).read("work", json.loads(text), shape)
     assert (type(got), got) == (type(arrived), arrived)
     assert warning in caplog.text if warning else not caplog.text
     assert "made-up" not in f"{text}{shape}{caplog.text}"
@@ -194,8 +194,8 @@ def test_a_step_warns_of_what_it_leaves_out(
 def test_a_step_gives_the_base_of_a_class_that_needs_its_constructor() -> None:
     def work() -> time.struct_time: ...
 
-    text, shape = Results(work).write(time.gmtime(0))
-    assert Results(work).read("work", json.loads(text), shape) == list(time.gmtime(0))
+    text, shape = ResultCodec(work).write(time.gmtime(0))
+    assert ResultCodec(work).read("work", json.loads(text), shape) == list(time.gmtime(0))
 
 
 def test_a_step_ignores_an_alias_that_cannot_be_read() -> None:
@@ -206,8 +206,8 @@ def test_a_step_ignores_an_alias_that_cannot_be_read() -> None:
 
     def work() -> list[TypeAliasType()]: ...
 
-    text, shape = Results(work).write([DAY])
-    assert Results(work).read("work", json.loads(text), shape) == [DAY]
+    text, shape = ResultCodec(work).write([DAY])
+    assert ResultCodec(work).read("work", json.loads(text), shape) == [DAY]
 
 
 def test_an_answer_need_not_pass_the_validators() -> None:
@@ -235,7 +235,7 @@ def test_a_typed_agent_warns_of_a_lost_factory(factory: Any, caplog: pytest.LogC
 @pytest.mark.parametrize("part", [pydantic.SecretStr("a"), pydantic.HttpUrl("http://a.test"), deque(), float("inf")])
 def test_an_error_names_the_field_of_a_dataclass(part: Any) -> None:
     agent = agent_for(list[type(part)])
-    for write in (input_to_json, result_to_json, lambda value, _: Results(print).write(value)):
+    for write in (input_to_json, result_to_json, lambda value, _: ResultCodec(print).write(value)):
         with pytest.raises((TypeError, ValueError), match=r"the field value\[0\] of the"):
             write(agent._input([part]), agent)
 

@@ -19,7 +19,7 @@ import pytest
 import ledger
 import runlog
 from runlog._run import with_typed_input
-from runlog._values._step_results import Results
+from runlog._values._step_results import ResultCodec
 from stage import Stage
 
 NOW = datetime(2030, 1, 2, 3, 4, 5, 6, timezone.utc)
@@ -142,11 +142,11 @@ def test_the_annotation_replaces_a_class_that_has_moved() -> None:
     def send(_: runlog.Step) -> list[Receipt]:
         return [Receipt("r", NOW)]
 
-    text, shape = Results(send).write(send(None))
+    text, shape = ResultCodec(send).write(send(None))
     shape["each"]["class"] = "old_module:Receipt"
-    assert Results(send).read("send#1", json.loads(text), shape) == send(None)
+    assert ResultCodec(send).read("send#1", json.loads(text), shape) == send(None)
     with pytest.raises(TypeError, match=r"send#1: .* old_module:Receipt"):
-        Results(lambda _: None).read("send#1", json.loads(text), shape)
+        ResultCodec(lambda _: None).read("send#1", json.loads(text), shape)
 
 
 @pytest.mark.parametrize("value", [object(), Login(password="secret"), "x" * (17 << 20)], ids=type)

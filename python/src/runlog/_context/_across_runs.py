@@ -17,8 +17,8 @@ from .._events import object_in
 from .._records._scope_history import name_of
 from .._step import Step
 from .._steps._execution import Execution
-from .._steps._function_step import Options, perform
-from ._change_tracker import check_size, context_lost, keeper_of
+from .._steps._function_step import StepOptions, perform
+from ._change_tracker import change_tracker_of, check_size, context_lost
 from ._snapshot import snapshot
 from ._snapshot_diff import Change, carry_changes, changes_between, mark_as_changed
 from ._values import Unstorable
@@ -27,7 +27,7 @@ _STEP = "%context"
 _STEPS_OF_INVOKE = ("model#", "tool:", "%guardrail:")
 
 
-class _Change(NamedTuple):
+class _StoredChanges(NamedTuple):
     """What one step has stored about the context."""
 
     run_id: str
@@ -49,15 +49,15 @@ class LastingContexts:
 
     async def load(self, context: object) -> bool:
         """Applies the changes of the branch to an object, once. Returns False if the run has begun without them."""
-        keeper = keeper_of(self._execution, context)
+        tracker = change_tracker_of(self._execution, context)
         async with self._lock:
             if id(context) not in self._loaded and not self._has_begun_without():
-                if keeper.has_changed:
+                if tracker.has_changed:
                     raise ValueError("a tool has changed this context. Give start_with_last_context to each invoke")
                 await self._perform(context)
-                keeper.lasts = True
+                tracker.lasts = True
             self._loaded.add(id(context))
-        return keeper.lasts
+        return tracker.lasts
 
     def _has_begun_without(self) -> bool:
         """Returns whether an earlier host has begun the run without the step. A deploy can turn the option on."""
@@ -73,11 +73,11 @@ class LastingContexts:
 
         def restore(record: JsonObject) -> None:
             if "value" in record:
-                self._apply(context, _Change(self._execution.held_run.run_id, record["value"]))
+                self._apply(context, _StoredChanges(self._execution.held_run.run_id, record["value"]))
 
-        await perform(self._execution, _STEP, merge, Options(recall=restore))
+        await perform(self._execution, _STEP, merge, StepOptions(recall=restore))
 
-    def _merge(self, context: object, changes: list[_Change]) -> list[Change]:
+    def _merge(self, context: object, changes: list[_StoredChanges]) -> list[Change]:
         """Applies the changes, and returns one list that has the same effect."""
         fresh = snapshot(context)
         for change in changes:
@@ -88,7 +88,7 @@ class LastingContexts:
         except Unstorable as error:
             raise self._execution.fail(context_lost("chat", error)) from error
 
-    def _apply(self, context: object, change: _Change) -> bool:
+    def _apply(self, context: object, change: _StoredChanges) -> bool:
         """Returns whether the change was applied. If a required one cannot be applied, the run fails."""
         run_id = self._execution.held_run.run_id
         try:
@@ -104,15 +104,15 @@ class LastingContexts:
             return False
         return True
 
-    async def _read(self) -> list[_Change]:
+    async def _read(self) -> list[_StoredChanges]:
         """Returns the changes since the newest run with the step, the oldest first."""
-        changes: list[_Change] = []
+        changes: list[_StoredChanges] = []
         for run_id in reversed(await self._run_ids()):
             records = await self._records_of(run_id)
             start = next((one["value"] for one in records if _is_step(name_of(one)) and "value" in one), None)
             changes[:0] = _changes_in(run_id, records, has_step=start is not None)
             if start is not None:
-                return [_Change(run_id, start), *changes]
+                return [_StoredChanges(run_id, start), *changes]
         return changes
 
     async def _run_ids(self) -> list[str]:
@@ -145,11 +145,11 @@ def _is_step(name: str) -> bool:
     return name.rpartition("/")[2].startswith(f"{_STEP}#")
 
 
-def _changes_in(run_id: str, records: list[JsonObject], *, has_step: bool) -> Iterator[_Change]:
+def _changes_in(run_id: str, records: list[JsonObject], *, has_step: bool) -> Iterator[_StoredChanges]:
     """An inner agent can have a context of its own. So its tools count only if their records say that they last."""
     for record in records:
         stored = object_in(record, "context")
         if stored.get("lasts"):
-            yield _Change(run_id, stored)
+            yield _StoredChanges(run_id, stored)
         elif stored and not has_step and "%agent:" not in name_of(record):
-            yield _Change(run_id, stored, is_required=False)
+            yield _StoredChanges(run_id, stored, is_required=False)

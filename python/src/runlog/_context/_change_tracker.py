@@ -19,7 +19,7 @@ from ._values import Unstorable
 _MAX_BYTES = 900_000  # beside a large result, an append has room for 1 MiB
 
 
-class Keeper:
+class ChangeTracker:
     """Tracks one context object. Its methods run in the event loop of the run.
 
     The record of a tool that has changed the object gets the field `context`, with these fields:
@@ -105,10 +105,10 @@ class Keeper:
             apply_changes(self._context, one["changes"])
 
 
-def keeper_of(execution: Execution, context: object) -> Keeper:
+def change_tracker_of(execution: Execution, context: object) -> ChangeTracker:
     """Returns the keeper that all tools of a run share for an object."""
-    keepers: dict[int, Keeper] = execution.integrations.setdefault(Keeper, {})
-    return keepers.setdefault(id(context), Keeper(execution, context))
+    trackers: dict[int, ChangeTracker] = execution.integrations.setdefault(ChangeTracker, {})
+    return trackers.setdefault(id(context), ChangeTracker(execution, context))
 
 
 def check_size(changes: list[Change]) -> list[Change]:

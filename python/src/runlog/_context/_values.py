@@ -67,9 +67,9 @@ def is_scalar(value: object) -> bool:
 class Encoder:
     """Encodes values that may share objects with each other, and with a root that the reader has, too."""
 
-    def __init__(self, places: Mapping[int, Path]) -> None:
-        """`places` has the path from that root to each object in it, by the object's id."""
-        self._places = places
+    def __init__(self, paths: Mapping[int, Path]) -> None:
+        """`paths` has the path from that root to each object in it, by the object's id."""
+        self._paths = paths
         self._numbers: dict[int, int] = {}
 
     def value(self, node: Node, depth: int = 0) -> Any:
@@ -84,8 +84,8 @@ class Encoder:
             return {"enum": class_name(cls), "member": value.value if isinstance(value, enum.Flag) else value.name}
         if isinstance(value, type):
             return {"class": class_name(value)}
-        if id(value) in self._places:
-            return {"at": encode_path(self._places[id(value)])}
+        if id(value) in self._paths:
+            return {"at": encode_path(self._paths[id(value)])}
         if id(value) in self._numbers:
             return {"same": self._numbers[id(value)]}
         if node.parts is None:
@@ -106,7 +106,7 @@ class Decoder:
 
     def __init__(self, root: object) -> None:
         self._root = root
-        self._made: list[Any] = []
+        self._objects: list[Any] = []
 
     def value(self, encoded: Any) -> Any:
         """Returns a value. It can raise any exception if the classes or the root differ from those of the writer."""
@@ -123,7 +123,7 @@ class Decoder:
             case {"at": path}:
                 return self.at(path)
             case {"same": number}:
-                return self._made[number]
+                return self._objects[number]
             case {"new": name, "parts": parts}:
                 return self._new(_class_of(name), parts, encoded.get("maxlen"))
         return encoded
@@ -142,7 +142,7 @@ class Decoder:
             made = frozenset.__new__(cls, [decode(name) for kind, name, _ in parts if kind == "member"])
         else:
             made = cls.__new__(cls)
-            self._made.append(made)
+            self._objects.append(made)
             if isinstance(made, deque):
                 deque.__init__(made, (), maxlen)
         for kind, name, value in parts:

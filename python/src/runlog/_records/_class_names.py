@@ -19,9 +19,9 @@ def loaded_class(name: str, base: type = object) -> type | None:
         return found if issubclass(found, base) else None
     # A function has defined the class, maybe once for each of its calls. Python lists the newest subclass last.
     classes: list[type] = [base]
-    known: set[int] = set()
+    seen: set[int] = set()
     for cls in classes:
         subclasses: list[type] = type.__subclasses__(cls)
-        classes += [sub for sub in subclasses if id(sub) not in known]
-        known.update(map(id, subclasses))
+        classes += [sub for sub in subclasses if id(sub) not in seen]
+        seen.update(map(id, subclasses))
     return next((cls for cls in reversed(classes) if cls.__qualname__ == qualified and cls.__module__ == module), None)

@@ -32,8 +32,8 @@ def cause_of(error: BaseException, room: int = _MAX_EXCEPTIONS) -> JsonObject:
     """
     error = original_of(error)
     cls, inside = type(error), exceptions_in(error)[: room - 1]
-    members = [cause_of(one, (room - 1) // len(inside)) for one in inside]
-    only = members[0] if len(members) == 1 else {}
+    inner_causes = [cause_of(one, (room - 1) // len(inside)) for one in inside]
+    only = inner_causes[0] if len(inner_causes) == 1 else {}
     bases = [base for base in cls.__mro__[1:] if issubclass(base, BaseException)]
     cause = {
         "name": cut(cls.__name__),
@@ -45,7 +45,7 @@ def cause_of(error: BaseException, room: int = _MAX_EXCEPTIONS) -> JsonObject:
         "bases": None if cls.__module__ == "builtins" else [class_name(base) for base in bases],
         "args": _args_of(error),
         "attributes": _attributes_of(error) or None,
-        "exceptions": members or None,
+        "exceptions": inner_causes or None,
     }
     return without_none(cause)
 
@@ -56,7 +56,7 @@ def exception_of(cause: JsonObject) -> BaseException:
     for name in names:
         with contextlib.suppress(Exception):  # for example, the class belongs to a C extension
             if cls := loaded_class(name, BaseException):
-                return _made(cls, cause, is_base=name is not names[0])
+                return _recreate(cls, cause, is_base=name is not names[0])
     return Exception(cause["message"])
 
 
@@ -65,7 +65,7 @@ def cut(text: str) -> str:
     return text.encode(errors="backslashreplace")[:MAX_TEXT_BYTES].decode(errors="ignore")
 
 
-def _made(cls: Any, cause: JsonObject, *, is_base: bool) -> BaseException:
+def _recreate(cls: Any, cause: JsonObject, *, is_base: bool) -> BaseException:
     """Creates an exception with the stored message. `is_base` says that `cls` is only a base of the stored class."""
     message = cause["message"]
     if cause.get("exceptions") and cls.__module__ in _GROUP_MODULES and cls.__name__.endswith("ExceptionGroup"):

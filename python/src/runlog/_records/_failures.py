@@ -24,20 +24,20 @@ _STORED = "_runlog_stored"  # an attribute of a StepFailed: the `cause`, `code` 
 _PUBLIC = "_runlog_public"  # an attribute of a StepFailed and of its `__cause__`: the `public` of the stored cause
 
 
-def attempt_members(error: BaseException) -> JsonObject:
+def attempt_fields(error: BaseException) -> JsonObject:
     """Returns what the record of any failed attempt says about its exception."""
     return {"error": describe(error), "stack": _stack_of(original_of(error))}
 
 
-def error_members(error: BaseException, run_id: str) -> JsonObject:
+def error_fields(error: BaseException, run_id: str) -> JsonObject:
     """Returns what the record of a failed step says about its exception."""
     stored: JsonObject = vars(error).get(_STORED) or {"cause": cause_of(error)}
-    return attempt_members(error) | stored | {"cause": _with_public(stored["cause"], error)} | _by(error, run_id)
+    return attempt_fields(error) | stored | {"cause": _with_public(stored["cause"], error)} | _by(error, run_id)
 
 
-def unstored_members(error: BaseException) -> JsonObject:
+def unstored_fields(error: BaseException) -> JsonObject:
     """Returns the fields for the record of a step whose function has returned a value that cannot be stored."""
-    return attempt_members(error) | {"cause": cause_of(error), "code": RESULT_NOT_STORED}
+    return attempt_fields(error) | {"cause": cause_of(error), "code": RESULT_NOT_STORED}
 
 
 def is_unstored(record: JsonObject) -> bool:
@@ -55,7 +55,7 @@ def timeout_error(name: str, seconds: float) -> TimeoutError:
     return error
 
 
-def timeout_members(error: TimeoutError, *, repeat: bool) -> JsonObject:
+def timeout_fields(error: TimeoutError, *, repeat: bool) -> JsonObject:
     """Returns the fields for the record of a step that has timed out. Its function may still have its effect."""
     outcome: JsonObject = {"error": str(error), "cause": cause_of(error)} if repeat else {"interrupted": True}
     return outcome | {"code": STEP_TIMEOUT}
@@ -108,16 +108,16 @@ def error_of(record: JsonObject, run_id: str, raised: BaseException | None = Non
         if raised is not None and _STORED in vars(raised):  # it is the error of an inner step
             raised = raised.__cause__ or raised
         error.__cause__ = exception_of(cause) if raised is None else original_of(raised)
-        note_failed(error.__cause__, run_id, name)
+        mark_failed_step(error.__cause__, run_id, name)
         vars(error)[_PUBLIC] = vars(error.__cause__)[_PUBLIC] = cause.get("public")
     error.cause = Cause(cause["name"], cause["message"], cause.get("code"), cause.get("status"))
     error.code, error.run_id = stored.get("code"), stored.get("runId")
     vars(error)[_STORED] = {"cause": cause, **stored}
-    note_failed(error, run_id, name)
+    mark_failed_step(error, run_id, name)
     return error
 
 
-def note_failed(error: BaseException, run_id: str, name: str) -> None:
+def mark_failed_step(error: BaseException, run_id: str, name: str) -> None:
     """Marks an exception as the failure of a step. A retry of the run must know which steps have ended its agent."""
     vars(error)[_STEP] = run_id, name
 

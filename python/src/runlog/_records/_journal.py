@@ -14,9 +14,9 @@ from .._cluster._run_reads import StepRecords, read_input, read_other_events, re
 from .._events import WITHDRAWN
 from .._lease._leases import EPOCHS_PER_CYCLE, HeldRun
 from ._failures import is_unstored
-from ._scope_history import Timed, name_of, scope_of
+from ._scope_history import TimedRecord, name_of, scope_of
 from ._shared_texts import with_texts
-from ._unfinished_steps import Earlier, EarlierStep, with_content
+from ._unfinished_steps import EarlierStep, EarlierSteps, with_content
 
 # Stand-ins for offsets in the failed runs before a retry. There, the tools count as begun before the calls started.
 _RETRIED_RECORD_OFFSET = -2
@@ -36,7 +36,7 @@ class Journal:
     """The fields of `first_input` that were not set."""
     started: JsonObject | None = None
     """The RUN_STARTED event."""
-    scopes: defaultdict[str, list[Timed]] = field(default_factory=lambda: defaultdict(list))
+    scopes: defaultdict[str, list[TimedRecord]] = field(default_factory=lambda: defaultdict(list))
     """The records of the steps in each scope, by the prefix of their names."""
     begun: Counter[str] = field(default_factory=Counter)
     """The number of attempts of each step."""
@@ -52,7 +52,7 @@ class Journal:
     """The record of each step that the agent has cancelled."""
     has_graph: bool = False
     """Whether the run has records of LangGraph."""
-    earlier: Earlier = field(default_factory=Earlier)
+    earlier: EarlierSteps = field(default_factory=EarlierSteps)
     withdrawals: dict[tuple[str, str], JsonObject] = field(default_factory=dict)
     """For each message and call that is still open, the event that withdraws it."""
     calls: dict[str, bool] = field(default_factory=dict)
@@ -63,9 +63,9 @@ class Journal:
     """Whether those runs have optional records, and the node has numbered them with a `turn`."""
     usage: list[JsonObject] = field(default_factory=list)
     """The tokens of each model call of this run, on all hosts."""
-    told: set[str] = field(default_factory=set)
+    instruction_digests: set[str] = field(default_factory=set)
     """The digests of the instructions that this run has stored."""
-    shown: set[str] = field(default_factory=set)
+    published_keys: set[str] = field(default_factory=set)
     """The keys of the events that were stored once, outside steps."""
     takeovers: int = 0
     """The number of hosts in a row that died without finishing a step."""
@@ -73,7 +73,7 @@ class Journal:
     """How many serverless invocations have cut the run off since its last finished step."""
     releases_to_wait: int = 0
     """The number of hosts that have released the run because it waited."""
-    answered: float = math.inf
+    first_read_at: float = math.inf
     """The monotonic time at which the first records came."""
     _closed: Counter[str] = field(default_factory=Counter)  # the attempts that are known to have failed
     _failed_here: set[str] = field(default_factory=set)  # the inner steps whose error this host has stored
@@ -81,18 +81,18 @@ class Journal:
     _first_starts: dict[str, float] = field(default_factory=dict)  # the offset for each tool call
 
     @property
-    def has_answers(self) -> bool:
+    def has_decisions(self) -> bool:
         """Whether the run resumes interrupts of an earlier run."""
         input = (self.started or {}).get("input")
         return isinstance(input, dict) and bool(input.get("resume"))
 
-    def note_retried(self, read: StepRecords) -> None:
+    def add_retried_runs(self, read: StepRecords) -> None:
         """Records what the failed runs before a retry have done, as if they had been earlier hosts of this run."""
         for stored in read.retried:
             record = with_content(stored) | {"retried": True}  # tokens in its value do not count for this run
             if not (name := name_of(record)):
                 continue
-            self.note_record(
+            self.add_record(
                 record, _RETRIED_RECORD_OFFSET
             )  # a tool that has begun there is not the tool of a later call
             if stored.get("optional"):
@@ -100,14 +100,14 @@ class Journal:
                 self.begins.pop(name, None)
                 self.has_turns |= "turn" in record
             else:
-                self.scopes[scope_of(name)].append(Timed(record))
+                self.scopes[scope_of(name)].append(TimedRecord(record))
         self.failures.clear()
         self.retried_calls = {*read.retried_calls}
         self._first_starts = dict.fromkeys(read.retried_calls, _RETRIED_CALL_OFFSET) | self._first_starts
         for call_id in (*read.retried_calls, *read.retried_results):
             self.calls.setdefault(call_id, call_id in read.retried_results)
 
-    def note_events(self, events: Iterable[JsonObject], offset: float = math.inf) -> None:
+    def add_events(self, events: Iterable[JsonObject], offset: float = math.inf) -> None:
         """Records the tool calls that have started or have got their results."""
         for event in events:
             kind, call_id = event.get("type"), str(event.get("toolCallId"))
@@ -116,7 +116,7 @@ class Journal:
             if kind == "TOOL_CALL_START":
                 self._first_starts.setdefault(call_id, offset)
 
-    def note_record(self, record: JsonObject, offset: int | None = None) -> str:
+    def add_record(self, record: JsonObject, offset: int | None = None) -> str:
         """Records the begin, outcome, cancel or retry of a step, and returns the step's name.
 
         A record that was read in this run has an offset.
@@ -139,7 +139,7 @@ class Journal:
             self.finished[name] = record
         return name
 
-    def note_inner_outcome(self, record: JsonObject) -> None:
+    def add_inner_outcome(self, record: JsonObject) -> None:
         """Records what this host has stored for a step that it may call again."""
         if _is_repeated_by_retry(record):
             self._failed_here.add(record["step"])
@@ -164,7 +164,7 @@ class Journal:
                 attempts = sum(one.get("begin") == name for one in tool.records)
         return record is not None and not record.get("interrupted") and attempts == attempt
 
-    def take_earlier(self, call_id: str, name: str) -> EarlierStep | None:
+    def continue_earlier_tool(self, call_id: str, name: str) -> EarlierStep | None:
         """Lets the step `name` continue the tool that an earlier run began for a call, and returns that tool.
 
         The tool's attempts and inner steps then count as those of this run, and they keep their keys. The tool's own
@@ -182,14 +182,14 @@ class Journal:
     def continue_tool(self, name: str, tool: EarlierStep) -> None:
         """Makes the attempts and the inner steps of an earlier tool those of the step `name`."""
         self.earlier.taken[name] = tool
-        inner: defaultdict[str, list[Timed]] = defaultdict(list)
+        inner: defaultdict[str, list[TimedRecord]] = defaultdict(list)
         finished_here = {*self.finished}
         for record in tool.records_under(name):
             step = name_of(record)
             if "begin" in record or (step != name and step not in finished_here):
-                self.note_record(record)
+                self.add_record(record)
                 if step != name:
-                    inner[scope_of(step)].append(Timed(record))
+                    inner[scope_of(step)].append(TimedRecord(record))
         for prefix, records in inner.items():
             self.scopes[prefix][:0] = records
 
@@ -205,8 +205,8 @@ class Journal:
                 self.finished.pop(name, None)
                 self._failed_here.discard(name)
                 self._closed[name] = self.begun[name]
-            for known in (self.begins, self.cancelled, self.failures, self.retry_times):
-                known.pop(name, None)
+            for by_step in (self.begins, self.cancelled, self.failures, self.retry_times):
+                by_step.pop(name, None)
 
 
 async def read_journal(nodes: Nodes, held_run: HeldRun) -> Journal:
@@ -233,21 +233,21 @@ async def read_journal(nodes: Nodes, held_run: HeldRun) -> Journal:
                 waits.append(offset)
             elif not event["type"].endswith("_CONTENT"):
                 events[offset] = event
-            journal.note_events([event], offset)
-            _note_open(journal.withdrawals, event)
+            journal.add_events([event], offset)
+            _track_open_streams(journal.withdrawals, event)
         if held_run.is_retry and journal.started:
             journal.started["input"] = claim.get("input") or await read_input(nodes, held_run.first_run_id)
 
     if claim.get("records") == [] and claim.get("earlier") == [] and not held_run.is_retry:
         read = StepRecords()
     else:
-        read = await read_step_records(nodes, run_id, held_run.thread_id, resumes=journal.has_answers)
+        read = await read_step_records(nodes, run_id, held_run.thread_id, resumes=journal.has_decisions)
     earlier_records = [stored for step in read.earlier for stored in step.get("records") or ()]
     for stored in (*read.retried, *earlier_records):
         held_run.clock.convert(stored["event"])
-    journal.earlier = Earlier(read.earlier)
-    journal.answered = read.first_read_at
-    journal.note_retried(read)
+    journal.earlier = EarlierSteps(read.earlier)
+    journal.first_read_at = read.first_read_at
+    journal.add_retried_runs(read)
     last_result = -1
     for offset, its_epoch, time, record in read.rows:
         if held_run.is_read_only and offset >= tail:  # the run's host has gone on meanwhile
@@ -257,17 +257,17 @@ async def read_journal(nodes: Nodes, held_run: HeldRun) -> Journal:
         if "usage" in record:
             journal.usage += _tokens_in(record)
         if "told" in record and "instructions" in record:
-            journal.told.add(str(record.get("digest")))
+            journal.instruction_digests.add(str(record.get("digest")))
         if "shown" in record:
-            journal.shown.add(str(record["shown"]))
-        if name := journal.note_record(record, offset):
-            journal.scopes[scope_of(name)].append(Timed(record, its_epoch, time))
+            journal.published_keys.add(str(record["shown"]))
+        if name := journal.add_record(record, offset):
+            journal.scopes[scope_of(name)].append(TimedRecord(record, its_epoch, time))
         if "step" in record and not record.get("interrupted"):  # a host that dies in each step gets nowhere
             journal.takeovers = held_run.lease_number - its_epoch % EPOCHS_PER_CYCLE
             last_result = offset
             journal.cut_offs = 0
             if "emitted" in record or "result" in record:
-                _complete(record, offset, events)
+                _complete_from_events(record, offset, events)
         elif record.get("released"):
             journal.takeovers -= 1
             if record.get("cutOff") is True:
@@ -280,7 +280,7 @@ async def read_journal(nodes: Nodes, held_run: HeldRun) -> Journal:
     return journal
 
 
-def _complete(record: JsonObject, offset: int, events: dict[int, JsonObject]) -> None:
+def _complete_from_events(record: JsonObject, offset: int, events: dict[int, JsonObject]) -> None:
     """Adds the data that a record does not repeat, because the events right before it contain that data."""
     before = [events.get(offset - back, {}) for back in range(record.get("emitted", 1), 0, -1)]
     if "emitted" in record:
@@ -312,7 +312,7 @@ def _is_of_graph(record: JsonObject) -> bool:
     return "graph" in record or name_of(record).startswith("%graph")
 
 
-def _without_graphs(records: list[Timed]) -> list[Timed]:
+def _without_graphs(records: list[TimedRecord]) -> list[TimedRecord]:
     """LangGraph continues at its checkpoint, so no host calls the steps of its records and its tools again.
 
     Its tools look like those of `Run.tool`. So these have no order either in a run with a graph.
@@ -320,7 +320,7 @@ def _without_graphs(records: list[Timed]) -> list[Timed]:
     return [timed for timed in records if not name_of(timed.record).startswith(("%graph", "tool:"))]
 
 
-def _note_open(withdrawals: dict[tuple[str, str], JsonObject], event: JsonObject) -> None:
+def _track_open_streams(withdrawals: dict[tuple[str, str], JsonObject], event: JsonObject) -> None:
     """Keeps `withdrawals` up to date: an event that starts a message or a call adds one, and its end removes it."""
     stream, _, edge = event["type"].rpartition("_")
     if stream not in _STREAMS or not isinstance(id := event.get(_STREAMS[stream]), str):

@@ -9,7 +9,7 @@ import re
 from collections.abc import Sequence
 
 from .._api_types import JsonObject
-from ._scope_history import Timed, name_of
+from ._scope_history import TimedRecord, name_of
 
 _MODEL_CALL = re.compile(r"model(:[0-9a-f]{8}){3,4}#\d+")
 
@@ -26,33 +26,33 @@ class Replies:
     replies. They stay in the replay order until this host sends a different request.
     """
 
-    def __init__(self, prefix: str = "", records: Sequence[Timed] = ()) -> None:
+    def __init__(self, prefix: str = "", records: Sequence[TimedRecord] = ()) -> None:
         contents = [timed.record for timed in records] if prefix else []
         steps = dict.fromkeys(map(name_of, contents))
-        self.spare = set(itertools.takewhile(is_model_call, reversed(steps)))
+        self.droppable = set(itertools.takewhile(is_model_call, reversed(steps)))
         """The calls that this host has not made, and may drop."""
         stored: list[str] = next((record["dropped"] for record in reversed(contents) if "dropped" in record), [])
         self.dropped = {prefix + name for name in stored}
         """The calls that no host needs to make."""
         self.has_new_request = False
         """Whether this host has sent a request that the last host has not."""
-        self._prefix, self._has_asked = prefix, False
+        self._prefix, self._has_called_model = prefix, False
         self._stored = {*self.dropped}
 
-    def ask(self, name: str, *, is_recorded: bool) -> set[str]:
+    def add_call(self, name: str, *, is_recorded: bool) -> set[str]:
         """Records a model call, and returns the recorded calls that are dropped because of it."""
         is_new = not is_recorded or name in self.dropped  # as after a rollback
-        self._has_asked = True
-        self.spare.discard(name)
+        self._has_called_model = True
+        self.droppable.discard(name)
         self.dropped.discard(name)
         if not is_new:
             return set()
         self.has_new_request = True
-        dropped, self.spare = self.spare, set()
+        dropped, self.droppable = self.droppable, set()
         self.dropped |= dropped
         return dropped
 
-    def take_members(self) -> JsonObject:
+    def take_fields(self) -> JsonObject:
         """Returns the field `dropped` for the next `begin` record, if it has changed since it was last stored."""
         if self.dropped == self._stored:
             return {}
@@ -61,4 +61,4 @@ class Replies:
 
     def acts_on_reply(self, name: str) -> bool:
         """Returns whether the `begin` of a step is what keeps a later host from dropping a reply."""
-        return self._has_asked and bool(self._prefix) and not is_model_call(name)
+        return self._has_called_model and bool(self._prefix) and not is_model_call(name)

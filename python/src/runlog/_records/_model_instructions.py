@@ -26,16 +26,16 @@ _SETTING = re.compile(
 _SECRET_NAME = re.compile("auth|secret|password|credential|header|cookie|mcp|(?:key|token)$", re.IGNORECASE)
 
 
-def told_record(step: str, request: JsonObject, stored: set[str]) -> JsonObject:
+def instructions_record(step: str, request: JsonObject, stored: set[str]) -> JsonObject:
     """Returns the step record for a request. It has only the digest if that is among the `stored` ones of the run."""
-    told = _told_in(request)
-    digest = hashlib.sha256(json.dumps(told).encode()).hexdigest()[:32]
+    instructions = _instructions_in(request)
+    digest = hashlib.sha256(json.dumps(instructions).encode()).hexdigest()[:32]
     is_new = digest not in stored
     stored.add(digest)
-    return step_record({"told": step, "digest": digest, **(told if is_new else {})})
+    return step_record({"told": step, "digest": digest, **(instructions if is_new else {})})
 
 
-def _told_in(request: JsonObject) -> JsonObject:
+def _instructions_in(request: JsonObject) -> JsonObject:
     conversation = dicts_in(request.get("messages"), request.get("input"))
     given = [request.get(name) for name in ("instructions", "system", "systemInstruction", "system_instruction")]
     texts = _texts_in([*given, *(one for one in conversation if one.get("role") in ("system", "developer"))])
@@ -82,8 +82,8 @@ def _plain(value: Any) -> object:
     return value.model_dump(exclude_none=True) if hasattr(value, "model_dump") else type(value).__name__
 
 
-def _redacted(members: JsonObject) -> JsonObject:
-    return {name: "[redacted]" if _SECRET_NAME.search(name) else value for name, value in members.items()}
+def _redacted(fields: JsonObject) -> JsonObject:
+    return {name: "[redacted]" if _SECRET_NAME.search(name) else value for name, value in fields.items()}
 
 
 def _shortened(text: str, limit: int) -> str:

@@ -15,7 +15,7 @@ from .._errors import RunlogError
 from ._model_calls import Replies, is_model_call
 from ._optional_results import OptionalResults
 from ._same_name_order import EarlyCalls
-from ._scope_history import Entry, scope_of
+from ._scope_history import HistoryEntry, scope_of
 
 GRACE = 10.0
 """How many seconds more than an earlier host the code may need for a recorded call or cancel."""
@@ -28,7 +28,7 @@ _RESULTS_IN_TURN = 32  # a task that is alone gets so many stored results. Then 
 _MAX_DUE = 32  # an event loop with more due callbacks counts as busy, without inspecting them
 
 
-class Verdict:
+class FatalState:
     """Holds the error with which a run must fail, whatever its agent does.
 
     Once it is set, no step begins or returns.
@@ -60,14 +60,14 @@ class Verdict:
             raise self.error
 
 
-class ByName:
+class StepsByName:
     """Matches the steps of a scope with their records only by name, without an order.
 
-    That is needed inside a framework that skips and retries parts of the agent. `Order` adds the order for all other
-    scopes.
+    That is needed inside a framework that skips and retries parts of the agent. `ReplayOrder` adds the order for all
+    other scopes.
     """
 
-    def __init__(self, entries: Sequence[Entry]) -> None:
+    def __init__(self, entries: Sequence[HistoryEntry]) -> None:
         self.recorded = {entry.name for entry in entries}
         """The steps that earlier hosts have called."""
         self.replies = Replies()
@@ -126,11 +126,11 @@ class ByName:
         """Returns when the code has done everything that earlier hosts have recorded."""
 
 
-class Order(ByName):
+class ReplayOrder(StepsByName):
     """Hands over results one by one in the order of their records, and repeats what earlier hosts have recorded."""
 
     def __init__(
-        self, entries: Sequence[Entry], replies: Replies, verdict: Verdict, on_reordered: Callable[[str], None]
+        self, entries: Sequence[HistoryEntry], replies: Replies, fatal: FatalState, on_reordered: Callable[[str], None]
     ) -> None:
         super().__init__(entries)
         self.replies, self.early_calls = replies, EarlyCalls(self.recorded, on_reordered)
@@ -145,21 +145,22 @@ class Order(ByName):
                     result = entry.name
         self._ended = self._unused["cancel"] | self._unused["result"]
         self._drop(replies.dropped)
-        self._entries, self._verdict = deque(entries), verdict
+        self._entries, self._fatal = deque(entries), fatal
         self._entered = time.monotonic()
         self._seen = 0  # the number of results that were handed over
-        # `_line` lets new results pass one at a time. `_pausing` is set while the code reacts to a stored result.
+        # `_new_result_lock` lets new results pass one at a time. `_pausing` is set while the code reacts to a stored
+        # result.
         self._open: dict[str, int] = {}  # `_seen` at the call of each step that has not ended
-        self._line, self._optional = asyncio.Lock(), OptionalResults(_after_reactions)
+        self._new_result_lock, self._optional = asyncio.Lock(), OptionalResults(_after_reactions)
         self._replaying, self._pausing = bool(entries), False
         self._waiting: dict[object, asyncio.Future[None]] = {}
-        self._limit: asyncio.TimerHandle | None = None  # ends the wait for a missing call or cancel
-        self._taker: object = None  # the task that has last waited in `_take_next`
+        self._divergence_timer: asyncio.TimerHandle | None = None  # ends the wait for a missing call or cancel
+        self._last_taker: object = None  # the task that has last waited in `_take_next`
         self.on_replayed: Callable[[], None] = lambda: None
         """Is called when this host has caught up with the earlier ones."""
 
     @property
-    def missing(self) -> Entry | None:
+    def missing(self) -> HistoryEntry | None:
         """The first recorded call or cancel that the code has not repeated."""
         return next((one for one in self._entries if one.kind != "result" and self._is_unused(one)), None)
 
@@ -171,7 +172,7 @@ class Order(ByName):
         self._unused["call"].discard(name)
         self.early_calls.call(name, is_early=self._result_before.get(name) in self._unused["result"])
         if is_model_call(name):
-            self._drop(self.replies.ask(name, is_recorded=name in self.recorded))
+            self._drop(self.replies.add_call(name, is_recorded=name in self.recorded))
             if name not in self._unused["result"] and name not in self._unused["cancel"]:
                 self._ended.discard(name)  # the turn of a dropped call can be over
         alone = not self._open and not self._replaying  # then the position of the record says what the code has seen
@@ -179,7 +180,7 @@ class Order(ByName):
         if name in self.recorded:
             return {}
         fields: JsonObject = {} if alone else {"seen": self._seen}
-        return fields | self._time() | self.replies.take_members()
+        return fields | self._time() | self.replies.take_fields()
 
     def cancel(self, name: str) -> JsonObject | None:
         self._open.pop(name, None)
@@ -206,7 +207,7 @@ class Order(ByName):
         await self._optional.wait(turn)
 
     async def new_result(self, name: str) -> None:
-        async with self._line:
+        async with self._new_result_lock:
             if self._open[name] != self._seen or self.deciding:  # the code may still be busy with another result
                 await let_code_run()
         del self._open[name]
@@ -214,7 +215,7 @@ class Order(ByName):
 
     async def handed_over(self) -> None:
         await let_code_run()  # a step whose record has just been stored queues for the lock
-        async with self._line:
+        async with self._new_result_lock:
             await let_code_run()
 
     async def caught_up(self) -> None:
@@ -247,10 +248,10 @@ class Order(ByName):
         self._pausing = True
         try:
             # Another task can be an eager one, whose creator goes on at its first turn.
-            if task is not self._taker or self._seen % _RESULTS_IN_TURN == 0 or _has_work(loop):
-                self._taker = task
+            if task is not self._last_taker or self._seen % _RESULTS_IN_TURN == 0 or _has_work(loop):
+                self._last_taker = task
                 await asyncio.sleep(0)
-            if self._verdict.error or _has_work(loop):
+            if self._fatal.error or _has_work(loop):
                 return False
             self._pass_result()
             return True
@@ -260,17 +261,17 @@ class Order(ByName):
 
     async def _wait(self, key: object) -> None:
         """Waits for the stored result of the step `key`. With any other key, it waits for the end of the replay."""
-        self._verdict.check()
+        self._fatal.check()
         future = self._waiting[key] = asyncio.get_running_loop().create_future()
-        self._verdict.waiting.add(future)
+        self._fatal.waiting.add(future)
         self._advance()
         try:
             await future
         finally:
-            self._verdict.waiting.remove(future)
+            self._fatal.waiting.remove(future)
             self._waiting.pop(key, None)
             self._advance()
-        self._verdict.check()
+        self._fatal.check()
 
     def _advance(self) -> None:
         """Passes the entries that the code has repeated, up to the next result."""
@@ -281,22 +282,22 @@ class Order(ByName):
             self._pausing = True
             _after_reactions(self._hand_over)
         elif not self._waiting:  # the code is busy with something else than steps
-            self._stop_limit()
-        elif not self._limit:
+            self._stop_divergence_timer()
+        elif not self._divergence_timer:
             entry = self._entries[0]
-            if self._verdict.is_hurried and entry.kind == "call":
+            if self._fatal.is_hurried and entry.kind == "call":
                 seconds = min(entry.seconds, GRACE) + _HURRIED_GRACE
             else:
                 seconds = entry.seconds + GRACE
-            self._limit = asyncio.get_running_loop().call_later(seconds, self._expire, entry)
+            self._divergence_timer = asyncio.get_running_loop().call_later(seconds, self._expire, entry)
 
-    def _is_unused(self, entry: Entry) -> bool:
+    def _is_unused(self, entry: HistoryEntry) -> bool:
         return entry.name in self._unused[entry.kind]
 
     def _pass_repeated(self) -> None:
         while self._entries and not self._is_unused(self._entries[0]):
             self._entries.popleft()
-            self._stop_limit()
+            self._stop_divergence_timer()
 
     def _pass_result(self) -> str:
         name = self._entries.popleft().name
@@ -316,19 +317,19 @@ class Order(ByName):
             for future in self._waiting.values():
                 _resolve(future)
 
-    def _stop_limit(self) -> None:
-        if self._limit:
-            self._limit.cancel()
-            self._limit = None
+    def _stop_divergence_timer(self) -> None:
+        if self._divergence_timer:
+            self._divergence_timer.cancel()
+            self._divergence_timer = None
 
-    def _expire(self, entry: Entry) -> None:
+    def _expire(self, entry: HistoryEntry) -> None:
         """Fails the run, because the code has not repeated a recorded call or cancel in time."""
 
         def diverge() -> None:
             if self._waiting and self._is_unused(entry):
                 done = "cancelled" if entry.kind == "cancel" else "called"
                 detail = f"An earlier host has {done} the step {entry.name}, and this host does not."
-                self._verdict.fail(RunlogError("steps_diverged", f"{detail} {self._advice_for(entry.name)}"))
+                self._fatal.fail(RunlogError("steps_diverged", f"{detail} {self._advice_for(entry.name)}"))
 
         _after_turns(diverge)  # something may have blocked the event loop, and with it the call
 

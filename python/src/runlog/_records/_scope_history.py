@@ -9,7 +9,7 @@ from typing import Literal, NamedTuple
 from .._api_types import JsonObject
 
 
-class Timed(NamedTuple):
+class TimedRecord(NamedTuple):
     """The content of a step record, with the epoch and the millisecond in which it was stored.
 
     Both are 0 for a record from another run.
@@ -20,7 +20,7 @@ class Timed(NamedTuple):
     time: int = 0
 
 
-class Entry(NamedTuple):
+class HistoryEntry(NamedTuple):
     """The code has called a step, has cancelled it, or has got its result."""
 
     kind: Literal["call", "cancel", "result"]
@@ -40,17 +40,17 @@ def scope_of(name: str) -> str:
     return name[: name.rfind("/") + 1]
 
 
-def entries_of(records: Sequence[Timed]) -> list[Entry]:
+def entries_of(records: Sequence[TimedRecord]) -> list[HistoryEntry]:
     """Orders the records of a scope. A call or a cancel can be stored after results that the code had not seen yet."""
     names = [name_of(timed.record) for timed in records]
     endings = _endings_of(records, names)
-    entries: list[Entry] = []
-    places: list[int] = []  # of each entry: how many results the code had seen with it
+    entries: list[HistoryEntry] = []
+    positions: list[int] = []  # of each entry: how many results the code had seen with it
     results = 0
     starts: dict[int, int] = {}  # of each host. Time without a host does not count
     called: set[str] = set()
     # A model call that was once dropped has lost its position. A later host can have made it at any time.
-    unplaced = {scope_of(names[0]) + name for timed in records for name in timed.record.get("dropped", ())}
+    without_position = {scope_of(names[0]) + name for timed in records for name in timed.record.get("dropped", ())}
     for (record, epoch, time), name in zip(records, names, strict=True):
         milliseconds = time - starts.setdefault(epoch, time)
         if "ms" in record:
@@ -59,18 +59,18 @@ def entries_of(records: Sequence[Timed]) -> list[Entry]:
         seen = min(record["seen"], results) if "seen" in record else results
         if name not in called:
             called.add(name)
-            entries.append(Entry("call", name, seconds))
-            places.append(len(records) if name in unplaced else seen)
+            entries.append(HistoryEntry("call", name, seconds))
+            positions.append(len(records) if name in without_position else seen)
         if endings.get(name) is record:
             if "step" in record:
                 results += 1
                 seen = results
-            entries.append(Entry("result" if "step" in record else "cancel", name, seconds))
-            places.append(seen)
-    return [entries[index] for index in sorted(range(len(entries)), key=places.__getitem__)]
+            entries.append(HistoryEntry("result" if "step" in record else "cancel", name, seconds))
+            positions.append(seen)
+    return [entries[index] for index in sorted(range(len(entries)), key=positions.__getitem__)]
 
 
-def _endings_of(records: Sequence[Timed], names: Sequence[str]) -> dict[str, JsonObject]:
+def _endings_of(records: Sequence[TimedRecord], names: Sequence[str]) -> dict[str, JsonObject]:
     """Returns the result or the cancel of each step. A step that is cancelled during its last append has both."""
     endings: dict[str, JsonObject] = {}
     for (record, _, _), name in zip(records, names, strict=True):

@@ -41,7 +41,7 @@ def with_texts(value: Any, events: list[Any]) -> Any:
         return with_texts(value[_WRAPPER], events)
     if _REFERENCE in value:
         return functools.reduce(operator.getitem, value[_REFERENCE], events)
-    return {name: with_texts(member, events) for name, member in value.items()}
+    return {name: with_texts(part, events) for name, part in value.items()}
 
 
 def _long_texts(value: Any, path: list[str | int]) -> Iterator[tuple[str, list[str | int]]]:
@@ -54,7 +54,7 @@ def _long_texts(value: Any, path: list[str | int]) -> Iterator[tuple[str, list[s
 
 def _with_references(value: Any, paths: dict[str, list[str | int]]) -> Any:
     if isinstance(value, dict):
-        return {name: _with_references(member, paths) for name, member in value.items()}
+        return {name: _with_references(part, paths) for name, part in value.items()}
     if isinstance(value, list):
         return [_with_references(item, paths) for item in value]
     return {_REFERENCE: paths[value]} if isinstance(value, str) and value in paths else value

@@ -6,7 +6,7 @@ from .._events import with_metadata
 from ._failures import public_in, refusal_in
 
 # The texts of these errors come from runlog and have no user data, so readers may see them.
-_SHOWN_CODES = (
+_PUBLIC_CODES = (
     "steps_diverged",
     "context_lost",
     "no_first_input",
@@ -26,7 +26,7 @@ def finished_event(run_id: str, thread_id: str, notes: list[JsonObject]) -> Json
     return with_metadata(event, metadata)
 
 
-def usage_member(calls: list[JsonObject], notes: list[JsonObject]) -> JsonObject:
+def usage_field(calls: list[JsonObject], notes: list[JsonObject]) -> JsonObject:
     """Returns the field `usage` of the terminal event. Earlier versions have stored the tokens as notes."""
     sums = _sum_by_model([*calls, *(note["usage"] for note in notes if "usage" in note)])
     usage = [total for total in sums if total.keys() - {"provider", "model"}]
@@ -38,7 +38,7 @@ def error_event(error: Exception) -> JsonObject:
     if isinstance(error, RunlogError) and error.code == "too_many_takeovers":
         message = error.detail if "cutOffs" in error.problem else "Too many hosts of this run were lost."
         return {"type": "RUN_ERROR", "message": message, "code": error.code}
-    if isinstance(error, RunlogError) and error.code in _SHOWN_CODES:
+    if isinstance(error, RunlogError) and error.code in _PUBLIC_CODES:
         return {"type": "RUN_ERROR", "message": error.detail, "code": error.code}
     if public := public_in(error):
         return {"type": "RUN_ERROR", **public}

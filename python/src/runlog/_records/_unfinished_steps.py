@@ -32,7 +32,7 @@ class EarlierStep:
         self.call_id: str | None = item.get("toolCallId")
         """The id of a tool's call, as the transcript has it."""
         self.original_id: str | None = item.get("originalId")
-        self.answered = bool(item.get("answered"))
+        self.has_result_in_branch = bool(item.get("answered"))
         """Whether the branch before this run has a result for the call."""
         self.result: JsonObject | None = item.get("result")
         """The TOOL_CALL_RESULT that the branch lacks."""
@@ -53,7 +53,7 @@ class EarlierStep:
         """Returns a record with the step's outcome that refers to no other event."""
         if (outcome := self.outcome) is None:
             return None
-        copied = {"step": name} | {member: outcome[member] for member in _OUTCOME if member in outcome}
+        copied = {"step": name} | {field: outcome[field] for field in _OUTCOME if field in outcome}
         if "result" in outcome:
             copied["value"] = value_of(outcome)
         return copied
@@ -71,7 +71,7 @@ class EarlierStep:
         return renamed
 
 
-class Earlier:
+class EarlierSteps:
     """The earlier steps of one run."""
 
     def __init__(self, items: Sequence[JsonObject] = ()) -> None:

@@ -15,7 +15,7 @@ from typing import Any, NoReturn
 from .._errors import Exited
 from .._lease._leases import HeldRun
 from .._step import Attempt, current_attempt
-from ._determinism_warnings import noting_branch
+from ._determinism_warnings import marking_unordered_task
 from ._process_exit import disown, is_accident, keep
 from ._race_detection import watch_races
 
@@ -91,7 +91,7 @@ class _Factory:
         held_run = context.get(current_run)
         if held_run and asyncio.iscoroutine(work):
             work = _Guarded(work)
-        with noting_branch() if held_run else contextlib.nullcontext():
+        with marking_unordered_task() if held_run else contextlib.nullcontext():
             task: Any = self._given(loop, work, **options) if self._given else asyncio.Task(work, loop=loop, **options)
         if held_run:
             watch_races(task)

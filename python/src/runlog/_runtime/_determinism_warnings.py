@@ -19,7 +19,7 @@ _unordered: ContextVar[object | None] = ContextVar("runlog_unordered_branch", de
 
 
 @contextmanager
-def noting_branch() -> Iterator[None]:
+def marking_unordered_task() -> Iterator[None]:
     """Marks the task that the block creates for `asyncio.as_completed`, which starts tasks in no fixed order."""
     token = _unordered.set(object()) if _is_in_as_completed() else None
     try:
@@ -75,15 +75,15 @@ def check_pause(scope: str, begun: Collection[str]) -> None:
         )
 
 
-def check_questions(notes: list[JsonObject], calls: Collection[str], messages: list[JsonObject]) -> None:
+def check_interrupts(notes: list[JsonObject], calls: Collection[str], messages: list[JsonObject]) -> None:
     """Warns if an interrupt names a call that neither the run nor the conversation before it has."""
-    for question in (note["interrupt"] for note in notes if "interrupt" in note):
-        call_id = question.get("toolCallId")
+    for interrupt in (note["interrupt"] for note in notes if "interrupt" in note):
+        call_id = interrupt.get("toolCallId")
         earlier = (call.get("id") for message in messages for call in message.get("toolCalls") or ())
         if call_id and call_id not in calls and call_id not in earlier:
             warn_once(
                 "the interrupt %s names the tool call %s, which was not made. The tool can have its effect twice if "
                 "the interrupt opens again. Call step.tool_call before you ask",
-                question["id"],
+                interrupt["id"],
                 call_id,
             )

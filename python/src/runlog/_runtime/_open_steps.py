@@ -22,8 +22,8 @@ WARNING_TIME = 10.0
 """After so many seconds, the host logs which steps keep a run open whose agent has ended."""
 
 _MAX_ERRORS = 3  # a task that has got so many errors gets CancelledError, which `except Exception` does not catch
-_MAX_REFUSALS = 8  # a task that has caught so many is in a loop
-_PROMPT_REFUSALS = 32  # of all tasks together
+_MAX_REJECTIONS = 8  # a task that has caught so many is in a loop
+_REJECTIONS_WITHOUT_PAUSE = 32  # of all tasks together
 _JOB_PAUSE = 0.02  # the longest for a bound job. Other runs wait for its slot
 
 bound_to: ContextVar[object] = ContextVar("runlog_bound_to", default=None)
@@ -37,7 +37,7 @@ class _OpenStep(NamedTuple):
     name: str
 
 
-class Progress:
+class OpenSteps:
     """The open steps of one run. The end of the run waits for their tasks, and its stop cancels them."""
 
     def __init__(self, held_run: HeldRun) -> None:
@@ -45,15 +45,15 @@ class Progress:
         self._tasks: dict[object, _OpenStep] = {}
         self._step_ended = asyncio.Event()
         self._is_over = False
-        self._refusals: weakref.WeakKeyDictionary[asyncio.Task[Any], int] = weakref.WeakKeyDictionary()
-        self._all_refusals, self._first_refusal = 0, 0.0
+        self._rejections: weakref.WeakKeyDictionary[asyncio.Task[Any], int] = weakref.WeakKeyDictionary()
+        self._all_rejections, self._first_rejection = 0, 0.0
 
     @property
     def tasks(self) -> set[asyncio.Task[Any]]:
         """The tasks that are inside a step."""
         return {step.task for step in self._tasks.values()}
 
-    def refusal(self, outer: Attempt | None) -> BaseException | None:
+    def rejection(self, outer: Attempt | None) -> BaseException | None:
         """Returns what a call raises if no step may begin any more. `outer` is the step around the caller."""
         if outer and (outer.is_superseded or outer.is_cut_off):
             return asyncio.CancelledError()
@@ -63,26 +63,26 @@ class Progress:
             )
         return asyncio.CancelledError() if self._held_run.has_stopped else None
 
-    async def refuse(self, error: BaseException) -> NoReturn:
+    async def reject(self, error: BaseException) -> NoReturn:
         """Raises the error, so that `finally` blocks run. It slows down a loop that catches all exceptions."""
-        refusals = await self.count_refusal()
-        self._all_refusals += 1
-        self._first_refusal = self._first_refusal or time.monotonic()
+        rejections = await self.count_rejection()
+        self._all_rejections += 1
+        self._first_rejection = self._first_rejection or time.monotonic()
         # A loop with `gather` has new tasks in each round. Its pauses double.
-        pause = 0 if self._all_refusals <= _PROMPT_REFUSALS else time.monotonic() - self._first_refusal
+        pause = 0 if self._all_rejections <= _REJECTIONS_WITHOUT_PAUSE else time.monotonic() - self._first_rejection
         await asyncio.sleep(min(pause, _JOB_PAUSE) if bound_to.get() else pause)
-        if refusals > _MAX_ERRORS:
+        if rejections > _MAX_ERRORS:
             raise asyncio.CancelledError
         raise error
 
-    async def count_refusal(self) -> int:
+    async def count_rejection(self) -> int:
         """Returns how often the current task has been rejected. It never returns to a task that is in a loop."""
         task = this_task()
-        refusals = self._refusals[task] = self._refusals.get(task, 0) + 1
-        if refusals > _MAX_REFUSALS:
+        rejections = self._rejections[task] = self._rejections.get(task, 0) + 1
+        if rejections > _MAX_REJECTIONS:
             logger.warning("a task of run %s keeps catching CancelledError. It stays in memory", self._held_run.run_id)
             await freeze()
-        return refusals
+        return rejections
 
     @contextlib.contextmanager
     def running(self, name: str, outer: Attempt | None, task: asyncio.Task[Any] | None = None) -> Iterator[None]:

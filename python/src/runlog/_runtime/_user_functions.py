@@ -11,7 +11,7 @@ from .._records._replay_order import let_code_run
 from .._step import Attempt, Step
 from ._agent_tasks import cancels
 from ._around_hook import hooked_in_task
-from ._open_steps import Progress
+from ._open_steps import OpenSteps
 from ._process_exit import contained
 from ._threads import context_of_caller, in_thread
 
@@ -57,7 +57,7 @@ async def attached(attempt: Attempt, work: Callable[[], Awaitable[T]]) -> T:
 
 
 async def detached(
-    progress: Progress, held_run: HeldRun, attempt: Attempt, work: Callable[[], Awaitable[T]], timeout: float | None
+    open_steps: OpenSteps, held_run: HeldRun, attempt: Attempt, work: Callable[[], Awaitable[T]], timeout: float | None
 ) -> T:
     """Like `attached`, but in a task of its own. So the attempt can end although its work does not.
 
@@ -67,10 +67,10 @@ async def detached(
     attempt.is_detached = True
     task = asyncio.create_task(attached(attempt, work))
     task.add_done_callback(lambda _: task.cancelled() or task.exception())  # marks the exception as retrieved
-    with progress.running(attempt.name, attempt, task):
+    with open_steps.running(attempt.name, attempt, task):
         cancel = await _wait(held_run, attempt, task, timeout)
         if not task.done() and not attempt.is_cut_off:
-            progress.cut_off(attempt)
+            open_steps.cut_off(attempt)
             if not cancel and timeout is not None:
                 attempt.timeout = timeout_error(attempt.name, timeout)
                 await let_code_run()  # its `finally` blocks can count tokens

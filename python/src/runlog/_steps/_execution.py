@@ -18,13 +18,13 @@ from .._lease._drain_gate import DrainGate
 from .._lease._leases import HeldRun
 from .._lease._provisional_texts import ProvisionalTexts
 from .._lease._run_writer import FirstEvents, RunWriter
-from .._records._failures import failed_result, timeout_error, timeout_members
+from .._records._failures import failed_result, timeout_error, timeout_fields
 from .._records._journal import Journal
-from .._records._model_instructions import told_record
-from .._records._replay_order import Verdict
+from .._records._model_instructions import instructions_record
+from .._records._replay_order import FatalState
 from .._records._unfinished_steps import EarlierStep, StepOrigin
-from .._runtime._determinism_warnings import check_questions, check_replay
-from .._runtime._open_steps import Progress
+from .._runtime._determinism_warnings import check_interrupts, check_replay
+from .._runtime._open_steps import OpenSteps
 from .._step import Attempt
 from .._tracing import Spans
 from .._typed import AnyAgent
@@ -66,10 +66,10 @@ class Execution:
         """Whether a check cannot compare that graph: a new step comes before it, or `invoke` does not run it."""
         self.declared: AnyAgent | None = None
         """The TypedAgent that the run is served for."""
-        self.verdict = Verdict()
-        self.scopes = Scopes(held_run, writer, journal, self.verdict)
+        self.fatal = FatalState()
+        self.scopes = Scopes(held_run, writer, journal, self.fatal)
         self.scopes.agent.on_replayed = self._check_replay
-        self.progress = Progress(held_run)
+        self.open_steps = OpenSteps(held_run)
         self.provisional = ProvisionalTexts(writer)
         self.gate = DrainGate(held_run)
         self.requests = WaitRequests(nodes, levels, held_run)
@@ -86,8 +86,8 @@ class Execution:
 
     def shared(self, make: Callable[["Execution"], T]) -> T:
         """Returns the one object of a class that this run has."""
-        kept: T = self.integrations.get(make) or self.integrations.setdefault(make, make(self))
-        return kept
+        instance: T = self.integrations.get(make) or self.integrations.setdefault(make, make(self))
+        return instance
 
     def next_message_id(self) -> str:
         """Returns an id that no other host uses."""
@@ -101,7 +101,7 @@ class Execution:
         attempt.run_usage = self.journal.usage
         attempt.span = self.spans.of_attempt(name)
         attempt.outer = self.scopes.attempt()
-        attempt.framework_scope = current_framework.get().place()
+        attempt.framework_scope = current_framework.get().scope()
         return attempt
 
     def origin_of(self, name: str) -> StepOrigin:
@@ -123,7 +123,7 @@ class Execution:
         """
         if call_id:
             self.begun_calls.add(call_id)
-        concerns_other_runs = self.journal.has_answers or (call_id is not None and call_id not in self.calls)
+        concerns_other_runs = self.journal.has_decisions or (call_id is not None and call_id not in self.calls)
         if may_defer and not concerns_other_runs and self.held_run.is_lease_fresh and not self.held_run.has_stopped:
             self.writer.defer(step_record(self.with_host(record)))
         else:
@@ -131,15 +131,15 @@ class Execution:
 
     def store_instructions(self, step: str, request: JsonObject) -> None:
         """Stores the instructions in a model request, after the `begin` of its step. Any thread may call this."""
-        self.writer.defer(told_record(step, request, self.journal.told))
+        self.writer.defer(instructions_record(step, request, self.journal.instruction_digests))
 
     async def retire(self, attempt: Attempt, time_left: float | None) -> None:
         """Ends a failed attempt. The next one uses the same names, so no step inside it may be in progress."""
         attempt.is_superseded = True
-        self.waits.look_again()
-        limit = None if time_left is None else self.held_run.call_later(time_left, self.progress.cut_off, attempt)
+        self.waits.recheck()
+        limit = None if time_left is None else self.held_run.call_later(time_left, self.open_steps.cut_off, attempt)
         try:
-            await self.progress.wait_until(lambda: not self.waits.has_steps_inside(attempt.name))
+            await self.open_steps.wait_until(lambda: not self.waits.has_steps_inside(attempt.name))
         finally:
             if limit:
                 limit.cancel()
@@ -190,7 +190,7 @@ class Execution:
             )
             self.branch = runs | self.branch
 
-    def note(self, note: JsonObject) -> None:
+    def add_note(self, note: JsonObject) -> None:
         """Adds to RUN_FINISHED. A new host skips finished steps, so the enclosing steps record the note."""
         if (outer := self.scopes.attempt()) and outer.is_cut_off:
             return
@@ -206,9 +206,9 @@ class Execution:
             await self.writer.commit([*events, step_record(record)] if record else events, first)
         except asyncio.CancelledError:
             if not self.held_run.has_stopped:  # the append goes on
-                self.journal.note_events(events)
+                self.journal.add_events(events)
             raise
-        self.journal.note_events(events)
+        self.journal.add_events(events)
         self.provisional.forget_withdrawn(events)
 
     async def store_failure(self, events: list[JsonObject], record: JsonObject, call_id: str | None) -> None:
@@ -221,21 +221,23 @@ class Execution:
     async def store_timeout(self, attempt: Attempt, call_id: str | None, *, repeat: bool) -> None:
         """Stores the failure of a tool that was cancelled because a timeout has ended its framework's loop."""
         took = attempt.measures()["tookMs"]
-        members = timeout_members(timeout_error(attempt.name, took / 1000), repeat=repeat)
-        await self.store_failure([], {"step": attempt.name, **members, "tookMs": took}, call_id)
+        fields = timeout_fields(timeout_error(attempt.name, took / 1000), repeat=repeat)
+        await self.store_failure([], {"step": attempt.name, **fields, "tookMs": took}, call_id)
 
-    async def show_earlier_results(self) -> None:
+    async def publish_earlier_results(self) -> None:
         """Gives readers and the agent the results that earlier runs have got for the calls of this branch."""
-        answers = self.journal.has_answers
+        has_decisions = self.journal.has_decisions
         # A call has one result in a run. A graph may run its tool again after a new decision, so its results wait.
-        await self._show_results([tool for tool in self.journal.earlier.tools if not (answers and tool.is_of_graph)])
+        await self._publish_results(
+            [tool for tool in self.journal.earlier.tools if not (has_decisions and tool.is_of_graph)]
+        )
         self.journal.earlier.add_results(self.branch["messages"])
 
     def fail(self, error: RunlogError) -> RunlogError:
         """Makes the run fail, also if the agent catches the returned error. The enclosing steps get no result."""
         for attempt in self.scopes.enclosing():
             attempt.fails_run = True
-        return self.verdict.fail(error)
+        return self.fatal.fail(error)
 
     async def finish(self, *, returned: bool) -> None:
         """Waits for all steps, and then allows no more. An agent that has returned must repeat all recorded calls."""
@@ -244,18 +246,18 @@ class Execution:
         if returned:
             with suppress(RunlogError):  # the run fails with that error anyway
                 await self.scopes.agent.caught_up()
-        await self.progress.finish()
+        await self.open_steps.finish()
         if returned:
             for check in self.last_checks:
                 check()
-        check_questions(self.notes, self.calls, self.branch["messages"])
-        await self._show_results([tool for tool in self.journal.earlier.tools if tool.original_id not in self.calls])
+        check_interrupts(self.notes, self.calls, self.branch["messages"])
+        await self._publish_results([tool for tool in self.journal.earlier.tools if tool.original_id not in self.calls])
 
-    async def _show_results(self, tools: Sequence[EarlierStep]) -> None:
+    async def _publish_results(self, tools: Sequence[EarlierStep]) -> None:
         for tool in tools:
             if tool.result and tool.result["toolCallId"] not in self.calls:
                 await self.commit([tool.result])
 
     def _check_replay(self) -> None:
         if not self.held_run.is_read_only and not self.held_run.probe.is_test:
-            check_replay(self.held_run.run_id, len(self.journal.begun), time.monotonic() - self.journal.answered)
+            check_replay(self.held_run.run_id, len(self.journal.begun), time.monotonic() - self.journal.first_read_at)

@@ -10,21 +10,21 @@ from typing import Any
 from .._api_types import JsonObject
 from .._errors import RunlogError
 from .._events import result_event, to_text
-from .._records._failures import attempt_members, error_members, timeout_members, unstored_members
-from .._records._replay_order import Order, let_code_run
+from .._records._failures import attempt_fields, error_fields, timeout_fields, unstored_fields
+from .._records._replay_order import ReplayOrder, let_code_run
 from .._records._shared_texts import shared
 from .._retry import Backoff
 from .._runtime._user_functions import attached, call, detached
 from .._step import Attempt, Step
-from .._values._step_results import Results
+from .._values._step_results import ResultCodec
 from ._execution import Execution
 from ._scope import current_framework
-from ._step_call import Task
+from ._step_call import StepCall
 from ._wait import Wait
 
 
 @dataclass(frozen=True)
-class Options:
+class StepOptions:
     """How a step runs its function."""
 
     repeat: bool = True
@@ -42,11 +42,13 @@ class Options:
     """Whether a result keeps its tuples and keys even if JSON could take it."""
 
 
-async def perform(execution: Execution, escaped: str, fn: Callable[[Step], Any], options: Options | None = None) -> Any:
+async def perform(
+    execution: Execution, escaped: str, fn: Callable[[Step], Any], options: StepOptions | None = None
+) -> Any:
     """Returns the result of the next step with an escaped name."""
     if not callable(fn):
         raise TypeError(f"a step needs a function that takes the step, not {type(fn).__name__}")
-    return await _FunctionTask(execution, escaped, fn, options or Options()).run()
+    return await _FunctionStep(execution, escaped, fn, options or StepOptions()).run()
 
 
 async def changed(execution: Execution, escaped: str) -> bool:
@@ -63,17 +65,17 @@ async def changed(execution: Execution, escaped: str) -> bool:
     return order.changes[name]
 
 
-class _FunctionTask(Task):
+class _FunctionStep(StepCall):
     """Runs the function until an attempt has an outcome."""
 
-    def __init__(self, execution: Execution, escaped: str, fn: Callable[[Step], Any], options: Options) -> None:
+    def __init__(self, execution: Execution, escaped: str, fn: Callable[[Step], Any], options: StepOptions) -> None:
         super().__init__(execution, escaped, options.recall, repeat=options.repeat, call_id=options.call_id)
         self._fn, self._options, self._pauses = fn, options, current_framework.get().pauses
 
     @functools.cached_property
-    def _results(self) -> Results:
+    def _results(self) -> ResultCodec:
         """A replay rarely needs it."""
-        return Results(self._fn, exact=self._options.is_exact)
+        return ResultCodec(self._fn, exact=self._options.is_exact)
 
     async def _produce(self, begin: JsonObject) -> Any:
         execution = self.execution
@@ -91,7 +93,7 @@ class _FunctionTask(Task):
 
     async def _attempt(self, attempt: Attempt, begin: JsonObject) -> tuple[JsonObject, Exception | None]:
         """Runs the function once. It returns the stored record, and the function's exception."""
-        self._members = attempt.record_fields
+        self._cancel_fields = attempt.record_fields
         if not self._repeat:
             begin = begin | {"once": True}
         # The scope in a graph is part of the key. It comes from a checkpoint, which can still be on its way to the log.
@@ -104,16 +106,16 @@ class _FunctionTask(Task):
                 attempt.abandon()
                 raise
             if attempt.has_output:
-                return await self._store_failure(attempt, unstored_members(error)), error
+                return await self._store_failure(attempt, unstored_fields(error)), error
             if self._may_retry(attempt, error):
                 return await self._store_retry(attempt, error), error
             if attempt.timeout:
-                return await self._store_failure(attempt, timeout_members(attempt.timeout, repeat=self._repeat)), error
-            return await self._store_failure(attempt, error_members(error, self.execution.held_run.run_id)), error
+                return await self._store_failure(attempt, timeout_fields(attempt.timeout, repeat=self._repeat)), error
+            return await self._store_failure(attempt, error_fields(error, self.execution.held_run.run_id)), error
         try:
             return await self._store_value(attempt, value), None
         except Exception as error:  # another attempt would repeat the effect, and its value could not be stored either
-            return await self._store_failure(attempt, unstored_members(error)), error
+            return await self._store_failure(attempt, unstored_fields(error)), error
 
     def _result_of(self, record: JsonObject, raised: Exception | None = None) -> Any:
         value = super()._result_of(record, raised)
@@ -121,38 +123,38 @@ class _FunctionTask(Task):
 
     async def _call(self, attempt: Attempt) -> Any:
         execution, call_id, options = self.execution, self._call_id, self._options
-        execution.verdict.check()
+        execution.fatal.check()
         if call_id and execution.calls.get(call_id):  # the log would reject the result after the effect
-            if f"result {call_id}" not in execution.journal.shown or not self.name.endswith("#1"):
+            if f"result {call_id}" not in execution.journal.published_keys or not self.name.endswith("#1"):
                 raise RunlogError("invalid_event", f"call {call_id} has a result. To try again, use the option retry")
             attempt.withholds_result = True  # no tool has given that result, but a model request with a placeholder
-        if isinstance(self.order, Order):
+        if isinstance(self.order, ReplayOrder):
             attempt.order = execution.scopes.new_order(f"{self.name}/")
         work = functools.partial(call, self._fn, attempt.step)
         try:
             if options.timeout or options.may_be_left or (attempt.outer and attempt.outer.is_detached):
-                value = await detached(execution.progress, execution.held_run, attempt, work, options.timeout)
+                value = await detached(execution.open_steps, execution.held_run, attempt, work, options.timeout)
             else:
                 value = await attached(attempt, work)
         except Exception:
             if execution.held_run.has_stopped:  # the function has made an error of its cancel
                 raise asyncio.CancelledError from None
             if attempt.fails_run:
-                execution.verdict.check()
+                execution.fatal.check()
             raise
         if attempt.order:
             await attempt.order.caught_up()
         if attempt.fails_run:
-            execution.verdict.check()
+            execution.fatal.check()
         return value
 
     def _is_outcome(self, error: Exception) -> bool:
-        return not isinstance(error, self._pauses) and error is not self.execution.verdict.error
+        return not isinstance(error, self._pauses) and error is not self.execution.fatal.error
 
     def _may_retry(self, attempt: Attempt, error: Exception) -> bool:
         if attempt.timeout and not self._repeat:  # the function may still have its effect
             return False
-        if self.execution.verdict.error or any("interrupt" in note for note in attempt.notes):
+        if self.execution.fatal.error or any("interrupt" in note for note in attempt.notes):
             return False
         return self._options.backoff.allows(self.execution.journal.failures[self.name] + 1, error)
 
@@ -174,8 +176,8 @@ class _FunctionTask(Task):
         stored = (record | shared(record, events)) if attempt.is_model_call else record
         return await self._storing(attempt, record | {"content": text}, self.execution.commit(events, stored))
 
-    async def _store_failure(self, attempt: Attempt, members: JsonObject) -> JsonObject:
-        record = attempt.record(**members, **attempt.prompt_mark)
+    async def _store_failure(self, attempt: Attempt, fields: JsonObject) -> JsonObject:
+        record = attempt.record(**fields, **attempt.prompt_mark)
         storing = self.execution.store_failure(attempt.failure_events(), record, self._call_id)
         return await self._storing(attempt, record, storing)
 
@@ -188,20 +190,20 @@ class _FunctionTask(Task):
             attempt.abandon()
             raise
         until = clock.after(self._options.backoff.pause(execution.journal.failures[self.name] + 1, error))
-        record = {"retry": self.name, **clock.wait_fields(until), **attempt_members(error), **measures}
+        record = {"retry": self.name, **clock.wait_fields(until), **attempt_fields(error), **measures}
         await self._storing(attempt, record, execution.commit(attempt.failure_events(), record))
-        execution.journal.note_record(record)
+        execution.journal.add_record(record)
         return record
 
     async def _storing(self, attempt: Attempt, record: JsonObject, append: Awaitable[None]) -> JsonObject:
         """Awaits the append with a record. It goes on if the step is cancelled or cut off meanwhile."""
         # The tokens must count only once, so the record of a cancel leaves them out.
-        self._members = {name: value for name, value in attempt.record_fields.items() if name != "usage"}
+        self._cancel_fields = {name: value for name, value in attempt.record_fields.items() if name != "usage"}
         try:
             await append
         except asyncio.CancelledError:
             if self._is_cut_off() and "step" in record:  # the next attempt of the outer step must find it
-                self.execution.journal.note_inner_outcome(record)
+                self.execution.journal.add_inner_outcome(record)
             raise
         return record
 

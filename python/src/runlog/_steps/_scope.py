@@ -13,7 +13,7 @@ from .._lease._leases import HeldRun
 from .._lease._run_writer import RunWriter
 from .._records._journal import Journal
 from .._records._model_calls import Replies
-from .._records._replay_order import ByName, Order, Verdict
+from .._records._replay_order import FatalState, ReplayOrder, StepsByName
 from .._records._same_name_order import REORDERED
 from .._records._scope_history import entries_of
 from .._runtime._determinism_warnings import check_name
@@ -26,7 +26,7 @@ from ._race_inboxes import Inboxes
 class Framework:
     """How steps behave inside a framework that does not run the agent again from its start."""
 
-    place: Callable[[], str] = str
+    scope: Callable[[], str] = str
     """Returns the part of the agent in which the caller runs. Names count only inside that part."""
     pauses: tuple[type[BaseException], ...] = ()
     """The exceptions with which the framework pauses. They are not the result of a step."""
@@ -52,14 +52,14 @@ def escape(name: str) -> str:
 class Scopes:
     """The scopes of one run on one host."""
 
-    def __init__(self, held_run: HeldRun, writer: RunWriter, journal: Journal, verdict: Verdict) -> None:
-        self._held_run, self._writer, self._journal, self._verdict = held_run, writer, journal, verdict
+    def __init__(self, held_run: HeldRun, writer: RunWriter, journal: Journal, fatal: FatalState) -> None:
+        self._held_run, self._writer, self._journal, self._fatal = held_run, writer, journal, fatal
         self.agent = self.new_order("")
         """The order of the steps outside other steps."""
         self.agent_has_raised = False
-        self._frameworks: dict[str, ByName] = {}
+        self._frameworks: dict[str, StepsByName] = {}
         self._uses: Counter[str] = Counter()
-        self._inboxes = weakref.WeakKeyDictionary[ByName, Inboxes]()
+        self._inboxes = weakref.WeakKeyDictionary[StepsByName, Inboxes]()
         self._branches: dict[str, object] = {}
 
     def attempt(self) -> Attempt | None:
@@ -106,14 +106,14 @@ class Scopes:
         numbered = f"{self._prefix()}{escaped}#{self.count_of(escaped) + 1}"
         return numbered in self.order().recorded or self._journal.is_optional(numbered)
 
-    def order(self) -> ByName:
+    def order(self) -> StepsByName:
         """Returns the order of the caller's scope."""
         outer = self.attempt()
         if current_framework.get() is _NO_FRAMEWORK and (order := outer.order if outer else self.agent):
             return order
         prefix = self._prefix()
         if prefix not in self._frameworks:
-            self._frameworks[prefix] = ByName(entries_of(self._journal.scopes.get(prefix, ())))
+            self._frameworks[prefix] = StepsByName(entries_of(self._journal.scopes.get(prefix, ())))
         return self._frameworks[prefix]
 
     def is_replaying(self) -> bool:
@@ -125,17 +125,17 @@ class Scopes:
             return order.behind
         if not (prefix := self._prefix()):  # a graph goes on from its checkpoint
             return False
-        known = self._frameworks.get(prefix)
-        return known.behind if known else bool(self._journal.scopes.get(prefix))
+        by_name = self._frameworks.get(prefix)
+        return by_name.behind if by_name else bool(self._journal.scopes.get(prefix))
 
     def inboxes(self) -> Inboxes:
         """Returns the inboxes of the caller's scope."""
         return self._inboxes.setdefault(self.order(), Inboxes())
 
-    def new_order(self, prefix: str) -> Order:
+    def new_order(self, prefix: str) -> ReplayOrder:
         """Returns the order for a scope that this host enters."""
         records = self._journal.scopes.get(prefix, ())
-        return Order(entries_of(records), Replies(prefix, records), self._verdict, self._warn_of_order)
+        return ReplayOrder(entries_of(records), Replies(prefix, records), self._fatal, self._warn_of_order)
 
     def leave_to_framework(self, name: str) -> None:
         """Takes a framework's step out of the agent's order. A host can die before the first record of a graph."""
@@ -149,8 +149,8 @@ class Scopes:
 
     def _prefix(self) -> str:
         """Returns what the names of the caller's steps begin with: the outer step, and the part of a framework."""
-        outer, place = self.attempt(), current_framework.get().place()
+        outer, scope = self.attempt(), current_framework.get().scope()
         prefix = f"{outer.name}/" if outer else ""
-        if not place or (outer and outer.framework_scope == place):
+        if not scope or (outer and outer.framework_scope == scope):
             return prefix
-        return f"{prefix}{escape(place)}#1/"
+        return f"{prefix}{escape(scope)}#1/"

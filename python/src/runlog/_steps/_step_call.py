@@ -13,7 +13,7 @@ from .._api_types import JsonObject
 from .._errors import RunlogError
 from .._events import step_record
 from .._records._failures import error_of, failed_result
-from .._records._replay_order import Order
+from .._records._replay_order import ReplayOrder
 from .._records._unfinished_steps import EarlierStep, value_of
 from .._runtime._agent_tasks import this_task
 from ._execution import Execution
@@ -23,7 +23,7 @@ from ._wait import Abandoned
 _MAX_LATE_CALLS = 100  # an agent that calls so many steps after a fatal error catches it in a loop
 
 
-class Task(ABC):
+class StepCall(ABC):
     """Returns the outcome that another host has stored, or gets a new one."""
 
     def __init__(
@@ -44,30 +44,32 @@ class Task(ABC):
         self._recall = recall
         self._repeat = repeat
         self._call_id = call_id
-        self._members: JsonObject = {}  # what an integration adds to the record of a cancel
+        self._cancel_fields: JsonObject = {}  # what an integration adds to the record of a cancel
 
     async def run(self) -> Any:
         """Returns the step's result when it is its turn."""
-        execution, progress, verdict = self.execution, self.execution.progress, self.execution.verdict
-        if verdict.error:
-            verdict.late_calls += 1
-            if verdict.late_calls > _MAX_LATE_CALLS:
-                execution.held_run.stop(verdict.error)
-        if refusal := progress.refusal(self._outer):
-            await progress.refuse(refusal)
-        running = progress.begin_step(self.name, self._outer)
+        execution, open_steps, fatal = self.execution, self.execution.open_steps, self.execution.fatal
+        if fatal.error:
+            fatal.late_calls += 1
+            if fatal.late_calls > _MAX_LATE_CALLS:
+                execution.held_run.stop(fatal.error)
+        if rejection := open_steps.rejection(self._outer):
+            await open_steps.reject(rejection)
+        running = open_steps.begin_step(self.name, self._outer)
         execution.waits.begin_step(self.name, of_agent=not self._outer)
         execution.callers[self.name] = (*racers_around.get(), this_task())
         try:
-            with execution.held_run.probe.step(self.name, repeat=self._repeat, ordered=isinstance(self.order, Order)):
-                return await self._finish_or_note()
+            with execution.held_run.probe.step(
+                self.name, repeat=self._repeat, ordered=isinstance(self.order, ReplayOrder)
+            ):
+                return await self._finish_or_record_why()
         except Abandoned:
             pass
         finally:
             execution.callers.pop(self.name, None)
             execution.waits.end_step(self.name, of_agent=not self._outer)
-            progress.end(running)
-        await progress.count_refusal()
+            open_steps.end(running)
+        await open_steps.count_rejection()
         raise asyncio.CancelledError
 
     async def finish(self) -> Any:
@@ -83,7 +85,7 @@ class Task(ABC):
         await self.order.stored_result(self.name, finished=stored is not None)
         if not stored and journal.has_turns and journal.begun[self.name]:
             await self.order.optional_result(math.inf)  # the code may cancel the step again after such a result
-        self.execution.verdict.check()
+        self.execution.fatal.check()
         if stored:
             return self._recalled(stored)
         if earlier and (outcome := earlier.copy_of_outcome(self.name)):
@@ -96,25 +98,25 @@ class Task(ABC):
     async def _produce(self, begin: JsonObject) -> Any:
         """Stores the outcome of a step that has none, and returns its result when it is its turn."""
 
-    async def _finish_or_note(self) -> Any:
+    async def _finish_or_record_why(self) -> Any:
         """Records why a step gets no outcome, if a later host or the steps around it must know that."""
         execution = self.execution
         try:
             return await self.finish()
         except RunlogError as error:
-            if error is execution.verdict.error:
+            if error is execution.fatal.error:
                 execution.fail(error)
             raise
         except asyncio.CancelledError as error:
             if not (isinstance(error, Abandoned) or execution.held_run.has_stopped or self._is_cut_off()):
-                self._note_cancel()
+                self._record_cancel()
             raise
 
-    def _note_cancel(self) -> None:
+    def _record_cancel(self) -> None:
         """Handles a cancel by the agent: stores it, or applies the record that an earlier host has stored."""
         journal = self.execution.journal
         if not journal.is_optional(self.name) and (cancel := self.order.cancel(self.name)):
-            self.execution.writer.stream(step_record(cancel | self._members))
+            self.execution.writer.stream(step_record(cancel | self._cancel_fields))
         elif record := journal.cancelled.get(self.name) or journal.finished.get(self.name):
             self._recall(record)
 
@@ -125,7 +127,7 @@ class Task(ABC):
         """Returns the step of an earlier run whose outcome also counts for this one."""
         journal = self.execution.journal
         if self._call_id is not None:
-            return journal.take_earlier(self._call_id, self.name)
+            return journal.continue_earlier_tool(self._call_id, self.name)
         return None if self._repeat else journal.earlier.others.get(self.name)
 
     def _begin(self) -> JsonObject:
@@ -143,22 +145,22 @@ class Task(ABC):
         """Stores that the step was cut off and must not run again."""
         record = {"step": self.name, "interrupted": True}
         begins = [step_record(self.execution.with_host(begin))] if earlier else []
-        has_result = earlier is not None and earlier.answered
+        has_result = earlier is not None and earlier.has_result_in_branch
         await self.execution.store_failure(begins, record, None if has_result else self._call_id)
         return await self._hand_over(record)
 
     async def _hand_over(self, record: JsonObject, raised: Exception | None = None) -> Any:
         """Returns the result of a record that this host has just stored."""
         if self._outer:  # a retry or a framework can run the outer step again on this host
-            self.execution.journal.note_inner_outcome(record)
+            self.execution.journal.add_inner_outcome(record)
         await self.order.new_result(self.name)
-        self.execution.verdict.check()
+        self.execution.fatal.check()
         return self._result_of(record, raised)
 
     def _recalled(self, record: JsonObject) -> Any:
         """Returns the result of a record from another host or run, and restores its notes and other side effects."""
         for note in record.get("notes") or ():
-            self.execution.note(note)
+            self.execution.add_note(note)
         self._recall(record)
         return self._result_of(record)
 
@@ -174,5 +176,5 @@ class Task(ABC):
 def _copy_of(value: Any) -> Any:
     """Copies JSON, several times as fast as `copy.deepcopy`."""
     if isinstance(value, dict):
-        return {name: _copy_of(member) for name, member in value.items()}
+        return {name: _copy_of(part) for name, part in value.items()}
     return [*map(_copy_of, value)] if isinstance(value, list) else value

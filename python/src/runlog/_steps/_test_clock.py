@@ -11,7 +11,7 @@ from ._waits import Waits
 _WAIT = 20.0  # seconds for which the node keeps the request open
 
 
-class Skips:
+class TestClockFollower:
     """Keeps a request open while a client has runs at such a node.
 
     The request reports which runs are idle. Its response says how much time the test has skipped.
@@ -42,16 +42,16 @@ class Skips:
             waiting = []
             for held_run, get_waits in self._runs.items():
                 waits = get_waits()
-                if waits and waits.rests:
+                if waits and waits.is_idle:
                     waiting.append({"runId": held_run.run_id, "epoch": held_run.epoch})
             body = {"round": number, "waiting": waiting, "waitMs": milliseconds(_WAIT)}
             try:
-                answer = await self._nodes.send("POST", "/v1/test/clock", body, retry_timeout=0, wait=_WAIT)
+                response = await self._nodes.send("POST", "/v1/test/clock", body, retry_timeout=0, wait=_WAIT)
             except RunlogError as error:
                 if error.code in ("not_found", "closed"):
                     return
                 await asyncio.sleep(0.5)
                 continue
-            number, self._skipped = answer["round"], answer["skippedMs"]
+            number, self._skipped = response["round"], response["skippedMs"]
             for held_run in self._runs:
                 held_run.clock.skip_to(self._skipped)

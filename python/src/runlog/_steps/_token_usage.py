@@ -5,7 +5,7 @@ import math
 from .._answers import UsageSoFar
 from .._cluster._levels import LEVEL_11_JOBS
 from .._cluster._nodes import run_path
-from .._records._terminal_event import usage_member
+from .._records._terminal_event import usage_field
 from ._execution import Execution
 
 
@@ -13,7 +13,7 @@ async def spent_so_far(execution: Execution) -> UsageSoFar:
     """Only the children's tokens come from the cluster, because a graph stores its own ones later."""
     await execution.levels.require(LEVEL_11_JOBS, "run.usage", retry_timeout=execution.held_run.retry_timeout)
     family = await execution.nodes.read(run_path(execution.held_run.run_id, "/usage"), retry_timeout=math.inf)
-    counts = [*usage_member(execution.journal.usage, execution.notes).get("usage", []), family["endedChildren"]]
+    counts = [*usage_field(execution.journal.usage, execution.notes).get("usage", []), family["endedChildren"]]
     input, output, cached = (
         sum(one.get(kind, 0) for one in counts) for kind in ("inputTokens", "outputTokens", "cachedInputTokens")
     )

@@ -63,14 +63,14 @@ class Wait:
         return self.has_lost is not None and not self.has_lost()
 
     @property
-    def is_deaf(self) -> bool:
+    def is_unawaited(self) -> bool:
         """Whether it is an inbox that nobody awaits at the moment."""
         return self.has_lost is not None and self.has_lost()
 
     @property
     def is_watched(self) -> bool:
         """Whether the host polls for messages. For an inbox that nobody awaits, it does so only to warn."""
-        return self.message or (self.is_deaf and not self.has_missed)
+        return self.message or (self.is_unawaited and not self.has_missed)
 
     @property
     def time(self) -> float:
@@ -85,7 +85,7 @@ class OpenWaits:
         self.by_name: dict[str, Wait] = {}
         self.running: dict[str, Wait] = {}
         """The calls whose children exist and are not known to have ended, by their keys."""
-        self._alike: dict[str, Wait] = {}  # those of them outside all steps and frameworks
+        self._plain_calls: dict[str, Wait] = {}  # those of them outside all steps and frameworks
         self._others: dict[str, Wait] = {}
 
     def add(self, wait: Wait) -> None:
@@ -97,22 +97,22 @@ class OpenWaits:
         """Forgets a wait, if it is open."""
         if wait := self.by_name.pop(name, None):
             self._others.pop(name, None)
-            self._alike.pop(name, None)
+            self._plain_calls.pop(name, None)
             if wait.call:
                 self.running.pop(wait.call["key"], None)
 
-    def note_child(self, wait: Wait) -> None:
+    def update_child(self, wait: Wait) -> None:
         """Records that the child of a call exists, or has ended."""
         if not wait.call or self.by_name.get(wait.name) is not wait:
             return
         if wait.happened < math.inf:
             self.running.pop(wait.call["key"], None)
-            self._alike.pop(wait.name, None)
+            self._plain_calls.pop(wait.name, None)
             self._others[wait.name] = wait
         else:
             self.running[wait.call["key"]] = wait
             if wait.around is IN_AGENT:
-                self._alike[wait.name] = self._others.pop(wait.name)
+                self._plain_calls[wait.name] = self._others.pop(wait.name)
 
     def all(self) -> list[Wait]:
         """Returns the waits that are not over."""
@@ -120,7 +120,7 @@ class OpenWaits:
 
     def distinct(self) -> list[Wait]:
         """Like `all`, but one call stands for all children of the agent that still run."""
-        calls = (wait for wait in reversed(self._alike.values()) if not wait.over.done())
+        calls = (wait for wait in reversed(self._plain_calls.values()) if not wait.over.done())
         return [*(wait for wait in self._others.values() if not wait.over.done()), *itertools.islice(calls, 1)]
 
 

@@ -11,10 +11,10 @@ from .._cluster._nodes import POLL_TIME
 from ._wait import OpenWaits, Wait, conditions_of, warn_of_held_message
 from ._wait_requests import WaitRequests
 
-_AFTER_NOTHING = 0.1  # seconds between empty polls. A node that shuts down responds early
+_EMPTY_POLL_PAUSE = 0.1  # seconds between empty polls. A node that shuts down responds early
 
 
-class Watching:
+class WaitPoller:
     """Records in the waits of one run what has happened. It has at most one open request for that."""
 
     def __init__(self, requests: WaitRequests, clock: Clock, waits: OpenWaits, notify: Callable[[], None]) -> None:
@@ -31,12 +31,12 @@ class Watching:
         new = [wait for wait in waits if not wait.checked]
         if calls := {wait.call["key"]: wait for wait in new if wait.call}:
             states = await self._requests.create_children([wait.call for wait in new if wait.call])
-            self._note_calls(states, calls)
+            self._record_ended_calls(states, calls)
         if any(wait.is_watched for wait in new) and await self._requests.has_message():
-            self._note_message(new)
+            self._record_message(new)
         for wait in new:
             wait.checked = True
-            self._waits.note_child(wait)
+            self._waits.update_child(wait)
         self._lacks_calls |= bool(calls)
         if len(new) == len(waits):
             self._known_until = began
@@ -49,10 +49,10 @@ class Watching:
             return
         began = self._clock.now()
         if running:
-            answer = await self._requests.watch(conditions_of(running, message=False), 0)
-            self._note_calls(answer.get("calls") or (), running)
+            response = await self._requests.watch(conditions_of(running, message=False), 0)
+            self._record_ended_calls(response.get("calls") or (), running)
         if any(wait.message for wait in inboxes) and await self._requests.has_message():
-            self._note_message(inboxes, moment - 1)
+            self._record_message(inboxes, moment - 1)
         self._known_until = began
 
     def watch(self) -> bool:
@@ -69,7 +69,7 @@ class Watching:
         self.stop()
         if is_needed:
             self._inboxes, self._lacks_calls, self._node = inboxes, False, self._requests.nodes.current
-            self._task = asyncio.create_task(self._ask(inboxes))
+            self._task = asyncio.create_task(self._poll(inboxes))
             self._task.add_done_callback(lambda _: self._notify())
         return is_needed
 
@@ -82,32 +82,32 @@ class Watching:
     def _covers(self, inboxes: set[Wait]) -> bool:
         return inboxes <= self._inboxes and not self._lacks_calls and self._node == self._requests.nodes.current
 
-    async def _ask(self, inboxes: Collection[Wait]) -> None:
+    async def _poll(self, inboxes: Collection[Wait]) -> None:
         began = time.monotonic()
         conditions = conditions_of(self._waits.running, message=any(wait.is_watched for wait in inboxes))
         if not conditions:
             return  # an inbox has just lost its race
-        answer = await self._requests.watch(conditions, POLL_TIME)
-        self._note_calls(answer.get("calls") or (), self._waits.running)
-        if answer.get("message"):
-            self._note_message(inboxes)
-        elif not answer.get("calls"):
-            await asyncio.sleep(began + _AFTER_NOTHING - time.monotonic())
+        response = await self._requests.watch(conditions, POLL_TIME)
+        self._record_ended_calls(response.get("calls") or (), self._waits.running)
+        if response.get("message"):
+            self._record_message(inboxes)
+        elif not response.get("calls"):
+            await asyncio.sleep(began + _EMPTY_POLL_PAUSE - time.monotonic())
 
-    def _note_calls(self, states: Iterable[JsonObject], calls: Mapping[str, Wait]) -> None:
+    def _record_ended_calls(self, states: Iterable[JsonObject], calls: Mapping[str, Wait]) -> None:
         now = self._clock.now()
         for state in states:
             if state.get("ended") and (wait := calls.get(state["key"])):
                 wait.ending = state
                 wait.happened = state["endedAt"] - self._clock.skew if state.get("endedAt") else now
-                self._waits.note_child(wait)
+                self._waits.update_child(wait)
 
-    def _note_message(self, waits: Collection[Wait], latest: float = math.inf) -> None:
+    def _record_message(self, waits: Collection[Wait], latest: float = math.inf) -> None:
         now = self._clock.now()
         for wait in waits:
             if wait.message:
                 wait.happened = min(wait.happened, now, latest)
-            elif wait.is_deaf:
+            elif wait.is_unawaited:
                 wait.has_missed = True
                 if not any(other.message for other in self._waits.distinct()):
                     warn_of_held_message(wait.name)

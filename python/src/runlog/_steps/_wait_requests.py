@@ -48,10 +48,10 @@ class WaitRequests:
     async def has_message(self) -> bool:
         """Returns whether `read_inbox` is worth a call: it would return messages, or raise `forbidden`."""
         try:
-            answer = await self._send("POST", "/wait", {"message": True, "waitMs": 0}, raises=["forbidden"])
+            response = await self._send("POST", "/wait", {"message": True, "waitMs": 0}, raises=["forbidden"])
         except RunlogError:
             return True
-        return bool(answer.get("message"))
+        return bool(response.get("message"))
 
     async def watch(self, what: JsonObject, wait: float) -> JsonObject:
         """Keeps the run, and returns as soon as a `message` is there or some of the `calls` have ended."""
@@ -64,11 +64,11 @@ class WaitRequests:
             what = what | {"until": round(min(what["until"], clock.now() + _MAX_AHEAD)) + clock.skew}
         await self.nodes.send("POST", run_path(self._held_run.run_id, "/wait"), what, headers=self._headers)
 
-    async def give_up_place(self) -> None:
+    async def give_up_limit_slot(self) -> None:
         """Frees the run's slot in its concurrency limit, so that another run can begin. The API calls it a place."""
         await self._send("DELETE", "/place", None)
 
-    async def take_place(self) -> None:
+    async def take_limit_slot(self) -> None:
         """Returns when the run has its slot in the limit again."""
         pause = 0.05
         while True:

@@ -19,7 +19,7 @@ from .._typed import ALL_SET_WARNING
 from .._warnings import warn_once
 from ._execution import Execution
 from ._race_inboxes import Listener
-from ._step_call import Task
+from ._step_call import StepCall
 from ._wait import Abandoned, Wait, warn_of_held_message
 
 _MAX_YIELDS = 10  # an inbox lets other results go first, but it must not starve
@@ -30,11 +30,11 @@ async def take_inbox(
 ) -> list[JsonObject]:
     """Returns the inputs that the next inbox step with an escaped name takes."""
     until = execution.held_run.clock.after(wait) if wait else None
-    inputs: list[JsonObject] = await _InboxTask(execution, escaped, until, listens).run()
+    inputs: list[JsonObject] = await _InboxStep(execution, escaped, until, listens).run()
     return inputs
 
 
-class _WaitTask(Task):
+class _WaitStep(StepCall):
     """Has one `begin`, however many hosts continue the wait."""
 
     def __init__(self, execution: Execution, escaped: str, until: int | None = None) -> None:
@@ -54,7 +54,7 @@ class _WaitTask(Task):
         else:
             if self._until is not None:
                 begin |= execution.held_run.clock.wait_fields(self._until)
-            execution.journal.note_record(begin)
+            execution.journal.add_record(begin)
             await execution.writer.commit_shared(step_record(execution.with_host(begin)))
         try:
             record = await self._wait()
@@ -68,7 +68,7 @@ class _WaitTask(Task):
         return record
 
 
-class SleepTask(_WaitTask):
+class SleepStep(_WaitStep):
     """Ends at the time that the first host has stored."""
 
     async def _wait(self) -> JsonObject:
@@ -76,11 +76,11 @@ class SleepTask(_WaitTask):
         return await self._store(value=None)
 
 
-class CallTask(_WaitTask):
+class CallStep(_WaitStep):
     """Creates a child run. It ends with the result and its unset fields, or at once for a deferred child."""
 
-    def __init__(self, execution: Execution, escaped: str, members: JsonObject) -> None:
-        self._call = json.loads(to_text(members))  # a copy, because the caller may change the input later
+    def __init__(self, execution: Execution, escaped: str, fields: JsonObject) -> None:
+        self._call = json.loads(to_text(fields))  # a copy, because the caller may change the input later
         super().__init__(execution, escaped)
 
     async def _wait(self) -> JsonObject:
@@ -113,7 +113,7 @@ class CallTask(_WaitTask):
         return super()._result_of(record, raised), record.get("unset")
 
 
-class _InboxTask(_WaitTask):
+class _InboxStep(_WaitStep):
     """Takes the runs that are queued behind this one. With a time, it waits until then for the first one.
 
     It takes nothing while it has lost a race, because the agent would never get that message. For the same reason,

@@ -16,7 +16,7 @@ from .._runtime._asyncio_timeouts import has_timeout, hides_timers
 from .._step import Attempt
 from .._warnings import warn_once
 from ._wait import Abandoned, OpenWaits, Surroundings, Wait, conditions_of
-from ._wait_polling import Watching
+from ._wait_polling import WaitPoller
 from ._wait_requests import WaitRequests
 
 SHORT_WAIT = 5.0
@@ -25,10 +25,10 @@ REACTION_TIME = 1.0
 """For so long after a result, the agent may be in code outside steps, or about to return."""
 
 _FEW_STEPS = 50  # after a replay of more, a caller stays on its host. Otherwise each child would cost such a replay
-_SETTLE_TIME = 0.05  # as REACTION_TIME, before a test skips time
+_TEST_REACTION_TIME = 0.05  # as REACTION_TIME, before a test skips time
 _LONGEST_PAUSE = 10.0  # the clock can jump, and a timeout of the agent can end without any step
-_WATCHING_PAUSE = 1.0  # the client can leave the node that has the open request
-_DEAF_PAUSE = 0.1  # nothing tells when the agent awaits an inbox again
+_POLLING_PAUSE = 1.0  # the client can leave the node that has the open request
+_UNAWAITED_PAUSE = 0.1  # nothing tells when the agent awaits an inbox again
 
 
 class Waits:
@@ -38,7 +38,7 @@ class Waits:
         self._requests, self._held_run, self._gate = requests, held_run, gate
         self._changed = asyncio.Event()
         self._open = OpenWaits()
-        self._watching = Watching(requests, held_run.clock, self._open, self._changed.set)
+        self._poller = WaitPoller(requests, held_run.clock, self._open, self._changed.set)
         self._stay = held_run.stay_time if replayed_steps > _FEW_STEPS else 0.0
         self._steps: set[str] = set()  # all steps between their call and their result
         self._working: set[str] = set()  # those of them that do not wait
@@ -50,14 +50,14 @@ class Waits:
         """Is set while the run counts against `concurrency` and `limit`, so that a step may begin."""
         self.counted.set()
         self._task: asyncio.Task[None] | None = None
-        gate.on_change = self._note_part
+        gate.on_change = self._on_gate_change
         held_run.clock.on_skip = self._changed.set
 
     @property
-    def rests(self) -> bool:
+    def is_idle(self) -> bool:
         """Whether nothing happens in the run before a time, a message or the end of a child."""
         waits = self._waits()
-        if self._changed.is_set() or time.monotonic() < self._last_result + _SETTLE_TIME:
+        if self._changed.is_set() or time.monotonic() < self._last_result + _TEST_REACTION_TIME:
             return False
         return (
             self._only_waits(waits)
@@ -72,7 +72,7 @@ class Waits:
 
     async def refresh(self) -> None:
         """Asks the cluster for messages and ended children, without waiting for the open request."""
-        await self._watching.check_before(self._held_run.clock.now())
+        await self._poller.check_before(self._held_run.clock.now())
 
     def begin_step(self, name: str, *, of_agent: bool) -> None:
         """Records that a step is in progress. The host releases the run only if all such steps wait."""
@@ -102,7 +102,7 @@ class Waits:
         self._working.discard(wait.name)
         self._changed.set()
         if self._task is None:
-            self._task = asyncio.create_task(self._look_until_stop())
+            self._task = asyncio.create_task(self._check_until_stop())
             self._held_run.drain_began.add_done_callback(lambda _: self._changed.set())
         try:
             if not await wait.over:
@@ -119,30 +119,30 @@ class Waits:
         self._agent_ended, self._agent_returned = True, returned
         self._changed.set()
 
-    def look_again(self) -> None:
+    def recheck(self) -> None:
         """Abandons the waits inside the steps whose functions have returned."""
         self._changed.set()
 
     def close(self) -> None:
         """Ends the task and its requests."""
-        self._watching.stop()
+        self._poller.stop()
         if self._held_run.slots:
             self._held_run.slots.watchers.discard(self._changed)
         if self._task:
             self._task.cancel()
 
-    def _note_part(self, part: object) -> None:
+    def _on_gate_change(self, part: object) -> None:
         """A node of a framework is like a step of the agent."""
         if not isinstance(part, Attempt):
             self._last_result = -math.inf if part in self._gate.steps else time.monotonic()
         self._changed.set()
 
-    async def _look_until_stop(self) -> None:
+    async def _check_until_stop(self) -> None:
         try:
             while not self._held_run.has_stopped:
                 await let_code_run()
                 self._changed.clear()
-                timer = self._held_run.call_later(await self._look(), self._changed.set)
+                timer = self._held_run.call_later(await self._check(), self._changed.set)
                 try:
                     await self._changed.wait()
                 finally:
@@ -150,10 +150,10 @@ class Waits:
         except Exception as error:  # the steps would wait for ever
             self._held_run.stop(RunlogError("unreachable", f"a node has given a wrong response: {describe(error)}"))
 
-    async def _look(self) -> float:
+    async def _check(self) -> float:
         """Does what is due, and returns the seconds after which that is needed again."""
         if new := [wait for wait in self._waits() if not wait.checked]:
-            await self._watching.check_new()
+            await self._poller.check_new()
             for wait in new:
                 self._held_run.probe.reach("waits", wait.name)
         candidates = self._open.all() if self._agent_ended else self._waits()
@@ -161,10 +161,10 @@ class Waits:
             if wait.checked and self._is_abandoned(wait):
                 self._end(wait, over=False)
         if self._due(self._held_run.clock.now()):
-            await self._count()
+            await self._take_slots()
             moment = self._held_run.clock.now()
             if times := [wait.time for wait in self._waits() if wait.time == wait.until and wait.time <= moment]:
-                await self._watching.check_before(max(times))
+                await self._poller.check_before(max(times))
             self._wake(moment)
             return _LONGEST_PAUSE
         if self._changed.is_set():  # the agent's code runs first
@@ -175,16 +175,16 @@ class Waits:
         stay = self._stay if has_children and not self._held_run.draining else 0.0
         reaction = max(self._last_result + REACTION_TIME, self._last_progress + stay) - time.monotonic()
         only_waits = self._only_waits(waits)
-        if only_waits and await self._release(waits, is_long=pause > SHORT_WAIT, is_calm=reaction <= 0):
+        if only_waits and await self._release(waits, is_long=pause > SHORT_WAIT, has_reacted=reaction <= 0):
             return 0.0
-        if self._watching.watch():
-            pause = min(pause, _WATCHING_PAUSE)
-        if any(wait.is_deaf for wait in waits):
-            pause = min(pause, _DEAF_PAUSE)
+        if self._poller.watch():
+            pause = min(pause, _POLLING_PAUSE)
+        if any(wait.is_unawaited for wait in waits):
+            pause = min(pause, _UNAWAITED_PAUSE)
         if only_waits and has_children:
-            await self._uncount()
+            await self._give_up_slots()
         else:
-            await self._count()
+            await self._take_slots()
         return min(pause, reaction if reaction > 0 else math.inf, _LONGEST_PAUSE)
 
     def _waits(self) -> list[Wait]:
@@ -228,14 +228,16 @@ class Waits:
             return False
         return self._gate.holds_back or self._working <= {attempt.name for attempt in attempts}
 
-    async def _release(self, waits: list[Wait], *, is_long: bool, is_calm: bool) -> bool:
+    async def _release(self, waits: list[Wait], *, is_long: bool, has_reacted: bool) -> bool:
         """Releases a run that only waits, if that is right. It returns False if the host keeps the run."""
         held_run = self._held_run
         if (not is_long or held_run.probe.is_test) and not held_run.draining:
             return False
         is_inside = any(wait.around.attempts or not wait.around.can_release() for wait in waits)
-        is_calm = is_calm and not all(wait.is_deaf for wait in waits)  # then the agent waits for something else
-        if held_run.claim and is_calm and not is_inside and not self._gate.holds_back and not has_timeout(held_run):
+        has_reacted = has_reacted and not all(
+            wait.is_unawaited for wait in waits
+        )  # then the agent waits for something else
+        if held_run.claim and has_reacted and not is_inside and not self._gate.holds_back and not has_timeout(held_run):
             await let_code_run()  # a timeout that has just expired is no longer pending, and has not cancelled yet
             if self._changed.is_set():
                 return True
@@ -260,23 +262,23 @@ class Waits:
                 held_run.release("the client drains")
         return held_run.has_stopped
 
-    async def _uncount(self) -> None:
+    async def _give_up_slots(self) -> None:
         """Gives up the run's slots, on this host and in the cluster's limit, so that its children can have them."""
         if self.counted.is_set():
             self.counted.clear()
             if self._held_run.slots:
                 self._held_run.slots.give_up(self._held_run)
             if self._held_run.has_limit:
-                await self._requests.give_up_place()
+                await self._requests.give_up_limit_slot()
 
-    async def _count(self) -> None:
+    async def _take_slots(self) -> None:
         """Takes the slots back, that of the cluster's limit first.
 
         A run with a slot in the limit can wait for a slot of the host. So the other order could deadlock two runs.
         """
         if not self.counted.is_set():
             if self._held_run.has_limit:
-                await self._requests.take_place()
+                await self._requests.take_limit_slot()
             if self._held_run.slots:
                 self._held_run.slots.request(self._held_run, first=True)
                 await self._held_run.slots.granted(self._held_run)

@@ -11,7 +11,7 @@ from contextlib import suppress
 from typing import Any, get_args, get_origin
 
 from .._events import to_text
-from ._paths import Part, Place
+from ._paths import Location, Part
 from ._scalars import is_model, scalar_of
 from ._shapes import FACTORIES, member_of, to_json
 
@@ -23,14 +23,14 @@ class Mismatch(TypeError):
     """JSON does not fit an annotation. The text names the location, but not the value."""
 
 
-def from_json(data: Any, annotation: Any, place: Place, arguments: Arguments | None = None) -> Any:
-    """Returns the value that JSON stands for, or raises Mismatch. `place` names the value in that error."""
+def from_json(data: Any, annotation: Any, location: Location, arguments: Arguments | None = None) -> Any:
+    """Returns the value that JSON stands for, or raises Mismatch. `location` names the value in that error."""
     try:
-        return _read(data, annotation, place, arguments or {})
+        return _read(data, annotation, location, arguments or {})
     except Mismatch:
         raise
     except (ArithmeticError, AttributeError, NameError, TypeError, ValueError) as error:
-        raise Mismatch(f"{place} does not fit {_name_of(annotation)}: {error}") from error
+        raise Mismatch(f"{location} does not fit {_name_of(annotation)}: {error}") from error
 
 
 def classes_in(annotation: Any) -> list[type]:
@@ -57,20 +57,20 @@ def field_annotations(cls: Any) -> dict[str, Any]:
     return {}
 
 
-def _read(data: Any, annotation: Any, place: Place, arguments: Arguments) -> Any:
+def _read(data: Any, annotation: Any, location: Location, arguments: Arguments) -> Any:
     annotation = _unwrapped(annotation, arguments)
     cls, args = get_origin(annotation) or annotation, get_args(annotation)
     if cls in (Any, object):
         return data
     if cls in (typing.Union, types.UnionType):
-        return _read_union(data, args, place, arguments)
+        return _read_union(data, args, location, arguments)
     if cls is typing.Literal:
         for option in args:
             if to_text(to_json(option)) == to_text(data):
                 return option
-        raise Mismatch(f"{place} must be one of {', '.join(map(repr, args))}")
+        raise Mismatch(f"{location} must be one of {', '.join(map(repr, args))}")
     if not isinstance(cls, type):
-        raise Mismatch(f"{place} has the annotation {annotation!r}, which runlog cannot read")
+        raise Mismatch(f"{location} has the annotation {annotation!r}, which runlog cannot read")
     if issubclass(cls, enum.Enum):
         return member_of(cls, data)
     if is_model(cls):
@@ -79,14 +79,14 @@ def _read(data: Any, annotation: Any, place: Place, arguments: Arguments) -> Any
         return scalar.read(data)
     if isinstance(data, dict) and (dataclasses.is_dataclass(cls) or hasattr(cls, "__required_keys__")):
         given = (_unwrapped(arg, arguments) for arg in args)
-        return _read_fields(data, cls, place, dict(zip(getattr(cls, "__parameters__", ()), given, strict=False)))
+        return _read_fields(data, cls, location, dict(zip(getattr(cls, "__parameters__", ()), given, strict=False)))
     if isinstance(data, dict) and issubclass(cls, Mapping):
-        return _read_mapping(data, cls, args, place, arguments)
+        return _read_mapping(data, cls, args, location, arguments)
     if isinstance(data, list) and issubclass(cls, collections.abc.Iterable) and not issubclass(cls, str | Mapping):
-        return _read_items(data, cls, args, place, arguments)
+        return _read_items(data, cls, args, location, arguments)
     if type(data) is cls or (cls is float and type(data) is int):
         return data
-    raise Mismatch(f"{place} must be {_name_of(annotation)}, not {_name_of(type(data))}")
+    raise Mismatch(f"{location} must be {_name_of(annotation)}, not {_name_of(type(data))}")
 
 
 def _unwrapped(annotation: Any, arguments: Arguments) -> Any:
@@ -103,12 +103,12 @@ def _unwrapped(annotation: Any, arguments: Arguments) -> Any:
     return _unwrapped(annotation.__supertype__, arguments) if hasattr(annotation, "__supertype__") else annotation
 
 
-def _read_union(data: Any, options: tuple[Any, ...], place: Place, arguments: Arguments) -> Any:
+def _read_union(data: Any, options: tuple[Any, ...], location: Location, arguments: Arguments) -> Any:
     """Prefers the first option that loses nothing, because a class ignores the fields that it does not have."""
     fitting, reasons = [], []
     for option in options:
         try:
-            fitting.append(from_json(data, option, place, arguments))
+            fitting.append(from_json(data, option, location, arguments))
         except Mismatch as error:
             reasons.append(str(error))
     if not fitting:
@@ -116,26 +116,28 @@ def _read_union(data: Any, options: tuple[Any, ...], place: Place, arguments: Ar
     return next((value for value in fitting if to_json(value) == data), fitting[0])
 
 
-def _read_fields(data: dict[str, Any], cls: Any, place: Place, arguments: Arguments) -> Any:
+def _read_fields(data: dict[str, Any], cls: Any, location: Location, arguments: Arguments) -> Any:
     hints = typing.get_type_hints(cls)
-    members = {
-        name: from_json(data[name], hints[name], Part(place, f".{name}"), arguments) for name in data if name in hints
+    converted = {
+        name: from_json(data[name], hints[name], Part(location, f".{name}"), arguments)
+        for name in data
+        if name in hints
     }
     if not dataclasses.is_dataclass(cls):  # a TypedDict
         marked = typing.get_type_hints(cls, include_extras=True)  # the class does not see a NotRequired in a string
         required = {name for name in cls.__required_keys__ if "NotRequired[" not in repr(marked[name])}
         if missing := sorted(required - data.keys()):
-            raise Mismatch(f"{place} lacks {', '.join(missing)}")
-        return data | members
-    fields = [field for field in dataclasses.fields(cls) if field.name in members]
-    value = typing.cast(Any, cls)(**{field.name: members[field.name] for field in fields if field.init})
+            raise Mismatch(f"{location} lacks {', '.join(missing)}")
+        return data | converted
+    fields = [field for field in dataclasses.fields(cls) if field.name in converted]
+    value = typing.cast(Any, cls)(**{field.name: converted[field.name] for field in fields if field.init})
     for field in fields:
         if not field.init:
-            object.__setattr__(value, field.name, members[field.name])
+            object.__setattr__(value, field.name, converted[field.name])
     return value
 
 
-def _read_items(data: list[Any], cls: Any, args: tuple[Any, ...], place: Place, arguments: Arguments) -> Any:
+def _read_items(data: list[Any], cls: Any, args: tuple[Any, ...], location: Location, arguments: Arguments) -> Any:
     is_named = hasattr(cls, "_fields")
     if is_named:
         hints = typing.get_type_hints(cls)
@@ -143,8 +145,8 @@ def _read_items(data: list[Any], cls: Any, args: tuple[Any, ...], place: Place, 
     elif cls is not tuple or not args or args[-1] is ...:
         args = (args[0] if args else Any,) * len(data)
     if len(args) != len(data):
-        raise Mismatch(f"{place} must have {len(args)} items, not {len(data)}")
-    items = [from_json(part, args[at], Part(place, f"[{at}]"), arguments) for at, part in enumerate(data)]
+        raise Mismatch(f"{location} must have {len(args)} items, not {len(data)}")
+    items = [from_json(part, args[at], Part(location, f"[{at}]"), arguments) for at, part in enumerate(data)]
     if issubclass(list, cls):
         return items
     if is_named:
@@ -152,27 +154,29 @@ def _read_items(data: list[Any], cls: Any, args: tuple[Any, ...], place: Place, 
     return set(items) if issubclass(set, cls) else cls(items)
 
 
-def _read_mapping(data: dict[str, Any], cls: Any, args: tuple[Any, ...], place: Place, arguments: Arguments) -> Any:
+def _read_mapping(
+    data: dict[str, Any], cls: Any, args: tuple[Any, ...], location: Location, arguments: Arguments
+) -> Any:
     keys, values = (*args, Any, Any)[:2]
-    members = {
-        _read_key(key, keys, place, arguments): from_json(part, values, Part(place, f"[{key!r}]"), arguments)
+    converted = {
+        _read_key(key, keys, location, arguments): from_json(part, values, Part(location, f"[{key!r}]"), arguments)
         for key, part in data.items()
     }
     if issubclass(dict, cls):
-        return members
+        return converted
     if cls is collections.defaultdict:
         factory = get_origin(values) or values
-        return cls(factory if factory in FACTORIES.values() else None, members)
-    return cls(members)
+        return cls(factory if factory in FACTORIES.values() else None, converted)
+    return cls(converted)
 
 
-def _read_key(key: str, annotation: Any, place: Place, arguments: Arguments) -> Any:
+def _read_key(key: str, annotation: Any, location: Location, arguments: Arguments) -> Any:
     """JSON has only texts as keys. So a key that does not fit as a text is parsed, for example as a number."""
     try:
-        return from_json(key, annotation, f"a key of {place}", arguments)
+        return from_json(key, annotation, f"a key of {location}", arguments)
     except Mismatch:
         with suppress(ValueError):
-            return from_json(json.loads(key), annotation, f"a key of {place}", arguments)
+            return from_json(json.loads(key), annotation, f"a key of {location}", arguments)
         raise
 
 

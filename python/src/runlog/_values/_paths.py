@@ -11,7 +11,7 @@ from ._scalars import is_model
 class Part(NamedTuple):
     """A location inside another one. `path` is for example `.name` or `[0]`."""
 
-    whole: "Place"
+    whole: "Location"
     path: str
 
     def __str__(self) -> str:
@@ -22,7 +22,7 @@ class Part(NamedTuple):
         return f"the field {path[1:]} of {whole}" if path.startswith(".") else f"the item {path} of {whole}"
 
 
-Place = str | Part
+Location = str | Part
 """Where a value is: the name of a whole value, such as "the result", or a part of one."""
 
 
@@ -40,30 +40,32 @@ def parts_of(value: Any) -> dict[str, Any]:
     return {}
 
 
-def with_place(error: TypeError | ValueError, value: Any, place: Place, write: Callable[[Any], object]) -> Exception:
+def with_location(
+    error: TypeError | ValueError, value: Any, location: Location, write: Callable[[Any], object]
+) -> Exception:
     """Returns an error that also names the innermost part of the value that `write` rejects."""
-    found = _unwritable(value, place, write)
-    if found is place:
+    found = _unwritable(value, location, write)
+    if found is location:
         return error
     error_class = TypeError if isinstance(error, TypeError) else ValueError
     return error_class(f"{found} cannot travel as JSON: {error}")
 
 
-def _unwritable(value: Any, place: Place, write: Callable[[Any], object]) -> Place:
+def _unwritable(value: Any, location: Location, write: Callable[[Any], object]) -> Location:
     """Descends into the first part that cannot be written, as deep as possible, and returns its location."""
     seen = set()
     while id(value) not in seen:
         seen.add(id(value))
         for path, part in parts_of(value).items():
-            if _is_refused(value, path, part, write):
+            if _is_rejected(value, path, part, write):
                 if is_model(type(value)) and not is_model(type(part)):  # only the model knows how to write its items
-                    return Part(place, path)
-                value, place = part, Part(place, path)
+                    return Part(location, path)
+                value, location = part, Part(location, path)
                 break
-    return place
+    return location
 
 
-def _is_refused(whole: Any, path: str, part: Any, write: Callable[[Any], object]) -> bool:
+def _is_rejected(whole: Any, path: str, part: Any, write: Callable[[Any], object]) -> bool:
     try:
         to_text(whole.model_dump(mode="json", include={path[1:]}) if is_model(type(whole)) else write(part))
     except (RecursionError, TypeError, ValueError):

@@ -14,39 +14,39 @@ from .._api_types import JsonObject
 from .._events import to_text
 from .._warnings import warn_once
 from ._annotations import classes_in, field_annotations, from_json
-from ._paths import Part, Place, parts_of
+from ._paths import Location, Part, parts_of
 from ._scalars import is_model, scalar_of
 from ._shapes import LOST_FACTORY, to_json
 
 _ITEMS = (list, tuple, set, frozenset)
 
 
-def check_arrival(value: Any, data: Any, annotation: Any, place: Place, *, must_fit: bool) -> None:
+def check_arrival(value: Any, data: Any, annotation: Any, location: Location, *, must_fit: bool) -> None:
     """Raises TypeError if the JSON of a value becomes another value.
 
     With `must_fit`, it must also be readable. Otherwise, the fields of an unreadable value are checked one by one.
     """
     try:
-        got = from_json(data, annotation, place)
+        got = from_json(data, annotation, location)
     except Exception:  # a validator can raise anything
         if must_fit:
             raise
         if isinstance(data, dict):
             for cls in classes_in(annotation):
-                _check_members(value, data, cls, place)
+                _check_fields(value, data, cls, location)
     else:
-        _compare(value, got, classes_in(annotation), place)
-        _warn_of_factories(value, got, place, set())
+        _compare(value, got, classes_in(annotation), location)
+        _warn_of_factories(value, got, location, set())
 
 
-def _check_members(sent: Any, data: JsonObject, cls: type, place: Place) -> None:
+def _check_fields(sent: Any, data: JsonObject, cls: type, location: Location) -> None:
     """Compares the fields that `cls` can read, for a value that it cannot read as a whole."""
     fields = field_annotations(cls)
     names = {field.alias: name for name, field in _model_fields(cls).items()}
     keys = {name: field.serialization_alias for name, field in _model_fields(type(sent)).items()}
     is_for_constructor = isinstance(sent, Mapping) and not issubclass(cls, Mapping)
-    for member, part in (_members_of(sent) or {}).items():
-        key = keys.get(member) or member
+    for sent_name, part in (_fields_of(sent) or {}).items():
+        key = keys.get(sent_name) or sent_name
         name = names.get(key, key)
         if name not in fields or key not in data or (is_for_constructor and not _has_objects(part)):
             continue
@@ -54,7 +54,7 @@ def _check_members(sent: Any, data: JsonObject, cls: type, place: Place) -> None
             got = _read_field(data[key], cls, name)
         except Exception:  # whoever reads the whole value gets the error
             continue
-        _compare(part, got, classes_in(fields[name]), Part(place, f".{name}"))
+        _compare(part, got, classes_in(fields[name]), Part(location, f".{name}"))
 
 
 def _read_field(data: Any, cls: type, name: str) -> Any:
@@ -68,18 +68,18 @@ def _model_fields(cls: Any) -> dict[str, Any]:
     return cls.model_fields if is_model(cls) else {}
 
 
-def _warn_of_factories(sent: Any, got: Any, place: Place, seen: set[int]) -> None:
+def _warn_of_factories(sent: Any, got: Any, location: Location, seen: set[int]) -> None:
     """Two defaultdicts are equal whatever their factories are."""
     if isinstance(sent, defaultdict) and isinstance(got, defaultdict) and sent.default_factory != got.default_factory:
-        warn_once(LOST_FACTORY, str(place))
+        warn_once(LOST_FACTORY, str(location))
     seen.add(id(sent))  # an excluded field can lead back to its owner
     arrived = parts_of(got)
     for path, part in parts_of(sent).items():
         if path in arrived and id(part) not in seen and not isinstance(part, str | int | float):
-            _warn_of_factories(part, arrived[path], Part(place, path), seen)
+            _warn_of_factories(part, arrived[path], Part(location, path), seen)
 
 
-def _compare(sent: Any, got: Any, named: list[type], place: Place) -> None:
+def _compare(sent: Any, got: Any, named: list[type], location: Location) -> None:
     """Raises TypeError if the values differ. `named` has the classes in the annotation of the nearest field."""
     has_equality = any("__eq__" in vars(cls) for cls in type(sent).__mro__[:-1])
     try:
@@ -90,36 +90,36 @@ def _compare(sent: Any, got: Any, named: list[type], place: Place) -> None:
     is_converted = type(sent) is not type(got)
     is_secret = isinstance(got, str) and hasattr(sent, "get_secret_value")
     if is_secret and got == str(sent) != sent.get_secret_value():  # only its mask has arrived
-        raise _changed(place)
+        raise _changed(location)
     if is_converted and not _stands_for(sent, got, named):
         why = f"its class would change from {type(sent).__name__} to {type(got).__name__}"
-        raise TypeError(f"{place} cannot travel as JSON: {why}. Give it an annotation that allows only its class")
-    if _members_of(sent) is not None and _members_of(got) is not None:
-        _compare_members(sent, got, named, place)
+        raise TypeError(f"{location} cannot travel as JSON: {why}. Give it an annotation that allows only its class")
+    if _fields_of(sent) is not None and _fields_of(got) is not None:
+        _compare_fields(sent, got, named, location)
     elif isinstance(sent, list | tuple) and isinstance(got, list | tuple) and len(sent) == len(got):
         named = [*named, *(cls for field in field_annotations(type(got)).values() for cls in classes_in(field))]
         for at, (one, other) in enumerate(zip(sent, got, strict=True)):
-            _compare(one, other, named, Part(place, f"[{at}]"))
+            _compare(one, other, named, Part(location, f"[{at}]"))
     elif has_equality and not is_converted and not (scalar_of(type(sent)) and to_json(sent) == to_json(got)):
-        raise _changed(place)
+        raise _changed(location)
 
 
-def _compare_members(sent: Any, got: Any, named: list[type], place: Place) -> None:
-    arrived = _members_of(got) or {}
+def _compare_fields(sent: Any, got: Any, named: list[type], location: Location) -> None:
+    arrived = _fields_of(got) or {}
     owners = [cls for cls in named if hasattr(cls, "__required_keys__")] if isinstance(got, dict) else [type(got)]
     fields = {name: field for cls in owners for name, field in field_annotations(cls).items()}
     is_for_constructor = isinstance(sent, Mapping) and not isinstance(got, Mapping)
     model_fields = _model_fields(type(got)) if is_for_constructor else {}
     aliases = {field.alias: name for name, field in model_fields.items()}
-    for key, part in (_members_of(sent) or {}).items():
+    for key, part in (_fields_of(sent) or {}).items():
         name = aliases.get(key, key)
         if is_for_constructor and (name not in arrived or not _has_objects(part)):
             continue  # the class may rename, drop or change it, because it sees it for the first time
         if name not in arrived:
-            raise _changed(f"a field of {place}")
-        _compare(part, arrived[name], classes_in(fields[name]) if name in fields else named, Part(place, f".{name}"))
-    if type(sent) is type(got) and len(arrived) != len(_members_of(sent) or {}):
-        raise _changed(place)
+            raise _changed(f"a field of {location}")
+        _compare(part, arrived[name], classes_in(fields[name]) if name in fields else named, Part(location, f".{name}"))
+    if type(sent) is type(got) and len(arrived) != len(_fields_of(sent) or {}):
+        raise _changed(location)
 
 
 def _stands_for(sent: Any, got: Any, named: list[type]) -> bool:
@@ -134,7 +134,7 @@ def _stands_for(sent: Any, got: Any, named: list[type]) -> bool:
     return is_wanted and not is_allowed
 
 
-def _members_of(value: Any) -> Mapping[Any, Any] | None:
+def _fields_of(value: Any) -> Mapping[Any, Any] | None:
     cls = type(value)
     if dataclasses.is_dataclass(cls):
         return {field.name: getattr(value, field.name, None) for field in dataclasses.fields(cls) if field.compare}
@@ -147,9 +147,9 @@ def _has_objects(value: Any) -> bool:
     """Returns whether a value is or contains a dataclass or a pydantic model."""
     if isinstance(value, Mapping):
         return any(map(_has_objects, value.values()))
-    return any(map(_has_objects, value)) if isinstance(value, _ITEMS) else _members_of(value) is not None
+    return any(map(_has_objects, value)) if isinstance(value, _ITEMS) else _fields_of(value) is not None
 
 
-def _changed(place: Place) -> TypeError:
+def _changed(location: Location) -> TypeError:
     causes = "a secret, an excluded field, or a validator or `__post_init__` that changes it again"
-    return TypeError(f"{place} cannot travel as JSON: it would arrive with another value. The cause can be {causes}")
+    return TypeError(f"{location} cannot travel as JSON: it would arrive with another value. The cause can be {causes}")

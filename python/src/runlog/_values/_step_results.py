@@ -17,7 +17,7 @@ from .._api_types import JsonObject
 from .._events import as_text, to_text
 from .._warnings import warn_once
 from ._annotations import classes_in, field_annotations, from_json
-from ._paths import with_place
+from ._paths import with_location
 from ._shapes import Shapes
 from ._signatures import signature_of
 
@@ -28,7 +28,7 @@ _FORMS_OF_JSON = (
 _LOST = "the result of the step %s loses these attributes, because only fields are stored: %s. Make them fields"
 
 
-class Results:
+class ResultCodec:
     """Gives each host what one function has returned, with its types."""
 
     def __init__(self, fn: Callable[..., Any], *, exact: bool = False) -> None:
@@ -40,7 +40,7 @@ class Results:
         try:
             return self._write(value)
         except (TypeError, ValueError) as error:
-            raise with_place(error, value, "the result", lambda part: self._shapes.split(part)[0]) from None
+            raise with_location(error, value, "the result", lambda part: self._shapes.split(part)[0]) from None
 
     def _write(self, value: Any) -> tuple[str, JsonObject]:
         try:

@@ -3,10 +3,10 @@
 The value's JSON has the defaults of these fields. So a description of them travels beside it.
 
 The description is a list of entries, and its last one is that of the whole value. An entry has the `unset` fields of a
-model. It names other entries by their indexes: in `members` by name, in `items` by position, or in `each` for all
+model. It names other entries by their indexes: in `fields` by name, in `items` by position, or in `each` for all
 items. So equal parts share an entry.
 
-The keys of a mapping are user data, and lists of runs show the description. So `members` has their hashes, or `values`
+The keys of a mapping are user data, and lists of runs show the description. So `fields` has their hashes, or `values`
 names one entry for all of them.
 """
 
@@ -36,7 +36,7 @@ def describe_unset(value: Any) -> list[JsonObject]:
         entry: JsonObject = {}
         if is_model(type(part)) and (unset := sorted(_optional_fields(part) - part.model_fields_set)):
             entry["unset"] = unset
-        field_indexes = {name: add(one) for name, one in _members_of(part).items()}
+        field_indexes = {name: add(one) for name, one in _fields_of(part).items()}
         entry |= _describe_fields(field_indexes, is_mapping=isinstance(part, Mapping))
         entry |= _describe_items([add(item) for item in _items_of(part)])
         if not entry:
@@ -63,15 +63,15 @@ def restore_unset(value: Any, entries: Any, *, without: Collection[str] = ()) ->
         entry = entries[at]
         if not isinstance(entry, dict):
             return
-        described, members = object_in(entry, "members"), _members_of(part)
-        names = {name: _names_of(part, name) for name in members}
-        applying = [name for name in members if not any(one in skipped for one in names[name])]
+        described, fields = object_in(entry, "members"), _fields_of(part)
+        names = {name: _names_of(part, name) for name in fields}
+        applying = [name for name in fields if not any(one in skipped for one in names[name])]
         if is_model(type(part)) and isinstance(unset := entry.get("unset"), list):
             part.model_fields_set.difference_update(_optional_fields(part).intersection(applying, map(str, unset)))
         for name in applying:
             keys = (key for one in names[name] for key in (one, _hash_of(one)))
             index = next((described[key] for key in keys if key in described), entry.get("values"))
-            restore(members[name], index)
+            restore(fields[name], index)
         items = _items_of(part)
         indexes = entry["items"] if isinstance(entry.get("items"), list) else [entry.get("each")] * len(items)
         for item, index in zip(items, indexes, strict=False):
@@ -85,11 +85,11 @@ def can_have_unset(value: Any) -> bool:
     """Returns whether a value has a model with an optional field."""
     if is_model(type(value)) and _optional_fields(value):
         return True
-    return any(map(can_have_unset, (*_members_of(value).values(), *_items_of(value))))
+    return any(map(can_have_unset, (*_fields_of(value).values(), *_items_of(value))))
 
 
 def _describe_fields(indexes: dict[str, int | None], *, is_mapping: bool) -> JsonObject:
-    """Returns the `values` or `members` of an entry. `indexes` names the entry of each field, if it has one."""
+    """Returns the `values` or `fields` of an entry. `indexes` names the entry of each field, if it has one."""
     distinct = set(indexes.values())
     if distinct <= {None}:
         return {}
@@ -115,7 +115,7 @@ def _optional_fields(model: Any) -> set[str]:
     return {name for name, field in type(model).model_fields.items() if not field.is_required() and not field.exclude}
 
 
-def _members_of(value: Any) -> JsonObject:
+def _fields_of(value: Any) -> JsonObject:
     cls = type(value)
     if is_model(cls):  # an excluded field can lead back to its owner
         fields = {name: vars(value).get(name) for name, field in cls.model_fields.items() if not field.exclude}

@@ -30,12 +30,12 @@ from .._api_types import JsonObject
 from .._call_ids import logged_id
 from .._events import INTERRUPTED
 from .._records._failures import (
-    error_members,
+    error_fields,
     failed_result,
     has_failed_a_step,
-    note_failed,
-    timeout_members,
-    unstored_members,
+    mark_failed_step,
+    timeout_fields,
+    unstored_fields,
 )
 from .._runtime._agent_tasks import this_task
 from .._runtime._around_hook import hooked_in_task
@@ -159,7 +159,7 @@ class ToolCalls(BaseCallbackHandler):
 
     def check(self) -> None:
         """Raises the exception that ends the invocation, if there is one."""
-        self._execution.verdict.check()
+        self._execution.fatal.check()
         if self._fatal:
             raise self._fatal
 
@@ -181,15 +181,15 @@ class ToolCalls(BaseCallbackHandler):
                     f"no_repeat cannot protect the tool {name}, because its graph does not use "
                     "the run's checkpointer. Remove checkpointer=False, and give the graph no `configurable` of its own"
                 )
-        progress, outer = self._execution.progress, self._execution.scopes.attempt()
-        if refusal := progress.refusal(outer):
-            await progress.refuse(refusal)
+        open_steps, outer = self._execution.open_steps, self._execution.scopes.attempt()
+        if rejection := open_steps.rejection(outer):
+            await open_steps.reject(rejection)
         key = self._identify(request.tool_call, edit, namespace)
         graph = namespace.rpartition("|")[0]
         is_withheld = self._display.is_call_withheld(graph, call_id)
         call = _Call(request, execute, repeat, no_repeat, edit, namespace, call_id, key, this_task(), is_withheld)
         try:
-            with progress.running(self._step_name(call_id), outer), self.as_current():
+            with open_steps.running(self._step_name(call_id), outer), self.as_current():
                 async with self._locks[namespace][call_id]:  # a retry of the node waits for a call that still runs
                     result = await self._result(call)
         except GraphInterrupt as own:
@@ -330,7 +330,7 @@ class ToolCalls(BaseCallbackHandler):
         try:
             await self._store_outcome(attempt, call, result, changes)
         except Exception as error:  # a retry of the node or of the run would repeat the effect
-            record = {"step": attempt.name, **unstored_members(error), **attempt.measures()}
+            record = {"step": attempt.name, **unstored_fields(error), **attempt.measures()}
             content = f"The tool has run, but its result could not be stored: {record['error']}"
             result, call.writes = call.error(content), []
             events = [*attempt.failure_events(), *self._result_events(call, result)]
@@ -343,7 +343,7 @@ class ToolCalls(BaseCallbackHandler):
         if self._earlier.is_refused(call.key, repeat=call.repeat):  # the node takes a success for final
             outcome = {"error": "a person has refused the call"}
         if attempt.timeout:
-            outcome = timeout_members(attempt.timeout, repeat=call.repeat)
+            outcome = timeout_fields(attempt.timeout, repeat=call.repeat)
         ends = attempt.failure_events() if attempt.timeout else attempt.success_events()
         record = {"step": attempt.name, **outcome, **attempt.measures()}
         await self._store_result(call, result, [*ends, *shown], record, changes)
@@ -376,16 +376,16 @@ class ToolCalls(BaseCallbackHandler):
             answers.append(self._answers[own_id])
         number = renumber(call.request.runtime.config, answers, first_subgraph=int(own_id[:12], 16))
         call.writes = watch_writes(call.request.runtime.config)
-        held_run, progress = self._execution.held_run, self._execution.progress
+        held_run, open_steps = self._execution.held_run, self._execution.open_steps
         try:
             self._unfinished[call.key] = call, attempt
             work = functools.partial(hooked_in_task, held_run, attempt, call.run)
-            result = await detached(progress, held_run, attempt, work, self._timeout)
+            result = await detached(open_steps, held_run, attempt, work, self._timeout)
         except BaseException as error:
             if isinstance(error, Exception):  # after a cancel, the call stays unfinished
                 del self._unfinished[call.key]
             if attempt.timeout and error is attempt.timeout:
-                return call.error(failed_result(timeout_members(attempt.timeout, repeat=call.repeat)))
+                return call.error(failed_result(timeout_fields(attempt.timeout, repeat=call.repeat)))
             attempt.abandon()
             if isinstance(error, GraphInterrupt):
                 check_pause(attempt.name, self._execution.journal.begun)
@@ -397,9 +397,9 @@ class ToolCalls(BaseCallbackHandler):
                 self.asking.update(dict.fromkeys(ids, call.shown_id))
             elif isinstance(error, Exception) and not isinstance(error, GraphBubbleUp):
                 # A call has only one result, and the node's retry policy may still run this one again.
-                members = error_members(error, held_run.run_id)
+                members = error_fields(error, held_run.run_id)
                 self._failures[call.key] = call.shown_id, {"step": attempt.name, **members, **attempt.measures()}
-                note_failed(error, held_run.run_id, attempt.name)
+                mark_failed_step(error, held_run.run_id, attempt.name)
             raise
         del self._unfinished[call.key]
         return result

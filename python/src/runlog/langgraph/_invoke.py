@@ -399,7 +399,7 @@ class _Invocation:
                             self._ask(interrupt, calls.asking.get(interrupt.id))
                             is_paused = True
         except asyncio.CancelledError:
-            if not self._execution.progress.refusal(self._execution.scopes.attempt()):
+            if not self._execution.open_steps.rejection(self._execution.scopes.attempt()):
                 await uninterrupted(calls.time_out())  # the agent has a timeout around `invoke`
             raise
         except Exception as error:
@@ -421,7 +421,7 @@ class _Invocation:
     def _ask(self, interrupt: Interrupt, call_id: str | None) -> None:
         asked = {"id": interrupt.id, "reason": "input_required", "message": question_text(interrupt.value)}
         asked |= {"toolCallId": call_id} if call_id else {}
-        self._execution.note({"interrupt": with_metadata(asked, self._needs)})
+        self._execution.add_note({"interrupt": with_metadata(asked, self._needs)})
 
     def _newest(self) -> str | None:
         return self._store.state.newest_checkpoint(self._thread_id)

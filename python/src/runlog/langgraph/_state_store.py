@@ -108,7 +108,7 @@ class Store:
             if self.chains:
                 return
             chains = await Chains.read(self.execution)
-            if self.execution.journal.has_answers:
+            if self.execution.journal.has_decisions:
                 await self._read_decisions()
             self.own_runs = chains.own_runs
             self._build(chain := chains.of_branch())
@@ -207,7 +207,7 @@ class Store:
                 run_path(run_id, "/transcript"), scope="branch", retry_timeout=self.execution.held_run.retry_timeout
             )
             events = correction_events(commit.corrections, branch["messages"], run_id)
-            self.execution.journal.note_events(events)
+            self.execution.journal.add_events(events)
             return events
 
         events = [*self._take_model_calls(), *commit.events]

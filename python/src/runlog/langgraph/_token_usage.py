@@ -13,7 +13,7 @@ from langchain_core.outputs import LLMResult
 from .._api_types import JsonObject
 from .._events import step_record, without_none
 from .._records._exception_codec import cause_of
-from .._records._failures import attempt_members
+from .._records._failures import attempt_fields
 from .._rejected_attachments import prompt_mark_of
 from .._steps._scope import escape
 from ._state_lineage import NAME
@@ -65,7 +65,7 @@ class Usage(BaseCallbackHandler):
 
     def on_llm_error(self, error: BaseException, *, run_id: uuid.UUID, **details: Any) -> None:
         if isinstance(error, Exception) or not self._execution.held_run.has_stopped:  # otherwise it is cut off
-            self._end(run_id, details.get("response"), attempt_members(error) | {"cause": _cause_of(error)})
+            self._end(run_id, details.get("response"), attempt_fields(error) | {"cause": _cause_of(error)})
 
     def on_llm_end(self, response: LLMResult, *, run_id: uuid.UUID, **_: Any) -> None:
         self._end(run_id, response, {"value": None})

@@ -61,7 +61,7 @@ class EarlierCalls:
         if begun := self._begun.pop(call_id, None):
             journal.continue_tool(name, begun.as_step(call_id))
         elif step and step.run_id not in self._store.run_ids:
-            journal.take_earlier(call_id, name)
+            journal.continue_earlier_tool(call_id, name)
 
     def forget(self, call_id: str) -> None:
         """Notes that a call has got its result. The next call with this id is a new one."""

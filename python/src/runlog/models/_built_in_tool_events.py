@@ -64,7 +64,7 @@ class ExtraEvents:
     async def finish(self, request: ModelRequest, stored: JsonObject) -> None:
         """Stores the extras that follow the record of an answer. Each host calls it before the SDK gets that answer."""
         self._open_calls |= {str(sent_id): id for sent_id, id in stored.get("openCalls", ())}
-        held_run, shown = self._execution.held_run, self._execution.journal.shown
+        held_run, shown = self._execution.held_run, self._execution.journal.published_keys
         if stored.get("late", {}).get("runId") != held_run.run_id or held_run.is_read_only:
             return
         extras = extras_of(wire_of(request, stored))

@@ -45,12 +45,12 @@ def _warn_of_other_agents(own: HeldRun | None) -> None:
 def wait_for(run: Run[Any], work: Coroutine[Any, Any, T], what: str, advice: str) -> T:
     """Does some work in the host's event loop, and blocks the caller's thread until then."""
     execution = run._execution
-    refusal = execution.progress.refusal(None)  # then the event loop can end at any moment
-    if not refusal and running_loop() is execution.held_run.loop:
+    rejection = execution.open_steps.rejection(None)  # then the event loop can end at any moment
+    if not rejection and running_loop() is execution.held_run.loop:
         # Libraries catch exceptions, and give those of tools to the model. This one must reach the programmer.
         detail = f"{what} is called in the event loop, where it cannot wait for a step. {advice}"
-        refusal = execution.fail(RunlogError("blocking_call", f"{detail}, or call it through asyncio.to_thread"))
-    if refusal:
+        rejection = execution.fail(RunlogError("blocking_call", f"{detail}, or call it through asyncio.to_thread"))
+    if rejection:
         work.close()
-        raise refusal
+        raise rejection
     return context_of_caller().run(wait_in, execution.held_run.loop, work)

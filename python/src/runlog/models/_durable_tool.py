@@ -17,7 +17,7 @@ from .._runtime._threads import context_of_caller
 from .._runtime._user_functions import call, in_loop
 from .._step import Step, current_step
 from .._steps._execution import Execution
-from .._steps._function_step import Options, perform
+from .._steps._function_step import StepOptions, perform
 from .._values._signatures import signature_of
 from ._calling_run import run_of_caller, wait_for
 from ._pending_tool_calls import EarlierCalls
@@ -69,7 +69,7 @@ def durable_tool(
     function that is not async must be called in a thread.
     """
     flag_of(repeat, "repeat")
-    options = Options(repeat, None, Backoff.of(retry), timeout_of(timeout), keeps_types=True, is_exact=True)
+    options = StepOptions(repeat, None, Backoff.of(retry), timeout_of(timeout), keeps_types=True, is_exact=True)
     return functools.partial(_decorated, name=name, options=options) if fn is None else _decorated(fn, name, options)
 
 
@@ -79,7 +79,7 @@ def tool_key() -> str:
     return step.key if step else uuid.uuid4().hex
 
 
-def _decorated(fn: Any, name: str | None, options: Options) -> Any:
+def _decorated(fn: Any, name: str | None, options: StepOptions) -> Any:
     if not (inspect.isroutine(fn) or isinstance(fn, functools.partial)):
         advice = "Set a name with name=" if isinstance(fn, str) else "Put it below the decorator of your library"
         raise TypeError(f"durable_tool takes a function, not {type(fn).__name__}. {advice}")
@@ -111,7 +111,7 @@ def _decorated(fn: Any, name: str | None, options: Options) -> Any:
 
 
 class _Tool:
-    def __init__(self, fn: Callable[..., Any], name: str, options: Options) -> None:
+    def __init__(self, fn: Callable[..., Any], name: str, options: StepOptions) -> None:
         self._fn, self._name, self._options, self._signature = fn, name, options, signature_of(fn)
 
     def call(self, arguments: tuple[Any, ...], named: dict[str, Any]) -> Any:

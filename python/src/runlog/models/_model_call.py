@@ -15,7 +15,7 @@ from .._run import Run
 from .._runtime._threads import context_of_caller
 from .._step import Attempt, Step
 from .._steps._execution import Execution
-from .._steps._function_step import Options, perform
+from .._steps._function_step import StepOptions, perform
 from .._steps._scope import current_framework
 from ._anthropic import Anthropic
 from ._background_responses import Backgrounds
@@ -86,7 +86,7 @@ def run_for_request() -> Run | None:
 async def answer(run: Run, request: ModelRequest, settings: Settings, send: Send) -> Reply:
     """Returns the stored answer to a request. Call this in the host's event loop."""
     execution = run._execution
-    if isinstance(execution.progress.refusal(None), RunlogError):  # a worker can outlive its run
+    if isinstance(execution.open_steps.rejection(None), RunlogError):  # a worker can outlive its run
         await asyncio.sleep(_PAUSE)
         raise RunlogError("run_ended", f"this request belongs to a run that has ended. {ADVICE}")
     scopes = execution.shared(Scopes)
@@ -117,7 +117,7 @@ async def answer(run: Run, request: ModelRequest, settings: Settings, send: Send
         name = await scope.names.name_for(request.digests)
     except RunlogError as error:
         raise execution.fail(error) from None
-    stored = await perform(execution, name, ask, Options(backoff=settings.backoff, timeout=settings.timeout))
+    stored = await perform(execution, name, ask, StepOptions(backoff=settings.backoff, timeout=settings.timeout))
     if stored.get("signedWith") != setup:
         execution.shared(EarlierThinking).expect_stale(stored)
     await extras.finish(request, stored)

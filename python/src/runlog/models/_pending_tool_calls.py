@@ -113,7 +113,7 @@ class EarlierCalls:
             age, call = made[id]
             name, arguments = ((call.get("function") or {}).get(member, "") for member in ("name", "arguments"))
             question = next((state for state in _STATES if (id, state) in asked), None)
-            calls.append(EarlierCall(id, name, arguments, question, id in begun, journal.has_answers or age == 0))
+            calls.append(EarlierCall(id, name, arguments, question, id in begun, journal.has_decisions or age == 0))
         return calls
 
     async def _read_questions(self, call_ids: list[str]) -> list[tuple[str | None, str]]:

@@ -99,7 +99,7 @@ class Pairing:
 
     async def _add_earlier(self) -> None:
         """Only a run with a decision continues the calls of earlier runs. Other runs send made-up results for them."""
-        if self._execution.journal.has_answers:
+        if self._execution.journal.has_decisions:
             for call in await self._execution.shared(EarlierCalls).all():
                 self._add(_Call(call.id, None, call.name, key_of(call.name, call.arguments), "", earlier=call))
 
@@ -132,10 +132,10 @@ class Pairing:
         key = f"result {call.id}"
         if not execution.calls.get(call.id) and not execution.held_run.is_read_only:
             metadata = {"denied": True} if is_denied else {"failed": True} if sent.result.has_failed else None
-            execution.journal.shown.add(key)
+            execution.journal.published_keys.add(key)
             await self._store(result_event(call.id, content, metadata), key)
         is_durable = call.name in durable_names or call.id in execution.begun_calls  # the program has declined the call
-        if key in execution.journal.shown and not is_denied and not is_durable:
+        if key in execution.journal.published_keys and not is_denied and not is_durable:
             advice = "Outside a step, it runs again after a crash. Wrap it in durable_tool or run.tool"
             warn_once("the tool %s is not durable. %s", call.name, advice, about=call.name)
 

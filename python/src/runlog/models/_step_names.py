@@ -110,7 +110,7 @@ class Names:
         """Returns how well a request must fit a step to get its answer."""
         if step.name in self._replies.dropped:  # it can be about another dropped reply
             return _ALL_BUT_TIMES
-        if step.name in self._replies.spare and "retried" in self._journal.finished.get(step.name, ()):
+        if step.name in self._replies.droppable and "retried" in self._journal.finished.get(step.name, ()):
             return _WORDS  # in the retry of a failed step, other words are the repair
         return _QUESTION
 
@@ -120,7 +120,7 @@ class Names:
             was_parallel = any(step.digests != first.digests and step.call < first.end for step in candidates)
             rivals = (other for other in self._waiting if other != request)
             if was_parallel or any(first in self._candidates(other) for other in rivals):
-                if first.name in self._replies.spare | self._replies.dropped:
+                if first.name in self._replies.droppable | self._replies.dropped:
                     return request
                 raise RunlogError("steps_diverged", _AMBIGUOUS)
             self._lent.append((first.digests, request))

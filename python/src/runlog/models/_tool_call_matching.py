@@ -114,7 +114,7 @@ def _own_calls(execution: Execution, use: Use, *, needs_id: bool) -> list[Expect
     """Returns the free calls of this run that fit best."""
     scopes, id = execution.shared(Scopes), use.call_id
     calls = [call for scope in scopes.enclosing() for call in scope.calls]
-    may_look_further = not (needs_id or scopes.is_in_tool() or current_framework.get().place())
+    may_look_further = not (needs_id or scopes.is_in_tool() or current_framework.get().scope())
     if id and id in execution.calls and may_look_further and all(call.sent_id != id for call in calls):
         other = Expected(id, id, use.name, "", False, None, 0)  # the model was called in another step
         calls += [other] if not execution.calls[id] or _is_recorded(execution, other.step) else []

@@ -19,7 +19,7 @@ class TransportUse:
     def _check(self) -> None:
         execution, held_run = self._execution, self._execution.held_run
         pauses = any("interrupt" in note for note in execution.notes)
-        if self.has_request or pauses or held_run.is_read_only or execution.verdict.error:
+        if self.has_request or pauses or held_run.is_read_only or execution.fatal.error:
             return
         is_continued = held_run.lease_number > 1 or held_run.is_retry  # then this host can have skipped all requests
         if is_continued and any(map(_MODEL_STEP.search, [*execution.journal.begun, *execution.journal.finished])):

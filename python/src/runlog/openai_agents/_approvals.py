@@ -69,7 +69,7 @@ class Approvals:
             call = {"agent": item.agent.name, "tool": item.name, "arguments": item.arguments}
             details: JsonObject = {"toolCallId": call_id, "message": f"{item.name}({item.arguments})"}
             details["metadata"] = {METADATA: call, **metadata}
-            self._execution.note({"interrupt": {"id": id, "reason": "tool_approval", **details}})
+            self._execution.add_note({"interrupt": {"id": id, "reason": "tool_approval", **details}})
 
     async def answered(self, *, context_lasts: bool) -> RunState[Any] | None:
         """Returns the state that this run's answers continue, with their decisions.

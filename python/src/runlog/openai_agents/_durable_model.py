@@ -18,7 +18,7 @@ from .._retry import Backoff
 from .._runtime._user_functions import in_loop
 from .._step import Step, current_attempt, current_step
 from .._steps._execution import Execution
-from .._steps._function_step import Options, perform
+from .._steps._function_step import StepOptions, perform
 from ._live_events import Display
 from ._model_reply import Answer, name_calls, response_of
 from ._model_stream import Stream, name_of_model, usage_of_model
@@ -56,12 +56,12 @@ async def model_step(invocation: Invocation, model: Model, request: Request, ask
     def recall(record: JsonObject) -> None:
         """Earlier versions have stored the tokens only in the value."""
         if not record.keys() & {"tookMs", "retried"} and (value := record.get("value")) and value["usage"]:
-            execution.note({"usage": usage_of_model(value["model"], value["usage"])})
+            execution.add_note({"usage": usage_of_model(value["model"], value["usage"])})
 
     async def answer() -> Any:
         while True:
             try:
-                return await perform(execution, name, call, Options(backoff=backoff, recall=recall))
+                return await perform(execution, name, call, StepOptions(backoff=backoff, recall=recall))
             except StepFailed as failure:
                 # After the failure of an earlier host, the call is made again, unless that host went another way.
                 if made or not execution.scopes.is_next(name):

@@ -147,7 +147,7 @@ async def _run(
     try:
         result = await Runner.run(agent, input, **options)
     except asyncio.CancelledError:
-        if not execution.progress.refusal(execution.scopes.attempt()):
+        if not execution.open_steps.rejection(execution.scopes.attempt()):
             await uninterrupted(display.time_out())
         raise
     except Exception:

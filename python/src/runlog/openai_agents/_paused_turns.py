@@ -32,7 +32,7 @@ class PausedTurns:
         """Returns the shared list, the newest run first. It raises if the run approves a call of another branch."""
         async with self._lock:
             if self._turns is None:
-                self._turns = await self._read() if self._execution.journal.has_answers else []
+                self._turns = await self._read() if self._execution.journal.has_decisions else []
             return self._turns
 
     async def _read(self) -> list[PausedTurn]:

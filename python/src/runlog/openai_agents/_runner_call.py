@@ -10,12 +10,12 @@ from agents import Agent, RunConfig
 
 from .._api_types import JsonObject
 from .._call_ids import logged_id
-from .._context._change_tracker import keeper_of
+from .._context._change_tracker import change_tracker_of
 from .._errors import StepFailed
 from .._runtime._user_functions import in_loop
 from .._step import Attempt, Step
 from .._steps._execution import Execution
-from .._steps._function_step import Options, perform
+from .._steps._function_step import StepOptions, perform
 from ._live_events import Display
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -97,13 +97,13 @@ class Invocation:
         agent.
         """
         execution, loop = self.execution, asyncio.get_running_loop()
-        keeper = keeper_of(execution, context)
+        tracker = change_tracker_of(execution, context)
 
         async def call(step: Step) -> Any:
             running = replace(self.caller, may_repeat=self.caller.may_repeat and repeat, ended=False)
             token, cancelled = current_caller.set(running), False
             try:
-                with keeper.watching(step._work, label):
+                with tracker.watching(step._work, label):
                     return await in_loop(loop, work(step._work))
             except asyncio.CancelledError:
                 # A thread goes on. Its agent must keep its steps, which stop it if the run has stopped.
@@ -114,10 +114,10 @@ class Invocation:
                 current_caller.reset(token)
 
         def restore(record: JsonObject) -> None:
-            keeper.restore(record)
+            tracker.restore(record)
             recall(record)
 
-        options = Options(repeat, call_id, timeout=timeout, may_be_left=True, recall=restore)
+        options = StepOptions(repeat, call_id, timeout=timeout, may_be_left=True, recall=restore)
         try:
             return await in_loop(execution.held_run.loop, perform(execution, self.prefix + name, call, options))
         except StepFailed as failure:

@@ -21,7 +21,7 @@ from ._test_cluster import TestCluster, jump
 from ._trial import Agents, Subject, Trial
 from ._trial_diff import difference_of
 from ._trial_report import Report
-from ._trial_scheduler import Bench, Ending
+from ._trial_scheduler import Ending, TrialScheduler
 
 _Status = Literal["completed", "waiting", "failed", "cancelled"]
 
@@ -85,54 +85,54 @@ async def crash_test(
         raise ValueError(f"status must be one of {', '.join(get_args(_Status))}, not {status!r}")
     if type(concurrency) is not int or concurrency < 1:
         raise ValueError(f"concurrency must be a whole number from 1, not {concurrency!r}")
-    members = input_fields({} if input is None else input, agent, metadata)
-    input = members["input"]
+    fields = input_fields({} if input is None else input, agent, metadata)
+    input = fields["input"]
     if not isinstance(input, dict):
         raise TypeError(f"input must be a dict, not {type(input).__name__}. For a typed input, pass the TypedAgent")
-    subject = Subject(create, agent, input, members["metadata"], answer, agents or {}, summarize)
+    subject = Subject(create, agent, input, fields["metadata"], answer, agents or {}, summarize)
     seconds = seconds_of(timeout, "timeout")
     async with TestCluster() as cluster:
-        bench = Bench(cluster, await jump(cluster.url, 0), seconds)
+        scheduler = TrialScheduler(cluster, await jump(cluster.url, 0), seconds)
         try:
-            test = _CrashTest(bench, lambda dies_at: Trial(cluster.log, subject, dies_at))
+            test = _CrashTest(scheduler, lambda dies_at: Trial(cluster.log, subject, dies_at))
             return CrashTestResult(await test.run(concurrency, status))
         finally:
-            await bench.close()
+            await scheduler.close()
 
 
 class _CrashTest:
-    def __init__(self, bench: Bench, new_trial: Callable[[Callable[[Point], bool]], Trial]) -> None:
-        self._bench, self._new_trial = bench, new_trial
+    def __init__(self, scheduler: TrialScheduler, new_trial: Callable[[Callable[[Point], bool]], Trial]) -> None:
+        self._scheduler, self._new_trial = scheduler, new_trial
 
     async def run(self, concurrency: int, status: _Status | None) -> int:
         first, wanted = await self._undisturbed()
         last = wanted.last
         if status not in (None, last.status):
             why = "It ends with an interrupt. Pass answer." if last.status == "waiting" else last.error
-            outcome = f"{last.who or 'the run'} ends as {last.status}, not as {status}"
+            outcome = f"{last.label or 'the run'} ends as {last.status}, not as {status}"
             raise CrashTestFailed(f"Without a crash, {outcome}.\n{why}".rstrip())
         second, other = await self._undisturbed()
         if difference := difference_of(other, wanted, "in the first run"):
-            fork = _fork_of(first.points, second.points)
+            fork = _first_different_point(first.points, second.points)
             raise CrashTestFailed(f"Two runs without a crash differ.\n{difference.text}\n{fork}{_SCRIPT_ADVICE}")
         for run in wanted.runs:
             is_expected = run is last and status is not None
             if run.status == "failed" and not is_expected:
-                warning = f"in this crash test, {run.who or 'the run'} fails even without a crash: {run.error}"
+                warning = f"in this crash test, {run.label or 'the run'} fails even without a crash: {run.error}"
                 warnings.warn(warning, stacklevel=3)
         fixed_keys = [name for name, keys in wanted.keys.items() if keys == other.keys[name]]
         fixed_parts = {point.part for point in first.points} & {point.part for point in second.points}
-        places = [*map(_Places(fixed_parts).of, first.points)]
-        untried = (self._new_trial(_Places(fixed_parts).is_at(place)) for place in places)
+        point_ids = [*map(_PointIds(fixed_parts).of, first.points)]
+        untried = (self._new_trial(_PointIds(fixed_parts).is_at(point_id)) for point_id in point_ids)
 
         failures: dict[Trial, str | None] = {}  # in the order of the points
         while True:
-            new = [] if any(failures.values()) else [*itertools.islice(untried, concurrency - self._bench.running)]
+            new = [] if any(failures.values()) else [*itertools.islice(untried, concurrency - self._scheduler.running)]
             failures |= dict.fromkeys(new)
-            await self._bench.start(new)
-            if not self._bench.running:
+            await self._scheduler.start(new)
+            if not self._scheduler.running:
                 break
-            for trial, ending in (await self._bench.endings()).items():
+            for trial, ending in (await self._scheduler.endings()).items():
                 failures[trial] = _failure_of(trial, ending, wanted, fixed_keys)
         if failure := next(filter(None, failures.values()), None):
             raise CrashTestFailed(failure)
@@ -140,8 +140,8 @@ class _CrashTest:
 
     async def _undisturbed(self) -> tuple[Trial, Report]:
         trial = self._new_trial(lambda _: False)
-        await self._bench.start([trial])
-        ending = (await self._bench.endings())[trial]
+        await self._scheduler.start([trial])
+        ending = (await self._scheduler.endings())[trial]
         if isinstance(ending, str):
             raise CrashTestFailed(f"The run does not end.\n{ending}")
         if step := next((probe.step_in_set for probe in trial.probes if probe.step_in_set), None):
@@ -154,7 +154,7 @@ class _CrashTest:
         return trial, ending
 
 
-class _Places:
+class _PointIds:
     """Gives each point of a trial an id that is the same in all trials, also if parallel steps change their order."""
 
     def __init__(self, fixed_parts: Collection[str]) -> None:
@@ -166,8 +166,8 @@ class _Places:
         self._counts[kind] += 1
         return kind, self._counts[kind]
 
-    def is_at(self, place: object) -> Callable[[Point], bool]:
-        return lambda point: self.of(point) == place
+    def is_at(self, point_id: object) -> Callable[[Point], bool]:
+        return lambda point: self.of(point) == point_id
 
 
 def _failure_of(trial: Trial, ending: Ending, wanted: Report, fixed_keys: Collection[str]) -> str | None:
@@ -182,7 +182,7 @@ def _failure_of(trial: Trial, ending: Ending, wanted: Report, fixed_keys: Collec
     return f"The run differs{after}.\n{difference.text}\n{difference.advice or _RULES_ADVICE}"
 
 
-def _fork_of(first: list[Point], second: list[Point]) -> str:
+def _first_different_point(first: list[Point], second: list[Point]) -> str:
     """Names the first line that only one of two runs has at the same position."""
     for one, other in zip(first, second, strict=False):
         if one.line != other.line or (one.part != other.part and "tool:" not in one.part):

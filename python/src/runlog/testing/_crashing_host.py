@@ -14,7 +14,7 @@ from .._step import current_attempt
 from .._steps._execution import Execution
 from ._call_site import line_of_caller, loops_over_sets
 
-_WORDS = {
+_MOMENT_TEXTS = {
     "before": "before the function of the {}",
     "text": "inside the text of the {}",
     "after": "after the function of the {}, before its result is stored",
@@ -34,7 +34,11 @@ class Point(NamedTuple):
     line: str
 
     def __str__(self) -> str:
-        return _WORDS[self.moment].format(self.part) + (f" in the child {self.child}" if self.child else "") + self.line
+        return (
+            _MOMENT_TEXTS[self.moment].format(self.part)
+            + (f" in the child {self.child}" if self.child else "")
+            + self.line
+        )
 
 
 class Host:
@@ -86,7 +90,7 @@ class RunProbe(CrashProbe):
         self._texts: set[str] = set()
         self._nodes: list[str] = []
         self._loops: dict[object, int] = {}  # the items that each had left at its first step
-        self.held_run.probe, execution.verdict.is_hurried = self, True
+        self.held_run.probe, execution.fatal.is_hurried = self, True
         host.runs.append(self)
 
     @contextmanager
@@ -96,7 +100,7 @@ class RunProbe(CrashProbe):
         if not repeat:
             self.unrepeatable.add(name)
         if ordered and (task := asyncio.current_task()):
-            self.held_run.loop.call_soon(self._look_for_sets, task, name + line)
+            self.held_run.loop.call_soon(self._check_for_sets, task, name + line)
         try:
             try:
                 yield
@@ -125,7 +129,7 @@ class RunProbe(CrashProbe):
             self._nodes.append(namespace)
         elif namespace in self._nodes:
             self._nodes.remove(namespace)
-        self._tell(moment, _node_name(namespace))
+        self._report(moment, _node_name(namespace))
 
     def wrote(self, message_id: str) -> None:
         if message_id not in self._texts:
@@ -133,26 +137,26 @@ class RunProbe(CrashProbe):
             if attempt := context_of_caller().get(current_attempt):
                 self.reach("text", attempt.name)
             elif nodes := self._nodes[-1:]:
-                self._tell("text", _node_name(nodes[0]))
+                self._report("text", _node_name(nodes[0]))
 
     def reach(self, moment: Moment, name: str = "") -> None:
-        self._tell(moment, f"step {name}", self.open.get(name, ""))
+        self._report(moment, f"step {name}", self.open.get(name, ""))
 
     def ended(self, error: BaseException | None) -> None:
         self.error = error
 
     def _pass(self, moment: Moment, name: str, line: str = "") -> None:
         """Returns if the host survives a point."""
-        self._tell(moment, f"step {name}", line or self.open.get(name, ""))
+        self._report(moment, f"step {name}", line or self.open.get(name, ""))
         if self._host.is_dead:
             self._host.stop_runs()  # after a death in a thread, this can come first. The cancel must not be stored
             raise asyncio.CancelledError
 
-    def _tell(self, moment: Moment, part: str, line: str = "") -> None:
+    def _report(self, moment: Moment, part: str, line: str = "") -> None:
         if not self.held_run.has_stopped:
             self._host.reach(Point(moment, part, self._child, line))
 
-    def _look_for_sets(self, task: asyncio.Task[Any], step: str) -> None:
+    def _check_for_sets(self, task: asyncio.Task[Any], step: str) -> None:
         for loop in loops_over_sets(task):
             items_left = operator.length_hint(loop)
             if self._loops.setdefault(loop, items_left) != items_left:  # the loop has advanced between two steps

@@ -16,7 +16,7 @@ class Effect(Protocol):
         """Calls with the same name and idempotency key count once. Each call without a key counts."""
 
 
-class Reported(NamedTuple):
+class ReportedEffect(NamedTuple):
     """One call of `effect`."""
 
     name: str
@@ -38,7 +38,7 @@ class Effects:
     """The effects of one trial."""
 
     def __init__(self) -> None:
-        self.all: list[Reported] = []
+        self.all: list[ReportedEffect] = []
 
     def add(self, host: Host, name: str, key: object) -> None:
         """Records an effect, unless its host is dead."""
@@ -49,7 +49,9 @@ class Effects:
             held_run, attempt = context.get(current_run), context.get(current_attempt)
             run_id = held_run.run_id if held_run else ""
             step = attempt.name if attempt else None
-            self.all.append(Reported(name, None if key is None else str(key), host, run_id, step, line_of_caller()))
+            self.all.append(
+                ReportedEffect(name, None if key is None else str(key), host, run_id, step, line_of_caller())
+            )
 
     def keys_of(self, name: str) -> list[str]:
         """Returns one entry for each time that an effect has happened. It is empty for a call without a key."""
@@ -69,7 +71,7 @@ class Effects:
             if any(one.run_id == run and f"{one.step}/".startswith(f"{step}/") for run, step in one.host.interrupted)
         ]
 
-    def repetition_of(self, name: str) -> RepeatedEffect | None:
+    def find_repeated(self, name: str) -> RepeatedEffect | None:
         """Returns the line of an effect of the dead host that the new one has repeated, and the reason."""
         calls = [one for one in self.all if one.name == name]
         for first in reversed([one for one in calls if one.host.is_dead]):

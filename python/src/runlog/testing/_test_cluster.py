@@ -117,11 +117,11 @@ async def jump(url: str, seconds: float) -> float:
     connections = Connections(ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT))
     try:
         body = json.dumps({"ms": milliseconds(seconds)}).encode()
-        answer = await connections.send(Request("POST", url, "/v1/test/skip", (), body, read_timeout=600))
-        text = (await answer.read()).decode()
+        response = await connections.send(Request("POST", url, "/v1/test/skip", (), body, read_timeout=600))
+        text = (await response.read()).decode()
     finally:
         await connections.close()
-    if not answer.is_success:
+    if not response.is_success:
         raise RuntimeError(f"the node has refused the skip: {text}")
     skipped = json.loads(text)
     if "warning" in skipped:

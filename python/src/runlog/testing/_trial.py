@@ -58,8 +58,8 @@ class Trial:
         self.runs: list[JsonObject] = []
         """The runs at the last check, the oldest first."""
         self._subject, self._dies_at = subject, dies_at
-        self._answered: set[str] = set()
-        self._changes, self._changes_at_look = 0, -1
+        self._resumed: set[str] = set()
+        self._changes, self._changes_at_check = 0, -1
         self._starting = asyncio.Lock()
         self._broken: Exception | None = None
 
@@ -74,14 +74,14 @@ class Trial:
         return [run for host in self.hosts for run in host.runs]
 
     @property
-    def still_rests(self) -> bool:
-        """Whether the last result of `rest` is still true."""
-        return self._changes == self._changes_at_look and self._host_rests()
+    def is_still_idle(self) -> bool:
+        """Whether the last result of `check_idle` is still true."""
+        return self._changes == self._changes_at_check and self._host_is_idle()
 
     async def start(self) -> None:
         """Creates the first host and the run."""
         await self._start_host()
-        await self._ask(self._subject.input, self.thread_id, name_of_agent(self._subject.agent))
+        await self._create_run(self._subject.input, self.thread_id, name_of_agent(self._subject.agent))
 
     async def work(self, run: Run, name: str | None) -> Any:
         """Calls the agent of the living host."""
@@ -104,14 +104,14 @@ class Trial:
         execution.result_is_stored = is_stored
         return result
 
-    async def rest(self, time_of_log: Callable[[], float]) -> float | None:
+    async def check_idle(self, time_of_log: Callable[[], float]) -> float | None:
         """Resumes open interrupts. If the trial is idle, it returns the seconds until something is due, or else None.
 
         A trial is idle if none of its runs works or can begin.
         """
         if self._broken:
             raise self._broken
-        if not self._host_rests():
+        if not self._host_is_idle():
             return None
         changes = self._changes
         held = {probe.held_run.run_id: probe.execution.waits for probe in self._held()}
@@ -122,12 +122,12 @@ class Trial:
             has_work = run.get("cancelRequested") if run["runId"] in held else self._gets_host(run)
             if has_work:
                 return None
-        if await self._answer():
+        if await self._resume_interrupts():
             return None
         await asyncio.gather(*(waits.refresh() for waits in held.values()), return_exceptions=True)
-        self._changes_at_look = changes
+        self._changes_at_check = changes
         timeouts = [run["timeoutAt"] / 1000 - time_of_log() for run in open if "timeoutAt" in run]
-        if not self.still_rests:
+        if not self.is_still_idle:
             return None
         return min([math.inf, *timeouts, *(waits.seconds_left for waits in held.values())])
 
@@ -142,9 +142,9 @@ class Trial:
                 return f"It waits for a child {which}. Add that to agents."
         if any(run.get("pendingInterrupts") for run in self.runs):
             return "It waits for a decision on an interrupt." + ("" if self._subject.answer else " Pass answer.")
-        return f"It waits {self.place()}."
+        return f"It waits {self.describe_open_steps()}."
 
-    def place(self) -> str:
+    def describe_open_steps(self) -> str:
         """Names the steps that have no outcome."""
         steps = [name + line for probe in self._held() for name, line in probe.open.items()]
         return f"in the step {', '.join(steps)}" if steps else "outside steps"
@@ -156,9 +156,9 @@ class Trial:
     def _held(self) -> list[RunProbe]:
         return [probe for probe in self.probes if not probe.held_run.dropped.is_set()]
 
-    def _host_rests(self) -> bool:
+    def _host_is_idle(self) -> bool:
         return all(
-            probe.execution.waits.rests and probe.execution.writer.is_idle and not probe.held_run.has_stopped
+            probe.execution.waits.is_idle and probe.execution.writer.is_idle and not probe.held_run.has_stopped
             for probe in self._held()
         )
 
@@ -197,29 +197,29 @@ class Trial:
         every = [*children.items(), (self._subject.agent, summarizing(agent, self._subject.summarize))]
         self.agents = {name_of_agent(name): with_typed_input(fn, name) for name, fn in every}
 
-    async def _ask(self, input: JsonObject, thread_id: str, agent: str | None) -> None:
+    async def _create_run(self, input: JsonObject, thread_id: str, agent: str | None) -> None:
         self._changes += 1
-        ids = {"runId": f"{self.prefix}run-{len(self._answered)}", "threadId": thread_id}  # a list selects by run id
+        ids = {"runId": f"{self.prefix}run-{len(self._resumed)}", "threadId": thread_id}  # a list selects by run id
         input = {name: value for name, value in input.items() if name not in ids}
         metadata = self._subject.metadata if thread_id == self.thread_id else None
-        members = {"input": input, "agent": agent, "metadata": metadata, "takeoverMs": 600_000}
-        await self.log._session.asking.ask(ids | members, None)
+        fields = {"input": input, "agent": agent, "metadata": metadata, "takeoverMs": 600_000}
+        await self.log._session.asking.ask(ids | fields, None)
 
-    async def _answer(self) -> bool:
+    async def _resume_interrupts(self) -> bool:
         """Creates the runs that resume new interrupts, and returns whether there were any."""
         answer = self._subject.answer
-        asking = [run for run in self.runs if run.get("pendingInterrupts") and run["runId"] not in self._answered]
-        if not answer or not asking:
+        interrupted = [run for run in self.runs if run.get("pendingInterrupts") and run["runId"] not in self._resumed]
+        if not answer or not interrupted:
             return False
-        for run in asking:
-            self._answered.add(run["runId"])
+        for run in interrupted:
+            self._resumed.add(run["runId"])
             resume = []
-            async for asked in self.log.interrupts(thread_id=run["threadId"]):
-                if asked["runId"] == run["runId"]:
-                    payload = await awaited(answer(asked | asked["interrupt"]))
-                    resume.append({"interruptId": asked["interruptId"], "status": "resolved", "payload": payload})
+            async for listed in self.log.interrupts(thread_id=run["threadId"]):
+                if listed["runId"] == run["runId"]:
+                    payload = await awaited(answer(listed | listed["interrupt"]))
+                    resume.append({"interruptId": listed["interruptId"], "status": "resolved", "payload": payload})
             if resume:
-                await self._ask({"resume": resume}, run["threadId"], run.get("agent"))
+                await self._create_run({"resume": resume}, run["threadId"], run.get("agent"))
         return True
 
 

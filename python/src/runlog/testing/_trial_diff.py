@@ -35,30 +35,30 @@ def difference_of(got: Report, wanted: Report, there: str, fixed_keys: Collectio
     for name in wanted.keys | got.keys:
         keys, others = got.keys.get(name, []), wanted.keys.get(name, [])
         if len(keys) != len(others):
-            repeated = got.effects.repetition_of(name) if len(keys) > len(others) else None
+            repeated = got.effects.find_repeated(name) if len(keys) > len(others) else None
             if repeated:
                 return Difference(_counts(name, got, wanted, there, repeated.line), repeated.advice)
             return Difference(_counts(name, got, wanted, there))
         if keys != others and name in fixed_keys:
-            key, other = _shown(_without(keys, others)[0]), _shown(_without(others, keys)[0])
+            key, other = _as_json(_without(keys, others)[0]), _as_json(_without(others, keys)[0])
             return Difference(f'The effect "{name}"{got.effects.line_of(name)} has the key {key}, but {other} {there}.')
     return None
 
 
 def _in_runs(got: list[RunReport], wanted: list[RunReport], there: str) -> str | None:
     """Pairs the runs by name and compares them. It skips cancelled children, whose progress depends on timing."""
-    cancelled = {run.who for run in (*got, *wanted) if run.who and run.status == "cancelled"}
-    left = [run for run in got if run.who not in cancelled]
+    cancelled = {run.label for run in (*got, *wanted) if run.label and run.status == "cancelled"}
+    left = [run for run in got if run.label not in cancelled]
     for run in wanted:
-        if run.who in cancelled:
+        if run.label in cancelled:
             continue
-        same = next((one for one in left if one.who == run.who), None)
+        same = next((one for one in left if one.label == run.label), None)
         if not same:
-            return f"The test lacks {_cut(run.who)}, which exists {there}."
+            return f"The test lacks {_cut(run.label)}, which exists {there}."
         left.remove(same)
         if text := _in_run(same, run, there):
-            return f"In {_cut(run.who)}: {text}" if run.who else text
-    return f"The test has {_cut(left[0].who)}, which does not exist {there}." if left else None
+            return f"In {_cut(run.label)}: {text}" if run.label else text
+    return f"The test has {_cut(left[0].label)}, which does not exist {there}." if left else None
 
 
 def _in_run(got: RunReport, wanted: RunReport, there: str) -> str | None:
@@ -68,11 +68,11 @@ def _in_run(got: RunReport, wanted: RunReport, there: str) -> str | None:
     if got.result != wanted.result:
         path, value, other = _first_change(got.result, wanted.result, "")
         at_path = f" at {path}" if path else ""
-        return f"The result{at_path} is {_shown(value)}, but {_shown(other)} {there}."
+        return f"The result{at_path} is {_as_json(value)}, but {_as_json(other)} {there}."
     if text := _in_transcript(got, wanted, there):
         return text
-    if _without(got.questions, wanted.questions) or _without(wanted.questions, got.questions):
-        return f"The interrupts are {_shown(got.questions)}, but {_shown(wanted.questions)} {there}."
+    if _without(got.interrupts, wanted.interrupts) or _without(wanted.interrupts, got.interrupts):
+        return f"The interrupts are {_as_json(got.interrupts)}, but {_as_json(wanted.interrupts)} {there}."
     return None
 
 
@@ -81,14 +81,14 @@ def _in_transcript(got: RunReport, wanted: RunReport, there: str) -> str | None:
     if lacking and additional:
         at, other = got.transcript.index(additional[0]), lacking[0]
     elif lacking:
-        return f"The transcript lacks the message {_shown(lacking[0])}."
+        return f"The transcript lacks the message {_as_json(lacking[0])}."
     elif additional:
-        return f"The transcript has the additional message {_shown(additional[0])}."
+        return f"The transcript has the additional message {_as_json(additional[0])}."
     elif got.transcript == wanted.transcript or got.has_parallel_steps or wanted.has_parallel_steps:
         return None
     else:
         at, other = next((at, one) for at, one in enumerate(wanted.transcript) if one != got.transcript[at])
-    return f"Message {at + 1} of the transcript is {_shown(got.transcript[at])}, but {_shown(other)} {there}."
+    return f"Message {at + 1} of the transcript is {_as_json(got.transcript[at])}, but {_as_json(other)} {there}."
 
 
 def _counts(name: str, got: Report, wanted: Report, there: str, line: str = "") -> str:
@@ -118,7 +118,7 @@ def _without(values: list[Any], others: list[Any]) -> list[Any]:
     return left
 
 
-def _shown(value: Any) -> str:
+def _as_json(value: Any) -> str:
     return _cut(json.dumps(value, ensure_ascii=False))
 
 

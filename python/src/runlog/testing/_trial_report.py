@@ -23,13 +23,13 @@ _ADDRESS = re.compile(r" at 0x[0-9a-fA-F]+")
 class RunReport:
     """One run."""
 
-    who: str
+    label: str
     """Names the run in each trial. It is empty for the first one."""
     status: str
     code: str | None
     result: Any
     transcript: list[JsonObject]
-    questions: list[JsonObject]
+    interrupts: list[JsonObject]
     error: str
     """For messages only. It is not compared."""
     has_parallel_steps: bool
@@ -102,18 +102,19 @@ async def _report_of_run(
     error: JsonObject = {}
     if status == "failed":  # the list of runs lacks the error
         details = await trial.log.run(run["runId"])
-        error = dict(details.get("error") or {})
+        if details:
+            error = dict(details.get("error") or {})
     raised = probes[-1].error if probes else None
     result = probes[-1].result if probes and status == "completed" else None
     if status == "cancelled" or error.get("code") == "run_timeout":
         messages = []  # timing decides how far the run has come
     return RunReport(
-        who=_name_of(trial, run, ids),
+        label=_name_of(trial, run, ids),
         status=status,
         code=error.get("code"),
         result=_plain(result, ids),
-        transcript=_plain([_shown(message, calls) for message in messages], ids),
-        questions=_plain([_question(interrupt, calls) for interrupt in interrupts], ids),
+        transcript=_plain([_comparable_message(message, calls) for message in messages], ids),
+        interrupts=_plain([_comparable_interrupt(interrupt, calls) for interrupt in interrupts], ids),
         error=describe(raised) if raised and error else error.get("message", ""),
         has_parallel_steps=any(probe.has_parallel_steps for probe in probes),
     )
@@ -121,7 +122,7 @@ async def _report_of_run(
 
 def _sort_key(report: RunReport) -> tuple[str, str, str, list[str]]:
     """Gives the runs the same order in each trial, also children with the same name."""
-    return report.who, report.status, repr(report.result), sorted(map(repr, report.transcript))
+    return report.label, report.status, repr(report.result), sorted(map(repr, report.transcript))
 
 
 def _name_of(trial: Trial, run: JsonObject, ids: re.Pattern[str]) -> str:
@@ -136,18 +137,18 @@ def _name_of(trial: Trial, run: JsonObject, ids: re.Pattern[str]) -> str:
     return f"{child} with the input {json.dumps(_plain(input, ids), sort_keys=True, ensure_ascii=False)}{after}"
 
 
-def _question(interrupt: JsonObject, calls: JsonObject) -> JsonObject:
+def _comparable_interrupt(interrupt: JsonObject, calls: JsonObject) -> JsonObject:
     call = calls.get(interrupt.get("toolCallId", ""))
     return {"reason": interrupt.get("reason"), "message": interrupt.get("message"), "call": call}
 
 
-def _shown(message: JsonObject, calls: JsonObject) -> JsonObject:
+def _comparable_message(message: JsonObject, calls: JsonObject) -> JsonObject:
     """Returns what a reader sees of a message. Frameworks put ids and times into its metadata."""
-    shown = {name: message.get(name) for name in ("role", "name", "content", "error")}
-    shown |= {name: (message.get("metadata") or {}).get(name) for name in ("failed", "interrupted", "denied")}
-    shown["calls"] = [call["function"] for call in message.get("toolCalls") or ()]
-    shown["answers"] = calls.get(message.get("toolCallId", ""))
-    return {name: value for name, value in shown.items() if value}
+    visible = {name: message.get(name) for name in ("role", "name", "content", "error")}
+    visible |= {name: (message.get("metadata") or {}).get(name) for name in ("failed", "interrupted", "denied")}
+    visible["calls"] = [call["function"] for call in message.get("toolCalls") or ()]
+    visible["answers"] = calls.get(message.get("toolCallId", ""))
+    return {name: value for name, value in visible.items() if value}
 
 
 def _pattern_of(ids: Iterable[str]) -> re.Pattern[str]:

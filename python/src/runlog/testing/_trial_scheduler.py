@@ -13,11 +13,11 @@ from ._trial_report import Report, report_of
 Ending = Report | str
 """A text says why the run does not end."""
 
-_LOOK_TIME = 0.003
-_SETTLE_TIME = 0.25  # a run that waits for its caller or for a limit becomes ready a moment after its cause
+_POLL_INTERVAL = 0.003
+_STUCK_TIME = 0.25  # a run that waits for its caller or for a limit becomes ready a moment after its cause
 
 
-class Bench:
+class TrialScheduler:
     """Skips time only while all trials are idle, and only until something is due. So waits end in their real order."""
 
     def __init__(self, cluster: TestCluster, now: float, timeout: float) -> None:
@@ -71,20 +71,20 @@ class Bench:
         """Checks all trials once, skips time if they are all idle, and returns those that have ended."""
         began, trials = self._clock(), [*self._time_left]
         # For each trial: None while it works, or else the seconds until something is due in it.
-        seconds_until_due = await asyncio.gather(*(trial.rest(self._now) for trial in trials))
+        seconds_until_due = await asyncio.gather(*(trial.check_idle(self._now) for trial in trials))
         dues = dict(zip(trials, seconds_until_due, strict=True))
-        all_rest = None not in dues.values() and all(trial.still_rests for trial in trials)
+        all_idle = None not in dues.values() and all(trial.is_still_idle for trial in trials)
         due = min((due for due in dues.values() if due is not None), default=math.inf)
-        if all_rest and due == math.inf:
+        if all_idle and due == math.inf:
             self._stuck_since = min(self._stuck_since, began)
         else:
             self._stuck_since = math.inf
-        is_stuck = began > self._stuck_since + _SETTLE_TIME
-        resting = [one for one in trials if dues[one] == math.inf]
-        if over := [one for one in resting if is_stuck or all(run["ended"] for run in one.runs)]:
+        is_stuck = began > self._stuck_since + _STUCK_TIME
+        without_due = [one for one in trials if dues[one] == math.inf]
+        if over := [one for one in without_due if is_stuck or all(run["ended"] for run in one.runs)]:
             self._stuck_since = math.inf
             return dict(zip(over, await asyncio.gather(*map(_ending_of, over)), strict=True))
-        skips = all_rest and due < math.inf
+        skips = all_idle and due < math.inf
         if skips:
             seconds = min(math.ceil(max(due, 0) * 1000) / 1000, LONGEST_SKIP)
             self._ahead = await jump(self._cluster.url, seconds) - self._clock()
@@ -92,12 +92,12 @@ class Bench:
             for probe in (probe for trial in trials for probe in trial.probes):
                 probe.held_run.clock.skip_to(round(self._skipped * 1000))  # otherwise the next round could skip again
         else:
-            await asyncio.sleep(_LOOK_TIME)
+            await asyncio.sleep(_POLL_INTERVAL)
         for trial in trials:
             if skips or dues[trial] is None:
                 self._time_left[trial] -= self._clock() - began
         late = [trial for trial in trials if self._time_left[trial] <= 0]
-        return {trial: f"It still works after {self._timeout:g} s, {trial.place()}." for trial in late}
+        return {trial: f"It still works after {self._timeout:g} s, {trial.describe_open_steps()}." for trial in late}
 
 
 async def _ending_of(trial: Trial) -> Ending:
