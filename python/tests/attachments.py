@@ -14,14 +14,14 @@ from typing import Any
 
 import httpx
 
-from stage import Stage, question
+from stage import Stage, user_input
 
 CASES = json.loads((Path(__file__).parents[2] / "conformance/models/attachments.json").read_text())
 
 
 def with_images(names: str) -> Any:
     sources = ({"type": "data", "mimeType": "image/png", "value": name} for name in names.split())
-    return question([{"type": "image", "source": source} for source in sources] or "Go on")
+    return user_input([{"type": "image", "source": source} for source in sources] or "Go on")
 
 
 def url_of(name: str) -> str:
@@ -68,12 +68,12 @@ class Thread:
         self.prompts.append(" ".join(re.findall("GOOD|BAAD|left out", body)).replace("left out", "note"))
         is_bad = "BAAD" in body or ("GOOD" in body and json.loads(body)["model"] == "blind")
         if "LOGO" not in body and (error := self.turn.get("error", "400 not an image" if is_bad else "")):
-            members = {"message": error[4:], "type": "invalid_request_error", "param": None, "code": None}
-            return httpx.Response(int(error[:3]), json={"error": members})
+            fields = {"message": error[4:], "type": "invalid_request_error", "param": None, "code": None}
+            return httpx.Response(int(error[:3]), json={"error": fields})
         call = {"index": 0, "id": "c", "type": "function", "function": {"name": "look", "arguments": "{}"}}
         message = {"role": "assistant", "content": "fine", "tool_calls": [call] if self._calls_tool else []}
         self._calls_tool, streams = False, json.loads(body).get("stream")
         choice = {"index": 0, "delta" if streams else "message": message, "finish_reason": "stop"}
-        answer = json.dumps({"id": uuid.uuid4().hex, "created": 1, "model": "m", "choices": [choice]})
+        reply = json.dumps({"id": uuid.uuid4().hex, "created": 1, "model": "m", "choices": [choice]})
         headers = {"content-type": "text/event-stream" if streams else "application/json"}
-        return httpx.Response(200, text=f"data: {answer}\n\ndata: [DONE]\n\n" if streams else answer, headers=headers)
+        return httpx.Response(200, text=f"data: {reply}\n\ndata: [DONE]\n\n" if streams else reply, headers=headers)

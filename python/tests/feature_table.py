@@ -13,7 +13,7 @@ _REPOSITORY = Path(__file__).parents[2]
 
 
 class Row(NamedTuple):
-    """One feature. A test compares it with the framework alone, or checks that it is refused."""
+    """One feature. A test compares it with the framework alone, or checks that it is rejected."""
 
     feature: str
     works: bool = True
@@ -34,7 +34,7 @@ def check(page: str, name: str, rows: Iterable[Row]) -> None:
 
 
 def _table(rows: Iterable[Row]) -> str:
-    """Several tests can give the same row. One sentence lists what simply works. The refused features come last."""
+    """Several tests can give the same row. One sentence lists what simply works. The rejected features come last."""
     unique = sorted(dict.fromkeys(rows), key=lambda row: not row.works)
     features = [row.feature for row in unique]
     assert len(set(features)) == len(features), "two rows say different things about one feature"

@@ -1,4 +1,4 @@
-"""A file in which the agents of all processes of a test note what they do."""
+"""A file in which the agents of all processes of a test record what they do."""
 
 import asyncio
 import os
@@ -31,7 +31,7 @@ def holding(points: Iterable[str]) -> Iterator[threading.Event]:
 
 
 async def reach(point: str) -> None:
-    """Notes a point. A process that was told to hang there stays until it is killed."""
+    """Records a point. A process whose HANG_AT names that point stays there until it is killed."""
     note(point)
     if point == os.environ.get("HANG_AT"):
         await asyncio.Event().wait()

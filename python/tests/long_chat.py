@@ -7,7 +7,7 @@ from unittest import mock
 
 import runlog
 from random_approvals import Shop
-from stage import Stage, question
+from stage import Stage, user_input
 
 
 async def check_reads(shop: Shop, *, plain: list[str], with_open_call: list[str], approving: list[str]) -> None:
@@ -15,10 +15,10 @@ async def check_reads(shop: Shop, *, plain: list[str], with_open_call: list[str]
     outcomes = asyncio.Queue[runlog.Outcome]()
     reads: list[str] = []
 
-    async def turn(input: dict[str, Any], status: str = "completed", **place: Any) -> str:
+    async def turn(input: dict[str, Any], status: str = "completed", **branch_options: Any) -> str:
         spy.reset_mock()
         shop._trouble = "failure at model" if status == "failed" else ""
-        await shop.stage.ask(input, **place)
+        await shop.stage.ask(input, **branch_options)
         outcome = await outcomes.get()
         assert outcome.status == status, outcome.error
         paths = [call.args[1].partition("?")[0].split("/") for call in spy.call_args_list if call.args[0] == "GET"]
@@ -27,11 +27,11 @@ async def check_reads(shop: Shop, *, plain: list[str], with_open_call: list[str]
 
     async def ask_for_approval() -> dict[str, Any]:
         before = await shop.listed()
-        await turn(question("Refund"), "waiting")
+        await turn(user_input("Refund"), "waiting")
         return {"resume": [shop.decision(one) for one in await shop.listed() if one not in before]}
 
     async def check(expected: list[str]) -> None:
-        await turn(question("Hello"))
+        await turn(user_input("Hello"))
         assert reads == expected, reads
         await turn(await ask_for_approval())
         assert reads == approving, reads
@@ -39,15 +39,15 @@ async def check_reads(shop: Shop, *, plain: list[str], with_open_call: list[str]
     async with shop.stage.serving(shop.agent, on_end=outcomes.put_nowait) as server:
         with mock.patch.object(server.log._nodes, "send", wraps=server.log._nodes.send) as spy:
             for _ in range(4):
-                await turn(question("Hello"))
+                await turn(user_input("Hello"))
             await check(plain)
             for _ in range(2):
                 await turn(approval := await ask_for_approval(), "failed")
                 parent = await turn(approval)
-                await turn(question("Helo"))
-                await turn(question("Hello"), parent_run_id=parent)
+                await turn(user_input("Helo"))
+                await turn(user_input("Hello"), parent_run_id=parent)
                 await ask_for_approval()  # nobody decides
-                await turn(question("Hello"), "failed")
+                await turn(user_input("Hello"), "failed")
             import_turns(shop.stage, 78)
             await check(with_open_call)
 
@@ -57,7 +57,7 @@ def import_turns(stage: Stage, count: int) -> None:
     for _ in range(count):
         run_id = str(uuid.uuid4())
         events = [
-            {"type": "RUN_STARTED", "threadId": stage.thread_id, "runId": run_id, "input": question("Hello")},
+            {"type": "RUN_STARTED", "threadId": stage.thread_id, "runId": run_id, "input": user_input("Hello")},
             {"type": "TEXT_MESSAGE_CHUNK", "messageId": run_id, "delta": run_id},
             {"type": "RUN_FINISHED"},
         ]

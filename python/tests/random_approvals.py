@@ -16,7 +16,7 @@ from typing import Any
 
 import runlog
 from seeds import seeds
-from stage import Stage, question
+from stage import Stage, user_input
 
 SEEDS = seeds(int(os.environ.get("RUNLOG_APPROVALS", "3")))
 ACTIONS = 16
@@ -81,13 +81,13 @@ class Shop:
         content = {"status": "cancelled"} if verb == "cancel" else {"status": "resolved", "payload": payload}
         return {"interruptId": request.id, "metadata": {"runlog.askedBy": request.asker}, **content}
 
-    async def ask(self, text: str = "Refund", **place: Any) -> list[Request]:
-        await self.send(question(text), **place)
+    async def ask(self, text: str = "Refund", **branch_options: Any) -> list[Request]:
+        await self.send(user_input(text), **branch_options)
         return await self.listed()
 
     async def decide(self, request: Request, verb: str = "approve", trouble: str = "", text: str = "") -> str:
         outcome = await self.send(
-            {"resume": [self.decision(request, verb)]} | (question(text) if text else {}), trouble
+            {"resume": [self.decision(request, verb)]} | (user_input(text) if text else {}), trouble
         )
         return await self.end_of(outcome)
 
@@ -95,8 +95,8 @@ class Shop:
         """Returns the code of the error that readers get, or else the status."""
         return (await self.stage.log.run(outcome.run_id)).get("error", {}).get("code", outcome.status)
 
-    async def send(self, input: dict[str, Any], trouble: str = "", **place: Any) -> runlog.Outcome:
-        return await self.host(await self.stage.ask(input, **place), trouble)
+    async def send(self, input: dict[str, Any], trouble: str = "", **branch_options: Any) -> runlog.Outcome:
+        return await self.host(await self.stage.ask(input, **branch_options), trouble)
 
     async def host(self, run_id: str, trouble: str = "") -> runlog.Outcome:
         """`trouble` is a `failure`, a `stop` or a `takeover` at a point."""
@@ -139,7 +139,7 @@ class Shop:
 
 
 class Chat:
-    """Draws the actions, and judges each run."""
+    """Draws the actions, and checks each run."""
 
     TROUBLES = (
         *(f"failure at {point}" for point in ("start", "model", "end")),
@@ -163,16 +163,16 @@ class Chat:
                 assert self._shop.paid == before
 
     async def _go_on(self) -> None:
-        chance, shop, place = self._chance, self._shop, {}
+        chance, shop, branch_options = self._chance, self._shop, {}
         action = chance.choice(["ask"] * 4 + ["chat", "replace", "replace", "rewrite"]) if self._branch else "ask"
         if action == "replace":
             del self._branch[-chance.randint(1, 2) :]
-            place = {"parent_run_id": self._branch[-1]} if self._branch else {"new_branch": True}
+            branch_options = {"parent_run_id": self._branch[-1]} if self._branch else {"new_branch": True}
         if action == "rewrite":
             self._newest = await shop.rewrite(chance.choice([None, REWRITTEN]))
         else:
             text = "Hello" if action == "chat" else "Refund " * chance.randint(1, shop.most_calls)
-            outcome = await shop.send(question(text), **place)
+            outcome = await shop.send(user_input(text), **branch_options)
             assert outcome.status == ("completed" if action == "chat" else "waiting"), outcome.error
             self._newest = outcome.run_id
         self._branch.append(self._newest)
@@ -183,7 +183,7 @@ class Chat:
         chosen = chance.choice([listed[:1], listed[:1], listed[:2], [chance.choice(listed)]])
         verbs = {one: chance.choice(["approve"] * 4 + ["edit", "edit", "deny", "cancel"]) for one in chosen}
         text, trouble = chance.choice(["", "", "", "Yes, thanks", "Refund more"]), chance.choice(self.TROUBLES)
-        input = {"resume": [shop.decision(*one) for one in verbs.items()]} | (question(text) if text else {})
+        input = {"resume": [shop.decision(*one) for one in verbs.items()]} | (user_input(text) if text else {})
         print({one.euros: verb for one, verb in verbs.items()}, repr(text), trouble)
         try:
             outcome = await shop.send(input, trouble)

@@ -1,4 +1,4 @@
-"""What most tests need: a thread, hosts that die in it, and a look at the log."""
+"""The fixture that most tests use. A stage has one thread, starts and kills hosts for it, and reads its log."""
 
 import asyncio
 import inspect
@@ -57,7 +57,7 @@ async def resist(point: str, until: asyncio.Event) -> None:
             await until.wait()
 
 
-def question(text: Any) -> dict[str, Any]:
+def user_input(text: Any) -> dict[str, Any]:
     return {"messages": [{"id": str(uuid.uuid4()), "role": "user", "content": text}]}
 
 
@@ -67,7 +67,7 @@ def decisions(approvals: dict[int, dict[str, Any]], run: dict[str, list[int]]) -
     return {"resume": [approvals[euros]["resume"][0] | changes[verb] for verb in run for euros in run[verb]]}
 
 
-def answer(interrupt: dict[str, Any], payload: Any) -> dict[str, Any]:
+def resume_input(interrupt: dict[str, Any], payload: Any) -> dict[str, Any]:
     return {"resume": [{"interruptId": interrupt["id"], "status": "resolved", "payload": payload}]}
 
 
@@ -84,7 +84,7 @@ class Stage:
 
     async def ask(self, input: str | dict[str, Any] = "Hello", **options: Any) -> str:
         options.setdefault("thread_id", self.thread_id)
-        return await self.log.ask(question(input) if isinstance(input, str) else input, **options)
+        return await self.log.ask(user_input(input) if isinstance(input, str) else input, **options)
 
     async def status(self, run_id: str) -> str:
         """Returns the status with which a run ends."""
@@ -142,7 +142,7 @@ class Stage:
                 await asyncio.wait_for(asyncio.gather(draining, server.task), 300)
 
     async def turn(self, agent: Any, input: str | dict[str, Any] = "Hello", status: str = "completed") -> Any:
-        """Asks, and answers in this process."""
+        """Creates a run, and executes it in this process."""
         return await self.take(agent, await self.ask(input), status)
 
     async def take(self, agent: Any, run_id: str, status: str = "completed") -> runlog.Outcome:
@@ -242,12 +242,12 @@ class Stage:
         return [one["interrupt"] for one in found if one["status"] == "pending"]
 
     async def ask_twice(self, agent: Any) -> dict[int, dict[str, Any]]:
-        """Asks for two amounts before anybody decides, and returns the input that approves each."""
+        """Raises interrupts for two amounts before anybody decides, and returns the input that approves each."""
         approvals = {}
         for euros in (10, 900):
             await self.turn(agent, str(euros), "waiting")
             asked = (await self.log.thread(self.thread_id))["interrupts"][-1]
-            [entry] = answer(asked["interrupt"], {"approved": True})["resume"]
+            [entry] = resume_input(asked["interrupt"], {"approved": True})["resume"]
             approvals[euros] = {"resume": [entry | {"metadata": {"runlog.askedBy": asked["runId"]}}]}
         return approvals
 

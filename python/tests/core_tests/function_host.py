@@ -1,4 +1,4 @@
-"""A serverless function with a new event loop for each request. Requests and answers are lines of JSON."""
+"""A serverless function with a new event loop for each request. Requests and responses are lines of JSON."""
 
 import asyncio
 import json

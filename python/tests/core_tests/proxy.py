@@ -11,12 +11,12 @@ import httpx
 Fault = Callable[[str, str], str | tuple[int, bytes] | None]
 """Gets method and path, without the instance of a claim.
 
-It returns `before` or `after` to break the connection then, an answer, or None.
+It returns `before` or `after` to break the connection then, a response, or None.
 """
 
 
 def refusal(status: int, code: str) -> tuple[int, bytes]:
-    """Returns an error answer as a node gives it."""
+    """Returns an error response as a node gives it."""
     return status, f'{{"type":"urn:runlog:problem:{code}","code":"{code}"}}'.encode()
 
 
@@ -31,8 +31,8 @@ def proxy(node: str, fault: Fault, saw: Callable[[str, Message], object] = lambd
             saw(self.path, self.headers)
             what = fault(self.command, self.path.partition("?instance=")[0])
             if what in (None, "after"):
-                answer = client.request(self.command, self.path, content=body, headers=self.headers.items())
-                what = what or (answer.status_code, answer.content)
+                response = client.request(self.command, self.path, content=body, headers=self.headers.items())
+                what = what or (response.status_code, response.content)
             if isinstance(what, tuple):
                 self.send_response(what[0])
                 self.send_header("Content-Length", str(len(what[1])))

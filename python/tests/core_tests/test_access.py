@@ -10,7 +10,7 @@ import travel
 import ledger
 import runlog
 from cluster import Cluster
-from stage import Stage, question
+from stage import Stage, user_input
 
 
 def credential(stage: Stage, kind: str) -> str:
@@ -30,7 +30,7 @@ async def test_takeover_serve_and_cancel(secure_stage: Stage, kind: str, monkeyp
         await asyncio.Event().wait()
 
     async with runlog.Client(stage.cluster.urls, access=access, lease=600, takeover=600) as log:
-        run_id = await log.ask(question("Hello"), thread_id=stage.thread_id)
+        run_id = await log.ask(user_input("Hello"), thread_id=stage.thread_id)
         await stage.kill_at(travel.agent, run_id, "model 2", ACCESS=access)
         stage.spawn(travel.agent, "-", ACCESS=access)
         assert [event async for _, event in log.tail(run_id)][-1]["type"] == "RUN_FINISHED"
@@ -59,7 +59,7 @@ async def test_errors_name_their_cause(secure_cluster: Cluster, monkeypatch: pyt
 
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
 async def test_access_files_as_editors_write_them(secure_cluster: Cluster, tmp_path: Path, encoding: str) -> None:
-    members = {**json.loads(secure_cluster.operator.read_text()), "ticket": None}
-    (tmp_path / "access").write_text(json.dumps(members, indent=1), encoding, newline="\r\n")
+    fields = {**json.loads(secure_cluster.operator.read_text()), "ticket": None}
+    (tmp_path / "access").write_text(json.dumps(fields, indent=1), encoding, newline="\r\n")
     async with runlog.Client([], access=str(tmp_path / "access")) as log:
         assert await log.run("unknown") is None

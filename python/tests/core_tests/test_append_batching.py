@@ -28,7 +28,7 @@ class Proxy:
         self.most_open = 0
         """The most connections at a time. A busy machine needs more in total, because idle connections expire."""
         self.fault: str | int | None = None
-        """For shared requests: when the connection breaks, or the status of the answer."""
+        """For shared requests: when the connection breaks, or the status of the response."""
         self.unstuck = asyncio.Event()
         """Requests with the word `stuck` wait for this."""
 
@@ -59,13 +59,13 @@ class Proxy:
         if fault == "before":
             return False
         if isinstance(fault, int):
-            answer = httpx.Response(fault, text="<html>Not from a node</html>")
+            response = httpx.Response(fault, text="<html>Not from a node</html>")
         else:
-            answer = await self.node.request(method, target, content=body, headers=headers)
+            response = await self.node.request(method, target, content=body, headers=headers)
         if fault == "after":
             return False
-        data, connection = answer.content, answer.headers.get("Connection", "keep-alive")
-        head = f"HTTP/1.1 {answer.status_code} -\r\nContent-Length: {len(data)}\r\nConnection: {connection}\r\n\r\n"
+        data, connection = response.content, response.headers.get("Connection", "keep-alive")
+        head = f"HTTP/1.1 {response.status_code} -\r\nContent-Length: {len(data)}\r\nConnection: {connection}\r\n\r\n"
         writer.write(head.encode() + (data[: len(data) // 2] if fault == "half" else data))
         return fault != "half"
 
@@ -174,7 +174,7 @@ async def test_a_rejected_fenced_cancelled_or_large_append_concerns_only_its_run
         assert [route for route, body in proxy.requests if len(body) > 100_000] == [SINGLE]
 
 
-async def test_requests_without_an_answer_do_not_hold_up_other_runs(cluster: Cluster) -> None:
+async def test_requests_without_a_response_do_not_delay_other_runs(cluster: Cluster) -> None:
     async with behind_proxy(cluster) as (log, proxy):
         _, go_stuck = await start_runs(log, [emitting({"type": "CUSTOM", "name": "n", "value": 1}, "stuck")] * 5)
         _, go = await start_runs(log, [counting] * 5)
@@ -185,12 +185,12 @@ async def test_requests_without_an_answer_do_not_hold_up_other_runs(cluster: Clu
         assert {outcome.status for outcome in await stuck} == {"completed"}
 
 
-async def test_append_has_the_same_answers_and_errors_in_a_shared_request(cluster: Cluster) -> None:
+async def test_append_has_the_same_results_and_errors_in_a_shared_request(cluster: Cluster) -> None:
     async with behind_proxy(cluster) as (log, proxy):
         appends = [log.append(str(uuid.uuid4()), [{"type": "RUN_STARTED"}]) for _ in range(9)]
         missing = log.append(str(uuid.uuid4()), [{"type": "CUSTOM", "name": "n", "value": 1}])
-        *answers, error = await asyncio.gather(*appends, missing, return_exceptions=True)
-        assert answers == [{"firstOffset": 0, "tail": 1, "duplicate": False}] * 9
+        *results, error = await asyncio.gather(*appends, missing, return_exceptions=True)
+        assert results == [{"firstOffset": 0, "tail": 1, "duplicate": False}] * 9
         assert isinstance(error, runlog.RunlogError)
         assert error.code == "run_not_found"
         assert proxy.routes()[SHARED] == 1
@@ -256,7 +256,7 @@ async def test_text_joins_until_its_request_leaves_and_is_stored_once(
 
 
 @pytest.mark.parametrize("end", ["return", "drain"])
-async def test_the_end_of_a_step_does_not_wait_for_resting_text(
+async def test_the_end_of_a_step_does_not_wait_for_delayed_text(
     cluster: Cluster, monkeypatch: pytest.MonkeyPatch, end: str
 ) -> None:
     async with behind_proxy(cluster) as (log, proxy):

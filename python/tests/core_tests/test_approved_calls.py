@@ -1,4 +1,4 @@
-"""An own loop runs an approved call as it was shown, or its run fails."""
+"""A custom agent loop runs an approved call as the approver saw it, or its run fails."""
 
 import json
 from typing import Any

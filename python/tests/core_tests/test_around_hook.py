@@ -32,7 +32,7 @@ def example_of(heading: str) -> str:
     return section.split("```python\n")[1].split("```")[0]
 
 
-def place() -> object:
+def task_or_thread() -> object:
     try:
         return asyncio.current_task()
     except RuntimeError:
@@ -52,35 +52,40 @@ def pays_blocking(_: runlog.Step) -> str:
 @pytest.mark.short
 @pytest.mark.parametrize("timeout", [None, DAY])
 async def test_the_hook_runs_in_the_thread_or_task_of_the_code(stage: Stage, timeout: int | None) -> None:
-    entered, places = [], []
+    entered, entered_in = [], []
 
     @contextmanager
     def around(scope: runlog.Scope) -> Iterator[None]:
         assert (scope.run, scope.step) == (runlog.current_run(), runlog.current_step() or scope.step)
         entered.append((scope.name, scope.in_thread))
-        places.append(place())
+        entered_in.append(task_or_thread())
         token = label.set(scope.name or "agent")
         yield
         label.reset(token)
-        assert places.pop() is place()
+        assert entered_in.pop() is task_or_thread()
 
-    def look(_: object = None) -> str | None:
-        assert places[-1] is place()
+    def check_scope(_: object = None) -> str | None:
+        assert entered_in[-1] is task_or_thread()
         return label.get()
 
-    async def look_async(_: object = None) -> str | None:
-        return look()
+    async def check_scope_async(_: object = None) -> str | None:
+        return check_scope()
 
     async def agent(run: runlog.Run) -> list[Any]:
         async def outer(_: runlog.Step) -> list[Any]:
-            return [await run.step("inner", look), await asyncio.to_thread(look), look()]
+            return [await run.step("inner", check_scope), await asyncio.to_thread(check_scope), check_scope()]
 
-        functions = {"sync": look, "async": look_async, "both": lambda _: look_async(), "outer": outer}
-        return [look(), *[await run.step(name, fn, timeout=timeout) for name, fn in functions.items()]]
+        functions = {
+            "sync": check_scope,
+            "async": check_scope_async,
+            "both": lambda _: check_scope_async(),
+            "outer": outer,
+        }
+        return [check_scope(), *[await run.step(name, fn, timeout=timeout) for name, fn in functions.items()]]
 
     outcome = await record(stage, around, agent)
     assert outcome.result == ["agent", "sync#1", "async#1", "both#1", ["outer#1/inner#1", "outer#1", "outer#1"]]
-    assert not places
+    assert not entered_in
     assert entered == [
         *[(None, False), ("sync#1", True), ("async#1", False), ("both#1", True), ("both#1", False)],
         *[("outer#1", False), ("outer#1/inner#1", True), ("outer#1", True)],
@@ -217,7 +222,7 @@ async def test_a_cancel_during_the_exit_stays_a_cancel(stage: Stage) -> None:
     assert (await record(stage, around, agent)).result is True
 
 
-async def test_what_is_no_hook(stage: Stage) -> None:
+async def test_an_invalid_hook_is_rejected(stage: Stage) -> None:
     def undecorated(_: runlog.Scope) -> Iterator[None]:
         yield
 

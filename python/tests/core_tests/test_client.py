@@ -18,7 +18,7 @@ import ledger
 import runlog
 from cluster import REPOSITORY, Cluster, free_ports
 from seeds import seeds
-from stage import Stage, question, until
+from stage import Stage, until, user_input
 
 STARTED, FINISHED = {"type": "RUN_STARTED"}, {"type": "RUN_FINISHED"}
 
@@ -83,7 +83,7 @@ async def test_producer_numbers(log: runlog.Client) -> None:
 
 
 async def test_the_same_key_gives_the_same_run(stage: Stage) -> None:
-    key, input = str(uuid.uuid4()), question("Hello")
+    key, input = str(uuid.uuid4()), user_input("Hello")
     assert len({await stage.log.ask(input, thread_id=stage.thread_id, key=key) for _ in range(2)}) == 1
     assert await code_of(stage.ask()) == "thread_busy"
 
@@ -110,7 +110,7 @@ async def test_record_names_why_it_cannot_have_a_run(stage: Stage) -> None:
     assert await code_of(other.run(run_id)) == "closed"
 
 
-async def test_no_node_answers(cluster: Cluster) -> None:
+async def test_no_node_responds(cluster: Cluster) -> None:
     async with runlog.Client(f"http://127.0.0.1:{free_ports(1)[0]}") as log:
         assert await code_of(log.record(nothing)) == "unreachable"
     with proxy(cluster.urls[0], lambda *_: (200, b"<html>Please sign in</html>")) as url:
@@ -140,14 +140,14 @@ def test_no_framework_is_imported() -> None:
 
 
 @pytest.mark.parametrize("seed", seeds(3))
-async def test_each_event_is_stored_once_if_answers_get_lost(stage: Stage, seed: int) -> None:
+async def test_each_event_is_stored_once_if_responses_get_lost(stage: Stage, seed: int) -> None:
     chance, run_id = random.Random(seed), str(uuid.uuid4())
     with proxy(stage.cluster.urls[0], lambda *_: chance.choice(["before", "after", (502, b""), None, None])) as url:
         async with runlog.Client([url] * 8) as log:
             for event in [STARTED, *map(custom, range(20)), FINISHED]:
                 await log.append(run_id, [event])
             assert [event.get("value") async for _, event in log.tail(run_id)] == [None, *range(20), None]
-            outcome = await log.record(travel.agent, thread_id=stage.thread_id, input=question("Hello"), wait=60)
+            outcome = await log.record(travel.agent, thread_id=stage.thread_id, input=user_input("Hello"), wait=60)
     assert await stage.contents("assistant") == [outcome.result[0], outcome.result[3]]
     assert len(stage.cluster.step_records(outcome.run_id)) == 8
 

@@ -41,6 +41,6 @@ def test_a_leap_of_the_log_does_not_shorten_a_wait() -> None:
 
 @pytest.mark.usefixtures("host")
 @pytest.mark.parametrize(("ahead", "moved"), [(HOUR, HOUR), (1000, 0), (-HOUR, 0)])
-def test_a_question_never_expires_early(ahead: int, moved: int) -> None:
+def test_an_interrupt_never_expires_early(ahead: int, moved: int) -> None:
     expiry = datetime(2030, 1, 1, tzinfo=timezone.utc)
     assert Clock({"now": NOW, "clock": NOW + ahead}, 0).for_cluster(expiry) == expiry + timedelta(milliseconds=moved)

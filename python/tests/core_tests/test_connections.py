@@ -54,7 +54,7 @@ async def listening(handle: Handler) -> AsyncIterator[str]:
         await asyncio.gather(*tasks, return_exceptions=True)
 
 
-def answering(data: bytes) -> Handler:
+def responding(data: bytes) -> Handler:
     async def handle(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         await reader.readuntil(b"\r\n\r\n")
         writer.write(data)
@@ -64,11 +64,11 @@ def answering(data: bytes) -> Handler:
 
 
 async def get(transport: Transport, node: str, path: str = "/", silence: float = 300) -> bytes:
-    answer = await transport.send(Request("GET", node, path, [], b"", silence))
+    response = await transport.send(Request("GET", node, path, [], b"", silence))
     try:
-        return await answer.read()
+        return await response.read()
     finally:
-        await answer.close()
+        await response.close()
 
 
 @pytest.mark.parametrize(
@@ -79,8 +79,8 @@ async def get(transport: Transport, node: str, path: str = "/", silence: float =
         b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n1\r\no\r\n1\r\nk\r\n0\r\nTrailer: 1\r\n\r\n",
     ],
 )
-async def test_forms_of_answers(transport: Transport, data: bytes) -> None:
-    async with listening(answering(data)) as node:
+async def test_forms_of_responses(transport: Transport, data: bytes) -> None:
+    async with listening(responding(data)) as node:
         assert await get(transport, node) == b"ok"
 
 
@@ -88,13 +88,13 @@ async def test_forms_of_answers(transport: Transport, data: bytes) -> None:
     "data",
     [b"", OK[:20], OK[:-1], b"SSH-2.0\r\n\r\n", b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n1\r\no\r\n"],
 )
-async def test_a_part_of_an_answer_is_no_answer(transport: Transport, data: bytes) -> None:
-    async with listening(answering(data)) as node:
+async def test_a_truncated_response_is_an_error(transport: Transport, data: bytes) -> None:
+    async with listening(responding(data)) as node:
         with pytest.raises(NoAnswer):
             await get(transport, node)
 
 
-async def test_a_connection_is_used_again_only_after_a_whole_answer(transport: Transport) -> None:
+async def test_a_connection_is_reused_only_after_a_complete_response(transport: Transport) -> None:
     connections: list[list[bytes]] = []
     arrived = asyncio.Event()
 
@@ -123,7 +123,7 @@ async def test_a_connection_is_used_again_only_after_a_whole_answer(transport: T
     assert connections[:2] == [[b"/base/a", b"/base/b", b"/base/hang"], [b"/base/c"]]
 
 
-async def test_an_answer_can_take_longer_than_the_limit_for_silence(
+async def test_a_response_can_take_longer_than_the_read_timeout(
     transport: Transport, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     loop, wanted, body = asyncio.get_running_loop(), asyncio.Semaphore(0), b""
@@ -131,23 +131,23 @@ async def test_an_answer_can_take_longer_than_the_limit_for_silence(
     monkeypatch.setattr(loop, "time", lambda: now() + 200 * len(body))  # each byte takes 200 s
 
     async def trickle(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        await answering(b"HTTP/1.0 200 OK\r\n\r\n")(reader, writer)
+        await responding(b"HTTP/1.0 200 OK\r\n\r\n")(reader, writer)
         while await wanted.acquire():
             writer.write(b"x")
 
     async with listening(trickle) as node:
-        answer = await transport.send(Request("GET", node, "/", [], b"", 300))
+        response = await transport.send(Request("GET", node, "/", [], b"", 300))
         for _ in range(5):
             wanted.release()
-            body += await answer.next_chunk()
-        await answer.close()
+            body += await response.next_chunk()
+        await response.close()
     assert body == b"xxxxx"
 
 
 async def test_a_node_with_a_name(transport: Transport, monkeypatch: pytest.MonkeyPatch) -> None:
     resolve = socket.getaddrinfo
     monkeypatch.setattr(socket, "getaddrinfo", lambda _, *rest, **options: resolve("127.0.0.1", *rest, **options))
-    async with listening(answering(OK)) as node:
+    async with listening(responding(OK)) as node:
         assert await get(transport, node.replace("127.0.0.1", "node.test")) == b"ok"
 
 

@@ -152,19 +152,24 @@ def test_random_changes(seed: int) -> None:
 
     def tool(root: dict[int, Any]) -> None:
         for _ in range(chance.randrange(6)):
-            places: list[Any] = [root]
-            for place in places:
-                parts = place.values() if isinstance(place, dict) else place
-                places += [part for part in parts if not isinstance(part, int) and all(part is not p for p in places)]
-            place, value = chance.choice(places), chance.choice([chance.randrange(3), [], {}, chance.choice(places)])
-            key = chance.randrange(4) if isinstance(place, dict) else chance.randrange(len(place) + 1)
-            if isinstance(place, list):
-                place[key : key + chance.randrange(3)] = [value] * chance.randrange(3)
+            containers: list[Any] = [root]
+            for container in containers:
+                parts = container.values() if isinstance(container, dict) else container
+                containers += [
+                    part for part in parts if not isinstance(part, int) and all(part is not p for p in containers)
+                ]
+            container, value = (
+                chance.choice(containers),
+                chance.choice([chance.randrange(3), [], {}, chance.choice(containers)]),
+            )
+            key = chance.randrange(4) if isinstance(container, dict) else chance.randrange(len(container) + 1)
+            if isinstance(container, list):
+                container[key : key + chance.randrange(3)] = [value] * chance.randrange(3)
             elif chance.random() < 0.3:
-                place.pop(key, None)
+                container.pop(key, None)
             else:
-                place.pop(key, None)
-                place[key] = value
+                container.pop(key, None)
+                container[key] = value
 
     def shape(value: Any, seen: list[int]) -> Any:
         if isinstance(value, int):

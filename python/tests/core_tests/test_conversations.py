@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 import runlog
-from stage import Stage, question
+from stage import Stage, user_input
 
 
 async def echo(run: runlog.Run) -> Any:
@@ -50,7 +50,7 @@ async def test_the_history_is_the_branch_of_the_newest_run(stage: Stage) -> None
     assert await after("d", new_branch=True) == ["d", "Hm", "D"]
 
 
-async def test_a_page_has_the_questions_about_its_own_calls(stage: Stage) -> None:
+async def test_a_page_has_the_interrupts_about_its_own_calls(stage: Stage) -> None:
     async def asks(run: runlog.Run) -> None:
         await run.step("model", lambda step: step.tool_call("call_0", "pay", {}))
         run.interrupt(run.messages[-1]["content"], tool_call_id="call_0")
@@ -60,8 +60,8 @@ async def test_a_page_has_the_questions_about_its_own_calls(stage: Stage) -> Non
 
     for text in "ab":
         await stage.take(asks, await stage.ask(text), "waiting")
-        answer = {"resume": [{"interruptId": text, "status": "resolved"}]}
-        await stage.take(pays, await stage.log.ask(answer, thread_id=stage.thread_id))
+        resume = {"resume": [{"interruptId": text, "status": "resolved"}]}
+        await stage.take(pays, await stage.log.ask(resume, thread_id=stage.thread_id))
     newest = await stage.log.history(stage.thread_id, turns=1)
     older = await stage.log.history(stage.thread_id, turns=1, before=newest["nextCursor"])
     pages = [older, newest, await stage.log.history(stage.thread_id)]
@@ -76,7 +76,7 @@ async def test_a_tenant_has_only_its_own_ids(stage: Stage, secure_stage: Stage, 
     async with runlog.Client(plain.cluster.urls, access=access, tenant=tenant) as log:
         ended: asyncio.Queue[runlog.Outcome] = asyncio.Queue()
         serving = asyncio.create_task(log.serve(echo, result=True, on_end=ended.put_nowait))
-        first = question("a")
+        first = user_input("a")
         run_id = await log.ask(first, thread_id="chat", key="k")
         assert await log.ask(first, thread_id="chat", key="k") == run_id
         assert await log.result(run_id) == [run_id, "chat"]
@@ -86,7 +86,7 @@ async def test_a_tenant_has_only_its_own_ids(stage: Stage, secure_stage: Stage, 
         assert [thread["threadId"] async for thread in log.threads()] == ["chat"]
         assert (await log.thread("chat"))["runs"][0]["runId"] == run_id
         assert {event.get("runId") async for _, event in log.tail(run_id)} == {run_id, None}
-        recorded = await log.record(echo, input=question("b"), metadata={"user": "ana"})
+        recorded = await log.record(echo, input=user_input("b"), metadata={"user": "ana"})
         assert (await plain.log.run(f"{tenant}:{recorded.run_id}"))["metadata"] == {"user": "ana"}
         serving.cancel()
 
@@ -96,7 +96,7 @@ async def test_a_ticket_allows_only_its_grants(secure_stage: Stage, monkeypatch:
     cluster, tenant = secure_stage.cluster, uuid.uuid4().hex
     async with runlog.Client([], access=cluster.operator, tenant=tenant) as log:
         ticket = await log.ticket([{"may": ["read", "create"], "thread": "chat"}], expires_in=600, sub="ana")
-    async with runlog.Client(cluster.urls, access=ticket, tenant=tenant) as page:
-        assert (await page.run(await page.ask(question("a"), thread_id="chat")))["createdBy"]["sub"] == "ana"
+    async with runlog.Client(cluster.urls, access=ticket, tenant=tenant) as frontend:
+        assert (await frontend.run(await frontend.ask(user_input("a"), thread_id="chat")))["createdBy"]["sub"] == "ana"
         with pytest.raises(runlog.RunlogError, match="forbidden"):
-            await page.thread("other")
+            await frontend.thread("other")

@@ -10,7 +10,7 @@ import travel
 
 import ledger
 import runlog
-from stage import Stage, answer, question, until
+from stage import Stage, resume_input, until, user_input
 
 
 async def assert_one_conversation(stage: Stage, outcome: runlog.Outcome) -> None:
@@ -61,7 +61,7 @@ async def test_a_replaced_host_starts_no_step(stage: Stage, kind: str) -> None:
         run.interrupt("q")
 
     await stage.turn(asks, status="waiting")
-    run_id = await stage.ask(answer({"id": "q"}, True) if kind == "after an answer" else "Hello")
+    run_id = await stage.ask(resume_input({"id": "q"}, True) if kind == "after an answer" else "Hello")
     async with runlog.Client(stage.cluster.urls, lease=1 if kind == "old confirmation" else 600) as log:
         assert (await log.record(agent, run_id=run_id)).status == "fenced"
     assert ledger.entries() == []
@@ -186,7 +186,7 @@ async def test_serve_continues_the_run_of_a_dead_server(stage: Stage) -> None:
 
 
 async def test_serve_leaves_other_runs_alone(stage: Stage) -> None:
-    other = await stage.log.ask(question("Hello"), thread_id=f"other-{time.time_ns()}")
+    other = await stage.log.ask(user_input("Hello"), thread_id=f"other-{time.time_ns()}")
     own = stage.cluster.post("/v1/runs", {"threadId": f"{stage.thread_id}-own", "holder": "a", "takeoverMs": 60_000})
     stage.cluster.http.delete(f"/v1/runs/{own['runId']}/lease", headers={"Run-Epoch": "1"}).raise_for_status()
     stage.spawn(travel.agent, "-")

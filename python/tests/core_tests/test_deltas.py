@@ -18,11 +18,11 @@ async def deltas_of(stage: Stage, agent: Any) -> list[str]:
     return [event["delta"] for event in await stage.events(outcome.run_id) if "delta" in event]
 
 
-def before_each_append(monkeypatch: pytest.MonkeyPatch, look: Callable[[bytes], object]) -> None:
+def before_each_append(monkeypatch: pytest.MonkeyPatch, observe: Callable[[bytes], object]) -> None:
     send = AppendBatcher.send
 
     async def observed(appends: AppendBatcher, run_id: str, head: Any, events: bytes, **options: Any) -> Any:
-        look(events)
+        observe(events)
         return await send(appends, run_id, head, events, **options)
 
     monkeypatch.setattr(AppendBatcher, "send", observed)

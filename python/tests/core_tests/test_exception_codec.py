@@ -126,6 +126,6 @@ def test_a_failure_names_the_steps_in_its_exception() -> None:
     a, b, behind_b, c = (error_of(stored(KeyError(name), f"{name}#1"), "run") for name in "abxc")
     wrapper = RuntimeError()
     wrapper.__cause__, wrapper.__context__, b.__context__ = b, c.__cause__, behind_b
-    foreign = error_of(stored(KeyError()), "another run")
-    record = failure_of(ExceptionGroup("tasks", [a, wrapper, foreign]), "run")
+    of_other_run = error_of(stored(KeyError()), "another run")
+    record = failure_of(ExceptionGroup("tasks", [a, wrapper, of_other_run]), "run")
     assert (record["by"], record["failure"]["cause"]["message"]) == (["a#1", "b#1", "c#1"], "'a'")

@@ -30,7 +30,7 @@ Wake = tuple[str, dict[str, str]]
 
 @contextmanager
 def receiving(stage: Stage, agent: str, handler: Callable[[str, dict[str, str]], tuple[int, str]]) -> Iterator[None]:
-    """Gives the wakes of an agent to a function, one after the other. The cluster repeats none that was answered."""
+    """Gives the wakes of an agent to a function, one after the other. The cluster repeats none that got a response."""
 
     class Receiver(http.server.BaseHTTPRequestHandler):
         def do_POST(self) -> None:
@@ -74,7 +74,7 @@ async def endless(_: runlog.Step) -> None:
     await asyncio.Event().wait()
 
 
-async def test_ten_steps_in_a_process_that_is_frozen_after_each_answer(stage: Stage) -> None:
+async def test_ten_steps_in_a_process_that_is_frozen_after_each_response(stage: Stage) -> None:
     command = [sys.executable, Path(__file__).with_name("function_host.py"), *stage.cluster.urls]
     env = {**os.environ, "PYTHONPATH": str(REPOSITORY / "python/src")}
     host = subprocess.Popen(command, env=env, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
@@ -85,12 +85,12 @@ async def test_ten_steps_in_a_process_that_is_frozen_after_each_answer(stage: St
         nonlocal work, steps
         host.send_signal(signal.SIGCONT)
         print(json.dumps({"body": body, "headers": headers, "work": work}), file=host.stdin, flush=True)
-        status, answer, began = json.loads(host.stdout.readline())
+        status, response, began = json.loads(host.stdout.readline())
         host.send_signal(signal.SIGSTOP)
         if began == steps:  # the machine is slow, and the next attempt need not wait
-            work, status, answer = work * 1.5, 200, '{"runs": 1}'
+            work, status, response = work * 1.5, 200, '{"runs": 1}'
         steps = began
-        return status, answer
+        return status, response
 
     with receiving(stage, "frozen", invoke):
         assert await stage.status(run_id := await ask(stage, "frozen")) == "completed"
@@ -115,7 +115,7 @@ async def test_only_a_new_wake_for_its_runs_starts_the_work(secure_stage: Stage,
         secure_stage.log.handler(nothing, agent="other", work=600)(body, headers),
         log.handler(nothing, agent="signed", work=600)(body, headers),
     ]
-    assert [(await answer).status for answer in refused] == [401, 401, 401, 401, 401, 413, 400, 401]
+    assert [(await response).status for response in refused] == [401, 401, 401, 401, 401, 413, 400, 401]
     first, second = sorted(await asyncio.gather(handler(body, headers), handler(body.encode(), headers)))
     assert (first, second.status) == ((200, '{"runs": 1}'), 409)
 
@@ -125,8 +125,8 @@ async def test_a_cluster_with_an_older_node(stage: Stage, monkeypatch: pytest.Mo
     monkeypatch.setattr("runlog._cluster._levels._UPGRADE_TIME", 0)
     old = (200, b'{"open":true,"level":10}')
     with proxy(stage.cluster.urls[0], lambda _, path: old if "/access" in path else None) as url:
-        answer = await runlog.Client(url).handler(nothing, agent="old", work=600)(*wake)
-    assert answer == (503, '{"error": "the host cannot work: upgrade_pending"}')
+        response = await runlog.Client(url).handler(nothing, agent="old", work=600)(*wake)
+    assert response == (503, '{"error": "the host cannot work: upgrade_pending"}')
 
 
 async def test_two_invocations_at_once_and_a_drain_of_the_client(stage: Stage) -> None:
@@ -181,12 +181,12 @@ def model_url() -> Iterator[str]:
 async def test_the_examples_of_the_guide(stage: Stage, model_url: str, monkeypatch: pytest.MonkeyPatch) -> None:
     """Each invocation of Lambda has a new event loop, but the clients of the module stay."""
     model, log = httpx.AsyncClient(transport=DurableTransport()), runlog.Client(stage.cluster.urls)
-    answers = []
+    replies = []
 
     async def agent(run: runlog.Run) -> None:
-        answer = await model.post(model_url, json={"model": "m", "messages": [{"role": "user", "content": "Warm?"}]})
+        response = await model.post(model_url, json={"model": "m", "messages": [{"role": "user", "content": "Warm?"}]})
         await run.step("read", lambda _: log.run(run.run_id))
-        answers.append(answer.json()["choices"][0]["message"]["content"])
+        replies.append(response.json()["choices"][0]["message"]["content"])
 
     guide = (REPOSITORY / "docs/howto/queues.md").read_text()
     monkeypatch.setenv("RUNLOG_SERVER", stage.cluster.urls[0])
@@ -197,8 +197,8 @@ async def test_the_examples_of_the_guide(stage: Stage, model_url: str, monkeypat
     for count in (1, 2, 3):
         body, headers = await wake_for(stage, "researcher")
         event = {"body": body, "headers": {name.lower(): value for name, value in headers.items()}}
-        answer = await asyncio.to_thread(names["lambda_handler"], event, None)
-        assert (answer, answers) == ({"statusCode": 200, "body": '{"runs": 1}'}, ["Yes."] * count)
+        response = await asyncio.to_thread(names["lambda_handler"], event, None)
+        assert (response, replies) == ({"statusCode": 200, "body": '{"runs": 1}'}, ["Yes."] * count)
 
     body, headers = await wake_for(stage, "researcher")  # the host has left, so this takes no lease
     async with log, httpx.AsyncClient(transport=httpx.ASGITransport(names["app"])) as platform:

@@ -38,7 +38,7 @@ async def test_a_host_gets_the_highest_priority_first(stage: Stage) -> None:
     assert order == [high, usual, low]
 
 
-async def test_wrong_values_are_refused(stage: Stage) -> None:
+async def test_wrong_values_are_rejected(stage: Stage) -> None:
     text: Any = "false"
     with pytest.raises(TypeError, match="keep_waiting must be"):
         runlog.Client(stage.cluster.urls, keep_waiting=text)

@@ -1,4 +1,4 @@
-"""runlog.testing, `check`, and the give-back."""
+"""runlog.testing, `check`, and an old host that gives a run back during a deploy."""
 
 import asyncio
 import itertools
@@ -52,7 +52,7 @@ async def test_a_correct_agent_survives_each_point() -> None:
     assert (await crash_test(bakery)).points == 10
 
 
-async def test_children_questions_and_timeouts() -> None:
+async def test_children_interrupts_and_timeouts() -> None:
     def create(effect: Effect) -> Any:
         async def agent(run: runlog.Run) -> Any:
             if run.input.get("resume"):
@@ -102,7 +102,7 @@ async def test_typed_agents() -> None:
         await crash_test(lambda _: sell, input=Order(2))
 
 
-async def test_the_agent_in_the_place_of_its_factory() -> None:
+async def test_passing_the_agent_instead_of_its_factory() -> None:
     with pytest.raises(TypeError, match="takes `effect` and returns the agent, but it has raised AttributeError"):
         await crash_test(bakery(print))
 
@@ -228,7 +228,7 @@ async def test_check_counts_the_runs_that_it_leaves_out(node: TestCluster, caplo
     assert "all 2 open runs. The oldest has agent='bakery'" in caplog.text
 
 
-async def test_status_and_metadata_apply_after_an_answer() -> None:
+async def test_status_and_metadata_apply_after_a_resume() -> None:
     async def agent(run: runlog.Run) -> None:
         assert run.metadata == {"user": "ann"}
         await run.step("look", lambda _: None)

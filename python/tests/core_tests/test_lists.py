@@ -1,4 +1,4 @@
-"""Lists, the metadata of threads, changes, and who may answer a question."""
+"""Lists, the metadata of threads, changes, and who may resume an interrupt."""
 
 import asyncio
 import math
@@ -10,10 +10,10 @@ import pytest
 from proxy import proxy
 
 import runlog
-from stage import Stage, answer, question
+from stage import Stage, resume_input, user_input
 
 
-async def members(rows: AsyncIterator[dict[str, Any]], name: str) -> list[Any]:
+async def values_of(rows: AsyncIterator[dict[str, Any]], name: str) -> list[Any]:
     return [row[name] async for row in rows]
 
 
@@ -25,12 +25,12 @@ async def test_threads_can_be_marked_listed_and_deleted(stage: Stage) -> None:
     await log.patch_thread(a, metadata={"pinned": True, "votes": 2, "title_": "a&b=ü", "old": 1})
     patched = await log.patch_thread(a, metadata={"old": None})
     assert patched == {"threadId": a, "metadata": {"pinned": True, "votes": 2, "title_": "a&b=ü"}}
-    assert await members(log.threads(prefix=prefix, metadata=patched["metadata"], since=before), "threadId") == [a]
-    assert await members(log.threads(prefix=prefix, metadata={"pinned": False}), "threadId") == []
-    assert await members(log.threads(prefix=prefix, until=before), "threadId") == []
-    assert len(await members(log.threads(prefix=prefix, agent="b", summary=True), "summary")) == 1
+    assert await values_of(log.threads(prefix=prefix, metadata=patched["metadata"], since=before), "threadId") == [a]
+    assert await values_of(log.threads(prefix=prefix, metadata={"pinned": False}), "threadId") == []
+    assert await values_of(log.threads(prefix=prefix, until=before), "threadId") == []
+    assert len(await values_of(log.threads(prefix=prefix, agent="b", summary=True), "summary")) == 1
     await log.delete_thread(a)
-    assert await members(log.threads(prefix=prefix), "threadId") == [b]
+    assert await values_of(log.threads(prefix=prefix), "threadId") == [b]
 
 
 async def test_runs_can_be_listed_by_their_duration(stage: Stage) -> None:
@@ -38,15 +38,15 @@ async def test_runs_can_be_listed_by_their_duration(stage: Stage) -> None:
     run = await stage.log.run(run_id)
     took = timedelta(milliseconds=run["endedAt"] - run["startedAt"])
     for least, wanted in ((took, [run_id]), (took.total_seconds() + 0.001, [])):
-        assert await members(stage.log.runs(thread_id=stage.thread_id, min_duration=least), "runId") == wanted
+        assert await values_of(stage.log.runs(thread_id=stage.thread_id, min_duration=least), "runId") == wanted
 
 
 async def test_a_list_has_all_pages(stage: Stage) -> None:
     log, body = stage.log, {"threadId": stage.thread_id, "metadata": {"test": stage.thread_id}}
     marked = stage.cluster.post("/v1/runs", body)["runId"]
     ids = await asyncio.gather(*(stage.ask(on_busy="allow", agent="nobody") for _ in range(101)))
-    assert sorted(await members(log.runs(thread_id=stage.thread_id), "runId")) == sorted([marked, *ids])
-    assert await members(log.runs(metadata=body["metadata"]), "runId") == [marked]
+    assert sorted(await values_of(log.runs(thread_id=stage.thread_id), "runId")) == sorted([marked, *ids])
+    assert await values_of(log.runs(metadata=body["metadata"]), "runId") == [marked]
     assert sum((await log.stats(metadata=body["metadata"]))["runs"].values()) == 1
 
 
@@ -65,7 +65,7 @@ async def test_sync_lists_and_follows_without_a_gap(stage: Stage) -> None:
     log, user = stage.log, f"{stage.thread_id}/"
 
     async def ended(thread_id: str) -> str:
-        await log.cancel(run_id := await log.ask(question("Hi"), thread_id=thread_id))
+        await log.cancel(run_id := await log.ask(user_input("Hi"), thread_id=thread_id))
         return run_id
 
     async def up_to(items: AsyncIterator[dict[str, Any]], last: str) -> list[dict[str, Any]]:
@@ -93,11 +93,11 @@ async def test_sync_lists_and_follows_without_a_gap(stage: Stage) -> None:
     last = await ended(f"{user}last")
     assert (await anext(log.changes(after=end["offset"], thread_prefix=user)))["runId"] == last
     assert (await anext(log.changes(after=end["offset"], thread_prefix=user, edits=True)))["runId"] == old
-    assert await members(log.runs(thread_prefix=user), "runId") == [last, meanwhile]
+    assert await values_of(log.runs(thread_prefix=user), "runId") == [last, meanwhile]
     assert (await log.stats(thread_prefix=user))["runs"]["cancelled"] == 2
 
 
-async def test_only_a_credential_with_write_answers_a_restricted_question(secure_stage: Stage) -> None:
+async def test_only_a_credential_with_write_resumes_a_restricted_interrupt(secure_stage: Stage) -> None:
     stage = secure_stage
     grants = [{"may": ["read", "create"], "thread": stage.thread_id}]
     ticket = stage.cluster.post("/v1/tickets", {"grants": grants, "sub": "customer"})["ticket"]
@@ -109,22 +109,22 @@ async def test_only_a_credential_with_write_answers_a_restricted_question(secure
         patch.setenv("SSL_CERT_FILE", str(stage.cluster.ca))
         customer = runlog.Client(stage.cluster.urls, access=ticket)
     async with customer:
-        await stage.take(agent, await customer.ask(question("Refund"), thread_id=stage.thread_id), "waiting")
-        [asked] = await members(stage.log.interrupts(prefix=stage.thread_id), "interrupt")
+        await stage.take(agent, await customer.ask(user_input("Refund"), thread_id=stage.thread_id), "waiting")
+        [asked] = await values_of(stage.log.interrupts(prefix=stage.thread_id), "interrupt")
         assert asked["message"] == "customer"
         with pytest.raises(runlog.RunlogError, match="forbidden"):
-            await customer.ask(answer(asked, True), thread_id=stage.thread_id)
-    await stage.ask(answer(asked, True))
-    assert await members(stage.log.interrupts(prefix=stage.thread_id), "interrupt") == []
-    assert await members(stage.log.interrupts(prefix=stage.thread_id, status="resolved"), "interrupt") == [asked]
+            await customer.ask(resume_input(asked, True), thread_id=stage.thread_id)
+    await stage.ask(resume_input(asked, True))
+    assert await values_of(stage.log.interrupts(prefix=stage.thread_id), "interrupt") == []
+    assert await values_of(stage.log.interrupts(prefix=stage.thread_id, status="resolved"), "interrupt") == [asked]
 
 
-async def test_a_question_expires(stage: Stage) -> None:
+async def test_an_interrupt_expires(stage: Stage) -> None:
     async def agent(run: runlog.Run) -> None:
         run.interrupt("q", expires_at=datetime(2020, 1, 1, 2, tzinfo=timezone(timedelta(hours=2))))
 
     await stage.turn(agent, status="waiting")
-    [asked] = await members(stage.log.interrupts(prefix=stage.thread_id, status="expired"), "interrupt")
+    [asked] = await values_of(stage.log.interrupts(prefix=stage.thread_id, status="expired"), "interrupt")
     assert asked["expiresAt"] == "2020-01-01T00:00:00.000Z"
 
 
@@ -144,7 +144,7 @@ async def test_an_old_cluster_gets_nothing_that_it_would_ignore(stage: Stage, mo
             assert (outcome.status, outcome.error.code, await stage.interrupts()) == ("failed", "upgrade_pending", [])
             outcome = await log.record(expecting, thread_id=stage.thread_id, wait=300)
             assert (outcome.status, outcome.error.code, await stage.interrupts()) == ("failed", "upgrade_pending", [])
-            assert await members(log.threads(prefix=stage.thread_id), "threadId") == [stage.thread_id]
+            assert await values_of(log.threads(prefix=stage.thread_id), "threadId") == [stage.thread_id]
             for call in (anext(log.runs(metadata={"a": 1})), log.stats(agent="a"), log.retry(outcome.run_id)):
                 with pytest.raises(runlog.RunlogError, match="upgrade_pending"):
                     await call
@@ -159,9 +159,9 @@ async def test_a_thread_is_deleted_with_its_open_children(stage: Stage) -> None:
         await run.defer("save", {}, agent="nobody")
 
     await stage.log.record(agent, thread_id=stage.thread_id)
-    assert len(await members(stage.log.threads(prefix=stage.thread_id), "threadId")) == 2
-    assert await members(stage.log.threads(prefix=stage.thread_id, children=False), "threadId") == [stage.thread_id]
+    assert len(await values_of(stage.log.threads(prefix=stage.thread_id), "threadId")) == 2
+    assert await values_of(stage.log.threads(prefix=stage.thread_id, children=False), "threadId") == [stage.thread_id]
     with pytest.raises(runlog.RunlogError, match="run_active"):
         await stage.log.delete_thread(stage.thread_id, children=True)
     await stage.log.delete_thread(stage.thread_id, cancel=True, children=True)
-    assert await members(stage.log.threads(prefix=stage.thread_id), "threadId") == []
+    assert await values_of(stage.log.threads(prefix=stage.thread_id), "threadId") == []

@@ -44,7 +44,9 @@ async def test_a_thread_outlasts_its_timeout(log: runlog.Client, warnings: Calla
     assert warnings() == ["the step hangs#1 has timed out, but its thread goes on and can still have its effect"]
 
 
-async def test_a_question_names_a_call_that_was_not_made(log: runlog.Client, warnings: Callable[[], list[str]]) -> None:
+async def test_an_interrupt_names_a_call_that_was_not_made(
+    log: runlog.Client, warnings: Callable[[], list[str]]
+) -> None:
     thread = uuid.uuid4().hex
 
     async def ask(about: str, *, calls: bool = False) -> None:

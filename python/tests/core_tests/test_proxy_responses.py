@@ -1,4 +1,4 @@
-"""Answers that are not from runlog, and silent nodes. The node and the proxy are mocks."""
+"""Responses that are not from runlog, and silent nodes. The node and the proxy are mocks."""
 
 import asyncio
 import math
@@ -20,33 +20,33 @@ from runlog._cluster._thread_tail import follow_thread
 from stage import until
 
 
-def page(status: int, body: str = "", header: str = "Content-Type: text/html") -> str:
+def http_response(status: int, body: str = "", header: str = "Content-Type: text/html") -> str:
     return f"HTTP/1.1 {status} -\r\n{header}\r\nContent-Length: {len(body)}\r\n\r\n{body}"
 
 
 def node(request: str) -> str:
     if "text/event-stream" in request:
-        return page(200, 'id: 1.0\ndata: {"tail":5}\n\n', "Content-Type: text/event-stream")
-    return page(200, '{"runId":"r","tail":5,"runs":[]}')
+        return http_response(200, 'id: 1.0\ndata: {"tail":5}\n\n', "Content-Type: text/event-stream")
+    return http_response(200, '{"runId":"r","tail":5,"runs":[]}')
 
 
 PAGES = {
-    "a login page": page(200, "<html>Sign in</html>"),
-    "an empty success": page(200),
-    "no content": page(204),
-    "other JSON": page(200, '{"status":"ok"}'),
-    "a redirect": page(302, header="Location: /login"),
-    "401": page(401),
-    "JSON with a code": page(403, '{"code":"fenced","message":"no"}'),
-    "another's problem": page(404, '{"type":"about:blank","code":"run_not_found"}'),
-    "413 for all": page(413),
-    "521": page(521, "<html>Web server is down</html>"),
+    "a login page": http_response(200, "<html>Sign in</html>"),
+    "an empty success": http_response(200),
+    "no content": http_response(204),
+    "other JSON": http_response(200, '{"status":"ok"}'),
+    "a redirect": http_response(302, header="Location: /login"),
+    "401": http_response(401),
+    "JSON with a code": http_response(403, '{"code":"fenced","message":"no"}'),
+    "another's problem": http_response(404, '{"type":"about:blank","code":"run_not_found"}'),
+    "413 for all": http_response(413),
+    "521": http_response(521, "<html>Web server is down</html>"),
 }
 
 
 @asynccontextmanager
-async def mock(answer: Callable[[str], str]) -> AsyncIterator[str]:
-    """Yields the address of a server. `answer` gets the head of a request. An empty result means silence."""
+async def mock(respond: Callable[[str], str]) -> AsyncIterator[str]:
+    """Yields the address of a server. `respond` gets the head of a request. An empty result means silence."""
     writers = []
 
     async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -54,7 +54,7 @@ async def mock(answer: Callable[[str], str]) -> AsyncIterator[str]:
         with suppress(asyncio.IncompleteReadError, ConnectionError):
             while head := (await reader.readuntil(b"\r\n\r\n")).decode():
                 await reader.readexactly(sum(map(int, re.findall(r"Content-Length: (\d+)", head))))
-                writer.write(answer(head).encode())
+                writer.write(respond(head).encode())
         writer.close()
 
     async with await asyncio.start_server(serve, "127.0.0.1", 0) as server:
@@ -91,7 +91,7 @@ async def follow(nodes: Nodes) -> Any:
 
 
 @pytest.mark.parametrize("kind", PAGES)
-async def test_the_page_of_a_proxy(kind: str, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_responses_of_a_proxy(kind: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(_nodes, "_WRONG_ADDRESS_TIME", 0.0)
     pages: list[str] = []
     async with mock(lambda request: pages.pop() if pages else node(request)) as url:
@@ -115,7 +115,7 @@ async def test_other_json_is_neither_a_conversation_nor_the_keys_of_the_cluster(
 
 
 async def test_a_large_request_fails_if_each_address_has_a_lower_limit() -> None:
-    async with mock(lambda _: page(413)) as limited, mock(node) as other:
+    async with mock(lambda _: http_response(413)) as limited, mock(node) as other:
         async with nodes_at(limited) as nodes:
             with pytest.raises(runlog.RunlogError, match="too_large: a proxy"):
                 await append(nodes, b" " * 20_000)
@@ -126,7 +126,10 @@ async def test_a_large_request_fails_if_each_address_has_a_lower_limit() -> None
 async def test_a_blocked_request_fails_if_others_pass_for_a_minute(monkeypatch: pytest.MonkeyPatch) -> None:
     now = 0
     monkeypatch.setattr(_nodes, "time", SimpleNamespace(monotonic=lambda: now))
-    async with mock(lambda head: page(406) if "/events" in head else node(head)) as url, nodes_at(url) as nodes:
+    async with (
+        mock(lambda head: http_response(406) if "/events" in head else node(head)) as url,
+        nodes_at(url) as nodes,
+    ):
 
         async def pause(*_: object) -> None:
             nonlocal now
@@ -168,10 +171,10 @@ async def test_requests_leave_a_silent_node(monkeypatch: pytest.MonkeyPatch) -> 
 async def test_a_poll_moves_if_a_proxy_reports_a_silent_node(transport: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(_nodes, "_POLL_GRACE_TIME", 3600.0)
     monkeypatch.setattr(_nodes, "Connections", transport)
-    answers = [page(504), ""]
-    async with mock(lambda head: answers.pop() if answers else node(head)) as url, nodes_at(url) as nodes:
+    responses = [http_response(504), ""]
+    async with mock(lambda head: responses.pop() if responses else node(head)) as url, nodes_at(url) as nodes:
         claiming = asyncio.ensure_future(claim(nodes))
-        await until(lambda: len(answers) == 1)
+        await until(lambda: len(responses) == 1)
         await asyncio.wait_for(asyncio.gather(append(nodes), claiming), 300)
 
 

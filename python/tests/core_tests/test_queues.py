@@ -12,7 +12,7 @@ from proxy import proxy, refusal
 
 import ledger
 import runlog
-from stage import Stage, question, until
+from stage import Stage, until, user_input
 
 
 async def echo(run: runlog.Run) -> None:
@@ -27,7 +27,7 @@ async def wait_of(stage: Stage, run_id: str) -> Any:
     return (await stage.log.run(run_id)).get("wait")
 
 
-async def test_queued_messages_are_answered_in_order(stage: Stage) -> None:
+async def test_queued_runs_execute_in_order(stage: Stage) -> None:
     with ledger.holding(["one"]) as go_on:
         async with stage.serving(echo), stage.serving(echo):
             run_ids = [await stage.ask(text, on_busy="enqueue") for text in ("one", "two", "three", "four")]
@@ -61,7 +61,7 @@ async def test_a_name_selects_the_host(stage: Stage) -> None:
     assert await stage.status(named) == "completed"
 
 
-async def test_an_idle_host_first_answers_the_whole_queue(stage: Stage) -> None:
+async def test_an_idle_host_first_executes_the_whole_queue(stage: Stage) -> None:
     for text in "abc":
         await stage.ask(text, on_busy="enqueue")
     await stage.log.serve(echo, prefix=stage.thread_id, idle=0)
@@ -105,7 +105,7 @@ async def test_a_full_host_shows_that_it_is_alive(stage: Stage) -> None:
             assert await stage.status(second) == "completed"
 
 
-async def test_a_lost_answer_to_a_claim_costs_no_takeover(stage: Stage) -> None:
+async def test_a_lost_response_to_a_claim_costs_no_takeover(stage: Stage) -> None:
     run_id, faults = await stage.ask(), ["after", "after"]
     with proxy(stage.cluster.urls[0], lambda _, path: faults.pop() if faults and "claims" in path else None) as url:
         async with stage.serving(echo, urls=url):
@@ -114,11 +114,11 @@ async def test_a_lost_answer_to_a_claim_costs_no_takeover(stage: Stage) -> None:
 
 
 @pytest.mark.parametrize("how", ["cancel", "drain"])
-async def test_a_host_that_stops_releases_the_runs_of_an_unanswered_claim(stage: Stage, how: str) -> None:
+async def test_a_host_that_stops_releases_the_runs_of_a_claim_without_a_response(stage: Stage, how: str) -> None:
     run_id, claims, over = await stage.ask(), [], threading.Event()
 
     def fault(_: str, path: str) -> str | None:
-        """The first attempt loses its answer, and the second one hangs."""
+        """The first attempt loses its response, and the second one hangs."""
         if path != "/v1/claims":
             return None
         claims.append(path)
@@ -176,7 +176,7 @@ async def test_an_old_cluster(stage: Stage, caplog: pytest.LogCaptureFixture, mo
                 with pytest.raises(runlog.RunlogError, match="upgrade_pending"):
                     await server.log.ask({}, thread_id=stage.thread_id, **options)
             assert "/v1/runs" not in paths
-            run_id = await server.log.ask(question("one"), thread_id=stage.thread_id)
+            run_id = await server.log.ask(user_input("one"), thread_id=stage.thread_id)
             await until(lambda: paths.count("/v1/claims") > 1)
             old.clear()
             assert await stage.status(run_id) == "completed"

@@ -112,7 +112,7 @@ async def test_an_inbox_that_is_cancelled_while_it_takes_a_message_returns_it(st
         assert await served == 1
 
 
-async def test_a_child_that_has_ended_wins_although_its_request_gets_no_answer(
+async def test_a_child_that_has_ended_wins_although_its_request_gets_no_response(
     stage: Stage, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def silence_first_wait(_: str, path: str) -> None:

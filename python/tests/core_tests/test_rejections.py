@@ -19,9 +19,9 @@ from stage import Stage
 
 
 def marked(status: int, first: str) -> str:
-    """Returns a text that a proxy rejects. If its first attempt `passes`, the answer of the node gets lost.
+    """Returns a text that a proxy rejects. If its first attempt `passes`, the response of the node gets lost.
 
-    If that attempt is `late`, it arrives after the next request with the same path has had its answer.
+    If that attempt is `late`, it arrives after the next request with the same path has had its response.
     """
     return f"<{status} {first} {uuid.uuid4()}>".ljust(5000 if status == 413 else 0)
 
@@ -39,17 +39,17 @@ async def proxied(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> AsyncIterato
         return b""
 
     async def deliver(request: Request) -> None:
-        answer = await pass_on(request)
-        await answer.read()
-        await answer.close()
+        response = await pass_on(request)
+        await response.read()
+        await response.close()
 
     async def send(request: Request) -> Response:
         nonlocal rejects
         if not (marks := re.findall(rb"<\d+ \w+ .{36}>", request.body)):
-            answer = await pass_on(request)
+            response = await pass_on(request)
             if request.path in late:
                 await deliver(late.pop(request.path))
-            return answer
+            return response
         if status := next((int(mark[1:4]) for mark in marks if b"stops" in mark or mark in seen), None):
             rejects |= status != 413
             return Response(request.node, status, [], nothing, nothing)
@@ -139,7 +139,7 @@ async def test_a_plain_write_is_too_large_only_if_it_is_not_stored(stage: Stage,
     with pytest.raises(runlog.RunlogError, match="too_large"):
         await proxied.append(run_id, [started | {"rawEvent": marked(413, "stops")}])
     for tail, event in enumerate([started, {"type": "RUN_ERROR", "message": "failed"}], 1):
-        answer = await proxied.append(run_id, [event | {"rawEvent": marked(413, "passes")}])
-        assert (answer["tail"], answer["duplicate"]) == (tail, True)
+        response = await proxied.append(run_id, [event | {"rawEvent": marked(413, "passes")}])
+        assert (response["tail"], response["duplicate"]) == (tail, True)
     with pytest.raises(runlog.RunlogError, match=r"unreachable: .* may have been carried out"):
         await proxied.append(f"{run_id}.2", [started | {"runId": f"{run_id}.2", "rawEvent": marked(413, "late")}])

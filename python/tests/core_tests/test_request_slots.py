@@ -60,7 +60,7 @@ async def queue_of(count: int, deadline: float) -> tuple[RequestSlots, list[asyn
     return slots, waiting
 
 
-async def test_a_slot_passes_cancelled_calls_and_the_wait_uses_no_patience() -> None:
+async def test_a_slot_skips_cancelled_calls_and_the_wait_uses_no_retry_timeout() -> None:
     slots, (early, late, last) = await queue_of(3, deadline := time.monotonic())
     early.cancel()
     with slots.attempt():

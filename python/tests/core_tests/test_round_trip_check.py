@@ -128,7 +128,7 @@ def agent_for(annotation: Any) -> Any:
         ({1: "a"}, dict),
     ],
 )
-def test_a_value_that_would_change_is_refused(value: Any, annotation: Any) -> None:
+def test_a_value_that_would_change_is_rejected(value: Any, annotation: Any) -> None:
     agent = agent_for(annotation)
     with pytest.raises(TypeError, match=r"the field value.* of the input of it cannot travel") as refused:
         input_to_json(agent._input(value), agent)
@@ -210,9 +210,9 @@ def test_a_step_ignores_an_alias_that_cannot_be_read() -> None:
     assert ResultCodec(work).read("work", json.loads(text), shape) == [DAY]
 
 
-def test_an_answer_need_not_pass_the_validators() -> None:
-    answer = {"resume": [{"interruptId": "ok", "status": "resolved"}]}
-    assert input_to_json(answer, runlog.TypedAgent("it", Order, dict)) == answer
+def test_a_resume_input_need_not_pass_the_validators() -> None:
+    resume = {"resume": [{"interruptId": "ok", "status": "resolved"}]}
+    assert input_to_json(resume, runlog.TypedAgent("it", Order, dict)) == resume
 
 
 async def test_a_result_that_would_change_fails_its_run(stage: Stage) -> None:
@@ -249,27 +249,27 @@ def test_an_error_names_the_field_of_a_model(part: Any) -> None:
 
 
 @pytest.mark.parametrize("token", [pydantic.SecretStr, str])
-def test_an_incomplete_answer_must_arrive(token: type) -> None:
+def test_an_incomplete_resume_input_must_arrive_unchanged(token: type) -> None:
     class Answer(Login):
         resume: list[Any] = RESUME
 
     whole = pydantic.create_model("Whole", __base__=Session, number=(int, ...), token=(token, ...))
     agent = runlog.TypedAgent("it", whole)
-    for answer in (Answer(token="made-up"), {"resume": RESUME, "userLogin": Login(token="made-up")}):
+    for resume in (Answer(token="made-up"), {"resume": RESUME, "userLogin": Login(token="made-up")}):
         with pytest.raises(TypeError, match="token of the input of it cannot travel"):
-            input_to_json(answer, agent)
+            input_to_json(resume, agent)
     assert input_to_json({"resume": RESUME, "token": "made-up"}, agent)["token"] == "made-up"
 
 
-def test_a_model_that_forbids_extras_takes_an_answer() -> None:
+def test_a_model_that_forbids_extras_accepts_a_resume_input() -> None:
     class Asking(Strict):
         answers: list[Any] = pydantic.Field([], alias="resume")
 
-    answer = {"number": 7, "resume": RESUME}
-    assert read_input(answer, runlog.TypedAgent("it", Strict)) == Strict(number=7)
-    assert read_input(answer, runlog.TypedAgent("it", Asking)).answers == RESUME
+    resume = {"number": 7, "resume": RESUME}
+    assert read_input(resume, runlog.TypedAgent("it", Strict)) == Strict(number=7)
+    assert read_input(resume, runlog.TypedAgent("it", Asking)).answers == RESUME
     with pytest.raises(TypeError, match="other"):
-        read_input(answer | {"other": 1}, runlog.TypedAgent("it", Strict))
+        read_input(resume | {"other": 1}, runlog.TypedAgent("it", Strict))
 
 
 async def test_an_input_that_does_not_fit_names_a_deleted_first_run(stage: Stage) -> None:

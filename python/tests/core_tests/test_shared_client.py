@@ -43,10 +43,10 @@ async def test_two_threads_want_the_last_idle_connection(stage: Stage) -> None:
             return super().pop(*at)
 
     async def get() -> int:
-        answer = await transport.send(Request("GET", node, "/v1/access", [], b"", 300))
-        await answer.read()
-        await answer.close()
-        return answer.status
+        response = await transport.send(Request("GET", node, "/v1/access", [], b"", 300))
+        await response.read()
+        await response.close()
+        return response.status
 
     transport._idle[node] = Contested()
     await get()

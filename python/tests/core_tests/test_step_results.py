@@ -171,11 +171,11 @@ async def test_no_retry_repeats_a_function_whose_result_cannot_be_stored(stage: 
 
 
 async def test_a_retry_from_a_step_replaces_its_result(stage: Stage) -> None:
-    answers = ['{"n":', '{"n":1}']
+    replies = ['{"n":', '{"n":1}']
 
     async def agent(run: runlog.Run) -> None:
         await run.step("search", lambda _: ledger.note("search"))
-        json.loads(await run.step("model", lambda _: answers.pop(0)))
+        json.loads(await run.step("model", lambda _: replies.pop(0)))
 
     first = await stage.turn(agent, status="failed")
     await stage.take(agent, await stage.log.retry(first.run_id, from_step="model#1"), "completed")

@@ -10,7 +10,7 @@ import pytest
 
 import ledger
 import runlog
-from stage import Stage, answer, question, until
+from stage import Stage, resume_input, until, user_input
 
 
 async def failure_of(step: Awaitable[Any]) -> str:
@@ -174,7 +174,7 @@ async def test_a_step_that_the_agent_cancels_is_withdrawn(stage: Stage) -> None:
     assert await stage.roles() == ["user"]
 
 
-async def test_interrupt_and_answer(stage: Stage) -> None:
+async def test_interrupt_and_resume(stage: Stage) -> None:
     async def agent(run: runlog.Run) -> Any:
         if not run.input.get("resume"):
             run.interrupt("refund", message="Refund 12 €?")
@@ -183,7 +183,7 @@ async def test_interrupt_and_answer(stage: Stage) -> None:
     await stage.turn(agent, status="waiting")
     [interrupt] = await stage.interrupts()
     assert interrupt == {"id": "refund", "reason": "input_required", "message": "Refund 12 €?"}
-    assert (await stage.turn(agent, answer(interrupt, True))).result == answer(interrupt, True)["resume"]
+    assert (await stage.turn(agent, resume_input(interrupt, True))).result == resume_input(interrupt, True)["resume"]
 
 
 async def test_an_interrupt_inside_a_finished_step_survives_a_takeover(stage: Stage) -> None:
@@ -249,7 +249,7 @@ async def test_messages_are_those_of_the_branch(stage: Stage) -> None:
 
     first = await stage.turn(agent, "a")
     await stage.turn(agent, "b")
-    edit = {"threadId": stage.thread_id, "parentRunId": first.run_id, "input": question("c")}
+    edit = {"threadId": stage.thread_id, "parentRunId": first.run_id, "input": user_input("c")}
     assert (await stage.take(agent, stage.cluster.post("/v1/runs", edit)["runId"])).result == ["a", "about a", "c"]
 
 

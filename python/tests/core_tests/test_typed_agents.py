@@ -14,7 +14,7 @@ from typing_extensions import NotRequired, TypedDict
 import runlog
 from runlog._values._annotations import from_json
 from runlog._values._shapes import to_json
-from stage import Stage, answer
+from stage import Stage, resume_input
 
 T = TypeVar("T")
 
@@ -80,14 +80,14 @@ async def test_a_wrong_input_has_no_effect(stage: Stage) -> None:
     assert (outcome.status, "'title'" in str(outcome.error)) == ("failed", True)
 
 
-async def test_an_answer_need_not_have_the_input(stage: Stage) -> None:
+async def test_a_resume_need_not_have_the_typed_input(stage: Stage) -> None:
     async def agent(run: runlog.Run[Topic]) -> Any:
         asked = (await run.history())["interrupts"]
         return asked[0]["response"] if asked else run.interrupt(run.input.title)
 
     typed = runlog.TypedAgent("asking", Topic, bool | None)
     await stage.log.record(agent, agent=typed, run_id=await stage.ask(Topic("tides"), agent=typed))
-    run_id = await stage.ask(answer({"id": "tides"}, True), agent=typed)
+    run_id = await stage.ask(resume_input({"id": "tides"}, True), agent=typed)
     await stage.log.record(agent, agent=typed, run_id=run_id)
     assert await stage.log.result(run_id) is True
 
@@ -112,6 +112,6 @@ def test_json_becomes_what_the_annotation_says(value: Any, annotation: Any) -> N
     ("data", "annotation"),
     [(True, int), (1, Literal[True]), ("ab", list[str]), ([1], str), ({}, Query), ([1], tuple[int, int]), ("?", bytes)],
 )
-def test_json_that_does_not_fit_is_refused(data: Any, annotation: Any) -> None:
+def test_json_that_does_not_fit_is_rejected(data: Any, annotation: Any) -> None:
     with pytest.raises(TypeError, match=r"^it "):
         from_json(data, annotation, "it")

@@ -1,4 +1,4 @@
-"""What a run takes over from a failed run that has answered the same question."""
+"""What a run takes over from a failed run that has resumed the same interrupt."""
 
 import asyncio
 from collections.abc import Awaitable, Callable
@@ -8,7 +8,7 @@ import pytest
 
 import ledger
 import runlog
-from stage import INTERRUPTED, Stage, answer, until
+from stage import INTERRUPTED, Stage, resume_input, until
 
 
 async def ask_to_pay(run: runlog.Run) -> None:
@@ -25,7 +25,7 @@ async def reply(stage: Stage, agent: Callable[[runlog.Run], Awaitable[Any]], pay
             raise ConnectionError("the provider is overloaded")
 
     [interrupt] = await stage.interrupts()
-    await stage.turn(host, answer(interrupt, payload), "failed" if fail else "completed")
+    await stage.turn(host, resume_input(interrupt, payload), "failed" if fail else "completed")
     return results[0]
 
 
@@ -45,7 +45,7 @@ async def test_finished_effects_do_not_happen_again(stage: Stage) -> None:
     assert (len(ledger.entries()), await stage.contents("tool")) == (2, ['{"paid":40}'])
 
 
-async def test_a_later_no_sees_the_effect(stage: Stage) -> None:
+async def test_a_later_denial_sees_the_effect(stage: Stage) -> None:
     async def rejects(run: runlog.Run) -> list[Any]:
         return [message["content"] for message in run.messages if message["role"] == "tool"]
 

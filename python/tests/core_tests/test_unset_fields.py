@@ -20,7 +20,7 @@ from runlog._values._annotations import from_json
 from runlog._values._shapes import to_json
 from runlog._values._unset_fields import describe_unset, restore_unset
 from runlog.testing import crash_test
-from stage import Stage, answer
+from stage import Stage, resume_input
 
 
 class Address(pydantic.BaseModel, frozen=True):
@@ -84,7 +84,7 @@ async def serving(stage: Stage, fn: Any, agent: Any, **options: Any) -> AsyncIte
         ([None, Address(city="Lima")], list[Address | None]),
     ],
 )
-def test_models_at_any_place(value: Any, annotation: Any) -> None:
+def test_models_at_any_depth(value: Any, annotation: Any) -> None:
     restore_unset(arrived := from_json(to_json(value), annotation, "it"), to_json(describe_unset(value)))
 
     def dumped(one: Any) -> Any:
@@ -104,7 +104,7 @@ def test_a_model_in_a_dict_that_stands_for_another_model() -> None:
     "entries",
     [None, {}, [1], [{"unset": "home"}], [{"unset": ["home", {}]}], [{"members": {"home": 9}, "items": 1, "each": []}]],
 )
-def test_a_foreign_description_changes_nothing(entries: Any) -> None:
+def test_a_description_that_does_not_fit_changes_nothing(entries: Any) -> None:
     whole = (value := Stamped(id=uuid.uuid4(), homeAddress=Address(city="Lima", zip="1"))).model_dump()
     restore_unset(value, entries)
     assert given(value) == whole
@@ -215,7 +215,7 @@ async def test_a_schedule(stage: Stage, typed: Any) -> None:
         await stage.log.unschedule(stage.thread_id)
 
 
-async def test_an_answer_sets_what_it_has(stage: Stage, typed: Any) -> None:
+async def test_a_resume_sets_only_the_fields_that_it_has(stage: Stage, typed: Any) -> None:
     async def agent(run: runlog.Run[Update]) -> Any:
         if not (await run.history())["interrupts"]:
             return run.interrupt("sure")
@@ -228,7 +228,7 @@ async def test_an_answer_sets_what_it_has(stage: Stage, typed: Any) -> None:
     typed = runlog.TypedAgent(typed.name, Longer, Longer)
     async with serving(stage, agent, typed):
         await stage.status(await stage.ask(Longer(note=None, addresses=UPDATE.addresses), agent=typed))
-        run_id = await stage.ask(answer({"id": "sure"}, True) | {"phone": None}, agent=typed)
+        run_id = await stage.ask(resume_input({"id": "sure"}, True) | {"phone": None}, agent=typed)
         assert given(await stage.log.result(run_id)) == GIVEN | {"phone": None}
 
 

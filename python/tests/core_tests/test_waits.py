@@ -232,7 +232,7 @@ async def test_a_wrong_call_or_result_fails_only_that_call(stage: Stage) -> None
     assert await stage.served(agent) == ["failed", None, 0, "failed"]
 
 
-async def test_lost_answers_create_one_child_and_take_a_message_once(stage: Stage) -> None:
+async def test_lost_responses_create_one_child_and_take_a_message_once(stage: Stage) -> None:
     lost: set[str] = set()
 
     def lose_first(method: str, path: str) -> str | None:

@@ -107,9 +107,9 @@ async def test_a_host_reads_only_what_is_new_in_a_long_thread(stage: Stage, monk
     send, downloads = Nodes.send, []
 
     async def counting(*arguments: Any, **options: Any) -> Any:
-        answer = await send(*arguments, **options)
-        downloads.append("long " * 100 in str(answer))
-        return answer
+        response = await send(*arguments, **options)
+        downloads.append("long " * 100 in str(response))
+        return response
 
     async def agent(run: runlog.Run) -> list[str]:
         return [message.pop("content")[:4] for message in run.messages]  # the copy must not change

@@ -13,7 +13,7 @@ import ledger
 from cluster import REPOSITORY
 from guide_to_models import ADK_HANDOFF, ROWS, SHOP, STRANDS_MCP, Host, agent_of, replaced, serving
 from runlog import testing
-from stage import question
+from stage import user_input
 
 NAMES = {
     "adk": "Google ADK",
@@ -68,7 +68,7 @@ async def host(kit: None, mock: httpx.Client, monkeypatch: pytest.MonkeyPatch) -
 
 async def two_turns(host: Host, program: str) -> list[Any]:
     """Kills the host after the first tool. Returns the transcript."""
-    runs = [await host.log.ask(question(text), thread_id="chat", on_busy="enqueue") for text in ("Pay", "Again")]
+    runs = [await host.log.ask(user_input(text), thread_id="chat", on_busy="enqueue") for text in ("Pay", "Again")]
     host.start(program)
     await host.replace_in_second_reply(runs[0])
     messages = (await host.thread_after(runs[1]))["messages"]
@@ -125,7 +125,7 @@ async def test_adk_with_a_handoff(host: Host, mock: httpx.Client) -> None:
     clerk = f'Agent(name="clerk", model=Gemini(model="gemini-3.5-flash", client={client}))'
     hands_off = f"sub_agents=[{clerk}], after_tool_callback=bind_to_run(store_handoff, run)"
     host.start(serving(ADK_HANDOFF + replaced(agent_of("Google ADK"), "tools=[tool]", hands_off)))
-    messages = (await host.thread_after(await host.log.ask(question("Pay"), thread_id="chat")))["messages"]
+    messages = (await host.thread_after(await host.log.ask(user_input("Pay"), thread_id="chat")))["messages"]
     assert [one["content"] for one in messages[2:]] == ["Transferred to clerk", "Answer 1"]
 
 
@@ -133,7 +133,7 @@ async def test_litellm_ignores_the_client_of_another_provider(host: Host, mock: 
     mock.put("/scripts/m", json={}).raise_for_status()
     provider = '"deepseek/deepseek-chat", "api_base": os.environ["OPENAI_BASE_URL"], "api_key": "none"'
     host.start(serving(replaced(agent_of("LiteLLM"), '"openai/gpt-4.1"', provider)))
-    messages = (await host.thread_after(await host.log.ask(question("Pay"), thread_id="chat")))["messages"]
+    messages = (await host.thread_after(await host.log.ask(user_input("Pay"), thread_id="chat")))["messages"]
     host.kill()
     assert (len(messages), len(host.requests())) == (1, 1)
     assert "transport_for has had no model request" in host.printed

@@ -18,7 +18,7 @@ from langgraph.prebuilt import ToolNode, tools_condition
 from langgraph.types import interrupt
 
 from runlog.langgraph import durable_tools
-from stage import Stage, answer, question
+from stage import Stage, resume_input, user_input
 
 
 class Body(httpx.SyncByteStream, httpx.AsyncByteStream):
@@ -112,7 +112,7 @@ async def test_each_prompt_begins_with_the_one_before(stage: Stage) -> None:
     provider = Provider("ends")
     agent = runs(blocking(provider.model()).compile())
     await stage.turn(agent, "Go", "waiting")
-    for input in (answer(*await stage.interrupts(), True), "Thanks", "Bye"):
+    for input in (resume_input(*await stage.interrupts(), True), "Thanks", "Bye"):
         await stage.turn(agent, input)
     assert len(provider.prompts) == 5
     for before, after in itertools.pairwise(provider.prompts):
@@ -132,7 +132,7 @@ async def test_a_rejected_attachment_fails_only_its_own_run(stage: Stage) -> Non
     provider = Provider()
     agent = runs(create_agent(provider.model()))
     image = {"type": "image", "source": {"type": "data", "mimeType": "image/png", "value": "BROKEN"}}
-    await stage.turn(agent, question([image]), "failed")
+    await stage.turn(agent, user_input([image]), "failed")
     for text in ("Then without it", "Thanks"):
         await stage.turn(agent, text)
     assert "left out" in str(provider.prompts[-1][0])
@@ -165,8 +165,8 @@ async def test_a_rejected_attachment_leaves_any_state(stage: Stage, reducer: str
 
     agent = runs(StateGraph(State).add_node("ask", ask).add_edge(START, "ask").compile())
     good = {"type": "image", "source": {"type": "data", "mimeType": "image/png", "value": "GOOD"}}
-    await stage.turn(agent, question([good]))
-    await stage.turn(agent, question([part]), "completed" if catches else "failed")
+    await stage.turn(agent, user_input([good]))
+    await stage.turn(agent, user_input([part]), "completed" if catches else "failed")
     for text in ("Then without it", "Thanks"):
         await stage.turn(agent, text)
     *_, before, last = provider.prompts
@@ -187,7 +187,7 @@ async def test_an_attachment_stays_if_only_a_request_without_it_fails(stage: Sta
     agent = runs(StateGraph(MessagesState).add_node("ask", ask).add_edge(START, "ask").compile())
     image = {"type": "image", "source": {"type": "data", "mimeType": "image/png", "value": "GOOD"}}
     for content in ([image], "Two", "Three"):
-        await stage.turn(agent, question(content))
+        await stage.turn(agent, user_input(content))
     assert "GOOD" in str(provider.prompts[4])
 
 
@@ -202,6 +202,6 @@ async def test_an_answer_may_name_the_url_of_a_rejected_attachment(stage: Stage)
 
     agent = runs(StateGraph(MessagesState).add_node("ask", ask).add_edge(START, "ask").compile())
     await stage.turn(agent, "Find it")
-    await stage.turn(agent, question([UNSUPPORTED]), "failed")
+    await stage.turn(agent, user_input([UNSUPPORTED]), "failed")
     await stage.turn(agent, "Then without it")
     assert (seen[1][0], "left out" in str(seen[2])) == (fetch, True)

@@ -18,7 +18,7 @@ from langgraph.types import interrupt
 import ledger
 import runlog
 from runlog.langgraph import durable_tools, invoke
-from stage import TWO_INTERRUPTS, Stage, answer, decisions
+from stage import TWO_INTERRUPTS, Stage, decisions, resume_input
 
 IDS = {"usual": "functions.x:0", "absent": None, "long": "x/+=" * 500}
 ANSWERS = [["look"], ["look", "look"], ["pay"], ["pay", "look"], []] * 2 + [[]]
@@ -81,7 +81,7 @@ async def test_all_calls_have_one_id(stage: Stage, id: str, build: Any) -> None:
         await stage.release_at(agent, run_id := await stage.ask(), "hangs")
         await stage.take(agent, run_id, "waiting")
         for status in ("waiting", "completed"):
-            await stage.turn(agent, answer(*await stage.interrupts(), True), status)
+            await stage.turn(agent, resume_input(*await stage.interrupts(), True), status)
     await stage.turn(agent, "Thanks")
 
     for before, after in itertools.pairwise(prompts):

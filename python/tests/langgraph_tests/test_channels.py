@@ -14,7 +14,7 @@ from payments import EDIT, YES, with_middleware
 import ledger
 import runlog
 from runlog.langgraph import checkpointer, invoke
-from stage import Stage, answer, question
+from stage import Stage, resume_input, user_input
 
 
 @pytest.fixture(autouse=True, params=["delta", "transcript"])
@@ -53,7 +53,7 @@ async def test_an_approval_whose_checkpoint_lacks_the_messages(stage: Stage, mon
 
 async def test_a_message_beside_an_approval_comes_before_the_reply(stage: Stage) -> None:
     await stage.turn(agent := runs(with_middleware()), "!pay", "waiting")
-    outcome = await stage.turn(agent, answer(*await stage.interrupts(), YES) | question("Thanks"))
+    outcome = await stage.turn(agent, resume_input(*await stage.interrupts(), YES) | user_input("Thanks"))
     assert [message.type for message in outcome.result["messages"]] == ["human", "ai", "tool", "human", "ai"]
 
 

@@ -17,7 +17,7 @@ from langgraph.types import Command, interrupt
 import ledger
 import runlog
 from runlog.langgraph import checkpointer, invoke
-from stage import Stage, question, until
+from stage import Stage, until, user_input
 
 CONTINUED = ["Old", "Done …", "New", "Done …"]
 
@@ -134,7 +134,7 @@ async def test_only_the_model_gets_the_result_of_an_old_open_call(stage: Stage) 
 async def test_messages_that_the_app_imports_too_count_once(stage: Stage, id_prefix: str) -> None:
     graph = await with_old_chat(stage.thread_id)
     imported = await rows_of(graph, stage.thread_id, id_prefix)
-    await stage.turn(moves(graph), {"messages": imported + question("Old")["messages"]})
+    await stage.turn(moves(graph), {"messages": imported + user_input("Old")["messages"]})
     outcome = await stage.turn(moves(graph), "New")
     assert texts(outcome) == [*map(plain, await stage.contents())] == ["Old", "Done …", *CONTINUED]
 
@@ -146,14 +146,16 @@ async def test_an_imported_message_without_an_answer_counts_once(stage: Stage, i
     rows = await rows_of(graph, stage.thread_id)
     if is_answered_later:
         await graph.ainvoke(None, config)
-    outcome = await stage.turn(moves(graph), {"messages": rows + question("New")["messages"]})
+    outcome = await stage.turn(moves(graph), {"messages": rows + user_input("New")["messages"]})
     assert [text for text in texts(outcome) if text != "Done …"] == ["Old", "Open", "New"]
 
 
 async def test_a_repeated_text_is_no_edit(stage: Stage) -> None:
     graph = await with_old_chat(stage.thread_id, text="Yes")
     await graph.ainvoke({"messages": [HumanMessage("Old")]}, config_of(stage.thread_id))
-    outcome = await stage.turn(moves(graph), {"messages": question("Yes")["messages"] + question("New")["messages"]})
+    outcome = await stage.turn(
+        moves(graph), {"messages": user_input("Yes")["messages"] + user_input("New")["messages"]}
+    )
     assert [text for text in texts(outcome) if text != "Done …"] == ["Yes", "Old", "Yes", "New"]
 
 
@@ -185,7 +187,7 @@ async def test_an_edit_of_a_turn_that_the_state_has_trimmed(stage: Stage) -> Non
     graph = await with_three_turns(stage.thread_id, InMemorySaver())
     rows = await rows_of(graph, stage.thread_id, "")
     await graph.aupdate_state(config_of(stage.thread_id), {"messages": [RemoveMessage(row["id"]) for row in rows[:4]]})
-    outcome = await stage.turn(moves(graph), {"messages": rows[:2] + question("Edit")["messages"]})
+    outcome = await stage.turn(moves(graph), {"messages": rows[:2] + user_input("Edit")["messages"]})
     assert texts(outcome) == ["Yes", "Yes", "Edit", "Yes+Edit"]
 
 
@@ -194,7 +196,7 @@ async def test_an_edit_without_older_checkpoints_and_the_way_out(stage: Stage) -
     rows, checkpoints = await rows_of(graph, stage.thread_id), saver.storage[stage.thread_id][""]
     for id in sorted(checkpoints)[:-1]:
         del checkpoints[id]
-    failed = await stage.turn(moves(graph), {"messages": rows[:2] + question("Edit")["messages"]}, "failed")
+    failed = await stage.turn(moves(graph), {"messages": rows[:2] + user_input("Edit")["messages"]}, "failed")
     assert failed.error.code == "edit_in_checkpointer"
     assert "from_checkpointer=False" in str(failed.error)
     retry = await stage.log.retry(failed.run_id)

@@ -17,7 +17,7 @@ from langgraph.types import Send, interrupt
 import ledger
 import runlog
 from runlog.langgraph import invoke
-from stage import Stage, answer, question, until
+from stage import Stage, resume_input, until, user_input
 
 
 def last_prompt() -> str:
@@ -58,7 +58,7 @@ async def test_imported_answers_and_those_of_other_agents(stage: Stage, passes_m
         {"id": "m3", "role": "tool", "toolCallId": "c1", "content": "sun"},
         {"id": "m4", "role": "assistant", "content": "It is sunny"},
     ]
-    await stage.turn(agent, {"messages": imported + question("!weather")["messages"]})
+    await stage.turn(agent, {"messages": imported + user_input("!weather")["messages"]})
     await stage.turn(lambda run: run.step("say", lambda step: step.text("A person here")), "Anybody?")
     outcome = await stage.turn(agent, "Thanks")
     assert texts(outcome) == await stage.contents()
@@ -95,7 +95,7 @@ async def test_a_message_that_comes_with_an_answer(
         deaths.run = run
         return await invoke(run, graph)
 
-    run_id = await stage.ask({"resume": [{"interruptId": asked["id"], **resume}], **question("And Bergen")})
+    run_id = await stage.ask({"resume": [{"interruptId": asked["id"], **resume}], **user_input("And Bergen")})
     outcome = await to_end(stage, agent, run_id)
     assert texts(outcome).count("And Bergen") == 1
     assert texts(outcome) == await stage.contents()
@@ -115,7 +115,7 @@ async def test_the_log_has_the_arguments_of_the_last_answer(stage: Stage) -> Non
     await stage.turn(agent, status="waiting")
     for decision, status, euros in (("edit", "failed", 90), ("approve", "completed", 900)):
         await stage.turn(
-            agent, answer((await stage.interrupts())[0], {"decisions": [features.DECISIONS[decision]]}), status
+            agent, resume_input((await stage.interrupts())[0], {"decisions": [features.DECISIONS[decision]]}), status
         )
         assert (await transcript(stage))[1][2:] == [["refund", {"euros": euros}]]
     assert ledger.entries("tool") == ["tool refund 900.0"]

@@ -12,7 +12,7 @@ import ledger
 import runlog
 from cluster import REPOSITORY
 from runlog.testing import CrashTestFailed, Effect, crash_test
-from stage import Stage, question
+from stage import Stage, user_input
 
 pytestmark = pytest.mark.usefixtures("kit")
 
@@ -28,7 +28,7 @@ async def test_a_graph_with_parallel_tools() -> None:
         model = Script(rounds=[[("book", {"city": "Bern"}), ("book", {"city": "Genf"})]], is_exact=True)
         return graphs.runs(graphs.chat(model, graphs.tool_node([book])))
 
-    assert (await crash_test(create, input=question("Go"))).points >= 18
+    assert (await crash_test(create, input=user_input("Go"))).points >= 18
 
 
 async def test_an_effect_in_a_node() -> None:
@@ -36,7 +36,7 @@ async def test_an_effect_in_a_node() -> None:
         return graphs.runs(graphs.sequence(lambda _: effect("mail")))
 
     with pytest.raises(CrashTestFailed, match=r'node node0, before.*\nThe effect "mail" \(.*graphs.py:\d+\) happens 2'):
-        await crash_test(create, input=question("Go"))
+        await crash_test(create, input=user_input("Go"))
 
 
 def test_the_example(monkeypatch: pytest.MonkeyPatch) -> None:

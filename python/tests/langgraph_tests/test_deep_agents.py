@@ -14,7 +14,7 @@ from test_reopened import Chat, keys
 
 import ledger
 from runlog.langgraph import durable_tools
-from stage import INTERRUPTED, Stage, question, until
+from stage import INTERRUPTED, Stage, until, user_input
 
 create_deep_agent = pytest.importorskip("deepagents").create_deep_agent
 
@@ -141,7 +141,7 @@ async def test_a_file_stays_if_another_call_does_not_finish(stage: Stage, how: s
 
     user = Chat(stage, beside=False)
     user.agent = runs(deep_agent(Script(rounds=[[WRITE, ("slow", {})], [READ]], rounds_once=True), [slow]))
-    await user.fail(question("Write"), "slow", how)
-    await user.send(question("Read"))
+    await user.fail(user_input("Write"), "slow", how)
+    await user.send(user_input("Read"))
     written, _, read = await user.results()
     assert (written, "Pack" in read) == ("Updated file /plan.md", True)

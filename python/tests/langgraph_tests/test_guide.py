@@ -23,7 +23,7 @@ import ledger
 import runlog
 from cluster import REPOSITORY
 from runlog.langgraph import invoke
-from stage import INTERRUPTED, Stage, answer
+from stage import INTERRUPTED, Stage, resume_input
 
 PROVIDERS: dict[str, dict[str, Any]] = {
     "openai": {"model_provider": "openai"},
@@ -96,7 +96,7 @@ def mock(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Ite
 async def test_an_approval_and_a_kill_change_no_request(stage: Stage, mock: Mock) -> None:
     mock.script(EMAIL, REFUND, REPLY)
     await stage.turn(agent, "Hello", "waiting")
-    run_id = await stage.ask(answer(*await stage.interrupts(), {"approved": True}))
+    run_id = await stage.ask(resume_input(*await stage.interrupts(), {"approved": True}))
     await stage.kill_at(agent, run_id, "refund")
     await stage.take(agent, run_id)
     assert await stage.contents() == ["Hello", "Sending 1", "sent to Ada", "Refunding 2", "refunded", "Done 3"]
@@ -165,12 +165,12 @@ async def test_deep_agents(
     delegate = {"calls": [{"name": "task", "args": {"subagent_type": "general-purpose", "description": "Write"}}]}
     mock.script(delegate, EMAIL, REPLY)
     await stage.turn(agent, status="waiting")
-    run_id = await stage.ask(answer(*await stage.interrupts(), YES))
+    run_id = await stage.ask(resume_input(*await stage.interrupts(), YES))
     await stage.kill_at(agent, run_id, "email")
     await stage.take(agent, run_id, "waiting")
     assert (INTERRUPTED in await stage.contents("tool"), ledger.entries("email")) == (True, ["email"])
 
-    host = stage.spawn(agent, await stage.ask(answer(*await stage.interrupts(), YES)))
+    host = stage.spawn(agent, await stage.ask(resume_input(*await stage.interrupts(), YES)))
     assert (await asyncio.to_thread(host.communicate))[0] == "completed\n"
     assert (await stage.contents())[-2:] == ["sent to Ada", "Done 6"]
     assert capfd.readouterr().err == ""

@@ -16,7 +16,7 @@ from langgraph.types import Command, interrupt
 import runlog
 from runlog.langgraph import invoke
 from seeds import seeds
-from stage import Stage, question
+from stage import Stage, user_input
 
 REPLIES = {"Card": "Saved", "Pay": "Sure?"}
 BOTH = ("user", "assistant")
@@ -59,7 +59,9 @@ class App:
         return self
 
     async def send(self, rows: list[Any], status: str = "completed", **members: str) -> runlog.Outcome:
-        run_id = await self.stage.ask({"messages": [*rows, question("New")["messages"][0] | members]}, new_branch=True)
+        run_id = await self.stage.ask(
+            {"messages": [*rows, user_input("New")["messages"][0] | members]}, new_branch=True
+        )
         return await self.stage.take(lambda run: invoke(run, self.graph, from_checkpointer=True), run_id, status)
 
 
@@ -155,8 +157,8 @@ async def test_an_entrypoint_whose_messages_have_no_ids(stage: Stage, kept: int)
     rows, texts = [], ["Hi", "Card"]
     for text in texts:
         await chat.ainvoke(text, {"configurable": {"thread_id": stage.thread_id}})
-        rows += [*question(text)["messages"], {"id": text, "role": "assistant", "content": "Done"}]
-    input = {"messages": rows[: 2 * kept] + question("New")["messages"]}
+        rows += [*user_input(text)["messages"], {"id": text, "role": "assistant", "content": "Done"}]
+    input = {"messages": rows[: 2 * kept] + user_input("New")["messages"]}
     outcome = await stage.turn(lambda run: invoke(run, chat, "New", from_checkpointer=True), input)
     assert outcome.result["heard"] == [*texts[:kept], "New"]
 

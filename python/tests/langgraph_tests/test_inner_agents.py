@@ -22,7 +22,7 @@ from langgraph.types import Command, interrupt
 import ledger
 import runlog
 from runlog.langgraph import checkpointer, durable_tools, invoke
-from stage import INTERRUPTED, Stage, answer
+from stage import INTERRUPTED, Stage, resume_input
 
 
 @tool
@@ -107,7 +107,7 @@ async def test_synchronous_calls_ask_together_and_get_their_own_answers(stage: S
     agent = runs(delegating(lambda _: clerk().invoke(order("!sign !mail !refund"))))
     await stage.turn(agent, "!delegate", "waiting")
     asked = await stage.interrupts()
-    await stage.turn(agent, {"resume": [answer(one, one["message"])["resume"][0] for one in asked]})
+    await stage.turn(agent, {"resume": [resume_input(one, one["message"])["resume"][0] for one in asked]})
     assert 'sign: Sign? sent refund: {"refund": 12}' in await stage.contents("tool")
     assert ledger.entries("mail") == ["mail"]
 
@@ -124,7 +124,7 @@ async def test_calls_that_wait_for_a_thread_ask_with_the_others(stage: Stage, ha
     await stage.turn(agent, status="waiting")
     asked = await stage.interrupts()
     assert (len(asked), ledger.entries()) == (4, ["mail"])
-    await stage.turn(agent, {"resume": [answer(one, one["toolCallId"])["resume"][0] for one in asked]})
+    await stage.turn(agent, {"resume": [resume_input(one, one["toolCallId"])["resume"][0] for one in asked]})
     assert ledger.entries() == ["mail", "sign: call_0, sign: call_1, sign: call_2, sign: call_3, sent"]
 
 
@@ -151,7 +151,7 @@ async def test_a_handoff_of_a_later_call_waits_for_the_answer(stage: Stage) -> N
     agent = runs(sequence(lambda _: builder.compile().invoke(calling("sign", "hand_off")) and None))
     await stage.turn(agent, status="waiting")
     assert ledger.entries() == []
-    await stage.turn(agent, answer((await stage.interrupts())[0], "yes"))
+    await stage.turn(agent, resume_input((await stage.interrupts())[0], "yes"))
     assert ledger.entries() == ["other"]
 
 
@@ -178,8 +178,8 @@ async def test_a_wrapper_does_not_get_the_answer_for_a_tool(stage: Stage, is_asy
     tools = ToolNode(TOOLS, awrap_tool_call=reviewed)
     agent = runs(chat(tools=tools if is_async else lambda state: tools.invoke(state)))
     await stage.turn(agent, "!sign", "waiting")
-    await stage.turn(agent, answer((await stage.interrupts())[0], "yes"), "waiting")
-    await stage.turn(agent, answer((await stage.interrupts())[0], "no"))
+    await stage.turn(agent, resume_input((await stage.interrupts())[0], "yes"), "waiting")
+    await stage.turn(agent, resume_input((await stage.interrupts())[0], "no"))
     assert ledger.entries("review") == ["review: no, sign: yes"]
 
 

@@ -13,7 +13,7 @@ import httpx
 import pytest
 
 from cluster import REPOSITORY, Cluster
-from stage import Stage, answer, until
+from stage import Stage, resume_input, until
 
 
 def install(source: str, target: Path) -> Path:
@@ -69,7 +69,7 @@ async def test_the_example(stage: Stage, installed: dict[str, Path], source: str
     stage.thread_id = f"chat-page:{source}"
     await stage.ask("A pizza, please")
     [asked] = await until(stage.interrupts)
-    run_id = await stage.ask(answer(asked, {"approved": True}))
+    run_id = await stage.ask(resume_input(asked, {"approved": True}))
     assert [event async for _, event in stage.log.tail(run_id)][-1]["type"] == "RUN_FINISHED"
     assert await stage.contents("assistant") == ["I can order one.", "The pizza is on its way."]
 

@@ -21,7 +21,7 @@ from langgraph.types import Command, RetryPolicy, interrupt
 import ledger
 import runlog
 from runlog.langgraph import durable_tools, invoke
-from stage import Stage, answer, question
+from stage import Stage, resume_input, user_input
 
 
 @pytest.mark.parametrize("options", [{}, {"handle_tool_errors": True}])
@@ -32,7 +32,7 @@ async def test_finished_tools_do_not_run_again_after_an_interrupt(stage: Stage, 
     assert asked["message"] == '{"refund": 12}'
     assert asked["toolCallId"] == (await stage.messages("assistant"))[0]["toolCalls"][0]["id"]
     assert sorted(await stage.contents("tool")) == ["booked", "sunny"]
-    await stage.turn(agent, answer(asked, False))
+    await stage.turn(agent, resume_input(asked, False))
     assert sorted(await stage.contents("tool")) == ["booked", "refund: False", "sunny"]
     assert (ledger.entries("weather"), ledger.entries("book")) == (["weather"], ["book"])
 
@@ -40,7 +40,7 @@ async def test_finished_tools_do_not_run_again_after_an_interrupt(stage: Stage, 
 async def test_each_parallel_tool_gets_its_own_answers(stage: Stage) -> None:
     async def reply(message: str, payload: str, status: str) -> None:
         asked = next(one for one in await stage.interrupts() if one["message"] == message)
-        await stage.turn(graphs.agent, answer(asked, payload), status)
+        await stage.turn(graphs.agent, resume_input(asked, payload), status)
 
     await stage.turn(graphs.agent, "!refund !delete", "waiting")
     assert len(await stage.interrupts()) == 2
@@ -62,7 +62,7 @@ async def test_interrupts_in_parallel_nodes_and_subgraphs(stage: Stage) -> None:
     agent = runs(builder.add_edge(START, "a").add_edge(START, "b").compile())
     await stage.turn(agent, status="waiting")
     asked = {one["message"]: one for one in await stage.interrupts()}
-    await stage.turn(agent, answer(asked["b"], 2), "waiting")
+    await stage.turn(agent, resume_input(asked["b"], 2), "waiting")
     assert [one["message"] for one in await stage.interrupts()] == ["a"]
     await stage.turn(agent, {"resume": [{"interruptId": asked["a"]["id"], "status": "cancelled"}]})
     assert await stage.contents("assistant") == ["b: 2", "a: None"]
@@ -153,7 +153,7 @@ async def test_the_default_input_is_each_message_of_the_user_once(stage: Stage) 
         return {"messages": [RemoveMessage(message.id) for message in state["messages"]]}
 
     image = {"type": "image", "source": {"type": "data", "value": "AAAA", "mimeType": "image/png"}}
-    first, second = question("a"), question([{"type": "text", "text": "b"}, image])
+    first, second = user_input("a"), user_input([{"type": "text", "text": "b"}, image])
     await stage.turn(runs(sequence(forgets)), first)
     await stage.turn(runs(sequence(forgets)), {"messages": first["messages"] + second["messages"]})
     assert [json.loads(entry) for entry in ledger.entries()] == [
@@ -226,7 +226,7 @@ async def test_create_agent_with_the_openai_client(stage: Stage) -> None:
     model = ChatOpenAI(model="m", api_key="none", base_url="http://127.0.0.1/v1", http_async_client=http)
     graph = create_agent(model, graphs.TOOLS, middleware=[wrap_tool_call(durable_tools())])
     await stage.turn(lambda run: invoke(run, graph), status="waiting")
-    outcome = await stage.turn(lambda run: invoke(run, graph), answer((await stage.interrupts())[0], True))
+    outcome = await stage.turn(lambda run: invoke(run, graph), resume_input((await stage.interrupts())[0], True))
     assert await stage.contents() == [message.text for message in outcome.result["messages"]]
     assert await stage.roles() == ["user", "assistant", "tool", "tool", "assistant"]
     assert ledger.entries() == ["weather", "refund true"]

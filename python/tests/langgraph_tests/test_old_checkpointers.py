@@ -25,7 +25,7 @@ from test_old_chats import config_of, moves, texts
 import ledger
 import runlog
 from postgres import Postgres
-from stage import Stage, answer
+from stage import Stage, resume_input
 
 
 class BlockingSaver(InMemorySaver):
@@ -130,7 +130,7 @@ async def test_kills_and_an_approval_after_the_move(stage: Stage, saver: Any) ->
     await alone("Old")
     await stage.kill_at(host, run_id := await stage.ask("New"), "after human")
     await stage.take(host, run_id, "waiting")
-    await stage.kill_at(host, run_id := await stage.ask(answer(*await stage.interrupts(), YES)), "after tool")
+    await stage.kill_at(host, run_id := await stage.ask(resume_input(*await stage.interrupts(), YES)), "after tool")
     moved, expected = (await stage.take(host, run_id)).result, await alone("New")
     assert plain([*map(essence, moved["messages"])]) == plain([*map(essence, expected["messages"])])
     prompts = [*map(plain, ledger.entries("prompt"))]

@@ -11,7 +11,7 @@ from langgraph.types import Command, Send, interrupt
 import ledger
 import runlog
 from runlog.langgraph import checkpointer
-from stage import Stage, answer, until
+from stage import Stage, resume_input, until
 
 
 async def gather(_: MessagesState) -> None:
@@ -123,7 +123,7 @@ async def test_a_decision_for_a_renamed_node_is_not_lost(stage: Stage) -> None:
         return runs(graph.add_edge(START, name).compile())
 
     await stage.turn(asking("ask"), status="waiting")
-    decision = answer(*await stage.interrupts(), "Lima")
+    decision = resume_input(*await stage.interrupts(), "Lima")
     assert (await stage.turn(asking("confirm"), decision, "failed")).error.code == "steps_diverged"
     await stage.turn(asking("ask"), decision)
     assert await stage.contents("assistant") == ["Lima"]

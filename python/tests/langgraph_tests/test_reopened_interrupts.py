@@ -17,7 +17,7 @@ from payments import EDIT, NO, YES, Cashier, in_a_node, in_a_subgraph, in_an_inn
 import ledger
 import runlog
 from runlog.langgraph import durable_tools, invoke
-from stage import ANSWERS, INTERRUPTED, Stage, answer, question, until
+from stage import ANSWERS, INTERRUPTED, Stage, resume_input, until, user_input
 
 CANCELLED = '{"status":"interrupted","reason":"cancelled"}'
 DOWN = "ConnectionError: down"
@@ -209,7 +209,7 @@ async def test_a_message_in_place_of_an_answer(user: Chat, graph: Any, point: st
     await user.begin(runs(graph()))
     await user.fail(user.answers(NO), "model 2")
     await user.fail(user.answers(YES), point, "lost")
-    state = await user.send(question("Forget it"))
+    state = await user.send(user_input("Forget it"))
     assert [message.text for message in state["messages"] if message.type == "tool"] == await user.results() == [result]
     assert keys() == (1, 1)
 
@@ -375,7 +375,7 @@ async def test_the_middleware_and_the_table_of_answers(stage: Stage, payload: An
     await stage.turn(agent := runs(with_middleware()), "!pay", "waiting")
     [asked] = await stage.interrupts()
     approves = means == "yes" and isinstance(payload, dict)  # the middleware cannot read a bare `true`
-    await stage.turn(agent, answer(asked, payload), "completed" if approves or means == "no" else "failed")
+    await stage.turn(agent, resume_input(asked, payload), "completed" if approves or means == "no" else "failed")
     assert keys() == ((1, 1) if approves else (0, 0))
 
 
@@ -390,6 +390,6 @@ async def test_a_tool_gets_its_refusal_and_a_later_yes(user: Chat, payload: Any)
         return "asked"
 
     await user.begin(runs(chat(Cashier(), ToolNode([pay], awrap_tool_call=durable_tools()))))
-    await user.fail(answer({"id": user.questions["pay"]}, payload), "model 2")
+    await user.fail(resume_input({"id": user.questions["pay"]}, payload), "model 2")
     await user.send(user.answers(YES))
     assert repr(got) == repr([payload, YES])

@@ -19,7 +19,7 @@ from payments import NO, YES, Cashier, trouble
 import ledger
 import runlog
 from runlog.langgraph import durable_tools, invoke
-from stage import INTERRUPTED, Stage, answer
+from stage import INTERRUPTED, Stage, resume_input
 
 CONVERSATION = ["user", "assistant", "tool", "assistant"]
 
@@ -144,7 +144,7 @@ async def test_a_run_with_an_approval(stage: Stage, graph: Any, point: str) -> N
     [asked] = await stage.interrupts()
     assert asked["metadata"] == {"runlog.needs": "write"}
     trouble().write_text(f"raise at {point}")
-    failed = await stage.turn(agent, answer(asked, YES), "failed")
+    failed = await stage.turn(agent, resume_input(asked, YES), "failed")
     trouble().unlink()
     await stage.take(agent, await stage.log.retry(failed.run_id))
     keys = ledger.entries("key of pay")
@@ -160,11 +160,11 @@ async def test_another_answer_knows_the_tool_that_a_retry_has_begun(stage: Stage
 
     await stage.turn(agent := runs(payments.with_middleware()), "!pay", "waiting")
     [asked] = await stage.interrupts()
-    failed = await stage.turn(down, answer(asked, YES), "failed")
+    failed = await stage.turn(down, resume_input(asked, YES), "failed")
     trouble().write_text("raise at pay" if last is YES else "raise at model 2")
     await stage.take(agent, await stage.log.retry(failed.run_id), "failed")
     trouble().unlink()
-    await stage.turn(agent, answer(asked, last))
+    await stage.turn(agent, resume_input(asked, last))
     keys = ledger.entries("key of pay")
     assert keys == keys[:1] * (2 if last is YES else 1)
     assert await stage.contents("tool") == ["paid 900"]

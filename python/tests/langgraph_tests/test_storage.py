@@ -15,7 +15,7 @@ from langgraph.types import Send
 import runlog
 from runlog.langgraph._record_format import Format, Value
 from seeds import seeds
-from stage import Stage, question
+from stage import Stage, user_input
 
 
 def record_bytes(stage: Stage, run_id: str) -> int:
@@ -69,7 +69,7 @@ ECHO = graphs.runs(graphs.sequence(echo))
 
 
 async def branch(stage: Stage, text: str, **members: Any) -> str:
-    return stage.cluster.post("/v1/runs", {"threadId": stage.thread_id, "input": question(text), **members})["runId"]
+    return stage.cluster.post("/v1/runs", {"threadId": stage.thread_id, "input": user_input(text), **members})["runId"]
 
 
 async def test_the_state_is_that_of_the_branch(stage: Stage) -> None:

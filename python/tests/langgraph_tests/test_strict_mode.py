@@ -15,7 +15,7 @@ from pydantic import BaseModel
 
 import runlog
 from runlog.langgraph import durable_tools, invoke
-from stage import Stage, answer
+from stage import Stage, resume_input
 
 
 class Cart(BaseModel):
@@ -70,5 +70,5 @@ async def test_objects_after_an_approval(stage: Stage, shape: str) -> None:
         return (await asyncio.to_thread(host.communicate))[0].strip()
 
     assert await turn("Order") == "waiting"
-    assert await turn(answer(*await stage.interrupts(), True)) == "completed"
+    assert await turn(resume_input(*await stage.interrupts(), True)) == "completed"
     assert (await stage.contents())[-1] == "Cart Cart dict"

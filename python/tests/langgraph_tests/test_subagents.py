@@ -17,7 +17,7 @@ from workers import WORKERS, Noted, Pausing, Work, planner, private, researcher
 
 import ledger
 from runlog.langgraph import durable_tools, invoke
-from stage import Stage, answer, until
+from stage import Stage, resume_input, until
 
 
 async def pause() -> None:
@@ -208,7 +208,7 @@ async def test_an_approval_in_a_worker(stage: Stage, is_private: bool, decides: 
     await stage.turn(agent, "One", "waiting")
     [asked] = await stage.interrupts()
     assert ("toolCallId" in asked) != is_private
-    outcome = await stage.turn(agent, answer(asked, True) if decides else "Two")
+    outcome = await stage.turn(agent, resume_input(asked, True) if decides else "Two")
     assert chat_of(outcome) == (["One", "Done …"] if decides else ["One", "Two", "Done …"])
     assert (ledger.entries("tool"), ledger.entries("pay")) == (["tool weather Lima"], ["pay True"] * decides)
     assert len(await stage.contents("tool")) == (0 if is_private else 2)

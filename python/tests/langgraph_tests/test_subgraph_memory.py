@@ -9,7 +9,7 @@ from langgraph.types import interrupt
 
 import ledger
 from runlog.langgraph import invoke
-from stage import Stage, answer
+from stage import Stage, resume_input
 
 
 def agent_with(pause: Any) -> Any:
@@ -53,5 +53,5 @@ async def test_it_gets_its_input_once_with_an_interrupt(stage: Stage, place: str
     agent = agent_with(confirm)
     await stage.turn(agent, "One")
     await stage.turn(agent, "Two", "waiting")
-    await stage.turn(agent, answer((await stage.interrupts())[0], True))
+    await stage.turn(agent, resume_input((await stage.interrupts())[0], True))
     assert await stage.contents("assistant") == ["One", "One+Two"]

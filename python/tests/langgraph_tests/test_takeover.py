@@ -9,7 +9,7 @@ import pytest
 import ledger
 import runlog
 from runlog.langgraph import invoke
-from stage import INTERRUPTED, Stage, answer
+from stage import INTERRUPTED, Stage, resume_input
 
 
 async def assert_log_is_state(stage: Stage, outcome: runlog.Outcome) -> None:
@@ -69,12 +69,12 @@ async def test_parallel_tools_keep_their_own_subgraphs(stage: Stage) -> None:
 
 async def test_an_answer_counts_once_after_a_takeover(stage: Stage) -> None:
     await stage.turn(graphs.agent, "!delete", "waiting")
-    run_id = await stage.ask(answer((await stage.interrupts())[0], "yes"))
+    run_id = await stage.ask(resume_input((await stage.interrupts())[0], "yes"))
     await stage.kill_at(graphs.agent, run_id, "after")
     await stage.take(graphs.agent, run_id, "waiting")
     [second] = await stage.interrupts()
     assert second["message"] == "Really?"
-    await stage.turn(graphs.agent, answer(second, "sure"))
+    await stage.turn(graphs.agent, resume_input(second, "sure"))
     assert await stage.contents("tool") == ["delete: yes sure"]
 
 
@@ -89,7 +89,7 @@ async def test_after_a_lost_run_the_model_sees_a_result_for_each_call(stage: Sta
 
 async def test_a_second_approval_does_not_repeat_a_lost_call(stage: Stage) -> None:
     await stage.turn(graphs.agent, "!refund", "waiting")
-    approval = answer((await stage.interrupts())[0], True)
+    approval = resume_input((await stage.interrupts())[0], True)
     run_id = await stage.ask(approval)
     await stage.kill_at(graphs.agent, run_id, "refund true")
     await stage.lose(run_id)

@@ -18,7 +18,7 @@ import ledger
 import runlog
 from cluster import REPOSITORY
 from runlog.langgraph import invoke
-from stage import INTERRUPTED, TESTS, Stage, answer
+from stage import INTERRUPTED, TESTS, Stage, resume_input
 
 
 @pytest.fixture
@@ -59,7 +59,7 @@ async def test_a_payment(
     monkeypatch.setenv("GRAPH", graph)
     monkeypatch.setenv("NO_REPEAT", "pay")
     with old_hosts():
-        run_id = await stage.ask(answer(await ask(stage, payments.agent, "!pay"), payments.EDIT))
+        run_id = await stage.ask(resume_input(await ask(stage, payments.agent, "!pay"), payments.EDIT))
         if is_cut_off:
             (await stage.hang(payments.agent, run_id, "pay")).kill()
     await stage.take(payments.agent, run_id)
@@ -74,9 +74,9 @@ async def asks_three_times(run: runlog.Run) -> None:
 
 async def test_the_later_interrupts_of_a_node(stage: Stage, old_hosts: Any) -> None:
     with old_hosts():
-        second = await ask(stage, asks_three_times, answer(await ask(stage, asks_three_times, "Hello"), 1))
-    await stage.turn(asks_three_times, answer(second, 2), "waiting")
-    await stage.turn(asks_three_times, answer(*await stage.interrupts(), 3))
+        second = await ask(stage, asks_three_times, resume_input(await ask(stage, asks_three_times, "Hello"), 1))
+    await stage.turn(asks_three_times, resume_input(second, 2), "waiting")
+    await stage.turn(asks_three_times, resume_input(*await stage.interrupts(), 3))
     assert await stage.contents("assistant") == ["[1, 2, 3]"]
 
 

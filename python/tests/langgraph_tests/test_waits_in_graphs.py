@@ -16,13 +16,13 @@ from langgraph.graph import MessagesState
 import ledger
 import runlog
 from runlog.langgraph import invoke
-from stage import DAY, Stage, question, until
+from stage import DAY, Stage, until, user_input
 
 
 @pytest.mark.parametrize("is_killed", [False, True])
 @pytest.mark.parametrize("is_subgraph", [False, True])
 async def test_steer(stage: Stage, is_subgraph: bool, is_killed: bool, monkeypatch: pytest.MonkeyPatch) -> None:
-    first, correction = question("Weather?"), question("Tell ada@example.com")
+    first, correction = user_input("Weather?"), user_input("Tell ada@example.com")
     deaths = Deaths(monkeypatch) if is_killed else None
 
     @tool
@@ -94,7 +94,7 @@ async def test_waits_inside_tools(stage: Stage) -> None:
         @tool
         async def delegate() -> str:
             """Asks a child."""
-            return await run.call("child", question("Help"))
+            return await run.call("child", user_input("Help"))
 
         @tool
         async def listen() -> str:

@@ -9,7 +9,7 @@ from libraries import Providers, call
 import ledger
 from guide_to_models import APPROVALS, OWN_LOOP, PYDANTIC_AI, Host, serving, with_mcp
 from runlog import testing
-from stage import answer, question
+from stage import resume_input, user_input
 
 TURNS = ({"calls": [call("charge", euros=30)]}, {"text": "{question}, {n}: {results}"})
 SECOND_REPLY_HANGS = (None, {"hang": 6})
@@ -25,7 +25,7 @@ async def host(kit: None, providers: Providers) -> AsyncIterator[Host]:
 
 
 async def last_reply_after_a_kill(host: Host, code: str) -> str:
-    runs = [await host.log.ask(question(text), thread_id="chat", on_busy="enqueue") for text in ("Pay", "Again")]
+    runs = [await host.log.ask(user_input(text), thread_id="chat", on_busy="enqueue") for text in ("Pay", "Again")]
     host.start(code)
     await host.replace_in_second_reply(runs[0])
     messages = (await host.thread_after(runs[1]))["messages"]
@@ -54,8 +54,8 @@ async def test_pydantic_ai_survives_a_kill_and_answers_again(host: Host) -> None
 async def test_pydantic_ai_survives_an_approval_and_a_kill(host: Host) -> None:
     pytest.importorskip("pydantic_ai")
     host.start(serving(PYDANTIC_AI + APPROVALS))
-    [asked] = (await host.thread_after(await host.log.ask(question("Pay"), thread_id="chat")))["interrupts"]
-    run_id = await host.log.ask(answer(asked["interrupt"], {"approved": True}), thread_id="chat")
+    [asked] = (await host.thread_after(await host.log.ask(user_input("Pay"), thread_id="chat")))["interrupts"]
+    run_id = await host.log.ask(resume_input(asked["interrupt"], {"approved": True}), thread_id="chat")
     await host.replace_in_second_reply(run_id)
     messages = (await host.thread_after(run_id))["messages"]
     assert [message["role"] for message in messages] == ["user", "assistant", "tool", "assistant"]

@@ -13,7 +13,7 @@ from meeting import Meeting
 from runlog import RunlogError
 from runlog._cluster._nodes import Nodes
 from runlog.models import DurableTransport, history_for
-from stage import Stage, question
+from stage import Stage, user_input
 
 HELLO = {"choices": [{"message": {"role": "assistant", "content": "Hello.", "reasoning": "own"}}]}
 
@@ -54,7 +54,7 @@ class Chat:
     async def turn(self, content: Any, *together: str, **options: Any) -> list[str]:
         """Two requests in `together` wait for each other. So they are one trip, or the turn never ends."""
         self.prompt, self.trips, self.bytes, self.together, self.asked = "", ["claim"], 0, together, asyncio.Event()
-        run_id = await self.stage.ask(question(content), **options)
+        run_id = await self.stage.ask(user_input(content), **options)
         await asyncio.wait_for(self.asked.wait(), 300)
         assert await self.stage.status(run_id) == "completed"
         return self.trips

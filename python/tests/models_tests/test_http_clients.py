@@ -10,7 +10,7 @@ from test_originals import MEMBERS, ask, prompts_of, question_for, results_for
 import ledger
 import runlog
 from runlog.models import bind_to_run, durable_tool, history_for, transport_for
-from stage import Stage, answer
+from stage import Stage, resume_input
 
 TURNS = (
     {"reasoning": "A large bill.", "text": "I ask, {n}.", "calls": [call("charge", euros=900) | {"id": "bill"}]},
@@ -51,7 +51,7 @@ async def test_an_approval_and_a_kill_change_no_prompt(
 
     await stage.turn(cashier, "Pay.", "waiting")
     [interrupt] = await stage.interrupts()
-    run_id = await stage.ask(answer(interrupt, {"approved": True}))
+    run_id = await stage.ask(resume_input(interrupt, {"approved": True}))
     await stage.kill_at(cashier, run_id, "tipped")
     await stage.take(cashier, run_id)
     assert ledger.entries() == ["paid 900", "paid 5", "tipped", "tipped"]

@@ -9,7 +9,7 @@ import pytest
 
 from attachments import CASES, Thread, url_of, with_images
 from runlog.models import history_for, transport_for
-from stage import Stage, question
+from stage import Stage, user_input
 
 
 def chat_of(thread: Thread, run: Any) -> Any:
@@ -45,7 +45,7 @@ async def test_a_text_file(stage: Stage, format: Any, caplog: pytest.LogCaptureF
     for text in ("GOOD", "\ufeffBAAD ü???\n", "GOOD too", "Thanks"):
         source = {"type": "data", "mimeType": "text/csv", "value": base64.urlsafe_b64encode(text.encode()).decode()}
         await stage.turn(
-            agent, question([{"type": "document", "source": source}]), "failed" if "BAAD" in text else "completed"
+            agent, user_input([{"type": "document", "source": source}]), "failed" if "BAAD" in text else "completed"
         )
     assert thread.prompts == ["GOOD", "GOOD BAAD", "GOOD note GOOD", "GOOD note GOOD"]
     assert caplog.text.count("leaves out") == 1

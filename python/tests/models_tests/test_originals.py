@@ -11,7 +11,7 @@ from libraries import FORMATS, Model, Providers, call
 
 import runlog
 from runlog.models import durable_tool, history_for
-from stage import Stage, question
+from stage import Stage, user_input
 
 CASES = json.loads((Path(__file__).parents[3] / "conformance/models/originals.json").read_text())
 MEMBERS = {"openai": "messages", "responses": "input", "anthropic": "messages", "gemini": "contents"}
@@ -174,7 +174,7 @@ async def test_runs_whose_ids_begin_alike(stage: Stage, providers: Providers) ->
         providers.model({"before": CASES["kept"]["anthropic"], "reasoning": "Hm.", "text": "Ok"}), "anthropic"
     )
     for run_id in (stage.thread_id, f"{stage.thread_id}-1"):
-        await stage.log.record(agent, run_id=run_id, thread_id=stage.thread_id, input=question("Go."))
+        await stage.log.record(agent, run_id=run_id, thread_id=stage.thread_id, input=user_input("Go."))
     history = (await stage.turn(lambda run: history_for(run, "anthropic", model="m"))).result
     assert re.findall(r"Summary \d", str(history)) == ["Summary 1", "Summary 2"]
 

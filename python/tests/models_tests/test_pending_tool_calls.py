@@ -14,7 +14,7 @@ from test_originals import ask, question_for
 import ledger
 import runlog
 from runlog.models import durable_tool, history_for, tool_key
-from stage import ANSWERS, TWO_INTERRUPTS, Stage, answer, decisions
+from stage import ANSWERS, TWO_INTERRUPTS, Stage, decisions, resume_input
 
 
 @durable_tool
@@ -270,7 +270,7 @@ async def test_the_table_of_answers(
 
     monkeypatch.setattr("runlog._warnings._warned", set())
     await stage.turn(asking(providers, {"a": 5}, "a"), status="waiting")
-    results = (await stage.turn(agent, answer({"id": "a"}, payload))).result
+    results = (await stage.turn(agent, resume_input({"id": "a"}, payload))).result
     assert (results, ledger.entries()) == ((["denied"], []) if means == "no" else (["paid 5"], ["paid 5"]))
     assert ("expects=" in caplog.text) == (means == "unclear")
 
@@ -294,7 +294,7 @@ async def test_an_older_host_has_missed_a_refusal(stage: Stage, providers: Provi
         return repr(await asyncio.gather(charge(5), return_exceptions=True))
 
     await stage.turn(asking(providers, {"a": 5}, "a"), status="waiting")
-    await stage.release_at(older, run_id := await stage.ask(answer({"id": "a"}, {"approved": 0})), point)
+    await stage.release_at(older, run_id := await stage.ask(resume_input({"id": "a"}, {"approved": 0})), point)
     assert wanted in (await stage.take(agent, run_id)).result
     assert ledger.entries() == [point]
 

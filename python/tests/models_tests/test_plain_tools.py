@@ -15,7 +15,7 @@ import ledger
 import runlog
 from cluster import REPOSITORY
 from runlog.models import bind_to_run, durable_tool, history_for, transport_for
-from stage import Stage, answer
+from stage import Stage, resume_input
 
 CASES = json.loads((REPOSITORY / "conformance/models/plain-tools.json").read_text())
 CONVERSATIONS = [
@@ -314,7 +314,7 @@ async def test_a_tool_can_still_run_after_a_placeholder(stage: Stage, providers:
 
 def decision(call: int) -> dict[str, Any]:
     """Denies the first call, or approves another one."""
-    return answer({"id": f"c{call}"}, {"approved": call > 0})
+    return resume_input({"id": f"c{call}"}, {"approved": call > 0})
 
 
 async def test_a_later_turn_stores_no_made_up_result(stage: Stage, providers: Providers) -> None:

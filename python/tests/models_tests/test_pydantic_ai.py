@@ -10,7 +10,7 @@ from libraries import FORMATS, KEY, Model, Providers, call
 import ledger
 from guide_to_models import APPROVALS, OWN_LOOP, PYDANTIC_AI
 from runlog.models import bind_to_run, durable_tool
-from stage import Stage, answer, until
+from stage import Stage, resume_input, until
 
 pydantic_ai = pytest.importorskip("pydantic_ai")
 
@@ -68,7 +68,7 @@ async def test_the_example_pays_only_the_approved_call_once(
     agent = example["agent"]
 
     await stage.turn(agent, "Pay", "waiting")
-    decisions = [answer(one, {"approved": one["id"] == "a1"})["resume"][0] for one in await stage.interrupts()]
+    decisions = [resume_input(one, {"approved": one["id"] == "a1"})["resume"][0] for one in await stage.interrupts()]
     run_id = await stage.ask({"resume": decisions})
     if accident == "takeover":
         first = asyncio.create_task(stage.log.record(agent, run_id=run_id))
@@ -98,7 +98,7 @@ async def test_the_limits_of_the_example_fail_before_a_payment(
     example["tool_key"] = lambda: ledger.note("paid")
 
     await stage.turn(example["agent"], "Pay", "waiting")
-    decisions = [answer(one, {"approved": True})["resume"][0] for one in await stage.interrupts()]
+    decisions = [resume_input(one, {"approved": True})["resume"][0] for one in await stage.interrupts()]
     if mistake == "late":
         monkeypatch.setenv("OPENAI_BASE_URL", providers.model({"text": "Hello, {n}."}).url)
         await stage.turn(example["agent"], "Hello")

@@ -17,7 +17,7 @@ from libraries import FORMATS, Providers, openai_httpx
 
 import runlog
 from runlog.models import DurableTransport, durable_tool
-from stage import Stage, question, until
+from stage import Stage, until, user_input
 
 ECHO = {"text": "{system} {n}"}
 
@@ -276,7 +276,7 @@ async def test_a_rejected_attachment_becomes_a_note_but_not_after_an_outage(
     good, bad = ({"type": "data", "mimeType": "image/png", "value": value} for value in ("GOOD", "BAD-BAD"))
     contents = [*([{"type": "image", "source": one}] for one in (good, bad)), "Try again", "Then without it", "Thanks"]
     for at, content in enumerate(contents):
-        await stage.turn(model.agent(format), question(content), "failed" if at in (1, 2) else "completed")
+        await stage.turn(model.agent(format), user_input(content), "failed" if at in (1, 2) else "completed")
     found = [",".join(re.findall("GOOD|BAD(?=.BA)|left out", json.dumps(one["body"]))) for one in model.requests()]
     assert found == ["GOOD", "GOOD,BAD", "GOOD,BAD", "GOOD,left out", "GOOD,left out"]
 
@@ -319,7 +319,7 @@ async def test_an_attachment_becomes_a_note_if_the_agent_catches_the_rejection(
 
     image = {"type": "image", "source": {"type": "data", "mimeType": "image/png", "value": "BAD-BAD"}}
     for content in ([image], "Then without it", "Thanks"):
-        await stage.turn(agent, question(content))
+        await stage.turn(agent, user_input(content))
     found = [re.findall("BAD|left out", json.dumps(one["body"]))[0] for one in model.requests()]
     assert found == ["BAD", "left out", "left out"]
 
@@ -476,7 +476,7 @@ async def test_an_attachment_stays_if_only_a_request_without_it_fails(stage: Sta
 
     image = {"type": "image", "source": {"type": "data", "mimeType": "image/png", "value": "GOOD"}}
     for content in ([image], "Two", "Three"):
-        await stage.turn(agent, question(content))
+        await stage.turn(agent, user_input(content))
     assert "GOOD" in str(model.requests()[2])
 
 

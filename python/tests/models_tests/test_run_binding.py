@@ -62,7 +62,7 @@ async def test_a_place_that_has_ended_refuses(stage: Stage, end: str) -> None:
     assert await stage.contents("assistant") == []
 
 
-async def test_none_is_no_place_inside_a_run(stage: Stage) -> None:
+async def test_binding_to_none_inside_a_run_raises_type_error(stage: Stage) -> None:
     async def agent(_: runlog.Run) -> None:
         for bind in (transport_for, functools.partial(bind_to_run, look)):
             with pytest.raises(TypeError, match="a run or a step"):

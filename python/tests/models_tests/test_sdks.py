@@ -13,7 +13,7 @@ from libraries import CLAUDE_HAS_THREADS, FORMATS, KEY, Providers, call
 import runlog
 from runlog.models import DurableTransport, bind_to_run, durable_tool, history_for, tool_key
 from runlog.testing import Effect, crash_test
-from stage import Stage, question, until
+from stage import Stage, until, user_input
 
 PAYING = (
     {"reasoning": "Two bills.", "text": "I pay 🥨.", "calls": [call("charge", euros=30), call("charge", euros=12)]},
@@ -42,7 +42,7 @@ def charging(effect: Effect) -> Any:
 @pytest.mark.parametrize("format", FORMATS)
 async def test_a_crash_at_each_point(providers: Providers, format: str) -> None:
     model = providers.model({"text": "I pay.", "calls": [call("charge", euros=30)]}, {"text": "Done: {results}"})
-    done = await crash_test(lambda effect: model.agent(format, charging(effect)), input=question("Pay"))
+    done = await crash_test(lambda effect: model.agent(format, charging(effect)), input=user_input("Pay"))
     assert done.points >= 12
 
 
@@ -67,7 +67,7 @@ async def test_crashes_of_a_synchronous_agent_in_a_thread(providers: Providers) 
 
         return agent
 
-    assert (await crash_test(create, input=question("Pay"))).points >= 10
+    assert (await crash_test(create, input=user_input("Pay"))).points >= 10
 
 
 @each_way
@@ -115,7 +115,7 @@ async def test_live_text_is_withdrawn_after_a_takeover(stage: Stage, providers: 
 async def test_the_next_turn(stage: Stage, providers: Providers, format: str) -> None:
     model = providers.model(PAYING[0], PAYING[1] | {"reasoning": "Both are paid."})
     image = {"type": "image", "source": {"type": "data", "mimeType": "image/png", "value": "iVBORw0KGgo="}}
-    await stage.turn(model.agent(format, charge), question([{"type": "text", "text": "Pay this"}, image]))
+    await stage.turn(model.agent(format, charge), user_input([{"type": "text", "text": "Pay this"}, image]))
     await stage.turn(model.agent(format, charge), "Again")
     body = model.requests()[2]["body"]
     sent = json.dumps(body.get("messages") or body.get("input") or body["contents"], ensure_ascii=False)
@@ -143,7 +143,7 @@ async def test_the_options_of_a_history(stage: Stage, providers: Providers) -> N
             await history_for(run, "claude")
 
     rule = {"id": "rule", "role": "system", "content": "Be kind"}
-    await stage.turn(agent, {"messages": [rule, *question("More")["messages"]]})
+    await stage.turn(agent, {"messages": [rule, *user_input("More")["messages"]]})
 
 
 async def test_an_asynchronous_client_in_another_event_loop(stage: Stage, providers: Providers) -> None:

@@ -27,7 +27,7 @@ from openai.types.responses import ResponseOutputMessage, ResponseOutputText
 import ledger
 import runlog
 from runlog.openai_agents import invoke
-from stage import INTERRUPTED, Stage, question
+from stage import INTERRUPTED, Stage, user_input
 
 
 def runs(**members: Any) -> Any:
@@ -74,7 +74,7 @@ def today() -> datetime.date:
 async def test_the_next_run_sends_the_same_items(stage: Stage) -> None:
     first = await stage.turn(runs(tools=[photo, today]), "!photo !today")
     image = {"type": "image", "source": {"type": "url", "value": "https://example.com/a.png"}}
-    await stage.turn(agent, question([{"type": "text", "text": "And this?"}, image]))
+    await stage.turn(agent, user_input([{"type": "text", "text": "And this?"}, image]))
     *history, asked = requests()[-1]["input"]
     assert history == first.result.to_input_list()
     assert history[6]["output"] == "2026-01-02"

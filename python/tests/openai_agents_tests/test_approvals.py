@@ -12,7 +12,7 @@ from provider import call
 import ledger
 import runlog
 from runlog.openai_agents import invoke
-from stage import ANSWERS, INTERRUPTED, TWO_INTERRUPTS, Stage, answer, decisions, question, until
+from stage import ANSWERS, INTERRUPTED, TWO_INTERRUPTS, Stage, decisions, resume_input, until, user_input
 
 YES, NO = {"approved": True}, {"approved": False}
 REJECTED = "Tool execution was not approved."
@@ -50,7 +50,7 @@ def runs(agent: Agent[Any], **options: Any) -> Any:
 
 async def reply(stage: Stage, payload: Any) -> dict[str, Any]:
     [asked] = await stage.interrupts()
-    return answer(asked, payload)
+    return resume_input(asked, payload)
 
 
 def last_results(world: World) -> list[Any]:
@@ -90,7 +90,7 @@ async def test_answers_can_come_one_by_one(stage: Stage) -> None:
     agent = runs(world.agent("desk", {"Go": call("pay", "wipe")}, tools=tools))
     await stage.turn(agent, "Go", "waiting")
     [first] = [one for one in await stage.interrupts() if one["message"] == "pay({})"]
-    await stage.turn(agent, answer(first, YES), "waiting")
+    await stage.turn(agent, resume_input(first, YES), "waiting")
     await stage.turn(agent, await reply(stage, NO))
     assert last_results(world) == await stage.contents("tool") == ["pay", REJECTED]
 
@@ -100,7 +100,7 @@ async def test_a_message_beside_the_answer_follows_the_result(stage: Stage) -> N
     script = {"Go": call("pay"), "Look first": call("look")}
     agent = runs(world.agent("desk", script, tools=[tool(world, "pay", needs_approval=True), tool(world, "look")]))
     await stage.turn(agent, "Go", "waiting")
-    await stage.turn(agent, await reply(stage, NO) | question("Look first"))
+    await stage.turn(agent, await reply(stage, NO) | user_input("Look first"))
     await stage.turn(agent, "Thanks")
     *_, in_the_run, later = (prompt["input"] for prompt in world.provider.prompts)
     assert [item.get("output") or item["content"] for item in in_the_run[4:6]] == [REJECTED, "Look first"]
@@ -113,7 +113,7 @@ async def test_an_answer_to_an_old_question_does_not_hide_the_new_one(stage: Sta
     for _ in range(2):
         await stage.turn(agent, "Go", "waiting")
     first, second = await stage.interrupts()
-    await stage.turn(agent, {"resume": [{"interruptId": first["id"], **old}, *answer(second, YES)["resume"]]})
+    await stage.turn(agent, {"resume": [{"interruptId": first["id"], **old}, *resume_input(second, YES)["resume"]]})
     [result] = await stage.messages("tool")
     assert (result["toolCallId"], ledger.entries()) == (second["toolCallId"], ["pay"])
 
@@ -198,7 +198,7 @@ async def test_the_agent_that_continues_owns_the_approvals(stage: Stage, monkeyp
 
     await stage.turn(lambda run: invoke(run, desk), "Go", "waiting")
     monkeypatch.setattr(Runner, "run", run_and_note)
-    await stage.turn(lambda run: invoke(run, desk), answer(*await stage.interrupts(), True))
+    await stage.turn(lambda run: invoke(run, desk), resume_input(*await stage.interrupts(), True))
     assert owners == [True]
 
 

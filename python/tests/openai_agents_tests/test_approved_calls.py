@@ -20,7 +20,7 @@ from random_approvals import (
     invoke_twice,
 )
 from runlog.openai_agents import invoke
-from stage import Stage, question
+from stage import Stage, user_input
 
 
 class Desk(Shop):
@@ -66,7 +66,7 @@ async def test_a_replaced_call_never_runs(stage: Stage) -> None:
 
 async def test_an_edited_message_does_not_continue_the_turn_that_it_cancels(stage: Stage) -> None:
     [request] = await (shop := Desk(stage)).ask()
-    await shop.send({"resume": [shop.decision(request, "cancel")]} | question("Hello"), new_branch=True)
+    await shop.send({"resume": [shop.decision(request, "cancel")]} | user_input("Hello"), new_branch=True)
     assert shop.provider.prompts[-1]["input"] == [{"role": "user", "content": "Hello"}]
 
 

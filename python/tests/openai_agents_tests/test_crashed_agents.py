@@ -15,7 +15,7 @@ import ledger
 import runlog
 from runlog.openai_agents import invoke
 from runlog.testing import Effect, crash_test
-from stage import INTERRUPTED, Stage, answer, question
+from stage import INTERRUPTED, Stage, resume_input, user_input
 
 
 @pytest.mark.usefixtures("kit")
@@ -31,7 +31,7 @@ async def test_an_agent_with_an_approval() -> None:
 
         return lambda run: invoke(run, Agent("assistant", model=model, tools=[pay]))
 
-    assert (await crash_test(create, input=question("Go"), answer=lambda _: {"approved": True})).points >= 15
+    assert (await crash_test(create, input=user_input("Go"), answer=lambda _: {"approved": True})).points >= 15
 
 
 async def asks_first(run: runlog.Run) -> None:
@@ -47,7 +47,7 @@ async def test_kills_before_and_after_an_approval(stage: Stage, point: str, resu
     await stage.kill_at(asks_first, run_id := await stage.ask("!pay"), "after")
     await stage.take(asks_first, run_id, "waiting")
     assert ledger.entries("pay") == []
-    await stage.kill_at(asks_first, run_id := await stage.ask(answer(*await stage.interrupts(), True)), point)
+    await stage.kill_at(asks_first, run_id := await stage.ask(resume_input(*await stage.interrupts(), True)), point)
     await stage.take(asks_first, run_id)
     assert (ledger.entries("model 1"), ledger.entries("pay")) == (["model 1"], ["pay"])
     assert await stage.contents("tool") == [assistant.requests()[-1]["input"][-1]["output"]] == [result]

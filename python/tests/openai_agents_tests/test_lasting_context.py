@@ -19,7 +19,7 @@ from provider import Provider, Say
 import runlog
 from runlog.openai_agents import invoke
 from seeds import seeds
-from stage import Stage, answer, question
+from stage import Stage, resume_input, user_input
 
 Edit = Callable[[Any], object]
 
@@ -99,7 +99,7 @@ class Airline:
         return self.context
 
     async def approve(self, trouble: str = "") -> Any:
-        approval = answer((await self.stage.interrupts())[-1], {"approved": True})
+        approval = resume_input((await self.stage.interrupts())[-1], {"approved": True})
         self.run_id = await self.stage.ask(approval)
         await self.finish(trouble)
         return self.context
@@ -242,7 +242,7 @@ async def test_an_edit_goes_back_to_the_context_of_its_turn(airline: Airline) ->
 
 async def test_a_regenerated_reply_goes_back(airline: Airline) -> None:
     await airline.turn(pack("red"))
-    message = question(airline.text(pack("blue")))
+    message = user_input(airline.text(pack("blue")))
     for _ in range(2):
         await airline.stage.take(airline.agent, await airline.stage.ask(message, parent_run_id=airline.run_id))
         assert airline.context.bags == ["red", "blue"]

@@ -12,7 +12,7 @@ from features import tool
 from provider import Say, call
 
 from runlog.openai_agents import _model_reply, invoke
-from stage import Stage, answer, question
+from stage import Stage, resume_input, user_input
 
 
 def inputs(world: World) -> list[Any]:
@@ -54,7 +54,7 @@ async def test_results_keep_the_order_that_approvals_have_given_them(stage: Stag
     tools = [tool(world, "pay", needs_approval=True), tool(world, "look")]
     desk = world.agent("desk", {"Go": call("pay", "look")}, tools=tools)
     await stage.turn(lambda run: invoke(run, desk), "Go", "waiting")
-    for input in (answer(*await stage.interrupts(), True), "Thanks"):
+    for input in (resume_input(*await stage.interrupts(), True), "Thanks"):
         await stage.turn(lambda run: invoke(run, desk), input)
     check_law(world)
 
@@ -113,7 +113,7 @@ async def test_a_rejected_attachment_fails_only_its_own_run(stage: Stage) -> Non
     world = World()
     desk, world.provider.rejects = world.agent("desk"), "BROKEN"
     image = {"type": "image", "source": {"type": "data", "mimeType": "image/png", "value": "BROKEN"}}
-    await stage.turn(lambda run: invoke(run, desk), question([image]), "failed")
+    await stage.turn(lambda run: invoke(run, desk), user_input([image]), "failed")
     for text in ("Then without it", "Thanks"):
         await stage.turn(lambda run: invoke(run, desk), text)
     assert "left out" in str(inputs(world)[-1])
@@ -135,7 +135,7 @@ async def test_an_agent_may_catch_the_rejection_of_an_attachment(stage: Stage, a
 
     for value in ("GOOD", "BROKEN"):
         source = {"type": "data", "mimeType": "image/png", "value": value}
-        await stage.turn(agent, question([{"type": "image", "source": source}]))
+        await stage.turn(agent, user_input([{"type": "image", "source": source}]))
     await stage.turn(agent, "Then without it")
     assert [str(inputs(world)[-1]).count(word) for word in ("GOOD", "left out", "BROKEN")] == [1, 1, 0]
 
@@ -209,5 +209,5 @@ async def test_an_attachment_stays_if_only_a_request_without_it_fails(stage: Sta
 
     image = {"type": "image", "source": {"type": "data", "mimeType": "image/png", "value": "GOOD"}}
     for content in ([image], "Two", "Three"):
-        await stage.turn(agent, question(content))
+        await stage.turn(agent, user_input(content))
     assert "left out" not in str(inputs(world))

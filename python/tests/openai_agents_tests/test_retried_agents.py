@@ -12,7 +12,7 @@ from agents import Agent, OpenAIResponsesModel, function_tool
 import ledger
 import runlog
 from runlog.openai_agents import invoke
-from stage import INTERRUPTED, Stage, answer
+from stage import INTERRUPTED, Stage, resume_input
 
 CONVERSATION = ["user", "reasoning", "assistant", "tool", "reasoning", "assistant"]
 
@@ -91,7 +91,7 @@ async def test_runs_that_ask_and_that_approve(stage: Stage, outage: Path) -> Non
     await stage.take(agent, await stage.log.retry(failed.run_id), "waiting")
     [asked] = await stage.interrupts()
     assert asked["metadata"]["runlog.needs"] == "write"
-    failed = await stage.turn(agent, answer(asked, {"approved": True}), "failed")
+    failed = await stage.turn(agent, resume_input(asked, {"approved": True}), "failed")
     outage.unlink()
     await stage.take(agent, await stage.log.retry(failed.run_id))
     assert [ledger.entries().count(point) for point in ("model 1", "refund", "model 2")] == [1, 1, 1]

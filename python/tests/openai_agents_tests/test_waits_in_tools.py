@@ -13,7 +13,7 @@ from provider import call
 import ledger
 import runlog
 from runlog.openai_agents import invoke
-from stage import Stage, answer, question
+from stage import Stage, resume_input, user_input
 
 
 def said(world: World) -> list[Any]:
@@ -37,7 +37,7 @@ async def test_waits_in_a_tool_do_not_run_again(stage: Stage, way: str) -> None:
             await run.sleep("rest", 0.01)
             attempt = await run.step("flaky", flaky, retry={"attempts": 2, "delay": 0.01})
             [sent] = await run.inbox("news", wait=300)
-            invoice = await run.call("bill", question("Go"), agent="billing")
+            invoice = await run.call("bill", user_input("Go"), agent="billing")
             if not run.taken_over:
                 ledger.note("done")
                 await asyncio.wrap_future(lost)
@@ -90,7 +90,7 @@ async def test_a_message_stays_where_the_model_got_it(stage: Stage) -> None:
         await stage.take(agent, run_id, status)
 
     await on_two_hosts("Go", "waiting")
-    await on_two_hosts(answer((await stage.interrupts())[0], True), "completed")
+    await on_two_hosts(resume_input((await stage.interrupts())[0], True), "completed")
     assert (said(world), len(world.provider.prompts)) == (["Go", "seen", "Pay less", "paid"], 3)
     assert [one["content"] for one in await stage.messages() if one["role"] in ("user", "tool")] == said(world)
 
