@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 import test_random_chats as random_chats
-import test_reopened as reopened
+import test_reopened_interrupts as reopened
 from channel_kinds import use_channel
 from comparison import compare
 from features import CASES

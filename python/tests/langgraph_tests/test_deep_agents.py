@@ -10,7 +10,7 @@ from graphs import runs
 from langchain.agents.middleware import wrap_tool_call
 from langchain_core.tools import tool
 from payments import EDIT, NO, YES, Cashier
-from test_reopened import Chat, keys
+from test_reopened_interrupts import Chat, keys
 
 import ledger
 from runlog.langgraph import durable_tools

@@ -20,7 +20,7 @@ from langgraph.checkpoint.sqlite import SqliteSaver
 from langgraph.checkpoint.sqlite.aio import AsyncSqliteSaver
 from langgraph.types import Command
 from payments import YES
-from test_old_chats import config_of, moves, texts
+from test_checkpoint_import import config_of, moves, texts
 
 import ledger
 import runlog

@@ -8,7 +8,7 @@ from comparison import Case, Script, compare
 from features import DECISIONS, LIMA, REFUND, agent
 from graphs import runs
 from langchain.agents.middleware import HumanInTheLoopMiddleware
-from test_reopened import Chat
+from test_reopened_interrupts import Chat
 from versions import since
 
 import ledger
