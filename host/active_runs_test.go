@@ -13,13 +13,13 @@ import (
 
 // A run that is released ends its claim twice: with the release, and with the end of its turn.
 func TestSecondDropKeepsANewClaim(t *testing.T) {
-	var c claims
-	old, _ := c.take("r")
-	c.had(old, &heldRun{})
-	c.drop(old, nil)
-	next, _ := c.take("r")
-	c.drop(old, nil)
-	c.had(next, &heldRun{})
+	var c activeRuns
+	old, _ := c.reserve("r")
+	c.setAcquired(old, &heldRun{})
+	c.remove(old, nil)
+	next, _ := c.reserve("r")
+	c.remove(old, nil)
+	c.setAcquired(next, &heldRun{})
 	if len(c.held()) != 1 {
 		t.Error("the new claim is lost")
 	}
@@ -31,7 +31,7 @@ func TestUnreadableInputLeavesNoClaim(t *testing.T) {
 	if _, err := h.start(client.NewRun{RunID: "r", Input: json.RawMessage(`{"messages":1}`)}, task{}); err == nil {
 		t.Error("the input is accepted")
 	}
-	if _, free := h.claims.take("r"); !free {
+	if _, free := h.activeRuns.reserve("r"); !free {
 		t.Error("the run is still claimed")
 	}
 }
@@ -40,7 +40,7 @@ func TestUnreadableInputLeavesNoClaim(t *testing.T) {
 func TestRepeatedRequestEndsWithTheHost(t *testing.T) {
 	ctx, end := context.WithCancelCause(t.Context())
 	h := &Host{ctx: ctx}
-	h.claims.take("r")
+	h.activeRuns.reserve("r")
 	end(errStopped)
 	if _, err := h.start(client.NewRun{RunID: "r", Input: json.RawMessage(`{}`)}, task{}); !errors.Is(err, errStopped) {
 		t.Error(err)
@@ -49,22 +49,22 @@ func TestRepeatedRequestEndsWithTheHost(t *testing.T) {
 
 func TestClaimInTurn(t *testing.T) {
 	for name, c := range map[string]struct {
-		meanwhile func(h *Host, first *claim)
+		meanwhile func(h *Host, first *activeRun)
 		claims    bool
 	}{
-		"the first attempt fails":    {func(h *Host, first *claim) { h.claims.drop(first, event.ErrLeaseHeld) }, true},
-		"the first attempt succeeds": {func(h *Host, first *claim) { h.claims.had(first, &heldRun{}) }, false},
-		"the host begins to drain": {func(h *Host, first *claim) {
+		"the first attempt fails":    {func(h *Host, first *activeRun) { h.activeRuns.remove(first, event.ErrLeaseHeld) }, true},
+		"the first attempt succeeds": {func(h *Host, first *activeRun) { h.activeRuns.setAcquired(first, &heldRun{}) }, false},
+		"the host begins to drain": {func(h *Host, first *activeRun) {
 			h.stopping.Store(true)
-			h.claims.drop(first, event.ErrLeaseHeld)
+			h.activeRuns.remove(first, event.ErrLeaseHeld)
 		}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				h := &Host{ctx: t.Context()}
-				first, _ := h.claims.take("r")
-				second := make(chan *claim)
-				go func() { second <- h.claimInTurn("r") }()
+				first, _ := h.activeRuns.reserve("r")
+				second := make(chan *activeRun)
+				go func() { second <- h.reserveAfterOthers("r") }()
 				synctest.Wait()
 				c.meanwhile(h, first)
 				if got := <-second != nil; got != c.claims {

@@ -24,19 +24,19 @@ type Instance struct {
 func (c *Config) launchCommand() (Instance, error) {
 	cmd := exec.Command(c.Command[0], c.Command[1:]...)
 	cmd.Env, cmd.Stderr = c.Env, c.AgentLog
-	cmd.WaitDelay = slowExit // processes that it started may keep its standard error open
+	cmd.WaitDelay = exitTimeout // processes that it started may keep its standard error open
 	in, err := cmd.StdinPipe()
 	if err != nil {
 		return Instance{}, err
 	}
 	// The host creates the pipe itself. So the agent counts as ended when its process has ended, even if
 	// another process still has the other end open.
-	out, theirs, err := os.Pipe()
+	out, agentEnd, err := os.Pipe()
 	if err != nil {
 		return Instance{}, err
 	}
-	defer theirs.Close()
-	cmd.Stdout = theirs
+	defer agentEnd.Close()
+	cmd.Stdout = agentEnd
 	start := c.Start
 	if start == nil {
 		start = (*exec.Cmd).Start

@@ -25,7 +25,7 @@ type agent struct {
 	mu       sync.Mutex
 	current  *process
 	closed   bool
-	failed   error // of the last start; nil: it succeeded
+	startErr error // of the last start; nil: it succeeded
 	failedAt time.Time
 	login    json.RawMessage // the parameters of the last authenticate, or loggedOut; nil: none is known
 }
@@ -33,12 +33,12 @@ type agent struct {
 // process is one process of the agent.
 type process struct {
 	*jsonrpc.Conn
-	can      translation.Capabilities
-	loggedIn bool   // it has got the login; guarded by agent.mu
-	leave    func() // closes its input, which asks it to end
-	kill     func()
-	over     chan struct{} // closed when the process and everything that it started have ended
-	exit     string        // how it has ended; set before over is closed
+	capabilities translation.Capabilities
+	loggedIn     bool   // it has got the login; guarded by agent.mu
+	closeInput   func() // closes its input, which asks it to end
+	kill         func()
+	exited       chan struct{} // closed when the process and everything that it started have ended
+	exit         string        // how it has ended; set before over is closed
 }
 
 // initializeParams tells the agent to use its own files: the host offers neither fs nor terminal.
@@ -46,14 +46,14 @@ var initializeParams = json.RawMessage(`{"protocolVersion":1,"clientCapabilities
 
 var errStopped = errors.New("the host is stopping")
 
-// startPatience is how long the agent can take to start. Some agents are downloaded first.
-const startPatience = 5 * time.Minute
+// startTimeout is how long the agent can take to start. Some agents are downloaded first.
+const startTimeout = 5 * time.Minute
 
 // slowStart is how long the agent can take to start before the log has a warning.
 const slowStart = 10 * time.Second
 
-// slowExit is how long an agent can take to end after its input was closed.
-const slowExit = 2 * time.Second
+// exitTimeout is how long an agent can take to end after its input was closed.
+const exitTimeout = 2 * time.Second
 
 func newAgent(ctx context.Context, cfg *Config, h jsonrpc.Handler) *agent {
 	a := &agent{ctx: ctx, cfg: cfg, handler: h, log: cfg.Logger, starting: make(chan struct{}, 1)}
@@ -61,9 +61,9 @@ func newAgent(ctx context.Context, cfg *Config, h jsonrpc.Handler) *agent {
 	return a
 }
 
-// up returns the agent's process. It starts one if none is running. If the start fails, all callers that waited for it get the
+// ensureRunning returns the agent's process. It starts one if none is running. If the start fails, all callers that waited for it get the
 // same error.
-func (a *agent) up(ctx context.Context) (*process, error) {
+func (a *agent) ensureRunning(ctx context.Context) (*process, error) {
 	began := time.Now()
 	select {
 	case <-a.starting:
@@ -72,18 +72,18 @@ func (a *agent) up(ctx context.Context) (*process, error) {
 		return nil, context.Cause(ctx)
 	}
 	a.mu.Lock()
-	p, closed, failed, failedAt := a.current, a.closed, a.failed, a.failedAt
+	p, closed, startErr, failedAt := a.current, a.closed, a.startErr, a.failedAt
 	a.mu.Unlock()
 	if closed {
 		return nil, errStopped
 	}
-	if failed != nil && failedAt.After(began) {
-		return nil, failed
+	if startErr != nil && failedAt.After(began) {
+		return nil, startErr
 	}
 	if p != nil {
 		select {
 		case <-p.Done():
-			<-p.over // its tools must not run at the same time as those of the next process
+			<-p.exited // its tools must not run at the same time as those of the next process
 		default:
 			a.repeatLogin(p)
 			return p, nil
@@ -97,7 +97,7 @@ func (a *agent) up(ctx context.Context) (*process, error) {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.failed, a.failedAt = err, time.Now(); err != nil {
+	if a.startErr, a.failedAt = err, time.Now(); err != nil {
 		return nil, err
 	}
 	if a.closed {
@@ -120,24 +120,24 @@ func (a *agent) running() *process {
 
 // start starts a process. It continues even if the client disconnects.
 func (a *agent) start() (*process, error) {
-	ctx, done := context.WithTimeoutCause(a.ctx, startPatience, fmt.Errorf("it did not respond within %s", startPatience))
+	ctx, done := context.WithTimeoutCause(a.ctx, startTimeout, fmt.Errorf("it did not respond within %s", startTimeout))
 	defer done()
 	started, err := a.cfg.Launch()
 	if err != nil {
 		return nil, err
 	}
 	p := a.attach(started)
-	silent := time.AfterFunc(slowStart, func() {
+	warning := time.AfterFunc(slowStart, func() {
 		a.log.Warn("the agent does not respond yet. Does its command speak ACP over its standard input and output?", "pid", started.PID)
 	})
 	initialized, err := p.Call(ctx, "initialize", initializeParams, nil)
-	silent.Stop()
+	warning.Stop()
 	if err == nil {
-		p.can, err = translation.CapabilitiesOf(initialized)
+		p.capabilities, err = translation.CapabilitiesOf(initialized)
 	}
 	if err != nil {
 		p.kill()
-		<-p.over // the end of its tools must not hit the next process
+		<-p.exited // the end of its tools must not hit the next process
 		if errors.Is(err, jsonrpc.ErrClosed) {
 			err = fmt.Errorf("it ended (%s) before it responded. Does its command speak ACP over its standard input and output? %w", p.exit, err)
 		} else if errors.As(err, new(*jsonrpc.Error)) {
@@ -151,24 +151,24 @@ func (a *agent) start() (*process, error) {
 
 // attach connects to an agent that has started, and watches for its end.
 func (a *agent) attach(started Instance) *process {
-	p := &process{Conn: jsonrpc.New(a.handler, started.Input, started.Output, a.cfg.AgentLog), over: make(chan struct{})}
-	p.leave = func() { started.Input.Close() }
+	p := &process{Conn: jsonrpc.New(a.handler, started.Input, started.Output, a.cfg.AgentLog), exited: make(chan struct{})}
+	p.closeInput = func() { started.Input.Close() }
 	p.kill = func() {
 		started.Kill()
-		p.leave()
+		p.closeInput()
 	}
 	go func() { // an agent that closes its output cannot send anything any more
 		<-p.Done()
-		time.AfterFunc(slowExit, p.kill)
+		time.AfterFunc(exitTimeout, p.kill)
 	}()
 	go func() {
-		defer close(p.over)
+		defer close(p.exited)
 		exit, err := started.Wait()
 		p.exit = exit
 		a.cfg.Sweep()
 		select { // its last messages are still read
 		case <-p.Done():
-		case <-time.After(slowExit):
+		case <-time.After(exitTimeout):
 		}
 		started.Output.Close()
 		<-p.Done()
@@ -188,12 +188,12 @@ func (a *agent) close(idle bool) {
 		return
 	}
 	if idle {
-		p.leave()
+		p.closeInput()
 		select {
-		case <-p.over:
-		case <-time.After(slowExit):
+		case <-p.exited:
+		case <-time.After(exitTimeout):
 		}
 	}
 	p.kill()
-	<-p.over
+	<-p.exited
 }

@@ -16,7 +16,7 @@ func TestAgentThatIsNone(t *testing.T) {
 	text := make(printed, 10)
 	a := scriptAgent(t, "echo please log in; exit 3", text, func() {})
 	defer a.close(true)
-	_, err := a.up(t.Context())
+	_, err := a.ensureRunning(t.Context())
 	if err == nil || !strings.Contains(err.Error(), "exit status 3") {
 		t.Errorf("the error of the start: %v", err)
 	}
@@ -43,7 +43,7 @@ func TestAgentSaves(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "saved")
 	a := shellAgent(t, func() {}, `"result":{}`, "while read -r request; do :; done; echo all >'"+file+"'")
-	if _, err := a.up(t.Context()); err != nil {
+	if _, err := a.ensureRunning(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	a.close(true)
@@ -58,7 +58,7 @@ func TestFailedStart(t *testing.T) {
 	var swept atomic.Bool
 	a := shellAgent(t, func() { swept.Store(true) }, `"error":{"code":-32000,"message":"the token has expired"}`, "cat >/dev/null")
 	defer a.close(true)
-	if _, err := a.up(t.Context()); err == nil || !strings.Contains(err.Error(), "the token has expired") {
+	if _, err := a.ensureRunning(t.Context()); err == nil || !strings.Contains(err.Error(), "the token has expired") {
 		t.Errorf("the start: %v", err)
 	}
 	if !swept.Load() {

@@ -17,24 +17,24 @@ const stopAttempts = 10
 func (h *Host) cancel(ctx context.Context, s *session) error {
 	s.gate.Lock() // so the stop hits a prompt that has just arrived, and not the next one
 	defer s.gate.Unlock()
-	if t := s.presentTurn(); t != nil {
+	if t := s.currentTurn(); t != nil {
 		t.stop()
 	}
 	for range stopAttempts {
-		now, err := look(ctx, h.cfg.Client, s.id)
+		state, err := readThreadState(ctx, h.cfg.Client, s.id)
 		if err != nil {
 			return err
 		}
-		if run := now.ActiveRun; run != nil {
-			h.claims.stop(run.RunID)
-			_, err = h.cfg.Client.Cancel(ctx, run.RunID, "session/cancel", cancelPatience)
+		if run := state.ActiveRun; run != nil {
+			h.activeRuns.stop(run.RunID)
+			_, err = h.cfg.Client.Cancel(ctx, run.RunID, "session/cancel", cancelTimeout)
 			if err == nil && run.Lease != nil {
 				return nil
 			}
-		} else if q, open := now.openQuestion(s); open {
-			err = h.answer(ctx, q.InterruptID, "cancelled", nil)
+		} else if q, open := state.openInterrupt(s); open {
+			err = h.resumeInterrupt(ctx, q.InterruptID, "cancelled", nil)
 		} else {
-			return h.closeQuestions(ctx, s, now)
+			return h.closeStaleInterrupts(ctx, s, state)
 		}
 		if err != nil && !errors.Is(err, event.ErrRunEnded) {
 			return err
@@ -50,17 +50,17 @@ func (h *endpoint) cancelRequest(ctx context.Context, connection string, id json
 	for thread := range joined {
 		s := h.sessions.get(thread)
 		s.gate.Lock() // the prompt may just have arrived
-		now, err := look(ctx, h.cfg.Client, thread)
+		state, err := readThreadState(ctx, h.cfg.Client, thread)
 		s.gate.Unlock()
 		if err != nil {
 			continue // the session may have been deleted
 		}
-		if last := now.last(); last.Status == event.StatusRunning || last.Status == event.StatusWaiting {
-			asked, err := askedOf(ctx, h.cfg.Client, last.RunID)
+		if last := state.last(); last.Status == event.StatusRunning || last.Status == event.StatusWaiting {
+			request, err := promptRequestOf(ctx, h.cfg.Client, last.RunID)
 			if err != nil {
 				return err
 			}
-			if asked != nil && asked.Connection == connection && runID(thread, connection, asked.ID) == runID(thread, connection, id) {
+			if request != nil && request.Connection == connection && runID(thread, connection, request.ID) == runID(thread, connection, id) {
 				return h.cancel(ctx, s)
 			}
 		}
@@ -72,26 +72,26 @@ func (h *endpoint) cancelRequest(ctx context.Context, connection string, id json
 func (h *Host) afterStop(ctx context.Context, s *session) {
 	s.gate.Lock()
 	defer s.gate.Unlock()
-	now, err := look(ctx, h.cfg.Client, s.id)
+	state, err := readThreadState(ctx, h.cfg.Client, s.id)
 	if err == nil {
-		err = h.closeQuestions(ctx, s, now)
+		err = h.closeStaleInterrupts(ctx, s, state)
 	}
 	if err != nil && ctx.Err() == nil {
 		h.log.Warn("the interrupt of a stopped turn is still pending; a decision will have no effect", "session", s.id, "error", err)
 	}
 }
 
-// closeQuestions closes the pending questions of turns that have ended. The cluster makes a question pending again when
+// closeStaleInterrupts closes the pending questions of turns that have ended. The cluster makes a question pending again when
 // the run with its answer does not succeed. The caller holds s.gate.
-func (h *Host) closeQuestions(ctx context.Context, s *session, now outlook) error {
-	open, _ := now.openQuestion(s)
-	parent := now.newest()
-	for _, q := range now.pending() {
+func (h *Host) closeStaleInterrupts(ctx context.Context, s *session, state threadState) error {
+	open, _ := state.openInterrupt(s)
+	parent := state.newest()
+	for _, q := range state.pending() {
 		if q.InterruptID == open.InterruptID {
 			continue
 		}
 		id := hashedRun(s.id, "closed-", q.InterruptID)
-		input, results, stopped, err := h.closing(ctx, s.id, id, q)
+		input, results, stopped, err := h.closingContent(ctx, s.id, id, q)
 		if err == nil {
 			err = writeWhole(ctx, h.cfg.Client, id, translation.WholeRun(s.id, id, parent, input, false, results...))
 		}
@@ -99,7 +99,7 @@ func (h *Host) closeQuestions(ctx context.Context, s *session, now outlook) erro
 			continue // a client has answered meanwhile, and that run will end as cancelled
 		}
 		// Only a run that succeeds can close a question. Readers that look at the newest run must still see the stop.
-		if parent = id; err == nil && stopped != "" && stopped == now.last().RunID {
+		if parent = id; err == nil && stopped != "" && stopped == state.last().RunID {
 			parent = hashedRun(s.id, "stopped-", q.InterruptID)
 			err = writeWhole(ctx, h.cfg.Client, parent, translation.WholeRun(s.id, parent, id, nil, true))
 		}
@@ -110,29 +110,29 @@ func (h *Host) closeQuestions(ctx context.Context, s *session, now outlook) erro
 	return nil
 }
 
-// closing returns the content of the run that closes a question. It repeats the user's answer, if there was one. If the turn was
+// closingContent returns the content of the run that closes a question. It repeats the user's answer, if there was one. If the turn was
 // stopped, stopped is its last run, and results are for the calls that the cluster did not see in that run.
-func (h *Host) closing(ctx context.Context, thread event.ThreadID, id event.RunID, q event.Interrupt) (input json.RawMessage, results []event.Event, stopped event.RunID, err error) {
+func (h *Host) closingContent(ctx context.Context, thread event.ThreadID, id event.RunID, q event.Interrupt) (input json.RawMessage, results []event.Event, stopped event.RunID, err error) {
 	runs, at, err := runsAround(ctx, h.cfg.Client, thread, q.RunID, endsTurn)
 	if err != nil {
 		return nil, nil, "", err
 	}
 	status, payload := "cancelled", json.RawMessage(nil)
-	if next := slices.IndexFunc(runs[at+1:], func(r event.Run) bool { return !isRemark(r) }); next >= 0 {
-		answering := runs[at+1+next]
-		in, _ := inputOf(ctx, h.cfg.Client, answering.RunID) // without the input, the question is closed as cancelled
-		given, value, ok := in.AnswerTo(q.InterruptID)
+	if next := slices.IndexFunc(runs[at+1:], func(r event.Run) bool { return !isBookkeeping(r) }); next >= 0 {
+		resuming := runs[at+1+next]
+		in, _ := inputOf(ctx, h.cfg.Client, resuming.RunID) // without the input, the question is closed as cancelled
+		givenStatus, givenPayload, ok := in.AnswerTo(q.InterruptID)
 		if ok {
-			status, payload = given, value
+			status, payload = givenStatus, givenPayload
 		}
-		if ok && answering.Status == event.StatusCancelled {
+		if ok && resuming.Status == event.StatusCancelled {
 			scribe := translation.NewScribe(id, 1)
 			for _, run := range runs[:at+2+next] {
 				if err := eachEvent(ctx, h.cfg.Client, run, scribe.Recall); err != nil {
 					return nil, nil, "", err
 				}
 			}
-			results, stopped = scribe.Interrupt("cancelled"), answering.RunID
+			results, stopped = scribe.Interrupt("cancelled"), resuming.RunID
 		}
 	}
 	return translation.AnswerInput(thread, id, q.InterruptID, status, payload, &translation.Request{}), results, stopped, nil

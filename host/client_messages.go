@@ -34,7 +34,7 @@ func (h *endpoint) handle(ctx context.Context, m message) (json.RawMessage, erro
 		if !m.IsResponse() {
 			return nil, &jsonrpc.Error{Code: jsonrpc.CodeInvalidRequest, Message: "the message has neither a method nor an id"}
 		}
-		return nil, h.answered(ctx, m)
+		return nil, h.handlePermissionResponse(ctx, m)
 	case "initialize":
 		return h.initialize(ctx, m)
 	case "authenticate", "logout":
@@ -60,7 +60,7 @@ func (h *endpoint) handle(ctx context.Context, m message) (json.RawMessage, erro
 	h.connections.join(m.connection, s.id, event.ThreadCursor{})
 	switch m.Method {
 	case methodPrompt:
-		return nil, h.prompted(ctx, s, m)
+		return nil, h.handlePrompt(ctx, s, m)
 	case "session/cancel":
 		return nil, h.cancel(ctx, s)
 	case "session/close":
@@ -73,11 +73,11 @@ func (h *endpoint) initialize(ctx context.Context, m message) (json.RawMessage, 
 	if m.agent != "" && m.agent != h.cfg.Agent {
 		return nil, &jsonrpc.Error{Code: jsonrpc.CodeInvalidParams, Message: fmt.Sprintf("this host runs the agent %q, not %q", h.cfg.Agent, m.agent)}
 	}
-	p, err := h.agent.up(ctx)
+	p, err := h.agent.ensureRunning(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return p.can.Offered, nil
+	return p.capabilities.Offered, nil
 }
 
 // newSession creates a session of the agent, and its thread.
@@ -85,16 +85,16 @@ func (h *endpoint) newSession(ctx context.Context, m message) (json.RawMessage, 
 	if h.stopping.Load() {
 		return nil, errStopped
 	}
-	p, err := h.agent.up(ctx)
+	p, err := h.agent.ensureRunning(ctx)
 	if err != nil {
 		return nil, err
 	}
 	s := h.sessions.get(h.sessions.newID())
-	defer h.use(s)() // the agent's first updates wait for the thread
-	params := encode(membersOf(m.Params))
+	defer h.reserveSession(s)() // the agent's first updates wait for the thread
+	params := encode(fieldsOf(m.Params))
 	s.stored.mu.Lock() // and so do its first changes of settings
 	defer s.stored.mu.Unlock()
-	answer, err := h.reviver.openNative(ctx, p, s, params)
+	response, err := h.restorer.openNative(ctx, p, s, params)
 	if err != nil {
 		return nil, err
 	}
@@ -104,7 +104,7 @@ func (h *endpoint) newSession(ctx context.Context, m message) (json.RawMessage, 
 	}
 	s.setOpen(params)
 	h.connections.join(m.connection, s.id, event.ThreadCursor{})
-	return encode(withSession(answer, string(s.id))), nil
+	return encode(withSession(response, string(s.id))), nil
 }
 
 // joinSession adds a client to a session. After a load, the stream repeats the conversation. After a resume, it sends
@@ -113,16 +113,16 @@ func (h *endpoint) joinSession(ctx context.Context, s *session, m message) (json
 	if _, err := h.records.change(ctx, s, func(r *record) { r.Params = withChanges(r.Params, m.Params) }); err != nil {
 		return nil, err
 	}
-	if _, err := h.ready(ctx, s); err != nil && !errors.Is(err, errModeLost) { // the response shows the mode
+	if _, err := h.ensureLoaded(ctx, s); err != nil && !errors.Is(err, errModeLost) { // the response shows the mode
 		return nil, err
 	}
-	now, err := look(ctx, h.cfg.Client, s.id)
+	now, err := readThreadState(ctx, h.cfg.Client, s.id)
 	if err != nil {
 		return nil, err
 	}
 	r := &replay{until: now.Cursor, whole: m.Method == "session/load", sent: make(chan struct{})}
-	if q, open := now.openQuestion(s); open {
-		r.question = q.Interrupt
+	if q, open := now.openInterrupt(s); open {
+		r.interrupt = q.Interrupt
 	}
 	if streaming := h.connections.rejoin(m.connection, s.id, r); streaming {
 		select {
@@ -131,21 +131,21 @@ func (h *endpoint) joinSession(ctx context.Context, s *session, m message) (json
 		case <-ctx.Done():
 		}
 	}
-	return s.offers(), nil
+	return s.loadResponse(), nil
 }
 
 // withChanges returns a session's parameters with those of a request that loads or resumes it.
 func withChanges(params, given json.RawMessage) json.RawMessage {
-	members, changes := membersOf(params), membersOf(given)
+	fields, changes := fieldsOf(params), fieldsOf(given)
 	if changes["cwd"] != nil {
-		delete(members, "additionalDirectories") // in ACP, a request without them has none
+		delete(fields, "additionalDirectories") // in ACP, a request without them has none
 	}
 	for name, value := range changes {
 		if name != "sessionId" && string(value) != "null" {
-			members[name] = value
+			fields[name] = value
 		}
 	}
-	if changed := encode(members); string(changed) != string(encode(membersOf(params))) {
+	if changed := encode(fields); string(changed) != string(encode(fieldsOf(params))) {
 		return changed
 	}
 	return params
@@ -153,7 +153,7 @@ func withChanges(params, given json.RawMessage) json.RawMessage {
 
 // closeSession stops the session's turn, and lets the agent free its resources. The next request opens it again.
 func (h *endpoint) closeSession(ctx context.Context, s *session) error {
-	defer h.use(s)()
+	defer h.reserveSession(s)()
 	if err := h.cancel(ctx, s); err != nil {
 		return err
 	}

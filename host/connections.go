@@ -30,77 +30,77 @@ type connection struct {
 
 // get returns a connection. The caller holds c.mu.
 func (c *connections) get(id string) *connection {
-	one := c.all[id]
-	if one == nil {
+	conn := c.all[id]
+	if conn == nil {
 		for other, o := range c.all {
 			if o.streams == 0 && time.Since(o.used) > forgetAfter {
 				delete(c.all, other)
 			}
 		}
-		one = &connection{joined: cursors{}, replays: map[event.ThreadID]*replay{}, changed: make(chan struct{})}
+		conn = &connection{joined: cursors{}, replays: map[event.ThreadID]*replay{}, changed: make(chan struct{})}
 		if c.all == nil {
 			c.all = map[string]*connection{}
 		}
-		c.all[id] = one
+		c.all[id] = conn
 	}
-	one.used = time.Now()
-	return one
+	conn.used = time.Now()
+	return conn
 }
 
 // join adds a client to a session from a position, unless it takes part already.
 func (c *connections) join(id string, session event.ThreadID, from event.ThreadCursor) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	one := c.get(id)
-	if _, joined := one.joined[session]; joined {
+	conn := c.get(id)
+	if _, joined := conn.joined[session]; joined {
 		return
 	}
-	one.joined[session] = from
-	close(one.changed)
-	one.changed = make(chan struct{})
+	conn.joined[session] = from
+	close(conn.changed)
+	conn.changed = make(chan struct{})
 }
 
 // rejoin adds a client that loads or resumes a session, and reports whether the client has a stream.
 func (c *connections) rejoin(id string, session event.ThreadID, r *replay) (streaming bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	one := c.get(id)
-	if _, joined := one.joined[session]; !joined {
-		one.joined[session] = r.until
+	conn := c.get(id)
+	if _, joined := conn.joined[session]; !joined {
+		conn.joined[session] = r.until
 	}
-	one.replays[session] = r
-	close(one.changed)
-	one.changed = make(chan struct{})
-	return one.streams > 0
+	conn.replays[session] = r
+	close(conn.changed)
+	conn.changed = make(chan struct{})
+	return conn.streams > 0
 }
 
 // takeReplay returns the replay that a stream must send for a session, or nil.
 func (c *connections) takeReplay(id string, session event.ThreadID) *replay {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	one := c.get(id)
-	r := one.replays[session]
-	delete(one.replays, session)
+	conn := c.get(id)
+	r := conn.replays[session]
+	delete(conn.replays, session)
 	return r
 }
 
-// open begins a stream. read has the positions that the client has reached. In other sessions, the stream
+// openStream begins a stream. read has the positions that the client has reached. In other sessions, the stream
 // begins where the client joined.
-func (c *connections) open(id string, read cursors) {
+func (c *connections) openStream(id string, read cursors) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	one := c.get(id)
-	one.streams++
-	maps.Copy(one.joined, read)
+	conn := c.get(id)
+	conn.streams++
+	maps.Copy(conn.joined, read)
 }
 
-// closed ends a stream.
-func (c *connections) closed(id string) {
+// closeStream ends a stream.
+func (c *connections) closeStream(id string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if one := c.all[id]; one != nil {
-		one.streams--
-		one.used = time.Now()
+	if conn := c.all[id]; conn != nil {
+		conn.streams--
+		conn.used = time.Now()
 	}
 }
 
@@ -108,15 +108,15 @@ func (c *connections) closed(id string) {
 func (c *connections) sessions(id string) (cursors, <-chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	one := c.get(id)
-	return maps.Clone(one.joined), one.changed
+	conn := c.get(id)
+	return maps.Clone(conn.joined), conn.changed
 }
 
 // forget removes a connection that the client has closed.
 func (c *connections) forget(id string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if one := c.all[id]; one != nil && one.streams == 0 {
+	if conn := c.all[id]; conn != nil && conn.streams == 0 {
 		delete(c.all, id)
 	}
 }

@@ -23,8 +23,8 @@ func parseCursors(text string) (cursors, error) {
 		return all, nil
 	}
 	for part := range strings.SplitSeq(text, ",") {
-		session, place, ok := strings.Cut(part, "@")
-		at, err := event.ParseThreadCursor(place)
+		session, position, ok := strings.Cut(part, "@")
+		at, err := event.ParseThreadCursor(position)
 		if !ok || err != nil || event.CheckID("", session) != nil {
 			return nil, errCursors
 		}

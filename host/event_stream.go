@@ -33,8 +33,8 @@ func (h *endpoint) stream(w http.ResponseWriter, r *http.Request) {
 		read = cursors{}
 	}
 	maps.DeleteFunc(read, func(session event.ThreadID, _ event.ThreadCursor) bool { return !h.sessions.ours(session) })
-	h.connections.open(id, read)
-	defer h.connections.closed(id)
+	h.connections.openStream(id, read)
+	defer h.connections.closeStream(id)
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	stop := context.AfterFunc(h.ctx, cancel)
@@ -43,7 +43,7 @@ func (h *endpoint) stream(w http.ResponseWriter, r *http.Request) {
 	front.StreamHeader(w.Header())
 	w.WriteHeader(http.StatusOK)
 	out := &eventWriter{w: w, flush: http.NewResponseController(w).Flush, at: read}
-	news := make(chan delivery, 64)
+	deliveries := make(chan delivery, 64)
 	var following sync.WaitGroup
 	defer following.Wait()
 	defer cancel() // before the line above
@@ -61,7 +61,7 @@ func (h *endpoint) stream(w http.ResponseWriter, r *http.Request) {
 				old.stop()
 				from = out.at[session]
 			}
-			f := &follower{h: h.Host, connection: id, session: session, news: news}
+			f := &follower{h: h.Host, connection: id, session: session, deliveries: deliveries}
 			f.ctx, f.stop = context.WithCancel(ctx)
 			followers[session], out.at[session] = f, from
 			following.Go(func() { f.follow(from, r) })
@@ -75,10 +75,10 @@ func (h *endpoint) stream(w http.ResponseWriter, r *http.Request) {
 				waiting = false
 			case <-beat.C:
 				out.comment()
-			case d := <-news:
+			case d := <-deliveries:
 				out.add(d)
-				for range len(news) { // messages that are ready are sent together
-					out.add(<-news)
+				for range len(deliveries) { // messages that are ready are sent together
+					out.add(<-deliveries)
 				}
 				out.send()
 			}

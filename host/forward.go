@@ -10,7 +10,7 @@ import (
 
 // forward sends the agent a message that is about no session.
 func (h *endpoint) forward(ctx context.Context, m message) (json.RawMessage, error) {
-	p, err := h.agent.up(ctx)
+	p, err := h.agent.ensureRunning(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -23,10 +23,10 @@ func (h *endpoint) forward(ctx context.Context, m message) (json.RawMessage, err
 // forwardInSession sends the agent a message about a session. A setting is stored for the next process of the agent.
 func (h *endpoint) forwardInSession(ctx context.Context, s *session, m message) (json.RawMessage, error) {
 	isSetting := strings.HasPrefix(m.Method, "session/set_")
-	members := membersOf(m.Params)
-	delete(members, "sessionId")
-	chosen := setting{m.Method, encode(members)}
-	p, err := h.ready(ctx, s)
+	fields := fieldsOf(m.Params)
+	delete(fields, "sessionId")
+	chosen := setting{m.Method, encode(fields)}
+	p, err := h.ensureLoaded(ctx, s)
 	if err != nil && (chosen.mode() == "" || !errors.Is(err, errModeLost)) {
 		return nil, err
 	}
@@ -38,10 +38,10 @@ func (h *endpoint) forwardInSession(ctx context.Context, s *session, m message) 
 		return p.Call(ctx, m.Method, params, nil)
 	}
 	var once sync.Once
-	var stored error
-	store := func(answer json.RawMessage) { once.Do(func() { stored = h.noteSettings(s, answer, chosen) }) }
+	var storeErr error
+	store := func(response json.RawMessage) { once.Do(func() { storeErr = h.storeSettings(s, response, chosen) }) }
 	// The setting must be stored even if the client disconnects.
-	answer, err := p.Call(h.ctx, m.Method, params, func(result json.RawMessage) {
+	response, err := p.Call(h.ctx, m.Method, params, func(result json.RawMessage) {
 		if result != nil {
 			store(result)
 		}
@@ -49,6 +49,6 @@ func (h *endpoint) forwardInSession(ctx context.Context, s *session, m message) 
 	if err != nil {
 		return nil, err
 	}
-	store(answer) // some agents leave out an empty result
-	return answer, stored
+	store(response) // some agents leave out an empty result
+	return response, storeErr
 }

@@ -13,11 +13,11 @@ import (
 
 // heldRun is a run that this host has leased. The host writes the agent's output to it.
 type heldRun struct {
-	unclaim       func() // ends this host's claim of the run
+	unreserve     func() // ends this host's claim of the run
 	session       *session
 	handle        *client.Handle // the lease; the recorder does the writing
 	input         translation.Input
-	log           *recorder
+	writer        *runWriter
 	marked        <-chan error // result of writing the mark together with the new run; nil: the mark is not written that way
 	bringsHistory bool         // its prompt brings the agent the earlier conversation
 
@@ -27,18 +27,18 @@ type heldRun struct {
 
 	mu     sync.Mutex
 	scribe *translation.Scribe
-	over   bool // the run's last event is written
+	ended  bool // the run's last event is written
 }
 
-func (h *Host) hold(one *claim, handle *client.Handle, in translation.Input) *heldRun {
+func (h *Host) newHeldRun(entry *activeRun, handle *client.Handle, in translation.Input) *heldRun {
 	run := handle.Run()
 	r := &heldRun{
-		unclaim: func() { h.claims.drop(one, nil) },
-		session: h.sessions.get(run.ThreadID),
-		handle:  handle,
-		input:   in,
-		log:     newRecorder(h.ctx, h.cfg.Client, run, h.log),
-		scribe:  translation.NewScribe(run.RunID, run.Epoch),
+		unreserve: func() { h.activeRuns.remove(entry, nil) },
+		session:   h.sessions.get(run.ThreadID),
+		handle:    handle,
+		input:     in,
+		writer:    newRunWriter(h.ctx, h.cfg.Client, run, h.log),
+		scribe:    translation.NewScribe(run.RunID, run.Epoch),
 	}
 	r.ctx, r.stop = context.WithCancelCause(handle.Context())
 	if run.CancelRequested {
@@ -50,13 +50,13 @@ func (h *Host) hold(one *claim, handle *client.Handle, in translation.Input) *he
 func (r *heldRun) id() event.RunID        { return r.handle.Run().RunID }
 func (r *heldRun) thread() event.ThreadID { return r.handle.Run().ThreadID }
 
-// mark records that the agent is about to get the run's request, unless that is recorded already.
-func (r *heldRun) mark(native string) error {
+// markHanded records that the agent is about to get the run's request, unless that is recorded already.
+func (r *heldRun) markHanded(native string) error {
 	if r.markedEarly() {
 		return nil
 	}
-	r.log.add(translation.Handed(native))
-	return r.log.flush()
+	r.writer.add(translation.Handed(native))
+	return r.writer.flush()
 }
 
 // markedEarly waits for the mark that was sent together with the new run, and reports whether it was written. No other event
@@ -66,7 +66,7 @@ func (r *heldRun) markedEarly() bool {
 	if r.marked = nil; marked == nil || <-marked != nil {
 		return false
 	}
-	r.log.begun()
+	r.writer.skipFirstSeq()
 	return true
 }
 
@@ -80,10 +80,10 @@ func (r *heldRun) update(raw json.RawMessage) bool {
 func (r *heldRun) write(events func(*translation.Scribe) []event.Event) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !r.over {
-		r.log.add(events(r.scribe)...)
+	if !r.ended {
+		r.writer.add(events(r.scribe)...)
 	}
-	return !r.over
+	return !r.ended
 }
 
 // busy reports whether a call of the turn has no result yet.
@@ -93,26 +93,26 @@ func (r *heldRun) busy() bool {
 	return r.scribe.Busy()
 }
 
-// last writes the run's last events. Later updates belong to the next run.
-func (r *heldRun) last(events func(*translation.Scribe) []event.Event) {
+// writeLast writes the run's last events. Later updates belong to the next run.
+func (r *heldRun) writeLast(events func(*translation.Scribe) []event.Event) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.over = true
-	r.log.add(events(r.scribe)...)
+	r.ended = true
+	r.writer.add(events(r.scribe)...)
 }
 
 // finish writes the run's last events and releases the run.
-func (r *heldRun) finish(last func(*translation.Scribe) []event.Event) error {
+func (r *heldRun) finish(lastEvents func(*translation.Scribe) []event.Event) error {
 	r.markedEarly()
-	r.last(last)
+	r.writeLast(lastEvents)
 	return r.close()
 }
 
 // close waits until everything is written.
 func (r *heldRun) close() error {
-	err := r.log.end()
+	err := r.writer.end()
 	r.handle.Close()
-	r.unclaim()
+	r.unreserve()
 	return err
 }
 
@@ -121,9 +121,9 @@ func (r *heldRun) fail(code string, why error) error {
 	return r.finish(func(s *translation.Scribe) []event.Event { return s.Fail(code, why) })
 }
 
-// stopped ends the work on a run. If somebody has asked to cancel the run, it ends as cancelled. Otherwise the
+// endAfterStop ends the work on a run. If somebody has asked to cancel the run, it ends as cancelled. Otherwise the
 // run belongs to another host, and nothing more is written.
-func (r *heldRun) stopped() {
+func (r *heldRun) endAfterStop() {
 	cause := context.Cause(r.ctx)
 	if errors.Is(cause, client.ErrCancelRequested) {
 		_ = r.finish(func(s *translation.Scribe) []event.Event { // if this fails, the cluster ends the run
@@ -131,16 +131,16 @@ func (r *heldRun) stopped() {
 		})
 		return
 	}
-	r.log.stop(cause)
+	r.writer.stop(cause)
 	_ = r.close() // the cause is known
 }
 
 // release releases the run for the next host. window, if not nil, is how long the run waits for one.
 func (r *heldRun) release(ctx context.Context, window *int64) error {
-	r.log.stop(client.ErrReleased)
-	_ = r.log.end() // events that are not written yet are lost, as if the agent had never sent them
+	r.writer.stop(client.ErrReleased)
+	_ = r.writer.end() // events that are not written yet are lost, as if the agent had never sent them
 	err := r.handle.Release(ctx, window)
 	r.handle.Close()
-	r.unclaim()
+	r.unreserve()
 	return err
 }

@@ -20,16 +20,16 @@ type Host struct {
 	ctx context.Context // the host's own context: leases are renewed and runs are written until it ends
 	end context.CancelCauseFunc
 
-	agent    *agent
-	sessions *sessions
-	records  *records
-	reviver  reviver
-	handler  http.Handler
-	claims   claims
-	working  atomic.Int64  // number of running turns
-	needed   atomic.Int64  // the same without the stuck turns: nobody waits for their results
-	stopping atomic.Bool   // true: nothing new begins
-	cycle    atomic.Uint64 // of the last new run: see [event.EpochsPerCycle]
+	agent        *agent
+	sessions     *sessions
+	records      *records
+	restorer     sessionRestorer
+	handler      http.Handler
+	activeRuns   activeRuns
+	runningTurns atomic.Int64  // number of running turns
+	unstuckTurns atomic.Int64  // the same without the stuck turns: nobody waits for their results
+	stopping     atomic.Bool   // true: nothing new begins
+	cycle        atomic.Uint64 // of the last new run: see [event.EpochsPerCycle]
 
 	spawning sync.Mutex // held while a task is added
 	tasks    sync.WaitGroup
@@ -44,13 +44,13 @@ func New(cfg Config) (*Host, error) {
 	h.ctx, h.end = context.WithCancelCause(context.Background())
 	h.agent = newAgent(h.ctx, &h.cfg, h)
 	h.records = &records{client: cfg.Client, log: h.log}
-	h.reviver = reviver{client: cfg.Client, name: cfg.Name, log: h.log, agent: h.agent, sessions: h.sessions, records: h.records}
+	h.restorer = sessionRestorer{client: cfg.Client, name: cfg.Name, log: h.log, agent: h.agent, sessions: h.sessions, records: h.records}
 	h.handler = (&endpoint{Host: h}).routes()
 	h.tasks.Go(h.recover)
-	h.tasks.Go(h.recoverAgain)
+	h.tasks.Go(h.recoverPeriodically)
 	h.tasks.Go(h.upgradeSessions)
 	h.tasks.Go(func() { // so that the first client need not wait for the agent
-		if _, err := h.agent.up(h.ctx); err != nil && h.ctx.Err() == nil {
+		if _, err := h.agent.ensureRunning(h.ctx); err != nil && h.ctx.Err() == nil {
 			h.log.Error("the agent does not start; the next request tries again", "error", err)
 		}
 	})
@@ -70,11 +70,11 @@ func (h *Host) spawn(do func()) {
 // unfinished runs, so that the next host can continue them at once.
 func (h *Host) Drain(ctx context.Context) {
 	h.stopping.Store(true)
-	if n := len(h.claims.held()); n > 0 {
+	if n := len(h.activeRuns.held()); n > 0 {
 		until, _ := ctx.Deadline()
 		h.log.Info("the host stops when its prompts have ended. Prompts that take too long continue on the next host", "prompts", n, "within", time.Until(until).Round(time.Second))
 	}
-	for len(h.claims.held()) > 0 && ctx.Err() == nil {
+	for len(h.activeRuns.held()) > 0 && ctx.Err() == nil {
 		select {
 		case <-ctx.Done():
 		case <-time.After(20 * time.Millisecond):
@@ -83,7 +83,7 @@ func (h *Host) Drain(ctx context.Context) {
 	release, done := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer done()
 	var all sync.WaitGroup
-	for _, run := range h.claims.held() {
+	for _, run := range h.activeRuns.held() {
 		all.Go(func() {
 			if err := run.release(release, nil); err != nil {
 				h.log.Warn("a run was not released; the next host waits for its lease", "run", run.id(), "error", err)
@@ -97,7 +97,7 @@ func (h *Host) Drain(ctx context.Context) {
 // [Host.Drain].
 func (h *Host) Close() {
 	h.stopping.Store(true)
-	idle := h.working.Load() == 0
+	idle := h.runningTurns.Load() == 0
 	h.spawning.Lock()
 	h.end(errStopped)
 	h.spawning.Unlock()
@@ -117,15 +117,15 @@ func (h *Host) Notified(method string, params json.RawMessage) {
 	if json.Unmarshal(params, &p) != nil {
 		return
 	}
-	s := h.sessions.of(p.SessionID, p.Update)
+	s := h.sessions.forUpdate(p.SessionID, p.Update)
 	if s == nil || p.Update == nil {
 		return
 	}
-	if err := h.noteSettings(s, p.Update); err != nil && h.ctx.Err() == nil {
+	if err := h.storeSettings(s, p.Update); err != nil && h.ctx.Err() == nil {
 		h.log.Warn("a setting that the agent has changed is not stored", "session", s.id, "error", err)
 	}
-	if late := s.update(p.Update); late {
-		h.wake(s)
+	if pending := s.update(p.Update); pending {
+		h.wakeRecorder(s)
 	}
 }
 
@@ -140,10 +140,10 @@ func (h *Host) Asked(method string, params json.RawMessage) func(context.Context
 		SessionID string `json:"sessionId"`
 	}
 	_ = json.Unmarshal(params, &p) // no session has an empty id
-	s := h.sessions.native(p.SessionID)
+	s := h.sessions.findNative(p.SessionID)
 	if s == nil {
 		return func(context.Context) (any, *jsonrpc.Error) { return translation.CancelledAnswer, nil }
 	}
-	answer := h.ask(s, params)
-	return func(ctx context.Context) (any, *jsonrpc.Error) { return answer(ctx), nil }
+	awaitDecision := h.requestPermission(s, params)
+	return func(ctx context.Context) (any, *jsonrpc.Error) { return awaitDecision(ctx), nil }
 }

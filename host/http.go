@@ -31,14 +31,14 @@ func (h *endpoint) routes() http.Handler {
 		respond(w, json.RawMessage(`{"status":"ok"}`))
 	})
 	m.HandleFunc("GET /v1/agents", func(w http.ResponseWriter, _ *http.Request) {
-		respond(w, slices.Concat([]byte(`{"agents":[`), h.about(), []byte(`]}`)))
+		respond(w, slices.Concat([]byte(`{"agents":[`), h.agentDescription(), []byte(`]}`)))
 	})
 	m.HandleFunc("GET /v1/agents/{agent}", func(w http.ResponseWriter, r *http.Request) {
 		if r.PathValue("agent") != h.cfg.Agent {
 			http.NotFound(w, r)
 			return
 		}
-		respond(w, h.about())
+		respond(w, h.agentDescription())
 	})
 	m.HandleFunc("POST /v1/acp/{connection}", h.post)
 	m.HandleFunc("GET /v1/acp/{connection}", h.stream)
@@ -54,9 +54,9 @@ func (h *endpoint) routes() http.Handler {
 	})
 }
 
-// about describes the agent in the same way as the published server. The SDK reads there the options that a
+// agentDescription describes the agent in the same way as the published server. The SDK reads there the options that a
 // session does not set.
-func (h *endpoint) about() []byte {
+func (h *endpoint) agentDescription() []byte {
 	return fmt.Appendf(nil, `{"id":%q,"installed":true,"credentialsAvailable":true,"configOptions":[],"capabilities":`+
 		`{"textMessages":true,"streamingDeltas":true,"reasoning":true,"toolCalls":true,"toolResults":true,"permissions":true,"sessionLifecycle":true}}`, h.cfg.Agent)
 }
@@ -111,12 +111,12 @@ func respondRPC(w http.ResponseWriter, m jsonrpc.Message) {
 // failureOf turns an error into a JSON-RPC error. An error from the agent or about the request does not
 // change.
 func failureOf(err error) *jsonrpc.Error {
-	var own *jsonrpc.Error
+	var rpcErr *jsonrpc.Error
 	var refusal event.Refusal
 	var problem *client.Problem
 	switch {
-	case errors.As(err, &own):
-		return own
+	case errors.As(err, &rpcErr):
+		return rpcErr
 	case errors.As(err, &refusal):
 		return translation.Failure(jsonrpc.CodeInternal, refusal.Code(), refusal.Error(), nil)
 	case errors.As(err, &problem) && problem.Code != "": // without a code, it is the page of a proxy

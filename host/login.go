@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// loginPatience is how long the agent can take for a repeated authenticate.
-const loginPatience = time.Minute
+// loginTimeout is how long the agent can take for a repeated authenticate.
+const loginTimeout = time.Minute
 
 // loggedOut is the login after a logout. Unlike nil, no stored login replaces it.
 var loggedOut = json.RawMessage("false")
@@ -17,20 +17,20 @@ var loggedOut = json.RawMessage("false")
 // login forwards authenticate or logout. Clients send these once, but each process of the agent needs them. So the
 // host remembers the last one, also in the records of its sessions, where another host finds it.
 func (h *endpoint) login(ctx context.Context, m message) (json.RawMessage, error) {
-	p, err := h.agent.up(ctx)
+	p, err := h.agent.ensureRunning(ctx)
 	if err != nil {
 		return nil, err
 	}
-	answer, err := p.Call(ctx, m.Method, m.Params, nil)
+	response, err := p.Call(ctx, m.Method, m.Params, nil)
 	if err != nil {
 		return nil, err
 	}
 	login := loggedOut
 	if m.Method == "authenticate" {
-		login = encode(membersOf(m.Params))
+		login = encode(fieldsOf(m.Params))
 	}
 	if !h.agent.setLogin(p, login) {
-		return answer, nil
+		return response, nil
 	}
 	for _, s := range h.sessions.all() {
 		if p, _ := s.inAgent(); p == nil {
@@ -40,7 +40,7 @@ func (h *endpoint) login(ctx context.Context, m message) (json.RawMessage, error
 			h.log.Warn("a session keeps its earlier login", "session", s.id, "error", err)
 		}
 	}
-	return answer, nil
+	return response, nil
 }
 
 // setLogin records the login that a process has accepted, and reports whether it is a new one.
@@ -76,7 +76,7 @@ func (a *agent) repeatLogin(p *process) {
 	if !needed || bytes.Equal(login, loggedOut) {
 		return
 	}
-	ctx, done := context.WithTimeoutCause(a.ctx, loginPatience, fmt.Errorf("no response within %s", loginPatience))
+	ctx, done := context.WithTimeoutCause(a.ctx, loginTimeout, fmt.Errorf("no response within %s", loginTimeout))
 	defer done()
 	if _, err := p.Call(ctx, "authenticate", login, nil); err != nil {
 		a.log.Warn("the new process of the agent did not accept the last login", "error", err)

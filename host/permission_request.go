@@ -14,19 +14,19 @@ import (
 	"github.com/runlog/runlog/host/translation"
 )
 
-// question is a permission that the agent asks for. A question ends the run with an interrupt, and the run
+// permissionRequest is a permission that the agent asks for. A question ends the run with an interrupt, and the run
 // that answers it continues. The agent's turn lasts during all of this.
-type question struct {
-	params json.RawMessage
-	answer chan json.RawMessage
-	stored chan struct{} // closed when the run that it ended is in the log
-	id     string        // of the interrupt: <run>-ask-<epoch>; empty until a turn poses it
+type permissionRequest struct {
+	params   json.RawMessage
+	response chan json.RawMessage
+	stored   chan struct{} // closed when the run that it ended is in the log
+	id       string        // of the interrupt: <run>-ask-<epoch>; empty until a turn poses it
 }
 
-// reply gives the agent an answer. Only the first one counts.
-func (q *question) reply(answer json.RawMessage) {
+// respond gives the agent an answer. Only the first one counts.
+func (q *permissionRequest) respond(response json.RawMessage) {
 	select {
-	case q.answer <- answer:
+	case q.response <- response:
 	default:
 	}
 }
@@ -35,8 +35,8 @@ func interruptID(run event.RunID, epoch event.Epoch) string {
 	return fmt.Sprintf("%s-ask-%d", run, epoch)
 }
 
-// askingRun returns the run that asked the question.
-func askingRun(interrupt string) (event.RunID, bool) {
+// interruptedRun returns the run that asked the question.
+func interruptedRun(interrupt string) (event.RunID, bool) {
 	i := strings.LastIndex(interrupt, "-ask-")
 	if i < 0 {
 		return "", false
@@ -44,79 +44,79 @@ func askingRun(interrupt string) (event.RunID, bool) {
 	return event.RunID(interrupt[:i]), true
 }
 
-// ask sends a question to the client. If another question is open, it waits until that one is answered. The returned
+// requestPermission sends a question to the client. If another question is open, it waits until that one is answered. The returned
 // function waits for the answer.
-func (h *Host) ask(s *session, params json.RawMessage) func(context.Context) json.RawMessage {
-	q := &question{params: params, answer: make(chan json.RawMessage, 1), stored: make(chan struct{})}
+func (h *Host) requestPermission(s *session, params json.RawMessage) func(context.Context) json.RawMessage {
+	q := &permissionRequest{params: params, response: make(chan json.RawMessage, 1), stored: make(chan struct{})}
 	s.mu.Lock()
 	if s.loading != nil {
-		q.reply(translation.CancelledAnswer)
+		q.respond(translation.CancelledAnswer)
 	} else {
-		s.questions = append(s.questions, q)
+		s.permissionRequests = append(s.permissionRequests, q)
 	}
 	t, agent := s.turn, s.process
 	s.mu.Unlock()
 	if t != nil {
 		t.mu.Lock()
-		t.pose()
+		t.raiseInterrupt()
 		t.mu.Unlock()
 	}
-	h.wake(s)
+	h.wakeRecorder(s)
 	return func(ctx context.Context) json.RawMessage {
 		select {
-		case answer := <-q.answer:
-			return answer
+		case response := <-q.response:
+			return response
 		case <-ctx.Done():
 		}
-		s.takeQuestions(func(other *question) bool { return other == q })
-		if t := s.presentTurn(); t != nil && agent.Err() == nil { // the agent no longer wants the answer
-			h.spawn(func() { t.closeQuestion(q) })
+		s.removePermissionRequests(func(other *permissionRequest) bool { return other == q })
+		if t := s.currentTurn(); t != nil && agent.Err() == nil { // the agent no longer wants the answer
+			h.spawn(func() { t.cancelInterrupt(q) })
 		}
 		return translation.CancelledAnswer
 	}
 }
 
-// takeQuestions removes and returns the waiting questions for which take returns true.
-func (s *session) takeQuestions(take func(*question) bool) (taken []*question) {
+// removePermissionRequests removes and returns the waiting questions for which take returns true.
+func (s *session) removePermissionRequests(matches func(*permissionRequest) bool) (removed []*permissionRequest) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.questions = slices.DeleteFunc(s.questions, func(q *question) bool {
-		ok := take(q)
+	s.permissionRequests = slices.DeleteFunc(s.permissionRequests, func(q *permissionRequest) bool {
+		ok := matches(q)
 		if ok {
-			taken = append(taken, q)
+			removed = append(removed, q)
 		}
 		return ok
 	})
-	return taken
+	return removed
 }
 
-// nextQuestion detaches the open run, and returns it with the first waiting question. If one of them is missing, it
+// nextPermissionRequest detaches the open run, and returns it with the first waiting question. If one of them is missing, it
 // does nothing.
-func (s *session) nextQuestion() (q *question, run *heldRun, others []*question) {
+func (s *session) nextPermissionRequest() (q *permissionRequest, run *heldRun, others []*permissionRequest) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.open == nil || len(s.questions) == 0 {
+	if s.open == nil || len(s.permissionRequests) == 0 {
 		return nil, nil, nil
 	}
-	q, run = s.questions[0], s.open
-	s.questions, s.open = s.questions[1:], nil
-	return q, run, slices.Clone(s.questions)
+	q, run = s.permissionRequests[0], s.open
+	s.permissionRequests, s.open = s.permissionRequests[1:], nil
+	return q, run, slices.Clone(s.permissionRequests)
 }
 
-// pose ends the open run with the first waiting question, if it can. The caller holds t.mu.
-func (t *turn) pose() {
+// raiseInterrupt ends the open run with the first waiting question, if it can. The caller holds t.mu.
+func (t *turn) raiseInterrupt() {
 	if t.stopped {
 		t.dismissWaiting()
 	}
-	if t.stopped || t.ending || t.done || t.asking != nil {
+	if t.stopped || t.ending || t.done || t.openRequest != nil {
 		return
 	}
-	q, run, others := t.s.nextQuestion()
+	q, run, others := t.s.nextPermissionRequest()
 	if q == nil {
 		return
 	}
-	q.id, t.asking = interruptID(run.id(), run.handle.Epoch()), q
-	run.last(func(s *translation.Scribe) []event.Event {
+	q.id, t.openRequest = interruptID(run.id(), run.handle.Epoch()), q
+	run.writeLast(func(s *translation.Scribe) []event.Event {
 		out := s.Announce(q.params)
 		for _, other := range others {
 			out = append(out, s.Announce(other.params)...)
@@ -133,36 +133,36 @@ func (t *turn) pose() {
 
 // dismiss answers all questions of a stopped turn, as ACP demands. The caller holds t.mu.
 func (t *turn) dismiss() {
-	if t.asking != nil {
-		t.asking.reply(translation.CancelledAnswer)
+	if t.openRequest != nil {
+		t.openRequest.respond(translation.CancelledAnswer)
 	}
 	t.dismissWaiting()
 }
 
 func (t *turn) dismissWaiting() {
-	for _, q := range t.s.takeQuestions(func(*question) bool { return true }) {
+	for _, q := range t.s.removePermissionRequests(func(*permissionRequest) bool { return true }) {
 		t.run.write(func(s *translation.Scribe) []event.Event { return s.Announce(q.params) })
-		q.reply(translation.CancelledAnswer)
+		q.respond(translation.CancelledAnswer)
 	}
 }
 
-// openQuestion returns the id of the interrupt whose answer the turn waits for, or "".
-func (t *turn) openQuestion() string {
+// openInterrupt returns the id of the interrupt whose answer the turn waits for, or "".
+func (t *turn) openInterrupt() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.asking == nil || t.done {
+	if t.openRequest == nil || t.done {
 		return ""
 	}
-	return t.asking.id
+	return t.openRequest.id
 }
 
-// answered gives the agent the answer from a run. The run then gets the agent's next updates. It returns false
+// applyDecision gives the agent the answer from a run. The run then gets the agent's next updates. It returns false
 // if this turn does not wait for that answer. If the answer cannot be understood, the turn is stopped, and the run
 // ends with an error.
-func (t *turn) answered(run *heldRun) bool {
+func (t *turn) applyDecision(run *heldRun) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	q := t.asking
+	q := t.openRequest
 	if t.done || q == nil {
 		return false
 	}
@@ -171,8 +171,8 @@ func (t *turn) answered(run *heldRun) bool {
 		return false
 	}
 	run.scribe = t.run.scribe.Continue(run.id(), run.handle.Epoch())
-	if run.mark(t.native) != nil {
-		run.stopped()
+	if run.markHanded(t.native) != nil {
+		run.endAfterStop()
 		return true
 	}
 	response, err := translation.Answer(status, payload, q.params)
@@ -185,30 +185,30 @@ func (t *turn) answered(run *heldRun) bool {
 	if t.stopped {
 		response = translation.CancelledAnswer
 	}
-	t.asking = nil
-	t.take(run)
+	t.openRequest = nil
+	t.attachRun(run)
 	run.write(func(s *translation.Scribe) []event.Event {
 		s.Answered(response)
 		return nil
 	})
-	q.reply(response)
-	t.pose()
-	t.resume()
+	q.respond(response)
+	t.raiseInterrupt()
+	t.signalResumed()
 	return true
 }
 
-func (t *turn) resume() {
-	t.s.stir()
+func (t *turn) signalResumed() {
+	t.s.signalActivity()
 	select {
 	case t.resumed <- struct{}{}:
 	default:
 	}
 }
 
-// closeQuestion answers an open question with "cancelled", because the agent does not wait for it any more.
-func (t *turn) closeQuestion(q *question) {
+// cancelInterrupt answers an open question with "cancelled", because the agent does not wait for it any more.
+func (t *turn) cancelInterrupt(q *permissionRequest) {
 	t.mu.Lock()
-	open := t.asking == q && !t.done
+	open := t.openRequest == q && !t.done
 	t.mu.Unlock()
 	if !open {
 		return
@@ -218,7 +218,7 @@ func (t *turn) closeQuestion(q *question) {
 	case <-t.over.Done():
 		return
 	}
-	if err := t.h.answer(t.over, q.id, "cancelled", nil); err != nil && t.over.Err() == nil {
+	if err := t.h.resumeInterrupt(t.over, q.id, "cancelled", nil); err != nil && t.over.Err() == nil {
 		t.h.log.Warn("an interrupt cannot be withdrawn", "interrupt", q.id, "error", err)
 	}
 }
@@ -230,50 +230,50 @@ func (t *turn) leave() {
 	t.stopLocked()
 	t.done = true
 	t.s.setOpen(nil)
-	t.resume()
+	t.signalResumed()
 }
 
-// withdraw returns the run for the end of the agent's turn, if the turn ended while a question was open. If
+// withdrawInterrupt returns the run for the end of the agent's turn, if the turn ended while a question was open. If
 // the agent has ended, there is no such run: the question stays open, and the next agent gets the answer.
-func (t *turn) withdraw(err error) *heldRun {
+func (t *turn) withdrawInterrupt(err error) *heldRun {
 	for {
 		t.mu.Lock()
-		q, left := t.asking, t.done
+		q, left := t.openRequest, t.done
 		t.ending = true
 		t.done = t.done || errors.Is(err, jsonrpc.ErrClosed) && !t.stopped || t.h.ctx.Err() != nil
 		over := t.done
 		run := t.s.detach()
 		t.mu.Unlock()
 		if left {
-			t.s.dropLate()
+			t.s.dropPending()
 		}
 		if run != nil || over || q == nil {
 			return run
 		}
-		t.closeQuestion(q)
+		t.cancelInterrupt(q)
 		select {
 		case <-t.resumed:
 		case <-time.After(time.Second):
-			t.checkQuestion()
+			t.checkInterrupt()
 		case <-t.h.ctx.Done():
 		}
 	}
 }
 
-// checkQuestion leaves the turn if its question was answered by a run that this host does not get.
-func (t *turn) checkQuestion() {
-	interrupt := t.openQuestion()
+// checkInterrupt leaves the turn if its question was answered by a run that this host does not get.
+func (t *turn) checkInterrupt() {
+	interrupt := t.openInterrupt()
 	if interrupt == "" {
 		return
 	}
-	now, err := look(t.over, t.h.cfg.Client, t.s.id)
-	i := slices.IndexFunc(now.Interrupts, func(q event.Interrupt) bool { return q.InterruptID == interrupt })
-	if err != nil || i < 0 || now.Interrupts[i].Status == event.InterruptPending {
+	state, err := readThreadState(t.over, t.h.cfg.Client, t.s.id)
+	i := slices.IndexFunc(state.Interrupts, func(q event.Interrupt) bool { return q.InterruptID == interrupt })
+	if err != nil || i < 0 || state.Interrupts[i].Status == event.InterruptPending {
 		return
 	}
-	by, err := t.h.cfg.Client.Run(t.over, now.Interrupts[i].ByRunID, viewNow)
+	by, err := t.h.cfg.Client.Run(t.over, state.Interrupts[i].ByRunID, viewNow)
 	elsewhere := by.Ended || by.Lease != nil && by.Lease.Holder != t.h.cfg.Name
-	if err == nil && elsewhere && t.openQuestion() == interrupt {
+	if err == nil && elsewhere && t.openInterrupt() == interrupt {
 		t.leave()
 	}
 }
@@ -281,12 +281,12 @@ func (t *turn) checkQuestion() {
 // cancelledFor reports whether the cluster has cancelled the turn's question because a queued run has got its turn. The
 // input of that run has no answer.
 func (t *turn) cancelledFor(run *heldRun) bool {
-	interrupt := t.openQuestion()
+	interrupt := t.openInterrupt()
 	if interrupt == "" {
 		return false
 	}
-	now, err := look(t.over, t.h.cfg.Client, t.s.id)
-	return err == nil && slices.ContainsFunc(now.Interrupts, func(q event.Interrupt) bool {
+	state, err := readThreadState(t.over, t.h.cfg.Client, t.s.id)
+	return err == nil && slices.ContainsFunc(state.Interrupts, func(q event.Interrupt) bool {
 		return q.InterruptID == interrupt && q.ByRunID == run.id()
 	})
 }

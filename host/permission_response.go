@@ -14,25 +14,25 @@ import (
 	"github.com/runlog/runlog/host/translation"
 )
 
-// answered handles a client's response to a question that the stream has sent.
-func (h *endpoint) answered(ctx context.Context, m message) error {
+// handlePermissionResponse handles a client's response to a question that the stream has sent.
+func (h *endpoint) handlePermissionResponse(ctx context.Context, m message) error {
 	var interrupt string
 	if json.Unmarshal(m.ID, &interrupt) != nil {
 		return nil // there is no such question
 	}
 	if m.Error != nil {
-		return h.answer(ctx, interrupt, "cancelled", nil)
+		return h.resumeInterrupt(ctx, interrupt, "cancelled", nil)
 	}
-	return h.answer(ctx, interrupt, "resolved", m.Result)
+	return h.resumeInterrupt(ctx, interrupt, "resolved", m.Result)
 }
 
-// answer creates the run that answers an interrupt.
-func (h *Host) answer(ctx context.Context, interrupt, status string, payload json.RawMessage) error {
-	asking, ok := askingRun(interrupt)
+// resumeInterrupt creates the run that answers an interrupt.
+func (h *Host) resumeInterrupt(ctx context.Context, interrupt, status string, payload json.RawMessage) error {
+	interrupted, ok := interruptedRun(interrupt)
 	if !ok {
 		return nil // there is no such question
 	}
-	run, err := h.cfg.Client.Run(ctx, asking, viewNow)
+	run, err := h.cfg.Client.Run(ctx, interrupted, viewNow)
 	if err != nil {
 		return err
 	}
@@ -45,40 +45,40 @@ func (h *Host) answer(ctx context.Context, interrupt, status string, payload jso
 			return err
 		}
 	}
-	asked, err := askedOf(ctx, h.cfg.Client, asking)
+	request, err := promptRequestOf(ctx, h.cfg.Client, interrupted)
 	if err != nil {
 		return err
 	}
-	next := afterAnswer(asking)
-	asked = cmp.Or(asked, &translation.Request{})
-	asked.Signature = s.sign(next)
-	in := translation.AnswerInput(run.ThreadID, next, interrupt, status, payload, asked)
-	_, err = h.start(client.NewRun{RunID: next, ThreadID: run.ThreadID, ParentRunID: asking, Input: in}, task{})
+	next := resumingRunID(interrupted)
+	request = cmp.Or(request, &translation.Request{})
+	request.Signature = s.sign(next)
+	in := translation.AnswerInput(run.ThreadID, next, interrupt, status, payload, request)
+	_, err = h.start(client.NewRun{RunID: next, ThreadID: run.ThreadID, ParentRunID: interrupted, Input: in}, task{})
 	if errors.Is(err, event.ErrInterruptNotPending) {
 		return nil // another client has answered already
 	}
 	return err
 }
 
-// afterAnswer returns the id of the run that continues after a question: <run>+1, then +2, and so on.
-func afterAnswer(asking event.RunID) event.RunID {
-	base, count, ok := strings.Cut(string(asking), "+")
+// resumingRunID returns the id of the run that continues after a question: <run>+1, then +2, and so on.
+func resumingRunID(interrupted event.RunID) event.RunID {
+	base, count, ok := strings.Cut(string(interrupted), "+")
 	n, err := strconv.Atoi(count)
 	if !ok || err != nil {
-		base, n = string(asking), 0
+		base, n = string(interrupted), 0
 	}
 	return event.RunID(fmt.Sprintf("%s+%d", base, n+1))
 }
 
-// askedOf returns the prompt that a run answers, or nil if the prompt did not come from a client of this host.
+// promptRequestOf returns the prompt that a run answers, or nil if the prompt did not come from a client of this host.
 // A run that answers a question continues with the prompt of the run that asked.
-func askedOf(ctx context.Context, c *client.Client, id event.RunID) (*translation.Request, error) {
+func promptRequestOf(ctx context.Context, c *client.Client, id event.RunID) (*translation.Request, error) {
 	for {
 		in, err := inputOf(ctx, c, id)
 		if err != nil || in.ForwardedProps.ACP != nil || len(in.Resume) == 0 {
 			return in.ForwardedProps.ACP, err
 		}
-		before, ok := askingRun(in.Resume[0].InterruptID)
+		before, ok := interruptedRun(in.Resume[0].InterruptID)
 		if !ok {
 			return nil, nil
 		}

@@ -21,84 +21,84 @@ import (
 // headStart is how long the first append waits, so that the creation of the run reaches the log first.
 const headStart = 1500 * time.Microsecond
 
-// unpromptedPatience is how long a prompt waits for the end of what the agent sends without a prompt.
-const unpromptedPatience = 5 * time.Second
+// backgroundTurnMaxWait is how long a prompt waits for the end of what the agent sends without a prompt.
+const backgroundTurnMaxWait = 5 * time.Second
 
-// prompted creates the run that answers a prompt.
-func (h *endpoint) prompted(ctx context.Context, s *session, m message) error {
-	prompt := membersOf(m.Params)["prompt"]
+// handlePrompt creates the run that answers a prompt.
+func (h *endpoint) handlePrompt(ctx context.Context, s *session, m message) error {
+	prompt := fieldsOf(m.Params)["prompt"]
 	var blocks []json.RawMessage
 	if json.Unmarshal(prompt, &blocks) != nil || len(blocks) == 0 || !m.IsRequest() {
 		return &jsonrpc.Error{Code: jsonrpc.CodeInvalidParams, Message: "a prompt needs an id, and a list with at least one content block"}
 	}
 	if p := h.agent.running(); p != nil {
-		if err := p.can.CheckPrompt(prompt); err != nil {
+		if err := p.capabilities.CheckPrompt(prompt); err != nil {
 			return err
 		}
 	}
 	id := runID(s.id, m.connection, m.ID)
-	defer h.use(s)()
+	defer h.reserveSession(s)()
 	s.gate.Lock()
 	defer s.gate.Unlock()
-	var known record
+	var stored record
 	read := make(chan error, 1)
 	go func() {
 		var err error
-		known, err = h.records.load(ctx, s)
+		stored, err = h.records.load(ctx, s)
 		read <- err
 	}()
-	now, err := h.makeRoom(ctx, s, id)
+	state, err := h.prepareThread(ctx, s, id)
 	if err = cmp.Or(<-read, err); err != nil {
 		return err
 	}
 	n := client.NewRun{RunID: id, ThreadID: s.id, OnBusy: "reject"}
-	if now.newest() != id {
-		n.ParentRunID = now.newest()
+	if state.newest() != id {
+		n.ParentRunID = state.newest()
 	}
 	n.Input = translation.PromptInput(s.id, id, translation.Request{Connection: m.connection, ID: m.ID, Prompt: prompt, Signature: s.sign(id)})
 	// After a stop, only the process that got the stop knows which calls it has cut off.
-	orderly := completesTurn(now.last()) || endsTurn(now.last()) && s.sawLastTurn(h.agent.running())
-	joined, err := h.start(n, task{prompt: prompt, record: &known, orderly: orderly})
+	orderly := completesTurn(state.last()) || endsTurn(state.last()) && s.sawLastTurn(h.agent.running())
+	joined, err := h.start(n, task{prompt: prompt, record: &stored, orderly: orderly})
 	if !joined || err != nil {
 		return err
 	}
-	return h.sameRequest(ctx, id, n.Input)
+	return h.checkSameRequest(ctx, id, n.Input)
 }
 
-// makeRoom prepares the thread for the run of a prompt, and returns its state. It waits for the end of a turn without a
+// prepareThread prepares the thread for the run of a prompt, and returns its state. It waits for the end of a turn without a
 // prompt, and closes the questions of earlier turns. The caller holds s.gate.
-func (h *endpoint) makeRoom(ctx context.Context, s *session, id event.RunID) (outlook, error) {
-	now, err := look(ctx, h.cfg.Client, s.id)
-	for began, pause := time.Now(), time.Millisecond; err == nil && now.ActiveRun != nil && isUnprompted(*now.ActiveRun) && time.Since(began) < unpromptedPatience; {
+func (h *endpoint) prepareThread(ctx context.Context, s *session, id event.RunID) (threadState, error) {
+	state, err := readThreadState(ctx, h.cfg.Client, s.id)
+	for began, pause := time.Now(), time.Millisecond; err == nil && state.ActiveRun != nil && isBackgroundRun(*state.ActiveRun) && time.Since(began) < backgroundTurnMaxWait; {
 		pause = min(2*pause, retryPause)
 		if err = sleep.For(ctx, pause); err == nil {
-			now, err = look(ctx, h.cfg.Client, s.id)
+			state, err = readThreadState(ctx, h.cfg.Client, s.id)
 		}
 	}
-	if err != nil || len(now.pending()) == 0 {
-		return now, err
+	if err != nil || len(state.pending()) == 0 {
+		return state, err
 	}
-	if q, open := now.openQuestion(s); open {
+	if q, open := state.openInterrupt(s); open {
 		if q.RunID == id || strings.HasPrefix(string(q.RunID), string(id)+"+") { // the same request was sent again
-			return now, nil
+			return state, nil
 		}
-		return now, &event.ThreadBusy{ActiveRunID: q.RunID}
+		return state, &event.ThreadBusy{ActiveRunID: q.RunID}
 	}
-	if err := h.closeQuestions(ctx, s, now); err != nil {
-		return now, err
+	if err := h.closeStaleInterrupts(ctx, s, state); err != nil {
+		return state, err
 	}
-	return look(ctx, h.cfg.Client, s.id)
+	return readThreadState(ctx, h.cfg.Client, s.id)
 }
 
-// sameRequest checks that a run answers exactly this request. That is not so if a client uses the connection
+// checkSameRequest checks that a run answers exactly this request. That is not so if a client uses the connection
 // id of another client.
-func (h *endpoint) sameRequest(ctx context.Context, id event.RunID, wanted json.RawMessage) error {
-	there, err := askedOf(ctx, h.cfg.Client, id)
+func (h *endpoint) checkSameRequest(ctx context.Context, id event.RunID, wanted json.RawMessage) error {
+	existing, err := promptRequestOf(ctx, h.cfg.Client, id)
 	if err != nil {
 		return err
 	}
 	in, err := translation.InputOf(wrapInput(wanted))
-	if err != nil || there == nil || !bytes.Equal(there.Prompt, in.ForwardedProps.ACP.Prompt) {
+	if err != nil || existing == nil || !bytes.Equal(existing.Prompt, in.ForwardedProps.ACP.Prompt) {
 		return &jsonrpc.Error{Code: jsonrpc.CodeInvalidRequest, Message: "another prompt had this request id on this connection; each client needs a connection id of its own"}
 	}
 	return nil
@@ -128,7 +128,7 @@ func runID(thread event.ThreadID, connection string, request json.RawMessage) ev
 
 // start creates a run and works on it. If the run exists already, the same request was sent again, and the
 // client joins the run.
-func (h *Host) start(n client.NewRun, what task) (joined bool, err error) {
+func (h *Host) start(n client.NewRun, job task) (joined bool, err error) {
 	if h.stopping.Load() {
 		return false, errStopped
 	}
@@ -136,38 +136,38 @@ func (h *Host) start(n client.NewRun, what task) (joined bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	one, free := h.claims.take(n.RunID)
+	entry, free := h.activeRuns.reserve(n.RunID)
 	if !free {
-		return true, one.wait(h.ctx)
+		return true, entry.wait(h.ctx)
 	}
 	n.Holder, n.LeaseMs, n.TakeoverMs = h.cfg.Name, h.cfg.LeaseMs, &h.cfg.TakeoverMs
-	marked := h.markEarly(n, what)
+	marked := h.markEarly(n, job)
 	handle, err := h.cfg.Client.Start(h.ctx, n)
 	if errors.Is(err, event.ErrRunEnded) {
-		h.claims.drop(one, nil)
+		h.activeRuns.remove(entry, nil)
 		return true, nil
 	}
 	if err != nil {
-		h.claims.drop(one, err)
+		h.activeRuns.remove(entry, err)
 		return false, err
 	}
 	if handle.Epoch().Leases() > 1 { // an earlier host had the run
-		h.spawn(func() { h.resume(one, handle) })
+		h.spawn(func() { h.resume(entry, handle) })
 		return true, nil
 	}
 	h.cycle.Store(uint64(handle.Epoch() / event.EpochsPerCycle))
-	run := h.hold(one, handle, in)
+	run := h.newHeldRun(entry, handle, in)
 	run.marked = marked
-	h.claims.had(one, run)
-	h.spawn(func() { h.begin(run, what) })
+	h.activeRuns.setAcquired(entry, run)
+	h.spawn(func() { h.begin(run, job) })
 	return false, nil
 }
 
 // markEarly writes the mark of a new run directly after its creation, if the agent is ready for the run. Then
 // the log writes both together. If the append arrives before the creation or has the wrong epoch, it is
 // rejected, and the mark is written later.
-func (h *Host) markEarly(n client.NewRun, what task) <-chan error {
-	if s := h.sessions.get(n.ThreadID); !what.orderly || what.record.NeedsHistory || len(s.idle) == 0 || !s.knows(h.agent.running(), *what.record, h.cfg.Name) {
+func (h *Host) markEarly(n client.NewRun, job task) <-chan error {
+	if s := h.sessions.get(n.ThreadID); !job.orderly || job.record.NeedsHistory || len(s.idle) == 0 || !s.isCurrentIn(h.agent.running(), *job.record, h.cfg.Name) {
 		return nil
 	}
 	marked := make(chan error, 1)
@@ -176,7 +176,7 @@ func (h *Host) markEarly(n client.NewRun, what task) <-chan error {
 		time.Sleep(headStart)
 		_, err := h.cfg.Client.Append(h.ctx, event.Batch{
 			Run: n.RunID, Epoch: &first, Producer: &event.Producer{ID: event.ProducerID(n.Holder), Epoch: uint64(first)},
-			Events: []event.Event{translation.Handed(what.record.Native)},
+			Events: []event.Event{translation.Handed(job.record.Native)},
 		})
 		marked <- err
 	})

@@ -25,9 +25,9 @@ const (
 	retryPause = 200 * time.Millisecond
 )
 
-// recorder writes a run's events in order. All waiting events go into one append. It continues to try as long
+// runWriter writes a run's events in order. All waiting events go into one append. It continues to try as long
 // as the run may still belong to this host, no matter how long the cluster needs to return.
-type recorder struct {
+type runWriter struct {
 	c    *client.Client
 	log  *slog.Logger
 	ctx  context.Context // it ends with the host, or when nothing more must be written
@@ -38,19 +38,19 @@ type recorder struct {
 	appender client.Appender
 	done     sync.WaitGroup
 
-	mu      sync.Mutex
-	changed sync.Cond // signals a change of any field below
-	queue   []event.Event
-	bytes   int
-	added   uint64 // number of events since the start
-	written uint64
-	wanted  uint64 // somebody waits until this many events are written
-	ended   bool   // no more events will be added
-	failed  error  // no more events can be written
+	mu          sync.Mutex
+	changed     sync.Cond // signals a change of any field below
+	queue       []event.Event
+	bytes       int
+	added       uint64 // number of events since the start
+	written     uint64
+	flushTarget uint64 // somebody waits until this many events are written
+	ended       bool   // no more events will be added
+	failed      error  // no more events can be written
 }
 
-func newRecorder(ctx context.Context, c *client.Client, run event.Run, log *slog.Logger) *recorder {
-	r := &recorder{c: c, log: log, run: run}
+func newRunWriter(ctx context.Context, c *client.Client, run event.Run, log *slog.Logger) *runWriter {
+	r := &runWriter{c: c, log: log, run: run}
 	r.ctx, r.quit = context.WithCancel(ctx)
 	r.producer = event.Producer{ID: event.ProducerID(run.Lease.Holder), Epoch: uint64(run.Epoch)}
 	r.changed.L = &r.mu
@@ -59,7 +59,7 @@ func newRecorder(ctx context.Context, c *client.Client, run event.Run, log *slog
 }
 
 // add adds events to the end of the run. It waits while too many events are not written yet.
-func (r *recorder) add(events ...event.Event) {
+func (r *runWriter) add(events ...event.Event) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for r.failed == nil && len(r.queue) > 0 && (len(r.queue) >= maxWaiting || r.bytes >= maxWaitingBytes) {
@@ -79,11 +79,11 @@ func (r *recorder) add(events ...event.Event) {
 
 // flush waits until all events that were added before are in the log. If that is not possible, it returns the
 // reason.
-func (r *recorder) flush() error {
+func (r *runWriter) flush() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	upTo := r.added
-	r.wanted = upTo
+	r.flushTarget = upTo
 	r.changed.Broadcast()
 	for r.written < upTo && r.failed == nil {
 		r.changed.Wait()
@@ -92,7 +92,7 @@ func (r *recorder) flush() error {
 }
 
 // end writes the events that were added. After that, nothing more is written.
-func (r *recorder) end() error {
+func (r *runWriter) end() error {
 	err := r.flush()
 	r.mu.Lock()
 	r.ended = true
@@ -104,7 +104,7 @@ func (r *recorder) end() error {
 }
 
 // stop drops the events that are not written yet.
-func (r *recorder) stop(why error) {
+func (r *runWriter) stop(why error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.failed == nil {
@@ -114,7 +114,7 @@ func (r *recorder) stop(why error) {
 	r.changed.Broadcast()
 }
 
-func (r *recorder) write() {
+func (r *runWriter) write() {
 	for {
 		batch := r.next()
 		if batch == nil {
@@ -133,13 +133,13 @@ func (r *recorder) write() {
 }
 
 // next waits for events and returns as many as fit into one append. It returns nil at the end.
-func (r *recorder) next() []event.Event {
+func (r *runWriter) next() []event.Event {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for len(r.queue) == 0 && !r.ended && r.failed == nil {
 		r.changed.Wait()
 	}
-	for late := r.soon(); len(r.queue) < event.MaxBatchEvents && r.wanted <= r.written && !r.ended && r.failed == nil && !late.Load(); {
+	for lingered := r.startLinger(); len(r.queue) < event.MaxBatchEvents && r.flushTarget <= r.written && !r.ended && r.failed == nil && !lingered.Load(); {
 		r.changed.Wait()
 	}
 	if r.failed != nil || len(r.queue) == 0 {
@@ -156,20 +156,20 @@ func (r *recorder) next() []event.Event {
 	return batch
 }
 
-// soon returns a value that becomes true when the first event has waited long enough.
-func (r *recorder) soon() *atomic.Bool {
-	late := &atomic.Bool{}
+// startLinger returns a value that becomes true when the first event has waited long enough.
+func (r *runWriter) startLinger() *atomic.Bool {
+	lingered := &atomic.Bool{}
 	time.AfterFunc(linger, func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		late.Store(true)
+		lingered.Store(true)
 		r.changed.Broadcast()
 	})
-	return late
+	return lingered
 }
 
-// begun records that the first append was already made, together with the creation of the run.
-func (r *recorder) begun() {
+// skipFirstSeq records that the first append was already made, together with the creation of the run.
+func (r *runWriter) skipFirstSeq() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.producer.Seq = 1
@@ -177,7 +177,7 @@ func (r *recorder) begun() {
 
 // append writes a batch and repeats that until it succeeds or cannot succeed. The producer's sequence number
 // makes this safe.
-func (r *recorder) append(batch []event.Event) error {
+func (r *runWriter) append(batch []event.Event) error {
 	for {
 		_, err := r.appender.Append(r.ctx, r.c, event.Batch{Run: r.run.RunID, Epoch: &r.run.Epoch, Producer: &r.producer, Events: batch})
 		var invalid *event.InvalidEvent
@@ -205,7 +205,7 @@ func (r *recorder) append(batch []event.Event) error {
 }
 
 // appendRejected writes a batch that cannot pass as it is. It changes only an event that cannot pass alone.
-func (r *recorder) appendRejected(batch []event.Event, why error) error {
+func (r *runWriter) appendRejected(batch []event.Event, why error) error {
 	if half := len(batch) / 2; half > 0 {
 		if err := r.append(batch[:half]); err != nil {
 			return err

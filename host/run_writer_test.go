@@ -49,7 +49,7 @@ func TestRecorderChangesOnlyWhatCannotPass(t *testing.T) {
 	for _, one := range cases {
 		events = append(events, event.Event{Raw: []byte(one.sent)})
 	}
-	r := newRecorder(t.Context(), c, event.Run{RunID: "r", Lease: &event.Lease{Holder: "h"}}, slog.New(slog.DiscardHandler))
+	r := newRunWriter(t.Context(), c, event.Run{RunID: "r", Lease: &event.Lease{Holder: "h"}}, slog.New(slog.DiscardHandler))
 	r.add(events...)
 	if err := r.end(); err != nil || len(stored) != len(cases) {
 		t.Fatalf("%d events are stored: %v", len(stored), err)

@@ -10,8 +10,8 @@ import (
 	"github.com/runlog/runlog/internal/rawjson"
 )
 
-// maxLateBytes limits the updates that wait for the next run. The oldest ones are dropped first.
-const maxLateBytes = 32 << 20
+// maxPendingBytes limits the updates that wait for the next run. The oldest ones are dropped first.
+const maxPendingBytes = 32 << 20
 
 // session is a conversation with the agent. It is a thread with the agent's own session.
 type session struct {
@@ -20,57 +20,57 @@ type session struct {
 	idle chan struct{}
 	// gate is held from a look at the thread to the run that this look leads to.
 	gate requestLock
-	// stirred signals that the agent has sent something, or that somebody wants to use the session.
-	stirred chan struct{}
-	stored  storedRecord
+	// activity signals that the agent has sent something, or that somebody wants to use the session.
+	activity chan struct{}
+	stored   storedRecord
 
-	mu      sync.Mutex
-	native  string          // the agent's own id for the session
-	process *process        // the last process that knew the session by that id; nil: none
-	params  json.RawMessage // with which that process has opened the session; nil: it has not
-	loading *loading        // nil unless the host is restoring the session in the agent
-	answer  json.RawMessage // the agent's answer when it opened the session, with the current modes and options
+	mu           sync.Mutex
+	native       string          // the agent's own id for the session
+	process      *process        // the last process that knew the session by that id; nil: none
+	params       json.RawMessage // with which that process has opened the session; nil: it has not
+	loading      *loading        // nil unless the host is restoring the session in the agent
+	openResponse json.RawMessage // the agent's answer when it opened the session, with the current modes and options
 
 	turn       *turn               // nil while no turn is running
 	lastTurnIn *process            // the process of the last turn
 	open       *heldRun            // the run that gets the updates; nil while none is open
 	scribe     *translation.Scribe // of the last run that got updates
 
-	late      []json.RawMessage // updates that came while no run was open
-	lateBytes int
-	questions []*question // that no client has got yet
+	pendingUpdates     []json.RawMessage // updates that came while no run was open
+	pendingBytes       int
+	permissionRequests []*permissionRequest // that no client has got yet
 
-	users     int  // prompts and other requests that need the session for themselves
-	recording bool // a task records what the agent sends without a prompt
-	woken     bool // that task must look again
+	reservations int  // prompts and other requests that need the session for themselves
+	recording    bool // a task records what the agent sends without a prompt
+	recheck      bool // that task must look again
 }
 
 func newSession(id event.ThreadID) *session {
-	s := &session{id: id, idle: make(chan struct{}, 1), stirred: make(chan struct{}, 1)}
+	s := &session{id: id, idle: make(chan struct{}, 1), activity: make(chan struct{}, 1)}
 	s.gate, s.stored.mu = newRequestLock(), newRequestLock()
 	s.idle <- struct{}{}
 	return s
 }
 
-func (s *session) stir() {
+func (s *session) signalActivity() {
 	select {
-	case s.stirred <- struct{}{}:
+	case s.activity <- struct{}{}:
 	default:
 	}
 }
 
 // update handles an update of the agent about the session, and reports whether the update waits for a run. Only the
 // goroutine that reads from the agent calls it.
-func (s *session) update(raw json.RawMessage) (late bool) {
+func (s *session) update(raw json.RawMessage) (pending bool) {
 	for {
 		s.mu.Lock()
 		run := s.open
 		if run == nil {
 			defer s.mu.Unlock()
-			return s.keep(raw)
+			return s.bufferUpdate(raw)
 		}
 		s.mu.Unlock()
-		s.stir()
+		s.signalActivity()
 		if run.update(raw) {
 			return false
 		}
@@ -82,22 +82,22 @@ func (s *session) update(raw json.RawMessage) (late bool) {
 	}
 }
 
-// keep stores an update for the next run, if it is new. The caller holds s.mu.
-func (s *session) keep(raw json.RawMessage) bool {
+// bufferUpdate stores an update for the next run, if it is new. The caller holds s.mu.
+func (s *session) bufferUpdate(raw json.RawMessage) bool {
 	subject, kind := translation.SubjectOf(raw)
 	if s.loading != nil && kind != "available_commands_update" {
 		if subject != translation.AboutSession {
-			s.loading.hear(translation.UserText(raw))
-			s.stir()
+			s.loading.observe(translation.UserText(raw))
+			s.signalActivity()
 		}
 		return false
 	}
 	if subject == translation.AboutUser {
 		return false
 	}
-	s.late = append(s.late, raw)
-	for s.lateBytes += len(raw); s.lateBytes > maxLateBytes && len(s.late) > 1; s.late = s.late[1:] {
-		s.lateBytes -= len(s.late[0])
+	s.pendingUpdates = append(s.pendingUpdates, raw)
+	for s.pendingBytes += len(raw); s.pendingBytes > maxPendingBytes && len(s.pendingUpdates) > 1; s.pendingUpdates = s.pendingUpdates[1:] {
+		s.pendingBytes -= len(s.pendingUpdates[0])
 	}
 	return true
 }
@@ -106,11 +106,11 @@ func (s *session) keep(raw json.RawMessage) bool {
 func (s *session) flush(run *heldRun, attach bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, u := range s.late {
+	for _, u := range s.pendingUpdates {
 		run.update(u)
 	}
 	run.write((*translation.Scribe).EndSpeech) // what comes next is another message
-	s.late, s.lateBytes = nil, 0
+	s.pendingUpdates, s.pendingBytes = nil, 0
 	if attach {
 		s.open, s.scribe = run, run.scribe
 	}
@@ -135,12 +135,12 @@ func (s *session) nextScribe(run event.RunID, epoch event.Epoch) *translation.Sc
 	return s.scribe.Next(run, epoch)
 }
 
-// knows reports whether a process of this host has the session open as its record describes it. It has not if another
+// isCurrentIn reports whether a process of this host has the session open as its record describes it. It has not if another
 // host has worked on the session since.
-func (s *session) knows(p *process, known record, self event.HolderID) bool {
+func (s *session) isCurrentIn(p *process, stored record, self event.HolderID) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return p != nil && known.Host == self && s.process == p && s.native == known.Native && s.params != nil && bytes.Equal(s.params, known.Params)
+	return p != nil && stored.Host == self && s.process == p && s.native == stored.Native && s.params != nil && bytes.Equal(s.params, stored.Params)
 }
 
 // isOpenIn reports whether a process has the session open, with whatever parameters.
@@ -177,19 +177,19 @@ func (s *session) nativeID() string {
 	return native
 }
 
-func (s *session) setOffers(answer json.RawMessage) {
+func (s *session) setOpenResponse(response json.RawMessage) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.answer = answer
+	s.openResponse = response
 }
 
-// offers returns the agent's modes and options, as the response to a client that loads the session.
-func (s *session) offers() json.RawMessage {
+// loadResponse returns the agent's modes and options, as the response to a client that loads the session.
+func (s *session) loadResponse() json.RawMessage {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	members := membersOf(s.answer)
-	delete(members, "sessionId")
-	return encode(members)
+	fields := fieldsOf(s.openResponse)
+	delete(fields, "sessionId")
+	return encode(fields)
 }
 
 func (s *session) setTurn(t *turn) {
@@ -200,19 +200,19 @@ func (s *session) setTurn(t *turn) {
 	}
 }
 
-func (s *session) presentTurn() *turn {
+func (s *session) currentTurn() *turn {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.turn
 }
 
-// membersOf returns the members of a JSON object. Other values have none.
-func membersOf(raw json.RawMessage) map[string]json.RawMessage {
-	var members map[string]json.RawMessage
-	if json.Unmarshal(raw, &members) != nil || members == nil {
+// fieldsOf returns the members of a JSON object. Other values have none.
+func fieldsOf(raw json.RawMessage) map[string]json.RawMessage {
+	var fields map[string]json.RawMessage
+	if json.Unmarshal(raw, &fields) != nil || fields == nil {
 		return map[string]json.RawMessage{}
 	}
-	return members
+	return fields
 }
 
 // encode encodes values that always have an encoding: those made of strings, numbers and JSON that was read before.

@@ -15,10 +15,10 @@ import (
 
 // replay is what a client gets again when it loads or resumes a session.
 type replay struct {
-	until    event.ThreadCursor // the end of the thread at that moment
-	whole    bool               // the client gets the conversation, and not only the question
-	question json.RawMessage    // the open interrupt, or nil
-	sent     chan struct{}      // closed when the stream has sent everything
+	until     event.ThreadCursor // the end of the thread at that moment
+	whole     bool               // the client gets the conversation, and not only the question
+	interrupt json.RawMessage    // the open interrupt, or nil
+	sent      chan struct{}      // closed when the stream has sent everything
 }
 
 // follower reads one session for one stream.
@@ -26,7 +26,7 @@ type follower struct {
 	h          *Host
 	connection string
 	session    event.ThreadID
-	news       chan<- delivery
+	deliveries chan<- delivery
 	ctx        context.Context
 	stop       context.CancelFunc
 }
@@ -34,18 +34,18 @@ type follower struct {
 // follow sends the session's messages from a position until f.ctx ends. r can be nil.
 func (f *follower) follow(from event.ThreadCursor, r *replay) {
 	if r != nil {
-		from = f.repeat(from, r)
+		from = f.sendReplay(from, r)
 	}
-	asked, err := askedAt(f.ctx, f.h.cfg.Client, f.session, from)
-	for ; err != nil; asked, err = askedAt(f.ctx, f.h.cfg.Client, f.session, from) {
+	request, err := promptRequestAt(f.ctx, f.h.cfg.Client, f.session, from)
+	for ; err != nil; request, err = promptRequestAt(f.ctx, f.h.cfg.Client, f.session, from) {
 		if errors.As(err, new(*event.ThreadPurged)) {
 			break
 		}
-		if gone(err) || sleep.For(f.ctx, retryPause) != nil {
+		if isSessionGone(err) || sleep.For(f.ctx, retryPause) != nil {
 			return
 		}
 	}
-	reader := translation.NewReader(string(f.session), f.connection, asked)
+	reader := translation.NewReader(string(f.session), f.connection, request)
 	f.read(from, func(record event.ThreadRecord) bool {
 		message := reader.Message(record.Raw)
 		if message != nil && bytes.Contains(message, []byte(`"stopReason":"cancelled"`)) {
@@ -55,19 +55,19 @@ func (f *follower) follow(from event.ThreadCursor, r *replay) {
 	})
 }
 
-// repeat sends a replay, and returns the position after it. from is the client's position.
-func (f *follower) repeat(from event.ThreadCursor, r *replay) event.ThreadCursor {
+// sendReplay sends a replay, and returns the position after it. from is the client's position.
+func (f *follower) sendReplay(from event.ThreadCursor, r *replay) event.ThreadCursor {
 	reader := translation.NewReader(string(f.session), f.connection, nil)
-	question := reader.Question(r.question)
+	interrupt := reader.Question(r.interrupt)
 	if r.whole {
 		f.read(event.ThreadCursor{}, func(record event.ThreadRecord) bool {
-			if compare(record.Cursor, r.until) > 0 {
+			if compareCursors(record.Cursor, r.until) > 0 {
 				return false
 			}
 			messages := reader.Replay(record.Raw)
-			if compare(record.Cursor, from) > 0 { // the client may still wait for a response
+			if compareCursors(record.Cursor, from) > 0 { // the client may still wait for a response
 				if from = record.Cursor; messages == nil {
-					if m := reader.Message(record.Raw); m != nil && membersOf(m)["method"] == nil {
+					if m := reader.Message(record.Raw); m != nil && fieldsOf(m)["method"] == nil {
 						messages = append(messages, m)
 					}
 				}
@@ -75,24 +75,24 @@ func (f *follower) repeat(from event.ThreadCursor, r *replay) event.ThreadCursor
 			for _, m := range messages {
 				f.send(delivery{at: from, message: m})
 			}
-			return compare(record.Cursor, r.until) < 0
+			return compareCursors(record.Cursor, r.until) < 0
 		})
 	}
-	if compare(from, r.until) < 0 {
-		question = nil // the stream has not reached it yet
+	if compareCursors(from, r.until) < 0 {
+		interrupt = nil // the stream has not reached it yet
 	}
-	f.send(delivery{at: from, message: question, sent: r.sent})
+	f.send(delivery{at: from, message: interrupt, sent: r.sent})
 	return from
 }
 
-func compare(a, b event.ThreadCursor) int {
+func compareCursors(a, b event.ThreadCursor) int {
 	return cmp.Or(cmp.Compare(a.Ordinal, b.Ordinal), cmp.Compare(a.Offset, b.Offset))
 }
 
 func (f *follower) send(d delivery) bool {
 	d.from = f
 	select {
-	case f.news <- d:
+	case f.deliveries <- d:
 		return true
 	case <-f.ctx.Done():
 		return false
@@ -105,7 +105,7 @@ func (f *follower) read(from event.ThreadCursor, do func(event.ThreadRecord) boo
 		for record, err := range f.h.cfg.Client.ThreadTail(f.ctx, f.session, from) {
 			if purged, ok := errors.AsType[*event.ThreadPurged](err); ok {
 				from = purged.Next
-			} else if gone(err) {
+			} else if isSessionGone(err) {
 				f.h.log.Warn("a session's stream ends", "session", f.session, "error", err)
 				return
 			}
@@ -122,14 +122,14 @@ func (f *follower) read(from event.ThreadCursor, do func(event.ThreadRecord) boo
 	}
 }
 
-// gone reports whether a session has been deleted.
-func gone(err error) bool {
+// isSessionGone reports whether a session has been deleted.
+func isSessionGone(err error) bool {
 	return errors.Is(err, event.ErrOffsetOutOfRange) || errors.Is(err, event.ErrRunNotFound) || errors.Is(err, event.ErrRunDeleted)
 }
 
-// askedAt returns the prompt that is being answered at a position inside a run. At the start of a run it
+// promptRequestAt returns the prompt that is being answered at a position inside a run. At the start of a run it
 // returns nil.
-func askedAt(ctx context.Context, c *client.Client, session event.ThreadID, at event.ThreadCursor) (*translation.Request, error) {
+func promptRequestAt(ctx context.Context, c *client.Client, session event.ThreadID, at event.ThreadCursor) (*translation.Request, error) {
 	if at.Offset == 0 {
 		return nil, nil
 	}
@@ -141,8 +141,8 @@ func askedAt(ctx context.Context, c *client.Client, session event.ThreadID, at e
 		if err != nil || in.ForwardedProps.ACP != nil || len(in.Resume) == 0 {
 			return in.ForwardedProps.ACP, nil
 		}
-		if asking, ok := askingRun(in.Resume[0].InterruptID); ok {
-			return askedOf(ctx, c, asking)
+		if interrupted, ok := interruptedRun(in.Resume[0].InterruptID); ok {
+			return promptRequestOf(ctx, c, interrupted)
 		}
 		return nil, nil
 	}

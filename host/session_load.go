@@ -14,8 +14,8 @@ const (
 	// replayQuiet is the pause after which the agent has finished its replay. ACP says that the response to session/load
 	// comes last, but some agents respond first.
 	replayQuiet = 200 * time.Millisecond
-	// replayPatience is that pause while the agent has not yet repeated the last request.
-	replayPatience = 2 * time.Second
+	// replayMaxWait is that pause while the agent has not yet repeated the last request.
+	replayMaxWait = 2 * time.Second
 	// comparedBytes is how much of the last request the host looks for.
 	comparedBytes = 500
 	// markedWithin is how many events of a run are searched for the mark that the agent got its input.
@@ -25,16 +25,16 @@ const (
 // loading is the state of a session while the host restores it in the agent. What the agent sends meanwhile is in the
 // log already, or only answers the host's own requests.
 type loading struct {
-	wanted string // the start of the last request, without white space; empty once the agent has repeated it
-	heard  string // the end of what the agent has repeated of the user's messages
+	wanted   string // the start of the last request, without white space; empty once the agent has repeated it
+	replayed string // the end of what the agent has repeated of the user's messages
 }
 
-// hear notes a text of the user that the agent has repeated.
-func (l *loading) hear(text string) {
-	if l.heard += withoutSpace(text); strings.Contains(l.heard, l.wanted) {
+// observe notes a text of the user that the agent has repeated.
+func (l *loading) observe(text string) {
+	if l.replayed += withoutSpace(text); strings.Contains(l.replayed, l.wanted) {
 		l.wanted = ""
 	}
-	l.heard = l.heard[max(0, len(l.heard)-comparedBytes):]
+	l.replayed = l.replayed[max(0, len(l.replayed)-comparedBytes):]
 }
 
 func withoutSpace(text string) string { return strings.Join(strings.Fields(text), "") }
@@ -54,17 +54,17 @@ func (s *session) endLoading() {
 
 // awaitQuiet waits until the agent has stopped sending, and reports whether it has repeated the last request. With
 // patient, it waits longer for that request.
-func (s *session) awaitQuiet(ctx context.Context, patient bool) (repeated bool) {
-	for limit := time.After(loadPatience); ; {
+func (s *session) awaitQuiet(ctx context.Context, waitForRequest bool) (repeated bool) {
+	for limit := time.After(loadTimeout); ; {
 		s.mu.Lock()
 		repeated = s.loading.wanted == ""
 		s.mu.Unlock()
 		pause := replayQuiet
-		if patient && !repeated {
-			pause = replayPatience
+		if waitForRequest && !repeated {
+			pause = replayMaxWait
 		}
 		select {
-		case <-s.stirred:
+		case <-s.activity:
 			continue
 		case <-time.After(pause):
 		case <-limit:
@@ -77,23 +77,23 @@ func (s *session) awaitQuiet(ctx context.Context, patient bool) (repeated bool) 
 // request is a prompt that the agent has got.
 type request struct {
 	text string // its last text; empty if the session has no such prompt
-	// doubtful means that the agent may have ended before it stored the prompt.
-	doubtful bool
+	// maybeUnsaved means that the agent may have ended before it stored the prompt.
+	maybeUnsaved bool
 }
 
 // lastRequest returns the newest prompt with a text that the agent has got. It skips slash commands, because agents
 // do not store them as they were sent.
 func lastRequest(ctx context.Context, c *client.Client, thread event.ThreadID) (last request, failed error) {
 	_, err := runsBack(ctx, c, thread, func(run event.Run) bool {
-		if ownKind(thread, run.RunID) != "" {
+		if hostRunKind(thread, run.RunID) != "" {
 			return false
 		}
-		var far progress
-		if far, failed = progressOf(ctx, c, run); !far.handed || far.input.Answers() {
+		var reached progress
+		if reached, failed = progressOf(ctx, c, run); !reached.handed || reached.input.Answers() {
 			return failed != nil
 		}
-		if text := strings.TrimSpace(translation.LastText(far.input.Prompt())); !strings.HasPrefix(text, "/") {
-			last = request{text, far.silent && !run.Ended || run.Status == event.StatusFailed || run.Status == event.StatusLost}
+		if text := strings.TrimSpace(translation.LastText(reached.input.Prompt())); !strings.HasPrefix(text, "/") {
+			last = request{text, reached.silent && !run.Ended || run.Status == event.StatusFailed || run.Status == event.StatusLost}
 		}
 		return last.text != ""
 	})
@@ -110,15 +110,15 @@ type progress struct {
 	silent bool // the agent has sent nothing for it
 }
 
-func progressOf(ctx context.Context, c *client.Client, run event.Run) (far progress, err error) {
+func progressOf(ctx context.Context, c *client.Client, run event.Run) (reached progress, err error) {
 	page, err := c.Events(ctx, run.RunID, client.EventsQuery{Limit: markedWithin, Read: client.Read{MinOffset: run.Tail}})
 	if err != nil || len(page.Records) == 0 {
-		return far, err
+		return reached, err
 	}
-	far.input, _ = translation.InputOf(page.Records[0].Raw) // an input of another form has no prompt
+	reached.input, _ = translation.InputOf(page.Records[0].Raw) // an input of another form has no prompt
 	for _, r := range page.Records[1:] {
-		far.silent = translation.IsHanded(r.Raw)
-		far.handed = far.handed || far.silent
+		reached.silent = translation.IsHanded(r.Raw)
+		reached.handed = reached.handed || reached.silent
 	}
-	return far, nil
+	return reached, nil
 }

@@ -68,9 +68,9 @@ type metadata struct {
 
 // records reads and writes the records of sessions.
 type records struct {
-	client     *client.Client
-	log        *slog.Logger
-	mayNotKeep atomic.Bool // the host's key does not allow it to set a retention
+	client          *client.Client
+	log             *slog.Logger
+	retainForbidden atomic.Bool // the host's key does not allow it to set a retention
 }
 
 // abandonedMs is how long the first run of a session stays open if the host dies while it creates the session.
@@ -110,7 +110,7 @@ func (r *records) create(ctx context.Context, s *session, first record) error {
 	if _, err := r.client.Append(ctx, event.Batch{Run: id, Expect: &tail, Events: events}); err != nil {
 		return err
 	}
-	return r.keep(ctx, id)
+	return r.retainForever(ctx, id)
 }
 
 // newOrigin returns the step record with a new key.
@@ -121,15 +121,15 @@ func newOrigin(first record) event.Event {
 	return event.Event{Raw: encode(map[string]any{"type": "RAW", "source": event.StepRecordSource, "event": step})}
 }
 
-// keep exempts a run from the cluster's retention, if the host's key allows that.
-func (r *records) keep(ctx context.Context, id event.RunID) error {
-	if r.mayNotKeep.Load() {
+// retainForever exempts a run from the cluster's retention, if the host's key allows that.
+func (r *records) retainForever(ctx context.Context, id event.RunID) error {
+	if r.retainForbidden.Load() {
 		return nil
 	}
 	forever := event.RetainForever
 	_, err := r.client.Retain(ctx, id, &forever)
 	if p, ok := errors.AsType[*client.Problem](err); ok && p.Code == "forbidden" {
-		r.mayNotKeep.Store(true)
+		r.retainForbidden.Store(true)
 		r.log.Info("the host's key lacks the verb delete. If the cluster has a retention, a session ends when its first run is purged")
 		return nil
 	}
@@ -221,20 +221,20 @@ func (r *records) change(ctx context.Context, s *session, edit func(*record)) (r
 		return before, nil
 	}
 	after.Revision++
-	members := map[string]any{"host": after.Host, "native": after.Native}
+	fields := map[string]any{"host": after.Host, "native": after.Native}
 	switch o := s.stored.origin; {
 	case o != nil:
 		sealed := after
 		if bytes.Equal(sealed.Params, o.First.Params) { // metadata has a limit
 			sealed.Params = nil
 		}
-		members["sealed"] = o.Key.seal(sealed)
+		fields["sealed"] = o.Key.seal(sealed)
 	case hasSecrets(after.Params) && !bytes.Equal(before.Params, after.Params):
 		return record{}, errSecretsNeedUpgrade
 	default:
-		members["params"], members["untold"], members["choices"] = after.Params, after.NeedsHistory, append([]setting{}, after.Choices...)
+		fields["params"], fields["untold"], fields["choices"] = after.Params, after.NeedsHistory, append([]setting{}, after.Choices...)
 	}
-	if err := r.patch(ctx, s.id, members); err != nil {
+	if err := r.patch(ctx, s.id, fields); err != nil {
 		return record{}, err
 	}
 	s.stored.newest = after
@@ -242,9 +242,9 @@ func (r *records) change(ctx context.Context, s *session, edit func(*record)) (r
 }
 
 // patch changes members of a session's metadata. It is safe to repeat, because only the session's host writes them.
-func (r *records) patch(ctx context.Context, thread event.ThreadID, members map[string]any) error {
+func (r *records) patch(ctx context.Context, thread event.ThreadID, fields map[string]any) error {
 	for {
-		_, err := r.client.PatchRun(ctx, recordRun(thread), encode(map[string]any{"acp": members}))
+		_, err := r.client.PatchRun(ctx, recordRun(thread), encode(map[string]any{"acp": fields}))
 		if !errors.Is(err, client.ErrOutcomeUnknown) || ctx.Err() != nil {
 			return err
 		}

@@ -28,16 +28,16 @@ var errSecretsNeedUpgrade = translation.Failure(jsonrpc.CodeInternal, "upgrade_p
 
 // publicParams returns the parameters of a session without those that can contain secrets.
 func publicParams(params json.RawMessage) json.RawMessage {
-	members := membersOf(params)
-	maps.DeleteFunc(members, func(name string, _ json.RawMessage) bool { return isSecret(name) })
-	members["mcpServers"] = json.RawMessage("[]")
-	return encode(members)
+	fields := fieldsOf(params)
+	maps.DeleteFunc(fields, func(name string, _ json.RawMessage) bool { return isSecret(name) })
+	fields["mcpServers"] = json.RawMessage("[]")
+	return encode(fields)
 }
 
 func isSecret(param string) bool { return param != "cwd" && param != "additionalDirectories" }
 
 func hasSecrets(params json.RawMessage) bool {
-	for name, value := range membersOf(params) {
+	for name, value := range fieldsOf(params) {
 		if isSecret(name) && !slices.Contains([]string{"null", "[]", "{}"}, string(encode(value))) {
 			return true
 		}
@@ -66,11 +66,11 @@ func (r *records) originOf(ctx context.Context, thread event.ThreadID, m metadat
 	case m.Sealed != nil:
 		return o, nil
 	}
-	if err := r.keep(ctx, id); err != nil {
+	if err := r.retainForever(ctx, id); err != nil {
 		return nil, err
 	}
 	params := map[string]any{}
-	for name := range membersOf(m.Params) {
+	for name := range fieldsOf(m.Params) {
 		if isSecret(name) {
 			params[name] = nil
 		}
@@ -86,27 +86,27 @@ func (r *records) addOrigin(ctx context.Context, thread event.ThreadID, m metada
 	if err != nil {
 		return err
 	}
-	now, err := look(ctx, r.client, thread)
+	state, err := readThreadState(ctx, r.client, thread)
 	if err != nil {
 		return err
 	}
-	return writeWhole(ctx, r.client, keyRun(thread), translation.WholeRun(thread, keyRun(thread), now.newest(), nil, false, newOrigin(first)))
+	return writeWhole(ctx, r.client, keyRun(thread), translation.WholeRun(thread, keyRun(thread), state.newest(), nil, false, newOrigin(first)))
 }
 
 // plain returns a plain record. Older hosts stored settings without their order, and without the agent's own changes.
 // So a mode is restored only if all that is known about it agrees.
 func (r *records) plain(ctx context.Context, thread event.ThreadID, m metadata) (record, error) {
-	known := m.record
-	known.Login = nil
-	if known.Params == nil {
+	stored := m.record
+	stored.Login = nil
+	if stored.Params == nil {
 		return record{}, errNoSession
 	}
-	if known.Choices != nil {
-		return known, nil
+	if stored.Choices != nil {
+		return stored, nil
 	}
 	modes := map[string]bool{}
 	for _, name := range slices.Sorted(maps.Keys(m.Settings)) {
-		known.choose(m.Settings[name])
+		stored.choose(m.Settings[name])
 		if mode := m.Settings[name].mode(); mode != "" {
 			modes[mode] = true
 		}
@@ -121,9 +121,9 @@ func (r *records) plain(ctx context.Context, thread event.ThreadID, m metadata) 
 		}
 	}
 	if len(modes) > 1 {
-		known.forgetMode()
+		stored.forgetMode()
 	}
-	return known, nil
+	return stored, nil
 }
 
 // reportedMode returns the last mode that the agent has reported in a thread, or "".
@@ -180,9 +180,9 @@ func (h *Host) upgradeAll() (failed error) {
 // hasOldForm reports whether a run without a signature looks like a run of a host.
 func hasOldForm(run event.Run, in translation.Input) bool {
 	if in.Answers() {
-		asking, ok := askingRun(in.Resume[0].InterruptID)
-		return ok && run.RunID == afterAnswer(asking)
+		interrupted, ok := interruptedRun(in.Resume[0].InterruptID)
+		return ok && run.RunID == resumingRunID(interrupted)
 	}
 	r := in.ForwardedProps.ACP
-	return r != nil && (run.RunID == runID(run.ThreadID, r.Connection, r.ID) || r.Unprompted && strings.HasPrefix(string(run.RunID), unpromptedPrefix(run.ThreadID)))
+	return r != nil && (run.RunID == runID(run.ThreadID, r.Connection, r.ID) || r.Unprompted && strings.HasPrefix(string(run.RunID), backgroundPrefix(run.ThreadID)))
 }

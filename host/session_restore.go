@@ -14,15 +14,15 @@ import (
 )
 
 const (
-	// loadPatience is how long the agent can take to load a session. After that, a new session replaces it.
-	loadPatience = time.Minute
+	// loadTimeout is how long the agent can take to load a session. After that, a new session replaces it.
+	loadTimeout = time.Minute
 	// envelopeChars is how many characters of the conversation a new session gets.
 	envelopeChars = 100_000
 )
 
-// reviver loads sessions into the agent again, after the agent was restarted or the session has moved to
+// sessionRestorer loads sessions into the agent again, after the agent was restarted or the session has moved to
 // another host.
-type reviver struct {
+type sessionRestorer struct {
 	client   *client.Client
 	name     event.HolderID // of this host
 	log      *slog.Logger
@@ -31,34 +31,34 @@ type reviver struct {
 	records  *records
 }
 
-// ready loads a session into the agent for a request that is not a prompt.
-func (h *Host) ready(ctx context.Context, s *session) (*process, error) {
-	known, err := h.records.load(ctx, s)
+// ensureLoaded loads a session into the agent for a request that is not a prompt.
+func (h *Host) ensureLoaded(ctx context.Context, s *session) (*process, error) {
+	stored, err := h.records.load(ctx, s)
 	if err != nil {
 		return nil, err
 	}
-	if p := h.agent.running(); s.knows(p, known, h.cfg.Name) || s.isOpenIn(p) && s.presentTurn() != nil {
+	if p := h.agent.running(); s.isCurrentIn(p, stored, h.cfg.Name) || s.isOpenIn(p) && s.currentTurn() != nil {
 		return p, nil // new parameters wait for the end of the turn
 	}
-	defer h.use(s)()
+	defer h.reserveSession(s)()
 	select {
 	case <-s.idle:
 		defer func() { s.idle <- struct{}{} }()
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
-	if known, err = h.records.load(ctx, s); err != nil { // a turn may have changed it meanwhile
+	if stored, err = h.records.load(ctx, s); err != nil { // a turn may have changed it meanwhile
 		return nil, err
 	}
-	return h.reviver.revive(ctx, s, &known)
+	return h.restorer.restore(ctx, s, &stored)
 }
 
-// revive opens the session in the agent's current process, and keeps known up to date. The caller has the session's
+// restore opens the session in the agent's current process, and keeps known up to date. The caller has the session's
 // token.
-func (r *reviver) revive(ctx context.Context, s *session, known *record) (*process, error) {
-	r.agent.offerLogin(known.Login)
-	p, err := r.agent.up(ctx)
-	if err != nil || s.knows(p, *known, r.name) {
+func (r *sessionRestorer) restore(ctx context.Context, s *session, stored *record) (*process, error) {
+	r.agent.offerLogin(stored.Login)
+	p, err := r.agent.ensureRunning(ctx)
+	if err != nil || s.isCurrentIn(p, *stored, r.name) {
 		return p, err
 	}
 	last, err := lastRequest(ctx, r.client, s.id)
@@ -67,14 +67,14 @@ func (r *reviver) revive(ctx context.Context, s *session, known *record) (*proce
 	}
 	s.beginLoading(last.text)
 	defer s.endLoading()
-	remembers, err := r.reload(ctx, p, s, *known, last)
+	remembers, err := r.reload(ctx, p, s, *stored, last)
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
 	if err != nil {
 		r.log.Info("the agent no longer knows the session; a new session gets the conversation", "session", s.id, "error", err)
-		if p, err = r.agent.up(ctx); err == nil { // the attempt to load the session may have ended the agent
-			_, err = r.openNative(ctx, p, s, known.Params)
+		if p, err = r.agent.ensureRunning(ctx); err == nil { // the attempt to load the session may have ended the agent
+			_, err = r.openNative(ctx, p, s, stored.Params)
 		}
 		if err != nil {
 			return nil, err
@@ -82,16 +82,16 @@ func (r *reviver) revive(ctx context.Context, s *session, known *record) (*proce
 	} else if !remembers {
 		r.log.Info("the agent has loaded the session without the last request; it gets the conversation", "session", s.id)
 	}
-	params := known.Params
-	*known, err = r.records.change(ctx, s, func(known *record) {
-		known.Native, known.Host, known.Login = s.nativeID(), r.name, r.agent.currentLogin()
-		known.NeedsHistory = known.NeedsHistory || !remembers
+	params := stored.Params
+	*stored, err = r.records.change(ctx, s, func(stored *record) {
+		stored.Native, stored.Host, stored.Login = s.nativeID(), r.name, r.agent.currentLogin()
+		stored.NeedsHistory = stored.NeedsHistory || !remembers
 	})
 	if err != nil {
 		return nil, err
 	}
-	err = r.restoreSettings(ctx, p, s, known.Choices)
-	if len(known.Choices) > 0 {
+	err = r.restoreSettings(ctx, p, s, stored.Choices)
+	if len(stored.Choices) > 0 {
 		s.awaitQuiet(ctx, false)
 	}
 	if err == nil || errors.Is(err, errModeLost) {
@@ -102,28 +102,28 @@ func (r *reviver) revive(ctx context.Context, s *session, known *record) (*proce
 
 // reload lets the agent read the session from its own disk, and reports whether the agent then knows the conversation.
 // It prefers session/load, because only the agent's replay shows that.
-func (r *reviver) reload(ctx context.Context, p *process, s *session, known record, last request) (remembers bool, err error) {
-	ctx, done := context.WithTimeoutCause(ctx, loadPatience, fmt.Errorf("it took more than %s to load the session", loadPatience))
+func (r *sessionRestorer) reload(ctx context.Context, p *process, s *session, stored record, last request) (remembers bool, err error) {
+	ctx, done := context.WithTimeoutCause(ctx, loadTimeout, fmt.Errorf("it took more than %s to load the session", loadTimeout))
 	defer done()
 	if err := closeNative(ctx, p, s); err != nil { // an agent may ignore new parameters for an open session
 		r.log.Warn("the agent did not close a session before it got new parameters", "session", s.id, "error", err)
 	}
 	method := "session/load"
 	switch {
-	case p.can.Load:
-	case p.can.Resume:
+	case p.capabilities.Load:
+	case p.capabilities.Resume:
 		method = "session/resume"
 	default:
 		return false, errors.New("it cannot load sessions")
 	}
-	r.sessions.settle(s, p, known.Native)
-	answer, err := p.Call(ctx, method, withSession(known.Params, known.Native), nil)
+	r.sessions.bindNative(s, p, stored.Native)
+	response, err := p.Call(ctx, method, withSession(stored.Params, stored.Native), nil)
 	if err != nil {
 		return false, err
 	}
-	s.setOffers(answer)
-	if !p.can.Load {
-		return !last.doubtful && known.Host == r.name, nil
+	s.setOpenResponse(response)
+	if !p.capabilities.Load {
+		return !last.maybeUnsaved && stored.Host == r.name, nil
 	}
 	return s.awaitQuiet(ctx, true), nil
 }
@@ -132,7 +132,7 @@ func (r *reviver) reload(ctx context.Context, p *process, s *session, known reco
 func closeNative(ctx context.Context, p *process, s *session) error {
 	open := s.isOpenIn(p)
 	s.setOpen(nil)
-	if !open || !p.can.Close {
+	if !open || !p.capabilities.Close {
 		return nil
 	}
 	_, err := p.Call(ctx, "session/close", withSession(nil, s.nativeID()), nil)
@@ -140,40 +140,40 @@ func closeNative(ctx context.Context, p *process, s *session) error {
 }
 
 // openNative creates a session in the agent, and returns the agent's answer.
-func (r *reviver) openNative(ctx context.Context, p *process, s *session, params json.RawMessage) (json.RawMessage, error) {
-	defer r.sessions.open()()
+func (r *sessionRestorer) openNative(ctx context.Context, p *process, s *session, params json.RawMessage) (json.RawMessage, error) {
+	defer r.sessions.beginOpening()()
 	named := false
-	ctx, done := context.WithTimeoutCause(ctx, startPatience, fmt.Errorf("the agent did not respond to session/new within %s", startPatience))
+	ctx, done := context.WithTimeoutCause(ctx, startTimeout, fmt.Errorf("the agent did not respond to session/new within %s", startTimeout))
 	defer done()
-	answer, err := p.Call(ctx, "session/new", params, func(result json.RawMessage) {
+	response, err := p.Call(ctx, "session/new", params, func(result json.RawMessage) {
 		var made struct {
 			SessionID string `json:"sessionId"`
 		}
 		_ = json.Unmarshal(result, &made) // the result is checked below
 		if made.SessionID != "" {
-			s.setOffers(result)
-			r.sessions.settle(s, p, made.SessionID)
+			s.setOpenResponse(result)
+			r.sessions.bindNative(s, p, made.SessionID)
 			named = true
 		}
 	})
 	if err == nil && !named {
 		err = &jsonrpc.Error{Code: jsonrpc.CodeInternal, Message: "the agent responded to session/new without a sessionId"}
 	}
-	return answer, err
+	return response, err
 }
 
 // withSession returns a request's parameters with the agent's own id for the session.
 func withSession(params json.RawMessage, native string) map[string]json.RawMessage {
-	members := membersOf(params)
-	members["sessionId"] = encode(native)
-	return members
+	fields := fieldsOf(params)
+	fields["sessionId"] = encode(native)
+	return fields
 }
 
 // conversation returns the earlier conversation, shortened for an agent that does not know it. It includes the
 // events of the current run only if the agent must continue that run.
-func (r *reviver) conversation(ctx context.Context, run *heldRun, goesOn bool) (string, error) {
+func (r *sessionRestorer) conversation(ctx context.Context, run *heldRun, continuesRun bool) (string, error) {
 	q := client.EnvelopeQuery{Format: "text", MaxChars: envelopeChars, Read: linearizable}
-	if !goesOn {
+	if !continuesRun {
 		before, whole, err := r.runBefore(ctx, run)
 		if err != nil || before == "" {
 			return "", err
@@ -191,7 +191,7 @@ func (r *reviver) conversation(ctx context.Context, run *heldRun, goesOn bool) (
 
 // runBefore returns the previous run. whole reports whether the chain of parents from there leads to the
 // start of the session. It does not if another client has created a run without its parent.
-func (r *reviver) runBefore(ctx context.Context, run *heldRun) (before event.RunID, whole bool, err error) {
+func (r *sessionRestorer) runBefore(ctx context.Context, run *heldRun) (before event.RunID, whole bool, err error) {
 	seen := false
 	_, err = runsBack(ctx, r.client, run.thread(), func(other event.Run) bool {
 		if seen {

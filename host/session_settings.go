@@ -32,7 +32,7 @@ func optionSetting(o translation.Option) setting {
 }
 
 func (s setting) param(name string) (text string) {
-	_ = json.Unmarshal(membersOf(s.Params)[name], &text) // other values have no text
+	_ = json.Unmarshal(fieldsOf(s.Params)[name], &text) // other values have no text
 	return text
 }
 
@@ -70,8 +70,8 @@ func (r *record) forgetMode() {
 func (s *session) changedBy(reported translation.Settings) []setting {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	before := translation.SettingsIn(s.answer).Options
-	s.answer = reported.Apply(s.answer)
+	before := translation.SettingsIn(s.openResponse).Options
+	s.openResponse = reported.Apply(s.openResponse)
 	if s.loading != nil {
 		return nil
 	}
@@ -88,10 +88,10 @@ func (s *session) changedBy(reported translation.Settings) []setting {
 	return changes
 }
 
-// noteSettings stores the settings that a message of the agent has changed. If the message is the response to a client's
-// setting, that one comes first. Only the goroutine that reads from the agent calls noteSettings. So the record has the agent's order, and
+// storeSettings stores the settings that a message of the agent has changed. If the message is the response to a client's
+// setting, that one comes first. Only the goroutine that reads from the agent calls storeSettings. So the record has the agent's order, and
 // has each change before a client sees it.
-func (h *Host) noteSettings(s *session, raw json.RawMessage, chosen ...setting) error {
+func (h *Host) storeSettings(s *session, raw json.RawMessage, chosen ...setting) error {
 	reported := translation.SettingsIn(raw)
 	if len(chosen) == 0 && reported.Mode == "" && len(reported.Options) == 0 {
 		return nil
@@ -118,14 +118,14 @@ func (h *Host) noteSettings(s *session, raw json.RawMessage, chosen ...setting) 
 
 // restoreSettings repeats the settings in a process that has just opened the session. It fails only if the agent
 // rejects the mode, because the mode decides what the agent may do without a question.
-func (r *reviver) restoreSettings(ctx context.Context, p *process, s *session, all []setting) (failed error) {
+func (r *sessionRestorer) restoreSettings(ctx context.Context, p *process, s *session, all []setting) (failed error) {
 	for _, chosen := range all {
-		answer, err := p.Call(ctx, chosen.Method, withSession(chosen.Params, s.nativeID()), nil)
+		response, err := p.Call(ctx, chosen.Method, withSession(chosen.Params, s.nativeID()), nil)
 		rejection, _ := errors.AsType[*jsonrpc.Error](err)
 		switch {
 		case err == nil:
 			s.changedBy(translation.Settings{Mode: chosen.mode()})
-			s.changedBy(translation.SettingsIn(answer))
+			s.changedBy(translation.SettingsIn(response))
 		case rejection == nil:
 			return err
 		case chosen.mode() != "" && rejection.Code != jsonrpc.CodeNoMethod:

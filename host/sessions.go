@@ -43,12 +43,12 @@ func (s *sessions) ours(thread event.ThreadID) bool {
 func (s *sessions) get(id event.ThreadID) *session {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	one := s.byID[id]
-	if one == nil {
-		one = newSession(id)
-		s.byID[id] = one
+	sess := s.byID[id]
+	if sess == nil {
+		sess = newSession(id)
+		s.byID[id] = sess
 	}
-	return one
+	return sess
 }
 
 // find returns a session if this process has used it, and nil otherwise.
@@ -64,15 +64,15 @@ func (s *sessions) all() []*session {
 	return slices.Collect(maps.Values(s.byID))
 }
 
-// native finds the session of an agent's message. It returns nil if there is none.
-func (s *sessions) native(id string) *session {
+// findNative finds the session of an agent's message. It returns nil if there is none.
+func (s *sessions) findNative(id string) *session {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.byNative[id]
 }
 
-// open announces that the agent is creating a session. Call done when the id is known.
-func (s *sessions) open() (done func()) {
+// beginOpening announces that the agent is creating a session. Call done when the id is known.
+func (s *sessions) beginOpening() (done func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.opening++
@@ -85,33 +85,33 @@ func (s *sessions) open() (done func()) {
 	}
 }
 
-// of finds the session of an update. It keeps the update and returns nil if the agent may just be creating that session.
-func (s *sessions) of(native string, update json.RawMessage) *session {
+// forUpdate finds the session of an update. It keeps the update and returns nil if the agent may just be creating that session.
+func (s *sessions) forUpdate(nativeID string, update json.RawMessage) *session {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	one := s.byNative[native]
-	if one == nil && s.opening > 0 && len(s.early[native]) < maxEarly {
+	sess := s.byNative[nativeID]
+	if sess == nil && s.opening > 0 && len(s.early[nativeID]) < maxEarly {
 		if s.early == nil {
 			s.early = map[string][]json.RawMessage{}
 		}
-		s.early[native] = append(s.early[native], update)
+		s.early[nativeID] = append(s.early[nativeID], update)
 	}
-	return one
+	return sess
 }
 
-// settle records that a process knows the session by that id.
-func (s *sessions) settle(one *session, p *process, native string) {
+// bindNative records that a process knows the session by that id.
+func (s *sessions) bindNative(sess *session, p *process, nativeID string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	one.mu.Lock()
-	defer one.mu.Unlock()
-	if s.byNative[one.native] == one {
-		delete(s.byNative, one.native)
+	sess.mu.Lock()
+	defer sess.mu.Unlock()
+	if s.byNative[sess.native] == sess {
+		delete(s.byNative, sess.native)
 	}
-	s.byNative[native] = one
-	one.native, one.process = native, p
-	for _, u := range s.early[native] {
-		one.keep(u)
+	s.byNative[nativeID] = sess
+	sess.native, sess.process = nativeID, p
+	for _, u := range s.early[nativeID] {
+		sess.bufferUpdate(u)
 	}
-	delete(s.early, native)
+	delete(s.early, nativeID)
 }

@@ -32,9 +32,9 @@ const (
 	maxAttemptPause = 20 * time.Second
 )
 
-// recoverAgain regularly takes over the runs that still have no host. The cluster reports each lost host only once, and
+// recoverPeriodically regularly takes over the runs that still have no host. The cluster reports each lost host only once, and
 // the attempt that follows can fail. It reports no free place in the concurrency of an agent, and not all runs after a pause.
-func (h *Host) recoverAgain() {
+func (h *Host) recoverPeriodically() {
 	// If the runs of this host do not wait, released runs and those of other hosts still do.
 	window := time.Duration(cmp.Or(h.cfg.TakeoverMs, event.DefaultReleaseWindowMs)) * time.Millisecond
 	every := min(max(window/attemptsInWindow, time.Second), maxAttemptPause)
@@ -42,7 +42,7 @@ func (h *Host) recoverAgain() {
 		for _, state := range []event.LeaseState{event.LeaseStateLapsed, event.LeaseStateReleased} {
 			for run, err := range h.cfg.Client.Runs(h.ctx, event.RunQuery{Status: event.StatusRunning, Lease: state, Prefix: h.cfg.Prefix}) {
 				if err == nil { // otherwise recover reports that the cluster does not answer
-					h.found(run)
+					h.handleOpenRun(run)
 				}
 			}
 		}
@@ -51,7 +51,7 @@ func (h *Host) recoverAgain() {
 		}
 		for run, err := range h.cfg.Client.Runs(h.ctx, event.RunQuery{Status: event.StatusRunning, Wait: event.WaitHost, Prefix: h.cfg.Prefix}) {
 			if err == nil && run.Agent == "" && run.Lease == nil {
-				h.found(run)
+				h.handleOpenRun(run)
 			}
 		}
 	}
@@ -68,32 +68,32 @@ func (h *Host) watch() error {
 		if err != nil {
 			return err
 		}
-		h.found(run)
+		h.handleOpenRun(run)
 	}
 	for change, err := range h.cfg.Client.Changes(h.ctx, client.ChangesFrom{Offset: tail}) {
 		if err != nil {
 			return err
 		}
 		if h.sessions.ours(change.ThreadID) {
-			h.changed(change.Change)
+			h.handleChange(change.Change)
 		}
 	}
 	return h.ctx.Err()
 }
 
-// changed handles the change of a run in a session of this agent.
-func (h *Host) changed(c event.Change) {
+// handleChange handles the change of a run in a session of this agent.
+func (h *Host) handleChange(c event.Change) {
 	var t *turn
 	s := h.sessions.find(c.ThreadID)
 	if s != nil {
-		t = s.presentTurn()
+		t = s.currentTurn()
 	}
 	switch c.Change {
 	case event.ChangeCancelRequested:
-		h.claims.stop(c.RunID)
+		h.activeRuns.stop(c.RunID)
 		if t != nil {
 			h.spawn(func() {
-				if asking, _ := askingRun(t.openQuestion()); asking == c.RunID { // a question has ended the run meanwhile
+				if interrupted, _ := interruptedRun(t.openInterrupt()); interrupted == c.RunID { // a question has ended the run meanwhile
 					t.stop()
 				}
 			})
@@ -105,24 +105,24 @@ func (h *Host) changed(c event.Change) {
 			h.spawn(func() { h.takeOver(c.RunID) })
 		}
 	case event.ChangeCreated, event.ChangeAcquired:
-		if c.Holder == "" && ownKind(c.ThreadID, c.RunID) == "" {
+		if c.Holder == "" && hostRunKind(c.ThreadID, c.RunID) == "" {
 			h.accept(c.RunID, c.ThreadID)
 		}
 		if c.Holder != "" && c.Holder != h.cfg.Name && t != nil {
-			h.spawn(t.checkQuestion)
+			h.spawn(t.checkInterrupt)
 		}
 	case event.ChangeEnded:
-		if c.Status == event.StatusCancelled && ownKind(c.ThreadID, c.RunID) != "stopped" {
+		if c.Status == event.StatusCancelled && hostRunKind(c.ThreadID, c.RunID) != "stopped" {
 			h.spawn(func() { h.afterStop(h.ctx, h.sessions.get(c.ThreadID)) })
 		}
 		if s != nil {
-			h.spawn(func() { h.wake(s) })
+			h.spawn(func() { h.wakeRecorder(s) })
 		}
 	}
 }
 
-// found handles an open run from a list.
-func (h *Host) found(run event.Run) {
+// handleOpenRun handles an open run from a list.
+func (h *Host) handleOpenRun(run event.Run) {
 	switch {
 	case !h.sessions.ours(run.ThreadID), run.RunID == recordRun(run.ThreadID):
 	case run.Lease == nil:
@@ -166,7 +166,7 @@ func (h *Host) takeOver(id event.RunID) {
 		return // it is for the hosts that claim this name, or a change will tell when it is ready
 	}
 	if err == nil && !run.Ended {
-		err = h.mayAnswer(run)
+		err = h.mayExecute(run)
 	}
 	if err != nil && h.ctx.Err() == nil {
 		h.log.Warn("a run is not taken over", "run", id, "error", err)
@@ -174,60 +174,60 @@ func (h *Host) takeOver(id event.RunID) {
 	if err != nil || run.Ended {
 		return
 	}
-	one := h.claimInTurn(id)
-	if one == nil {
+	entry := h.reserveAfterOthers(id)
+	if entry == nil {
 		return
 	}
 	handle, err := h.cfg.Client.Takeover(h.ctx, id, client.Takeover{Holder: h.cfg.Name, LeaseMs: h.cfg.LeaseMs, Retries: true}) // resume ends a retry
 	if err != nil {
-		h.claims.drop(one, err)
+		h.activeRuns.remove(entry, err)
 		if !errors.Is(err, event.ErrLeaseHeld) && !errors.Is(err, event.ErrRunEnded) && !errors.Is(err, event.ErrNotReady) {
 			h.log.Warn("a run was not taken over", "run", id, "error", err)
 		}
 		return
 	}
-	h.resume(one, handle)
+	h.resume(entry, handle)
 }
 
-// claimInTurn claims a run after the other attempts of this host have failed: they may have found the lease still held, a
+// reserveAfterOthers claims a run after the other attempts of this host have failed: they may have found the lease still held, a
 // moment before it expired. It returns nil if one of them has succeeded, or if the host stops.
-func (h *Host) claimInTurn(id event.RunID) *claim {
+func (h *Host) reserveAfterOthers(id event.RunID) *activeRun {
 	for !h.stopping.Load() && h.ctx.Err() == nil {
-		one, free := h.claims.take(id)
+		entry, free := h.activeRuns.reserve(id)
 		if free {
-			return one
+			return entry
 		}
-		if one.wait(h.ctx) == nil {
+		if entry.wait(h.ctx) == nil {
 			break
 		}
 	}
 	return nil
 }
 
-var errForeignRun = errors.New("another client has created the run; --accept-runs allows the agent to answer it")
+var errOtherClientsRun = errors.New("another client has created the run; --accept-runs allows the agent to answer it")
 
 // errRetry ends the retry of a run. An agent that speaks ACP has no steps, so the same prompt would repeat its effects.
 var errRetry = errors.New("this agent cannot continue a failed run; send it a new message")
 
-// mayAnswer returns nil if the agent may work on a run.
-func (h *Host) mayAnswer(run event.Run) error {
+// mayExecute returns nil if the agent may work on a run.
+func (h *Host) mayExecute(run event.Run) error {
 	s := h.sessions.get(run.ThreadID)
 	if _, err := h.records.load(h.ctx, s); err != nil || h.cfg.AcceptRuns {
 		return err
 	}
 	in, err := inputOf(h.ctx, h.cfg.Client, run.RunID)
 	if err == nil && !s.fromHost(run, in) {
-		err = errForeignRun
+		err = errOtherClientsRun
 	}
 	return err
 }
 
 // resume works on a run that existed before this host acquired it.
-func (h *Host) resume(one *claim, handle *client.Handle) {
+func (h *Host) resume(entry *activeRun, handle *client.Handle) {
 	run := handle.Run()
-	far, err := progressOf(h.ctx, h.cfg.Client, run)
-	held := h.hold(one, handle, far.input)
-	h.claims.had(one, held)
+	reached, err := progressOf(h.ctx, h.cfg.Client, run)
+	held := h.newHeldRun(entry, handle, reached.input)
+	h.activeRuns.setAcquired(entry, held)
 	if run.RetryOf != "" {
 		if err := held.fail(event.CodeNotRetryable, errRetry); err != nil && h.ctx.Err() == nil {
 			h.log.Warn("a retry could not be ended", "run", run.RunID, "error", err)
@@ -235,31 +235,31 @@ func (h *Host) resume(one *claim, handle *client.Handle) {
 		return
 	}
 	if err == nil {
-		err = h.mayAnswer(run) // a client can also take the id that the next prompt will have
+		err = h.mayExecute(run) // a client can also take the id that the next prompt will have
 	}
-	unprompted := isUnprompted(run) && !far.input.Answers()
-	if err == nil && !unprompted && !(far.handed && (h.cfg.Interrupted == Fail || run.Epoch.Leases() >= maxEpochs)) {
-		h.log.Info("a run is continued", "run", run.RunID, "epoch", run.Epoch, "interrupted", far.handed)
-		h.begin(held, task{handed: far.handed})
+	background := isBackgroundRun(run) && !reached.input.Answers()
+	if err == nil && !background && !(reached.handed && (h.cfg.Interrupted == Fail || run.Epoch.Leases() >= maxEpochs)) {
+		h.log.Info("a run is continued", "run", run.RunID, "epoch", run.Epoch, "interrupted", reached.handed)
+		h.begin(held, task{handed: reached.handed})
 		return
 	}
 	h.log.Info("a run whose host died is ended", "run", run.RunID, "epoch", run.Epoch, "error", err)
-	if err := h.abandon(held, unprompted); err != nil && h.ctx.Err() == nil {
+	if err := h.abandon(held, background); err != nil && h.ctx.Err() == nil {
 		h.log.Warn("a run whose host died could not be ended", "run", run.RunID, "error", err)
 	}
 }
 
 // abandon ends a run whose host died. It does not release the run to let the cluster end it: a released run is free,
 // and the next host would take it over before the cluster can end it.
-func (h *Host) abandon(run *heldRun, unprompted bool) error {
+func (h *Host) abandon(run *heldRun, background bool) error {
 	err := h.recall(run)
 	switch {
 	case err != nil:
 		h.log.Warn("the calls of a run that ends are not marked as interrupted", "run", run.id(), "error", err)
 	case run.ctx.Err() != nil:
-		run.stopped()
+		run.endAfterStop()
 		return nil
-	case unprompted && run.scribe.CutOff() == "": // nobody waits for more
+	case background && run.scribe.CutOff() == "": // nobody waits for more
 		return run.finish(func(s *translation.Scribe) []event.Event { return s.Finish(run.thread(), nil) })
 	}
 	return run.fail(event.CodeHostLost, errors.New("the host of this run died"))

@@ -32,7 +32,7 @@ const recentRuns = 8
 func recordRun(thread event.ThreadID) event.RunID { return event.RunID(thread) + ".0" }
 func keyRun(thread event.ThreadID) event.RunID    { return event.RunID(thread) + ".key" }
 
-func unpromptedPrefix(thread event.ThreadID) string { return string(thread) + ".agent-" }
+func backgroundPrefix(thread event.ThreadID) string { return string(thread) + ".agent-" }
 
 // hashedRun returns a run id that depends only on the thread, a prefix and a text.
 func hashedRun(thread event.ThreadID, prefix, text string) event.RunID {
@@ -40,8 +40,8 @@ func hashedRun(thread event.ThreadID, prefix, text string) event.RunID {
 	return event.RunID(string(thread) + "." + prefix + hex.EncodeToString(sum[:16]))
 }
 
-// ownKind returns the word in the id of a run that does not belong to a prompt, and "" for all other runs.
-func ownKind(thread event.ThreadID, run event.RunID) string {
+// hostRunKind returns the word in the id of a run that does not belong to a prompt, and "" for all other runs.
+func hostRunKind(thread event.ThreadID, run event.RunID) string {
 	rest, ok := strings.CutPrefix(string(run), string(thread)+".")
 	kind, _, _ := strings.Cut(rest, "-")
 	if !ok || strings.Contains(rest, ".") || !slices.Contains([]string{"0", "key", "agent", "closed", "stopped"}, kind) {
@@ -50,69 +50,71 @@ func ownKind(thread event.ThreadID, run event.RunID) string {
 	return kind
 }
 
-func isUnprompted(run event.Run) bool { return ownKind(run.ThreadID, run.RunID) == "agent" }
+func isBackgroundRun(run event.Run) bool { return hostRunKind(run.ThreadID, run.RunID) == "agent" }
 
-// isRemark reports whether a run says nothing about how the last turn ended.
-func isRemark(run event.Run) bool {
-	kind := ownKind(run.ThreadID, run.RunID)
+// isBookkeeping reports whether a run says nothing about how the last turn ended.
+func isBookkeeping(run event.Run) bool {
+	kind := hostRunKind(run.ThreadID, run.RunID)
 	return kind == "key" || kind == "closed" || kind == "agent" && run.Status == event.StatusCompleted && !strings.Contains(string(run.RunID), "+")
 }
 
 // completesTurn reports whether the agent has finished a turn in this run.
-func completesTurn(run event.Run) bool { return !isRemark(run) && run.Status == event.StatusCompleted }
+func completesTurn(run event.Run) bool {
+	return !isBookkeeping(run) && run.Status == event.StatusCompleted
+}
 
 // endsTurn reports whether a turn must not continue after this run.
 func endsTurn(run event.Run) bool {
-	return completesTurn(run) || run.Status == event.StatusCancelled || run.Error != nil && run.Error.Code == codeInvalidAnswer
+	return completesTurn(run) || run.Status == event.StatusCancelled || run.Error != nil && run.Error.Code == codeInvalidDecision
 }
 
-// isUnheard reports whether a run is queued, or was cancelled in the queue. It is not part of the conversation.
-func isUnheard(run event.Run) bool {
+// isQueuedOrSkipped reports whether a run is queued, or was cancelled in the queue. It is not part of the conversation.
+func isQueuedOrSkipped(run event.Run) bool {
 	return run.Skipped || run.Wait != nil && run.Wait.For == event.WaitThread
 }
 
-// outlook is the present state of a thread, with its newest runs. It has no run for which isUnheard is true.
-type outlook struct{ client.Thread }
+// threadState is the present state of a thread, with its newest runs. It has no run for which isQueuedOrSkipped is true.
+type threadState struct{ client.Thread }
 
-func look(ctx context.Context, c *client.Client, thread event.ThreadID) (outlook, error) {
+func readThreadState(ctx context.Context, c *client.Client, thread event.ThreadID) (threadState, error) {
 	// If the newest runs are unheard, look reads again with a larger limit. So all of the outlook is from one moment.
 	for limit := recentRuns; ; limit = min(4*limit, event.MaxRunLimit) {
 		t, err := c.Thread(ctx, thread, client.ThreadQuery{Limit: limit, Messages: new(0), Read: linearizable})
-		t.Runs = slices.DeleteFunc(t.Runs, isUnheard)
+		t.Runs = slices.DeleteFunc(t.Runs, isQueuedOrSkipped)
 		switch {
 		case err == nil && len(t.Runs) < recentRuns && t.NextCursor != "" && limit < event.MaxRunLimit:
 			continue
 		case err == nil && len(t.Runs) == 0:
 			err = errNoSession
 		}
-		return outlook{t}, err
+		return threadState{t}, err
 	}
 }
 
-func (o outlook) newest() event.RunID { return o.Runs[0].RunID }
+func (o threadState) newest() event.RunID { return o.Runs[0].RunID }
 
 // last returns the newest run that is not a remark, or the zero value if it is not among the newest runs.
-func (o outlook) last() event.Run {
-	if i := slices.IndexFunc(o.Runs, func(run event.Run) bool { return !isRemark(run) }); i >= 0 {
+func (o threadState) last() event.Run {
+	if i := slices.IndexFunc(o.Runs, func(run event.Run) bool { return !isBookkeeping(run) }); i >= 0 {
 		return o.Runs[i]
 	}
 	return event.Run{}
 }
 
 // pending returns the agent's questions that have no answer in the log.
-func (o outlook) pending() []event.Interrupt {
+func (o threadState) pending() []event.Interrupt {
 	return slices.DeleteFunc(slices.Clone(o.Interrupts), func(q event.Interrupt) bool {
-		asking, _ := askingRun(q.InterruptID)
-		return q.Status != event.InterruptPending || asking != q.RunID
+		interrupted, _ := interruptedRun(q.InterruptID)
+		return q.Status != event.InterruptPending || interrupted != q.RunID
 	})
 }
 
-// openQuestion returns the question whose answer the session waits for. Other pending questions belong to turns that
+// openInterrupt returns the question whose answer the session waits for. Other pending questions belong to turns that
 // have ended.
-func (o outlook) openQuestion(s *session) (event.Interrupt, bool) {
+func (o threadState) openInterrupt(s *session) (event.Interrupt, bool) {
 	live := ""
-	if t := s.presentTurn(); t != nil {
-		live = t.openQuestion()
+	if t := s.currentTurn(); t != nil {
+		live = t.openInterrupt()
 	}
 	for _, q := range o.pending() {
 		if q.InterruptID == live || q.RunID == o.last().RunID {
@@ -131,7 +133,7 @@ func runsBack(ctx context.Context, c *client.Client, thread event.ThreadID, stop
 		if err != nil {
 			return nil, err
 		}
-		page.Runs = slices.DeleteFunc(page.Runs, isUnheard)
+		page.Runs = slices.DeleteFunc(page.Runs, isQueuedOrSkipped)
 		end := slices.IndexFunc(page.Runs, stop)
 		if end >= 0 {
 			page.Runs = page.Runs[:end]

@@ -25,17 +25,17 @@ type turn struct {
 	close  context.CancelFunc
 	// stuck is closed if the agent has ignored a stop, and other turns still need its process.
 	stuck chan struct{}
-	// giveUp says that this turn no longer needs the agent's process.
-	giveUp func()
+	// releaseAgent says that this turn no longer needs the agent's process.
+	releaseAgent func()
 
-	mu      requestLock
-	run     *heldRun  // the newest run
-	asking  *question // the question that the client sees; nil: none
-	stopped bool      // the agent was asked to end the turn
-	invalid error     // a client's answer was invalid, so the turn was stopped; nil: none was
-	ending  bool      // the agent has finished, so the turn asks nothing more
-	done    bool      // the turn takes no more runs
-	resumed chan struct{}
+	mu          requestLock
+	run         *heldRun           // the newest run
+	openRequest *permissionRequest // the question that the client sees; nil: none
+	stopped     bool               // the agent was asked to end the turn
+	invalid     error              // a client's answer was invalid, so the turn was stopped; nil: none was
+	ending      bool               // the agent has finished, so the turn asks nothing more
+	done        bool               // the turn takes no more runs
+	resumed     chan struct{}
 }
 
 // task is what the host knows about a run's work.
@@ -52,49 +52,49 @@ type task struct {
 }
 
 // begin gives a run to the turn that waits for this answer, or to a new turn.
-func (h *Host) begin(run *heldRun, what task) {
-	if t := run.session.presentTurn(); t != nil {
-		if run.input.Answers() && t.answered(run) {
+func (h *Host) begin(run *heldRun, job task) {
+	if t := run.session.currentTurn(); t != nil {
+		if run.input.Answers() && t.applyDecision(run) {
 			return
 		}
 		if t.cancelledFor(run) {
 			t.leave()
 		}
-		if t.openQuestion() != "" { // the turn ends only after somebody has answered
+		if t.openInterrupt() != "" { // the turn ends only after somebody has answered
 			_ = run.fail(event.CodeThreadBusy, errors.New("the session waits for a decision on an interrupt")) // if this fails, the run no longer belongs to this host
 			return
 		}
 	}
-	if err := h.work(run, what); err != nil && h.ctx.Err() == nil {
+	if err := h.work(run, job); err != nil && h.ctx.Err() == nil {
 		h.log.Warn("a run no longer belongs to this host", "run", run.id(), "error", err)
 	}
 }
 
 // work lets the agent carry out a run's request, until the turn ends.
-func (h *Host) work(run *heldRun, what task) (err error) {
+func (h *Host) work(run *heldRun, job task) (err error) {
 	s := run.session
-	defer h.use(s)()
+	defer h.reserveSession(s)()
 	var stuck <-chan struct{}
-	if t := s.presentTurn(); t != nil {
+	if t := s.currentTurn(); t != nil {
 		stuck = t.stuck
 	}
 	select {
 	case <-s.idle:
 		defer func() { s.idle <- struct{}{} }()
-		if what.orderly {
+		if job.orderly {
 			run.scribe = s.nextScribe(run.id(), run.handle.Epoch())
 		}
 	case <-stuck:
 		return run.fail(codeAgentUnavailable, errStuck)
 	case <-run.ctx.Done():
 	}
-	if !what.orderly {
+	if !job.orderly {
 		err = h.recall(run)
 	}
 	var agent *process
 	var prompt json.RawMessage
 	if err == nil && run.ctx.Err() == nil {
-		agent, prompt, err = h.prepare(run, what)
+		agent, prompt, err = h.prepare(run, job)
 	}
 	if errors.Is(err, client.ErrCancelRequested) {
 		run.stop(err)
@@ -107,8 +107,8 @@ func (h *Host) work(run *heldRun, what task) (err error) {
 		}
 		return run.fail(code, err)
 	}
-	if run.ctx.Err() != nil || run.mark(s.nativeID()) != nil || run.ctx.Err() != nil {
-		run.stopped()
+	if run.ctx.Err() != nil || run.markHanded(s.nativeID()) != nil || run.ctx.Err() != nil {
+		run.endAfterStop()
 		return nil
 	}
 	return h.prompt(agent, run, prompt)
@@ -133,19 +133,19 @@ func (h *Host) prompt(agent *process, run *heldRun, prompt json.RawMessage) erro
 func (h *Host) newTurn(agent *process, run *heldRun) *turn {
 	t := &turn{h: h, s: run.session, agent: agent, native: run.session.nativeID(), mu: newRequestLock(), resumed: make(chan struct{}, 1)}
 	t.over, t.close = context.WithCancel(h.ctx)
-	h.working.Add(1)
-	h.needed.Add(1)
-	t.stuck, t.giveUp = make(chan struct{}), sync.OnceFunc(func() { h.needed.Add(-1) })
+	h.runningTurns.Add(1)
+	h.unstuckTurns.Add(1)
+	t.stuck, t.releaseAgent = make(chan struct{}), sync.OnceFunc(func() { h.unstuckTurns.Add(-1) })
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.s.setTurn(t)
-	t.take(run)
-	t.pose()
+	t.attachRun(run)
+	t.raiseInterrupt()
 	return t
 }
 
-// take sends the updates to a run from now on, and watches the run's lease. The caller holds t.mu.
-func (t *turn) take(run *heldRun) {
+// attachRun sends the updates to a run from now on, and watches the run's lease. The caller holds t.mu.
+func (t *turn) attachRun(run *heldRun) {
 	t.run = run
 	context.AfterFunc(run.ctx, func() {
 		switch cause := context.Cause(run.ctx); {
@@ -153,7 +153,7 @@ func (t *turn) take(run *heldRun) {
 			t.stop()
 		case errors.Is(cause, context.Canceled): // the run ended normally
 		default:
-			run.log.stop(cause) // the run belongs to another host, or has ended
+			run.writer.stop(cause) // the run belongs to another host, or has ended
 			t.stop()
 		}
 	})
@@ -169,7 +169,7 @@ func (t *turn) conclude(run *heldRun, response json.RawMessage, err error) error
 		return nil // the run was released
 	}
 	if run == nil {
-		if run = t.withdraw(err); run == nil {
+		if run = t.withdrawInterrupt(err); run == nil {
 			return nil
 		}
 	}
@@ -180,10 +180,10 @@ func (t *turn) conclude(run *heldRun, response json.RawMessage, err error) error
 	cause := context.Cause(run.ctx)
 	switch {
 	case cause != nil && !errors.Is(cause, client.ErrCancelRequested):
-		run.stopped()
+		run.endAfterStop()
 		return cause
 	case invalid != nil:
-		return run.fail(codeInvalidAnswer, invalid)
+		return run.fail(codeInvalidDecision, invalid)
 	case stopped || cause != nil:
 		run.write(markStop)
 	case errors.Is(err, jsonrpc.ErrClosed):
@@ -204,12 +204,12 @@ func (t *turn) end() {
 	t.mu.Unlock()
 	t.s.setTurn(nil)
 	t.close()
-	t.giveUp()
-	t.h.working.Add(-1)
+	t.releaseAgent()
+	t.h.runningTurns.Add(-1)
 }
 
-// cancelPatience is how long the agent can take to end a stopped turn. Later, the cluster ends the run.
-const cancelPatience = 10 * time.Second
+// cancelTimeout is how long the agent can take to end a stopped turn. Later, the cluster ends the run.
+const cancelTimeout = 10 * time.Second
 
 var errStuck = errors.New("the agent has not ended the stopped turn of this session. It restarts when the turns of the other sessions have ended")
 
@@ -231,29 +231,29 @@ func (t *turn) stopLocked() {
 	}
 	t.stopped = true
 	t.run.write(markStop)
-	t.h.spawn(t.insist)
+	t.h.spawn(t.repeatCancel)
 }
 
-// insist sends session/cancel until the turn ends. An agent ignores one that overtakes the prompt. If the turn does not
+// repeatCancel sends session/cancel until the turn ends. An agent ignores one that overtakes the prompt. If the turn does not
 // end, the agent's process is stopped as soon as no other turn needs it. Until then, the session's prompts fail.
-func (t *turn) insist() {
+func (t *turn) repeatCancel() {
 	reportStuck := sync.OnceFunc(func() { close(t.stuck) })
 	for began := time.Now(); ; {
 		_ = t.agent.Notify("session/cancel", map[string]string{"sessionId": t.native}) // the agent may have ended
 		t.mu.Lock()
 		t.dismiss() // after the cancel, so that the agent does not take the answers for rejections
 		t.mu.Unlock()
-		t.s.stir()
+		t.s.signalActivity()
 		select {
 		case <-t.over.Done():
 			return
 		case <-time.After(time.Second):
 		}
-		if time.Since(began) <= cancelPatience || t.isEnding() {
+		if time.Since(began) <= cancelTimeout || t.isEnding() {
 			continue
 		}
-		t.giveUp()
-		if t.h.needed.Load() == 0 {
+		t.releaseAgent()
+		if t.h.unstuckTurns.Load() == 0 {
 			t.h.log.Warn("the agent did not end a cancelled turn, so its process is stopped", "session", t.s.id)
 			t.agent.kill()
 			return

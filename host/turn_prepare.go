@@ -20,7 +20,7 @@ type failure struct {
 func (f *failure) Unwrap() error { return f.error }
 
 const (
-	codeInvalidAnswer    = "invalid_answer"
+	codeInvalidDecision  = "invalid_answer"
 	codeAgentUnavailable = "agent_unavailable"
 )
 
@@ -28,27 +28,27 @@ const (
 var errNoPrompt = &failure{"no_prompt", errors.New("the last message in the run's input is not from the user, so there is nothing to answer")}
 
 // prepare makes the agent ready for a run. It returns the prompt for the agent.
-func (h *Host) prepare(run *heldRun, what task) (*process, json.RawMessage, error) {
+func (h *Host) prepare(run *heldRun, job task) (*process, json.RawMessage, error) {
 	s, ctx := run.session, run.ctx
-	prompt, err := promptFor(run, what)
+	prompt, err := promptFor(run, job)
 	if err != nil {
 		return nil, nil, err
 	}
-	known, ok := s.newestRecord()
-	if !ok || what.record == nil { // otherwise the prompt has just read it
-		if known, err = h.records.load(ctx, s); err != nil {
+	stored, ok := s.newestRecord()
+	if !ok || job.record == nil { // otherwise the prompt has just read it
+		if stored, err = h.records.load(ctx, s); err != nil {
 			return nil, nil, err
 		}
 	}
-	p, err := h.reviver.revive(ctx, s, &known)
+	p, err := h.restorer.restore(ctx, s, &stored)
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := p.can.CheckPrompt(prompt); err != nil {
+	if err := p.capabilities.CheckPrompt(prompt); err != nil {
 		return nil, nil, &failure{translation.CodeUnsupportedContent, err}
 	}
-	if run.bringsHistory = known.NeedsHistory; run.bringsHistory {
-		conversation, err := h.reviver.conversation(ctx, run, what.handed)
+	if run.bringsHistory = stored.NeedsHistory; run.bringsHistory {
+		conversation, err := h.restorer.conversation(ctx, run, job.handed)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -61,8 +61,8 @@ func (h *Host) prepare(run *heldRun, what task) (*process, json.RawMessage, erro
 
 // promptFor returns the run's own prompt, or a text that lets the agent continue the turn. In both cases the agent
 // learns which calls were cut off.
-func promptFor(run *heldRun, what task) (json.RawMessage, error) {
-	var answer json.RawMessage
+func promptFor(run *heldRun, job task) (json.RawMessage, error) {
+	var decision json.RawMessage
 	if run.input.Answers() {
 		interrupt, params := run.scribe.Asked()
 		status, payload, ok := run.input.AnswerTo(interrupt)
@@ -70,17 +70,17 @@ func promptFor(run *heldRun, what task) (json.RawMessage, error) {
 			return nil, client.ErrCancelRequested
 		}
 		var err error
-		if answer, err = translation.Answer(status, payload, params); err != nil {
-			return nil, &failure{codeInvalidAnswer, err}
+		if decision, err = translation.Answer(status, payload, params); err != nil {
+			return nil, &failure{codeInvalidDecision, err}
 		}
-		if translation.IsCancelled(answer) {
+		if translation.IsCancelled(decision) {
 			return nil, client.ErrCancelRequested
 		}
 	}
-	if answer != nil || what.handed {
-		return translation.Blocks(nil, translation.TextBlock(run.scribe.Continuation(answer, !what.handed))), nil
+	if decision != nil || job.handed {
+		return translation.Blocks(nil, translation.TextBlock(run.scribe.Continuation(decision, !job.handed))), nil
 	}
-	prompt := what.prompt
+	prompt := job.prompt
 	if prompt == nil {
 		if prompt = run.input.Prompt(); string(prompt) == "[]" {
 			return nil, errNoPrompt
@@ -120,7 +120,7 @@ func (h *Host) recall(run *heldRun) error {
 	}
 	if open := run.handle.Run().Open; open != nil {
 		for _, id := range open.Messages {
-			run.log.add(translation.EndMessage(run.id(), id))
+			run.writer.add(translation.EndMessage(run.id(), id))
 		}
 	}
 	run.session.flush(run, false) // an agent that has ended during a question may have sent more

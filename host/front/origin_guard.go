@@ -16,18 +16,18 @@ func Guard(onLoopback bool, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case onLoopback && !loopbackName(r.Host):
-			refuse(w, http.StatusForbidden, "the Host header must name this machine: localhost, 127.0.0.1 or [::1]")
-		case foreign(r):
-			refuse(w, http.StatusForbidden, "web pages of another origin cannot use the agent")
+			reject(w, http.StatusForbidden, "the Host header must name this machine: localhost, 127.0.0.1 or [::1]")
+		case isCrossOrigin(r):
+			reject(w, http.StatusForbidden, "web pages of another origin cannot use the agent")
 		case r.Method == http.MethodPost && !isJSON(r):
-			refuse(w, http.StatusUnsupportedMediaType, "the Content-Type must be application/json")
+			reject(w, http.StatusUnsupportedMediaType, "the Content-Type must be application/json")
 		default:
 			next.ServeHTTP(w, r)
 		}
 	})
 }
 
-func refuse(w http.ResponseWriter, status int, why string) { http.Error(w, why, status) }
+func reject(w http.ResponseWriter, status int, why string) { http.Error(w, why, status) }
 
 func loopbackName(host string) bool {
 	if name, _, err := net.SplitHostPort(host); err == nil {
@@ -38,9 +38,9 @@ func loopbackName(host string) bool {
 	return host == "localhost" || strings.HasSuffix(host, ".localhost") || ip != nil && ip.IsLoopback()
 }
 
-// foreign reports whether a browser sends the request for a page of another origin. Other programs do not send
+// isCrossOrigin reports whether a browser sends the request for a page of another origin. Other programs do not send
 // an origin.
-func foreign(r *http.Request) bool {
+func isCrossOrigin(r *http.Request) bool {
 	switch r.Header.Get("Sec-Fetch-Site") {
 	case "same-origin", "none":
 		return false

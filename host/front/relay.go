@@ -54,9 +54,9 @@ func (l *Relay) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	for deaths := 0; r.Context().Err() == nil; {
-		answer, err := l.ask(r, body)
+		response, err := l.roundTrip(r, body)
 		if err == nil {
-			answer.write(w)
+			response.write(w)
 			return
 		}
 		if !errors.Is(err, errNoWorker) {
@@ -72,14 +72,14 @@ func (l *Relay) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 func pause(ctx context.Context) { _ = sleep.For(ctx, retryPause) } // callers check the context
 
-// answer is a complete response. A client gets either a complete response or none.
-type answer struct {
+// bufferedResponse is a complete response. A client gets either a complete response or none.
+type bufferedResponse struct {
 	status int
 	header http.Header
 	body   []byte
 }
 
-func (a *answer) write(w http.ResponseWriter) {
+func (a *bufferedResponse) write(w http.ResponseWriter) {
 	for name, values := range a.header {
 		if name != "Connection" && name != "Transfer-Encoding" {
 			w.Header()[name] = values
@@ -89,7 +89,7 @@ func (a *answer) write(w http.ResponseWriter) {
 	_, _ = w.Write(a.body) // the client may be gone
 }
 
-func (l *Relay) ask(r *http.Request, body []byte) (*answer, error) {
+func (l *Relay) roundTrip(r *http.Request, body []byte) (*bufferedResponse, error) {
 	resp, err := l.send(r, body, "")
 	if err != nil {
 		return nil, err
@@ -103,10 +103,10 @@ func (l *Relay) ask(r *http.Request, body []byte) (*answer, error) {
 		l.login.Store(&login)
 		resp.Header.Del(LoginHeader)
 	}
-	return &answer{resp.StatusCode, resp.Header, whole}, nil
+	return &bufferedResponse{resp.StatusCode, resp.Header, whole}, nil
 }
 
-func (l *Relay) send(r *http.Request, body []byte, last string) (*http.Response, error) {
+func (l *Relay) send(r *http.Request, body []byte, lastEventID string) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(r.Context(), r.Method, "http://worker"+r.URL.RequestURI(), bytes.NewReader(body))
 	if err != nil {
 		return nil, err
@@ -117,8 +117,8 @@ func (l *Relay) send(r *http.Request, body []byte, last string) (*http.Response,
 	if login := l.login.Load(); login != nil {
 		req.Header.Set(LoginHeader, *login)
 	}
-	if last != "" {
-		req.Header.Set("Last-Event-ID", last)
+	if lastEventID != "" {
+		req.Header.Set("Last-Event-ID", lastEventID)
 	}
 	return l.worker.Do(req)
 }

@@ -23,9 +23,9 @@ func StreamHeader(h http.Header) {
 func (l *Relay) stream(w http.ResponseWriter, r *http.Request) {
 	StreamHeader(w.Header())
 	w.WriteHeader(http.StatusOK)
-	to := &client{w: w, flush: http.NewResponseController(w).Flush, last: r.Header.Get("Last-Event-ID")}
+	to := &client{w: w, flush: http.NewResponseController(w).Flush, lastEventID: r.Header.Get("Last-Event-ID")}
 	for to.err = to.flush(); to.err == nil && r.Context().Err() == nil; pause(r.Context()) {
-		resp, err := l.send(r, nil, to.last)
+		resp, err := l.send(r, nil, to.lastEventID)
 		if err != nil {
 			continue
 		}
@@ -38,17 +38,17 @@ func (l *Relay) stream(w http.ResponseWriter, r *http.Request) {
 
 // client is the reader of the stream.
 type client struct {
-	w     io.Writer
-	flush func() error
-	last  string // the id of the last event that was passed on
-	err   error
+	w           io.Writer
+	flush       func() error
+	lastEventID string // the id of the last event that was passed on
+	err         error
 }
 
 // copy passes on events until there are no more or the client is gone. It drops an incomplete event.
 func (c *client) copy(from io.Reader) {
 	in := bufio.NewReaderSize(from, 64<<10)
 	var event bytes.Buffer
-	id, line := c.last, 0 // where the current line begins in event
+	id, lineStart := c.lastEventID, 0 // where the current line begins in event
 	for c.err == nil {
 		part, err := in.ReadSlice('\n')
 		event.Write(part)
@@ -58,8 +58,8 @@ func (c *client) copy(from io.Reader) {
 		if err != nil {
 			return
 		}
-		whole := event.Bytes()[line:]
-		line = event.Len()
+		whole := event.Bytes()[lineStart:]
+		lineStart = event.Len()
 		if value, ok := bytes.CutPrefix(whole, []byte("id: ")); ok {
 			id = string(bytes.TrimRight(value, "\n"))
 		}
@@ -69,7 +69,7 @@ func (c *client) copy(from io.Reader) {
 		if _, c.err = c.w.Write(event.Bytes()); c.err != nil {
 			return
 		}
-		c.last, line = id, 0
+		c.lastEventID, lineStart = id, 0
 		if event.Reset(); in.Buffered() == 0 {
 			c.err = c.flush()
 		}

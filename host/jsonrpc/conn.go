@@ -41,7 +41,7 @@ type Conn struct {
 	writing sync.Mutex // held while a line is written
 
 	mu      sync.Mutex
-	last    int // the id of the last request
+	lastID  int // the id of the last request
 	pending map[string]func(Message)
 	serving map[string]context.CancelFunc // requests of the other side that have no response yet
 }
@@ -73,7 +73,7 @@ func (c *Conn) read(in io.Reader, other io.Writer) error {
 			_, _ = other.Write(rest) // a log that is lost must not end the connection
 		}
 		for _, m := range messages {
-			c.take(m)
+			c.dispatch(m)
 		}
 		if err != nil {
 			return err
@@ -81,15 +81,15 @@ func (c *Conn) read(in io.Reader, other io.Writer) error {
 	}
 }
 
-func (c *Conn) take(m Message) {
+func (c *Conn) dispatch(m Message) {
 	switch {
 	case m.IsResponse():
 		c.mu.Lock()
-		settle := c.pending[string(m.ID)]
+		deliver := c.pending[string(m.ID)]
 		delete(c.pending, string(m.ID))
 		c.mu.Unlock()
-		if settle != nil {
-			settle(m)
+		if deliver != nil {
+			deliver(m)
 		}
 	case m.IsRequest():
 		c.serve(m)
@@ -115,18 +115,18 @@ func (c *Conn) serve(m Message) {
 	go func() {
 		defer cancel()
 		result, failed := respond(ctx)
-		answer := Message{ID: m.ID, Error: failed}
+		response := Message{ID: m.ID, Error: failed}
 		if failed == nil {
 			raw, err := rawjson.Marshal(result)
 			if err != nil {
-				answer.Error = &Error{Code: CodeInternal, Message: err.Error()}
+				response.Error = &Error{Code: CodeInternal, Message: err.Error()}
 			}
-			answer.Result = raw
+			response.Result = raw
 		}
 		c.mu.Lock()
 		delete(c.serving, string(m.ID))
 		c.mu.Unlock()
-		_ = c.write(answer) // if this fails, the other side has ended
+		_ = c.write(response) // if this fails, the other side has ended
 	}()
 }
 
@@ -159,8 +159,8 @@ func (c *Conn) Call(ctx context.Context, method string, params any, received fun
 	}
 	responses := make(chan Message, 1)
 	c.mu.Lock()
-	c.last++
-	id := strconv.Itoa(c.last)
+	c.lastID++
+	id := strconv.Itoa(c.lastID)
 	c.pending[id] = func(m Message) {
 		if received != nil {
 			received(m.Result)

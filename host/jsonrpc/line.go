@@ -52,17 +52,17 @@ func split(line []byte) (messages []Message, rest []byte, err error) {
 		if at < 0 {
 			break
 		}
-		var one json.RawMessage
+		var value json.RawMessage
 		var m incoming
 		n := 1
-		if err := json.NewDecoder(bytes.NewReader(todo[at:])).Decode(&one); err == nil {
-			n = len(one)
+		if err := json.NewDecoder(bytes.NewReader(todo[at:])).Decode(&value); err == nil {
+			n = len(value)
 		} else if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
 			budget -= int(syntax.Offset)
 		} else {
 			budget -= len(todo)
 		}
-		if json.Unmarshal(one, &m) == nil && m.Version != "" && m.isMessage() {
+		if json.Unmarshal(value, &m) == nil && m.Version != "" && m.isMessage() {
 			messages, rest = append(messages, m.message()), append(rest, todo[:at]...)
 		} else {
 			rest = append(rest, todo[:at+n]...)
@@ -103,8 +103,8 @@ func (in *incoming) isMessage() bool {
 func (in *incoming) message() Message {
 	m := Message{ID: in.ID, Method: in.Method, Params: in.Params, Result: in.Result}
 	if len(in.Error) > 0 && json.Unmarshal(in.Error, &m.Error) != nil {
-		known := *cmp.Or(m.Error, &Error{})
-		m.Error = &Error{Code: CodeInternal, Message: cmp.Or(known.Message, string(in.Error)), Data: known.Data}
+		parsed := *cmp.Or(m.Error, &Error{})
+		m.Error = &Error{Code: CodeInternal, Message: cmp.Or(parsed.Message, string(in.Error)), Data: parsed.Data}
 	}
 	return m
 }

@@ -24,7 +24,7 @@ func adoptOrphans() { _ = unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) } 
 // and a command that waits for their end never returns. The returned function starts a child that the caller waits for.
 func collectOrphans(ctx context.Context) (start func(*exec.Cmd) error) {
 	var mu sync.Mutex
-	own := 0
+	agentPID := 0
 	ended := make(chan os.Signal, 1)
 	signal.Notify(ended, syscall.SIGCHLD)
 	go func() {
@@ -39,7 +39,7 @@ func collectOrphans(ctx context.Context) (start func(*exec.Cmd) error) {
 			for again := true; again; { // the list can miss a child while another one is removed
 				again = false
 				for _, pid := range children() {
-					if pid != own {
+					if pid != agentPID {
 						got, _ := syscall.Wait4(pid, nil, syscall.WNOHANG, nil) // it may still run
 						again = again || got > 0
 					}
@@ -53,7 +53,7 @@ func collectOrphans(ctx context.Context) (start func(*exec.Cmd) error) {
 		defer mu.Unlock()
 		err := cmd.Start()
 		if err == nil {
-			own = cmd.Process.Pid
+			agentPID = cmd.Process.Pid
 		}
 		return err
 	}

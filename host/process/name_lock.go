@@ -12,8 +12,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// nameTermMs is how long a host's name stays locked after its machine has failed.
-const nameTermMs = 5000
+// nameLeaseMs is how long a host's name stays locked after its machine has failed.
+const nameLeaseMs = 5000
 
 // nameLock makes sure that only one host uses a name. The holder of the lock is the process. A host that
 // restarts on the same machine sees that the old process has ended, and need not wait.
@@ -31,7 +31,7 @@ type nameLock struct {
 func lockName(ctx context.Context, cl *client.Client, prefix, name string, log *slog.Logger) (*nameLock, error) {
 	l := &nameLock{cl: cl, lock: event.LockName(prefix + "host:" + name), log: log, failed: make(chan error, 1), ended: make(chan struct{})}
 	for logged := ""; ; {
-		err := l.take(ctx)
+		err := l.acquireOrReclaim(ctx)
 		if err == nil {
 			break
 		}
@@ -55,28 +55,28 @@ func lockName(ctx context.Context, cl *client.Client, prefix, name string, log *
 	}
 	keeping, end := context.WithCancel(context.Background())
 	l.end = end
-	go l.keep(keeping)
+	go l.keepLocked(keeping)
 	return l, nil
 }
 
-// take acquires the lock. If the process that has it is dead, it does so at once.
-func (l *nameLock) take(ctx context.Context) error {
+// acquireOrReclaim acquires the lock. If the process that has it is dead, it does so at once.
+func (l *nameLock) acquireOrReclaim(ctx context.Context) error {
 	me := event.HolderID(thisProcess().String())
-	err := l.acquire(ctx, client.Acquisition{Holder: me, LeaseMs: nameTermMs})
+	err := l.acquire(ctx, client.Acquisition{Holder: me, LeaseMs: nameLeaseMs})
 	var held *event.LeaseHeld
 	if !errors.As(err, &held) {
 		return err
 	}
 	if other, ok := parseProcess(string(held.Holder)); ok && other.dead() {
-		theirs, err := l.cl.Lock(ctx, l.lock, client.Acquisition{Holder: held.Holder, LeaseMs: nameTermMs})
+		staleLock, err := l.cl.Lock(ctx, l.lock, client.Acquisition{Holder: held.Holder, LeaseMs: nameLeaseMs})
 		if err != nil {
 			return err
 		}
-		if err := theirs.Unlock(ctx); err != nil {
+		if err := staleLock.Unlock(ctx); err != nil {
 			return err
 		}
 	}
-	return l.acquire(ctx, client.Acquisition{Holder: me, LeaseMs: nameTermMs, Wait: time.Second})
+	return l.acquire(ctx, client.Acquisition{Holder: me, LeaseMs: nameLeaseMs, Wait: time.Second})
 }
 
 // acquire sets l.held if it succeeds. The lock must outlive ctx, because it is released last.
@@ -88,9 +88,9 @@ func (l *nameLock) acquire(ctx context.Context, how client.Acquisition) error {
 	return err
 }
 
-// keep acquires the lock again if it expired while the cluster was not available. It stops if another host has
+// keepLocked acquires the lock again if it expired while the cluster was not available. It stops if another host has
 // the name.
-func (l *nameLock) keep(ctx context.Context) {
+func (l *nameLock) keepLocked(ctx context.Context) {
 	defer close(l.ended)
 	for {
 		select {
@@ -98,7 +98,7 @@ func (l *nameLock) keep(ctx context.Context) {
 			return
 		case <-l.held.Context().Done():
 		}
-		for err := l.take(ctx); err != nil; err = l.take(ctx) {
+		for err := l.acquireOrReclaim(ctx); err != nil; err = l.acquireOrReclaim(ctx) {
 			if ctx.Err() != nil {
 				return
 			}

@@ -23,12 +23,12 @@ import (
 )
 
 const (
-	// steadyWorker is how long a worker must run before it ends, so that the next one starts without a pause.
-	steadyWorker = 5 * time.Second
-	// slowestStart is the longest pause before a worker that keeps ending is started again.
-	slowestStart = 2 * time.Second
-	// sayGoodbye is how long streams have after the worker's end to send their last events.
-	sayGoodbye = 100 * time.Millisecond
+	// stableUptime is how long a worker must run before it ends, so that the next one starts without a pause.
+	stableUptime = 5 * time.Second
+	// maxRestartPause is the longest pause before a worker that keeps ending is started again.
+	maxRestartPause = 2 * time.Second
+	// streamGracePeriod is how long streams have after the worker's end to send their last events.
+	streamGracePeriod = 100 * time.Millisecond
 )
 
 // Parent is the process that holds the port and keeps a worker running. All fields are required, except Prefix.
@@ -63,9 +63,9 @@ func (p *Parent) Run(ctx context.Context) error {
 	defer lock.release()
 	endLeftovers(p.Name)
 	cluster, err := p.Client.Cluster(ctx)
-	var refusal *client.Problem
-	seen := !errors.As(err, &refusal) || refusal.Code != "forbidden" // a host's key may not allow it to see the cluster
-	if err != nil && seen {
+	var problem *client.Problem
+	permitted := !errors.As(err, &problem) || problem.Code != "forbidden" // a host's key may not allow it to see the cluster
+	if err != nil && permitted {
 		return err
 	}
 	servers := leaderFirst(p.Servers, cluster)
@@ -73,7 +73,7 @@ func (p *Parent) Run(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("%w. Choose another address with --listen", err)
 	}
-	workers := &workers{args: p.WorkerArgs(servers, seen && private(cluster)), name: p.Name, out: p.WorkerLog, log: log}
+	workers := &workers{args: p.WorkerArgs(servers, permitted && private(cluster)), name: p.Name, out: p.WorkerLog, log: log}
 	server := &http.Server{
 		Handler:  front.Guard(address.Loopback(p.Listen), front.NewRelay(workers.handoff.Dial)),
 		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelWarn),
@@ -86,7 +86,7 @@ func (p *Parent) Run(ctx context.Context) error {
 	})
 	p.Ready(listener.Addr(), servers)
 	err = workers.run(ctx, lock.lost())
-	time.Sleep(sayGoodbye)
+	time.Sleep(streamGracePeriod)
 	if closed := server.Close(); err == nil {
 		err = closed
 	}
@@ -153,8 +153,8 @@ func (w *workers) run(ctx context.Context, lost <-chan error) error {
 		}
 		endChildren() // no tool may run at the same time as the next agent
 		w.log.Warn("the worker ended; the next one continues", "exit", cmd.ProcessState, "error", err)
-		pause = min(2*pause+10*time.Millisecond, slowestStart)
-		if time.Since(began) > steadyWorker {
+		pause = min(2*pause+10*time.Millisecond, maxRestartPause)
+		if time.Since(began) > stableUptime {
 			pause = 0
 		}
 		if sleep.For(ctx, pause) != nil {

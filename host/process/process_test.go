@@ -49,7 +49,7 @@ func TestNameStaysHeld(t *testing.T) {
 	}
 	held := new(client.Lock)
 	l := &nameLock{cl: cl, lock: "host:a", held: held}
-	if err := l.take(t.Context()); err == nil {
+	if err := l.acquireOrReclaim(t.Context()); err == nil {
 		t.Error("there is no cluster, and the lock was taken")
 	}
 	if l.held != held {

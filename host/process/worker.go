@@ -19,8 +19,8 @@ const inheritedFile = 3
 // drainWithin is how long running turns have to finish when the host must stop.
 const drainWithin = 10 * time.Second
 
-// lastWords is how long the streams have to tell clients how their prompts ended.
-const lastWords = 200 * time.Millisecond
+// responseGracePeriod is how long the streams have to tell clients how their prompts ended.
+const responseGracePeriod = 200 * time.Millisecond
 
 // Work is the worker process. It runs the agent until ctx is done or the parent has ended. It sets cfg.Sweep
 // and cfg.Start.
@@ -52,7 +52,7 @@ func Work(ctx context.Context, cfg host.Config) error {
 			}
 		}()
 		h.Drain(drain)
-		time.Sleep(lastWords)
+		time.Sleep(responseGracePeriod)
 		err = nil
 	case err = <-lost:
 		err = fmt.Errorf("the parent process ended: %w", err)

@@ -68,7 +68,7 @@ func (th *thread) play(l line) {
 // transcript returns the calls and results as readers of the thread get them, and how the last run ended.
 func (th *thread) transcript() string {
 	fold := projection.New(projection.KindTranscript)
-	var last recorded
+	var last loggedEvent
 	for i, r := range th.runs {
 		projection.BeginRun(fold, event.RunID(fmt.Sprintf("r%d", i)))
 		for at, e := range r.events {
@@ -92,7 +92,7 @@ func (th *thread) transcript() string {
 			fmt.Fprintf(&b, "call %s %s\n", c.Function.Name, c.Function.Arguments)
 		}
 		if m.Role == "tool" {
-			fmt.Fprintln(&b, strings.TrimSpace(fmt.Sprintf("result %q %s", start(m.Content, 200), string(m.Metadata))))
+			fmt.Fprintln(&b, strings.TrimSpace(fmt.Sprintf("result %q %s", truncate(m.Content, 200), string(m.Metadata))))
 		}
 	}
 	if err := json.Unmarshal(events[len(events)-1].Raw, &last); err != nil {
@@ -123,7 +123,7 @@ func (th *thread) restarted() string {
 	}
 	rest.append(th.t, th.runs[len(th.runs)-1].events...)
 	rest.append(th.t, s.Restart()...)
-	return s.Continuation(s.asked.answer, false)
+	return s.Continuation(s.lastInterrupt.decision, false)
 }
 
 // Each turn of a real agent has its calls and results in the transcript. If the host dies after an answer, the next
@@ -164,11 +164,11 @@ func TestRecordedAgents(t *testing.T) {
 
 // Forms that ACP allows, and that the recorded agents do not use.
 func TestUpdatesCarryOnlyChanges(t *testing.T) {
-	call := func(members string) string {
-		return `{"update":{"sessionUpdate":"tool_call","toolCallId":"c",` + members + `}}`
+	call := func(fields string) string {
+		return `{"update":{"sessionUpdate":"tool_call","toolCallId":"c",` + fields + `}}`
 	}
-	more := func(members string) string {
-		return `{"update":{"sessionUpdate":"tool_call_update","toolCallId":"c",` + members + `}}`
+	more := func(fields string) string {
+		return `{"update":{"sessionUpdate":"tool_call_update","toolCallId":"c",` + fields + `}}`
 	}
 	says := func(text string) string {
 		return `"content":[{"type":"content","content":{"type":"text","text":"` + text + `"}}]`

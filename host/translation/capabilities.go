@@ -21,23 +21,23 @@ type Capabilities struct {
 
 // CapabilitiesOf reads an agent's response to initialize. It fails if the agent speaks another version of ACP.
 func CapabilitiesOf(initialized json.RawMessage) (Capabilities, error) {
-	offered := only(initialized, "protocolVersion", "agentInfo", "authMethods")
+	offered := pickFields(initialized, "protocolVersion", "agentInfo", "authMethods")
 	if v := offered["protocolVersion"]; !absent(v) && string(v) != fmt.Sprint(ProtocolVersion) {
 		return Capabilities{}, fmt.Errorf("it speaks version %s of ACP, and the host speaks version %d", v, ProtocolVersion)
 	}
-	agent := membersOf(membersOf(initialized)["agentCapabilities"])
-	session := membersOf(agent["sessionCapabilities"])
-	c := Capabilities{Load: has(agent["loadSession"]), Resume: has(session["resume"]), Close: has(session["close"]), prompt: membersOf(agent["promptCapabilities"])}
+	agent := fieldsOf(fieldsOf(initialized)["agentCapabilities"])
+	session := fieldsOf(agent["sessionCapabilities"])
+	c := Capabilities{Load: has(agent["loadSession"]), Resume: has(session["resume"]), Close: has(session["close"]), prompt: fieldsOf(agent["promptCapabilities"])}
 
-	sessions := only(agent["sessionCapabilities"], "additionalDirectories", "systemPrompt")
+	sessions := pickFields(agent["sessionCapabilities"], "additionalDirectories", "systemPrompt")
 	sessions["resume"], sessions["close"] = object(), object() // the host does these from the log, for every agent
 	offered["protocolVersion"] = encode(ProtocolVersion)
 	offered["agentCapabilities"] = object(
 		"loadSession", true,
 		"sessionCapabilities", sessions,
-		"promptCapabilities", only(agent["promptCapabilities"], "image", "audio", "embeddedContext"),
-		"mcpCapabilities", only(agent["mcpCapabilities"], "http", "sse"),
-		"auth", only(agent["auth"], "logout"))
+		"promptCapabilities", pickFields(agent["promptCapabilities"], "image", "audio", "embeddedContext"),
+		"mcpCapabilities", pickFields(agent["mcpCapabilities"], "http", "sse"),
+		"auth", pickFields(agent["auth"], "logout"))
 	c.Offered = encode(offered)
 	return c, nil
 }
@@ -46,9 +46,9 @@ func has(capability json.RawMessage) bool {
 	return !absent(capability) && string(capability) != "false"
 }
 
-// only returns the members of an object that have these names.
-func only(raw json.RawMessage, names ...string) map[string]json.RawMessage {
-	all, some := membersOf(raw), map[string]json.RawMessage{}
+// pickFields returns the members of an object that have these names.
+func pickFields(raw json.RawMessage, names ...string) map[string]json.RawMessage {
+	all, some := fieldsOf(raw), map[string]json.RawMessage{}
 	for _, name := range names {
 		if !absent(all[name]) {
 			some[name] = all[name]

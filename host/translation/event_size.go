@@ -25,21 +25,21 @@ func Fit(e event.Event, limit int) event.Event {
 	if len(e.Raw) <= limit {
 		return e
 	}
-	members := membersOf(e.Raw)
-	delete(members, "rawEvent")
-	metadata := membersOf(members["metadata"])
+	fields := fieldsOf(e.Raw)
+	delete(fields, "rawEvent")
+	metadata := fieldsOf(fields["metadata"])
 	if metadata == nil {
 		metadata = map[string]json.RawMessage{}
 	}
 	if metadata["cut"] == nil {
 		metadata["cut"] = encode(len(e.Raw))
 	}
-	members["metadata"] = encode(metadata)
-	if raw := encode(members); len(raw) <= limit {
+	fields["metadata"] = encode(metadata)
+	if raw := encode(fields); len(raw) <= limit {
 		return event.Event{Raw: raw}
 	}
 	for kept := keptText; kept > event.MaxIDBytes*4; kept /= 2 { // ids are never shortened
-		if raw := shorten(encode(members), kept); len(raw) <= limit {
+		if raw := shorten(encode(fields), kept); len(raw) <= limit {
 			return event.Event{Raw: raw}
 		}
 	}
@@ -54,23 +54,23 @@ const omittedText = "… (cut: a proxy has rejected this text)"
 // nothing can take the event's place.
 func Reduce(e event.Event) (_ event.Event, ok bool) {
 	const reason = "a proxy has rejected it"
-	members := membersOf(e.Raw)
-	kind := text(members["type"])
-	if text(members["source"]) == "runlog" || text(members["code"]) == event.CodeTooLarge || text(members["name"]) == handedName {
+	fields := fieldsOf(e.Raw)
+	kind := text(fields["type"])
+	if text(fields["source"]) == "runlog" || text(fields["code"]) == event.CodeTooLarge || text(fields["name"]) == handedName {
 		return e, false
 	}
 	cut := Fit(e, min(len(e.Raw)/2, SmallEvent))
-	if membersOf(cut.Raw)["metadata"] != nil { // otherwise Fit has kept nothing
+	if fieldsOf(cut.Raw)["metadata"] != nil { // otherwise Fit has kept nothing
 		return cut, true
 	}
 	if kind == "RUN_FINISHED" || kind == "RUN_ERROR" {
 		return event.Event{Raw: object("type", "RUN_ERROR", "message", "the agent's last event cannot be stored: "+reason, "code", event.CodeTooLarge)}, true
 	}
 	for _, name := range []string{"delta", "content", "toolCallName"} {
-		if was := text(members[name]); was != "" && was != omittedText {
-			delete(members, "rawEvent")
-			members[name] = encode(omittedText)
-			return event.Event{Raw: encode(members)}, true
+		if was := text(fields[name]); was != "" && was != omittedText {
+			delete(fields, "rawEvent")
+			fields[name] = encode(omittedText)
+			return event.Event{Raw: encode(fields)}, true
 		}
 	}
 	return omitted(kind, reason), true
@@ -86,11 +86,11 @@ func shorten(raw json.RawMessage, limit int) json.RawMessage {
 		s := text(raw)
 		return encode(strings.ToValidUTF8(s[:min(limit, len(s))], "") + fmt.Sprintf("… (cut: %d bytes)", len(s)))
 	case '{':
-		members := membersOf(raw)
-		for name, value := range members {
-			members[name] = shorten(value, limit)
+		fields := fieldsOf(raw)
+		for name, value := range fields {
+			fields[name] = shorten(value, limit)
 		}
-		return encode(members)
+		return encode(fields)
 	case '[':
 		var list []json.RawMessage
 		_ = json.Unmarshal(raw, &list) // raw is a list here
@@ -103,9 +103,9 @@ func shorten(raw json.RawMessage, limit int) json.RawMessage {
 	return raw
 }
 
-// logged returns a prompt as the log stores it. If the prompt is too large, long texts are shortened, and
+// promptForLog returns a prompt as the log stores it. If the prompt is too large, long texts are shortened, and
 // pictures and files are only named. The agent still gets the complete prompt, unless the host dies first.
-func logged(prompt json.RawMessage, limit int) json.RawMessage {
+func promptForLog(prompt json.RawMessage, limit int) json.RawMessage {
 	if len(prompt) <= limit {
 		return prompt
 	}
@@ -118,10 +118,10 @@ func logged(prompt json.RawMessage, limit int) json.RawMessage {
 		if len(b) <= share {
 			continue
 		}
-		if members := membersOf(b); text(members["type"]) == "text" {
+		if fields := fieldsOf(b); text(fields["type"]) == "text" {
 			blocks[i] = shorten(b, share/2) // escapes can make it longer
 		} else {
-			blocks[i] = TextBlock(fmt.Sprintf("(%s, %d bytes, too large for the log)", text(members["type"]), len(b)))
+			blocks[i] = TextBlock(fmt.Sprintf("(%s, %d bytes, too large for the log)", text(fields["type"]), len(b)))
 		}
 	}
 	return encode(blocks)

@@ -46,7 +46,7 @@ func InputOf(started json.RawMessage) (Input, error) {
 
 // PromptInput returns the input of the run that answers a prompt.
 func PromptInput(thread event.ThreadID, run event.RunID, r Request) json.RawMessage {
-	r.Prompt = logged(r.Prompt, maxPrompt)
+	r.Prompt = promptForLog(r.Prompt, maxPrompt)
 	message := object("id", string(run)+"-user", "role", "user", "content", promptText(r.Prompt))
 	return object("threadId", string(thread), "runId", string(run), "messages", []json.RawMessage{message}, "forwardedProps", object("acp", r))
 }
@@ -59,16 +59,16 @@ func UnpromptedInput(thread event.ThreadID, run event.RunID, signature string) j
 
 // AnswerInput returns the input of the run that answers an interrupt. asked is the prompt that the turn
 // answers. It is nil if no client of the host sent one.
-func AnswerInput(thread event.ThreadID, run event.RunID, interrupt, status string, payload json.RawMessage, asked *Request) json.RawMessage {
-	answer := []any{"interruptId", interrupt, "status", status}
+func AnswerInput(thread event.ThreadID, run event.RunID, interrupt, status string, payload json.RawMessage, request *Request) json.RawMessage {
+	decision := []any{"interruptId", interrupt, "status", status}
 	if len(payload) > 0 {
-		answer = append(answer, "payload", payload)
+		decision = append(decision, "payload", payload)
 	}
-	members := []any{"threadId", string(thread), "runId", string(run), "messages", []string{}, "resume", []json.RawMessage{object(answer...)}}
-	if asked != nil {
-		members = append(members, "forwardedProps", object("acp", Request{Connection: asked.Connection, ID: asked.ID, Signature: asked.Signature, Unprompted: asked.Unprompted}))
+	fields := []any{"threadId", string(thread), "runId", string(run), "messages", []string{}, "resume", []json.RawMessage{object(decision...)}}
+	if request != nil {
+		fields = append(fields, "forwardedProps", object("acp", Request{Connection: request.Connection, ID: request.ID, Signature: request.Signature, Unprompted: request.Unprompted}))
 	}
-	return object(members...)
+	return object(fields...)
 }
 
 // Answers reports whether the run answers a question. Other messages in the input are the earlier

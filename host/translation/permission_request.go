@@ -21,12 +21,12 @@ type option struct {
 	Kind     string `json:"kind"`
 }
 
-// question is the last question of a turn.
-type question struct {
-	id     string // of the interrupt
-	params json.RawMessage
-	call   *call           // nil if the question names none
-	answer json.RawMessage // while a turn is recalled: the answer in the input of the present run
+// raisedInterrupt is the last question of a turn.
+type raisedInterrupt struct {
+	id       string // of the interrupt
+	params   json.RawMessage
+	call     *call           // nil if the question names none
+	decision json.RawMessage // while a turn is recalled: the answer in the input of the present run
 }
 
 // Announce records the call that a question is about. An agent need not have sent an update about it.
@@ -44,7 +44,7 @@ func (s *Scribe) Announce(params json.RawMessage) []event.Event {
 	} else {
 		c.merge(u)
 	}
-	s.calls[u.ToolCallID].ask()
+	s.calls[u.ToolCallID].awaitDecision()
 	return out
 }
 
@@ -54,40 +54,40 @@ func (s *Scribe) Ask(thread event.ThreadID, interrupt string, params json.RawMes
 	out := s.Announce(params)
 	var p permission
 	_ = json.Unmarshal(params, &p) // an invalid question is left to the client
-	members := []any{"id", interrupt, "reason", "tool_call"}
+	fields := []any{"id", interrupt, "reason", "tool_call"}
 	c := s.calls[p.ToolCall.ToolCallID]
 	if c != nil {
 		if c.title != "" {
-			members = append(members, "message", c.title)
+			fields = append(fields, "message", c.title)
 		}
-		members = append(members, "toolCallId", c.id)
+		fields = append(fields, "toolCallId", c.id)
 		if c.id != p.ToolCall.ToolCallID {
-			params = withMember(params, "toolCall", withMember(membersOf(params)["toolCall"], "toolCallId", encode(c.id)))
+			params = withField(params, "toolCall", withField(fieldsOf(params)["toolCall"], "toolCallId", encode(c.id)))
 		}
 	} else if p.ToolCall.Title != "" {
-		members = append(members, "message", p.ToolCall.Title)
+		fields = append(fields, "message", p.ToolCall.Title)
 	}
-	s.asked = question{id: interrupt, params: params, call: c}
+	s.lastInterrupt = raisedInterrupt{id: interrupt, params: params, call: c}
 	ids := make([]string, len(p.Options))
 	for i, o := range p.Options {
 		ids[i] = o.OptionID
 	}
-	members = append(members,
+	fields = append(fields,
 		"responseSchema", object("type", "object", "properties", object("optionId", object("enum", ids)), "required", []string{"optionId"}),
 		"metadata", object("acp", params))
-	outcome := object("type", "interrupt", "interrupts", []json.RawMessage{object(members...)})
+	outcome := object("type", "interrupt", "interrupts", []json.RawMessage{object(fields...)})
 	return append(append(out, s.Close()...), event.Event{Raw: object("type", "RUN_FINISHED", "threadId", string(thread), "runId", string(s.run), "outcome", outcome)})
 }
 
 // Asked returns the turn's last question: the id of its interrupt, and the agent's request.
 func (s *Scribe) Asked() (interrupt string, params json.RawMessage) {
-	return s.asked.id, s.asked.params
+	return s.lastInterrupt.id, s.lastInterrupt.params
 }
 
 // Answered records that the agent gets this response to its last question.
-func (s *Scribe) Answered(answer json.RawMessage) {
-	o, ok := chosen(answer, s.asked.params)
-	if c := s.asked.call; ok && c != nil && c.result == "" {
+func (s *Scribe) Answered(decision json.RawMessage) {
+	o, ok := chosen(decision, s.lastInterrupt.params)
+	if c := s.lastInterrupt.call; ok && c != nil && c.result == "" {
 		c.consent = allowed
 		if strings.HasPrefix(o.Kind, "reject") {
 			c.consent = rejected
@@ -98,7 +98,7 @@ func (s *Scribe) Answered(answer json.RawMessage) {
 // AskedBy returns the agent's request that led to an interrupt in an outcome. It returns nil if no interrupt
 // has that id.
 func AskedBy(outcome json.RawMessage, interrupt string) json.RawMessage {
-	var e recorded
+	var e loggedEvent
 	_ = json.Unmarshal(outcome, &e.Outcome) // on an error, there is no such interrupt
 	for _, q := range e.Outcome.Interrupts {
 		if q.ID == interrupt {
@@ -111,8 +111,8 @@ func AskedBy(outcome json.RawMessage, interrupt string) json.RawMessage {
 // CancelledAnswer is the answer to a question that nobody will answer.
 var CancelledAnswer = json.RawMessage(`{"outcome":{"outcome":"cancelled"}}`)
 
-// errNoAnswer describes the form of an answer.
-var errNoAnswer = errors.New(`the payload must name one of the options: {"optionId":"…"}, or say {"approved":true} or {"approved":false}`)
+// errInvalidDecision describes the form of an answer.
+var errInvalidDecision = errors.New(`the payload must name one of the options: {"optionId":"…"}, or say {"approved":true} or {"approved":false}`)
 
 var errContradiction = errors.New("the payload refuses the call, but names an option that allows it")
 
@@ -137,7 +137,7 @@ func Answer(status string, payload, params json.RawMessage) (json.RawMessage, er
 		Approved *bool           `json:"approved"`
 	}
 	_ = json.Unmarshal(payload, &given) // another payload has none of these members
-	isRefusal := refuses(payload)
+	denied := deniesCall(payload)
 	if absent(given.Outcome) {
 		if given.Approved != nil && given.OptionID == "" {
 			given.OptionID = optionFor(*given.Approved, params)
@@ -146,18 +146,18 @@ func Answer(status string, payload, params json.RawMessage) (json.RawMessage, er
 	}
 	o, ok := chosen(payload, params)
 	if !ok && !IsCancelled(payload) {
-		return nil, errNoAnswer
+		return nil, errInvalidDecision
 	}
-	if isRefusal && ok && !strings.HasPrefix(o.Kind, "reject") {
+	if denied && ok && !strings.HasPrefix(o.Kind, "reject") {
 		return nil, errContradiction
 	}
 	return payload, nil
 }
 
-// refuses reports whether no tool may run after an answer. Forms and databases turn false into the other values.
-func refuses(payload json.RawMessage) bool {
+// deniesCall reports whether no tool may run after an answer. Forms and databases turn false into the other values.
+func deniesCall(payload json.RawMessage) bool {
 	var approved any
-	return json.Unmarshal(membersOf(payload)["approved"], &approved) == nil && slices.Contains([]any{false, nil, 0.0, "", "false"}, approved)
+	return json.Unmarshal(fieldsOf(payload)["approved"], &approved) == nil && slices.Contains([]any{false, nil, 0.0, "", "false"}, approved)
 }
 
 // optionFor returns the id of the option that allows or rejects. "Once" has precedence over "always".
@@ -177,11 +177,11 @@ func optionFor(approved bool, params json.RawMessage) string {
 }
 
 // chosen returns the option that a response selects.
-func chosen(answer, params json.RawMessage) (option, bool) {
+func chosen(decision, params json.RawMessage) (option, bool) {
 	var r response
 	var p permission
 	_ = json.Unmarshal(params, &p) // on an error, there are no options
-	if json.Unmarshal(answer, &r) != nil || r.Outcome.Outcome != "selected" {
+	if json.Unmarshal(decision, &r) != nil || r.Outcome.Outcome != "selected" {
 		return option{}, false
 	}
 	i := slices.IndexFunc(p.Options, func(o option) bool { return o.OptionID == r.Outcome.OptionID })
@@ -192,14 +192,14 @@ func chosen(answer, params json.RawMessage) (option, bool) {
 }
 
 // IsCancelled reports whether a response says that the turn was cancelled before the user answered.
-func IsCancelled(answer json.RawMessage) bool {
+func IsCancelled(decision json.RawMessage) bool {
 	var r response
-	return json.Unmarshal(answer, &r) == nil && r.Outcome.Outcome == "cancelled"
+	return json.Unmarshal(decision, &r) == nil && r.Outcome.Outcome == "cancelled"
 }
 
-// answerText returns an answer in words.
-func answerText(answer, params json.RawMessage) string {
-	if o, ok := chosen(answer, params); ok {
+// decisionText returns an answer in words.
+func decisionText(decision, params json.RawMessage) string {
+	if o, ok := chosen(decision, params); ok {
 		return strings.TrimSpace(o.Name + " (" + o.Kind + ")")
 	}
 	return "cancelled"
@@ -207,8 +207,8 @@ func answerText(answer, params json.RawMessage) string {
 
 // Told returns an answer as a text, for an agent that was restarted after it had asked. It knows only what the
 // question says about the call. [Scribe.Continuation] knows the whole turn.
-func Told(answer, params json.RawMessage) string {
+func Told(decision, params json.RawMessage) string {
 	s := NewScribe("", 1)
 	s.Ask("", "", params)
-	return s.Continuation(answer, true)
+	return s.Continuation(decision, true)
 }

@@ -9,9 +9,9 @@ import (
 // Remark returns the replacement for an event that the run has rejected. It is the same update as a RAW event,
 // which is always valid. If that was rejected too, it is a note. If the rejected event was the end of the run,
 // the run ends with an error.
-func Remark(refused event.Event, reason string) event.Event {
-	var e recorded
-	_ = json.Unmarshal(refused.Raw, &e) // this package has created the event
+func Remark(rejected event.Event, reason string) event.Event {
+	var e loggedEvent
+	_ = json.Unmarshal(rejected.Raw, &e) // this package has created the event
 	if e.Type == "RUN_FINISHED" || e.Type == "RUN_ERROR" {
 		return event.Event{Raw: object("type", "RUN_ERROR", "message", "the run rejected the agent's last event: "+reason, "code", "agent_failed")}
 	}

@@ -15,7 +15,7 @@ const describedCalls = 20
 // Recall reads an event that an earlier scribe has written. After all events of a turn, the scribe knows the turn's
 // calls as that scribe did, also those of the runs before a question.
 func (s *Scribe) Recall(raw json.RawMessage) {
-	var e recorded
+	var e loggedEvent
 	if json.Unmarshal(raw, &e) != nil {
 		return
 	}
@@ -32,12 +32,12 @@ func (s *Scribe) Recall(raw json.RawMessage) {
 	case e.Type == "RUN_STARTED":
 		var in Input
 		_ = json.Unmarshal(e.Input, &in) // a run without input answers nothing
-		s.asked.answer = nil
-		if status, payload, ok := in.AnswerTo(s.asked.id); ok {
-			s.asked.answer, _ = Answer(status, payload, s.asked.params) // an invalid answer allows nothing
+		s.lastInterrupt.decision = nil
+		if status, payload, ok := in.AnswerTo(s.lastInterrupt.id); ok {
+			s.lastInterrupt.decision, _ = Answer(status, payload, s.lastInterrupt.params) // an invalid answer allows nothing
 		}
 	case e.Type == "CUSTOM" && e.Name == handedName:
-		s.Answered(s.asked.answer)
+		s.Answered(s.lastInterrupt.decision)
 	case e.Type == "RUN_FINISHED", e.Type == "RUN_ERROR":
 		s.recallEnd(e)
 	case c == nil:
@@ -62,20 +62,20 @@ func (s *Scribe) recalled(id string) *call {
 	return nil
 }
 
-func (s *Scribe) recallStart(e recorded) {
+func (s *Scribe) recallStart(e loggedEvent) {
 	c := s.recalled(e.ToolCallID)
 	if c == nil {
 		c = &call{id: e.ToolCallID}
 		if absent(e.RawEvent) {
 			c.firstTitle = e.ToolCallName
 		}
-		own, _, _ := strings.Cut(c.id, "~")
-		s.calls[own], s.waiting = c, append(s.waiting, c)
+		agentID, _, _ := strings.Cut(c.id, "~")
+		s.calls[agentID], s.waiting = c, append(s.waiting, c)
 	}
 	c.open, c.loggedName, c.loggedInput = true, e.ToolCallName, ""
 }
 
-func (s *Scribe) recallEnd(e recorded) {
+func (s *Scribe) recallEnd(e loggedEvent) {
 	for _, c := range s.waiting {
 		c.open = false
 	}
@@ -84,10 +84,10 @@ func (s *Scribe) recallEnd(e recorded) {
 		if json.Unmarshal(q.Metadata.ACP, &p) != nil {
 			continue
 		}
-		s.asked = question{id: q.ID, params: q.Metadata.ACP, call: s.recalled(p.ToolCall.ToolCallID)}
-		if c := s.asked.call; c != nil {
+		s.lastInterrupt = raisedInterrupt{id: q.ID, params: q.Metadata.ACP, call: s.recalled(p.ToolCall.ToolCallID)}
+		if c := s.lastInterrupt.call; c != nil {
 			c.merge(p.ToolCall)
-			c.ask()
+			c.awaitDecision()
 		}
 	}
 }
@@ -122,23 +122,23 @@ func (s *Scribe) CutOff() string {
 
 // Continuation returns the prompt for an agent that was restarted during its turn. answer is the answer to the turn's
 // last question, or nil. late means that no process of the agent has got this answer.
-func (s *Scribe) Continuation(answer json.RawMessage, late bool) string {
-	about, c := "", s.asked.call
+func (s *Scribe) Continuation(decision json.RawMessage, undelivered bool) string {
+	about, c := "", s.lastInterrupt.call
 	if c != nil {
 		about = " about " + c.describe()
-	} else if title := text(membersOf(membersOf(s.asked.params)["toolCall"])["title"]); title != "" {
+	} else if title := text(fieldsOf(fieldsOf(s.lastInterrupt.params)["toolCall"])["title"]); title != "" {
 		about = " about " + title
 	}
-	if late {
+	if undelivered {
 		text := "You asked for permission" + about + ", and were restarted before the answer came. "
 		if c != nil && !c.mayHaveRun() {
 			text += "That call has not run. "
 		}
-		return text + "The answer is: " + answerText(answer, s.asked.params) + ". " + s.CutOff() + "Continue with the request."
+		return text + "The answer is: " + decisionText(decision, s.lastInterrupt.params) + ". " + s.CutOff() + "Continue with the request."
 	}
 	text := "You were interrupted by a restart while you worked on the last request. "
-	if answer != nil {
-		text += "You had asked for permission" + about + ". The answer was: " + answerText(answer, s.asked.params) + ". "
+	if decision != nil {
+		text += "You had asked for permission" + about + ". The answer was: " + decisionText(decision, s.lastInterrupt.params) + ". "
 	}
 	return text + s.CutOff() + "Look at what is there, then finish the request."
 }

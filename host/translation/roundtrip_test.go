@@ -55,7 +55,7 @@ func TestRoundTrip(t *testing.T) {
 			u := anUpdate(t)
 			events := s.Update(u)
 			log.append(t, events...)
-			if text(membersOf(u)["sessionUpdate"]) != "user_message_chunk" {
+			if text(fieldsOf(u)["sessionUpdate"]) != "user_message_chunk" {
 				sent = append(sent, u)
 			} else if len(events) > 0 {
 				t.Fatalf("%s is written", u)
@@ -78,20 +78,20 @@ func TestRoundTrip(t *testing.T) {
 			if i >= len(messages) {
 				t.Fatalf("%s is missing", u)
 			}
-			got := membersOf(membersOf(messages[i])["params"])["update"]
-			if id := text(membersOf(u)["toolCallId"]); epoch > 1 && id != "" {
-				u = withMember(u, "toolCallId", encode(id+"~2"))
+			got := fieldsOf(fieldsOf(messages[i])["params"])["update"]
+			if id := text(fieldsOf(u)["toolCallId"]); epoch > 1 && id != "" {
+				u = withField(u, "toolCallId", encode(id+"~2"))
 			}
 			if !sameJSON(got, u) {
 				t.Fatalf("update %d is %s, was %s", i, got, u)
 			}
 		}
 		for _, m := range messages[len(sent) : len(messages)-1] { // the interrupted calls
-			if u := membersOf(membersOf(m)["params"])["update"]; text(membersOf(u)["status"]) != "failed" {
+			if u := fieldsOf(fieldsOf(m)["params"])["update"]; text(fieldsOf(u)["status"]) != "failed" {
 				t.Fatalf("%s is told, and was never sent", u)
 			}
 		}
-		if last := messages[len(messages)-1]; string(membersOf(last)["id"]) != "1" || len(membersOf(last)["result"])+len(membersOf(last)["error"]) == 0 {
+		if last := messages[len(messages)-1]; string(fieldsOf(last)["id"]) != "1" || len(fieldsOf(last)["result"])+len(fieldsOf(last)["error"]) == 0 {
 			t.Fatalf("the response is %s", last)
 		}
 	})
@@ -136,7 +136,7 @@ func sameJSON(a, b json.RawMessage) bool {
 	if string(a) == string(b) {
 		return true
 	}
-	x, y := membersOf(a), membersOf(b)
+	x, y := fieldsOf(a), fieldsOf(b)
 	if x == nil || y == nil || len(x) != len(y) {
 		return false
 	}
@@ -173,7 +173,7 @@ func TestContinue(t *testing.T) {
 	}
 	next := first.Continue("r2", 1)
 	result := next.Update(json.RawMessage(`{"sessionUpdate":"tool_call_update","toolCallId":"c","status":"completed","rawOutput":"gone"}`))
-	if len(result) != 1 || text(membersOf(result[0].Raw)["toolCallId"]) != "c~2" || text(membersOf(result[0].Raw)["type"]) != "TOOL_CALL_RESULT" {
+	if len(result) != 1 || text(fieldsOf(result[0].Raw)["toolCallId"]) != "c~2" || text(fieldsOf(result[0].Raw)["type"]) != "TOOL_CALL_RESULT" {
 		t.Errorf("the result after the answer is %s", result[0].Raw)
 	}
 }
@@ -275,10 +275,10 @@ func TestFit(t *testing.T) {
 		}
 	}
 	result := NewReader("t", "c", nil).Message(log.events[len(log.events)-2].Raw)
-	if u := membersOf(membersOf(membersOf(result)["params"])["update"]); text(u["status"]) != "completed" || len(text(u["rawOutput"])) != 700_000 {
+	if u := fieldsOf(fieldsOf(fieldsOf(result)["params"])["update"]); text(u["status"]) != "completed" || len(text(u["rawOutput"])) != 700_000 {
 		t.Errorf("a large result is told as %.200s", result)
 	}
-	prompt := logged(encode([]json.RawMessage{TextBlock(string(long)), object("type", "image", "data", string(long)), TextBlock("end")}), 100_000)
+	prompt := promptForLog(encode([]json.RawMessage{TextBlock(string(long)), object("type", "image", "data", string(long)), TextBlock("end")}), 100_000)
 	var blocks []struct{ Type, Text string }
 	if err := json.Unmarshal(prompt, &blocks); err != nil || len(prompt) > 100_000 || len(blocks) != 3 || len(blocks[0].Text) < 10_000 || blocks[2].Text != "end" {
 		t.Errorf("a large prompt has %d bytes in the log: %.100s, %v", len(prompt), prompt, err)

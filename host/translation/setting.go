@@ -49,18 +49,18 @@ func SettingsIn(raw json.RawMessage) Settings {
 		}
 		return Settings{Mode: m.Mode}
 	case "config_option_update", "":
-		return Settings{Options: m.Options, list: membersOf(raw)["configOptions"]}
+		return Settings{Options: m.Options, list: fieldsOf(raw)["configOptions"]}
 	}
 	return Settings{}
 }
 
 // Apply returns the agent's response to session/new or session/load with these settings as the current ones.
 func (s Settings) Apply(response json.RawMessage) json.RawMessage {
-	if modes := membersOf(response)["modes"]; s.Mode != "" && !absent(modes) {
-		response = withMember(response, "modes", withMember(modes, "currentModeId", encode(s.Mode)))
+	if modes := fieldsOf(response)["modes"]; s.Mode != "" && !absent(modes) {
+		response = withField(response, "modes", withField(modes, "currentModeId", encode(s.Mode)))
 	}
 	if len(s.Options) > 0 {
-		response = withMember(response, "configOptions", s.list)
+		response = withField(response, "configOptions", s.list)
 	}
 	return response
 }

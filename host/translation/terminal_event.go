@@ -18,17 +18,17 @@ func (s *Scribe) Finish(thread event.ThreadID, response json.RawMessage) []event
 	}
 	_ = json.Unmarshal(response, &r) // a response without a reason counts as a success
 	if s.stopped && r.StopReason != "cancelled" {
-		if r.StopReason = "cancelled"; membersOf(response) == nil {
+		if r.StopReason = "cancelled"; fieldsOf(response) == nil {
 			response = object()
 		}
-		response = withMember(response, "stopReason", encode(r.StopReason))
+		response = withField(response, "stopReason", encode(r.StopReason))
 	}
-	members := []any{"type", "RUN_FINISHED", "threadId", string(thread), "runId", string(s.run)}
+	fields := []any{"type", "RUN_FINISHED", "threadId", string(thread), "runId", string(s.run)}
 	var out []event.Event
 	switch {
 	case r.StopReason == "cancelled":
 		out = s.Interrupt("cancelled")
-		members = append(members, "outcome", object("type", "cancelled"))
+		fields = append(fields, "outcome", object("type", "cancelled"))
 	case s.broken:
 		return s.Fail("agent_failed", errors.New(cmp.Or(strings.TrimSpace(text(s.lastText)), "the agent reported an error")))
 	default:
@@ -38,15 +38,15 @@ func (s *Scribe) Finish(thread event.ThreadID, response json.RawMessage) []event
 		out = append(out, s.result(c, nil))
 	}
 	if !absent(response) {
-		members = append(members, "result", response)
+		fields = append(fields, "result", response)
 	}
-	members = append(members, s.usageMembers(response)...)
-	return append(out, event.Event{Raw: object(members...)})
+	fields = append(fields, s.usageFields(response)...)
+	return append(out, event.Event{Raw: object(fields...)})
 }
 
-// noteStatus reads the status that Codex sends in _meta. When its model fails, Codex says the error as a text and
+// readCodexStatus reads the status that Codex sends in _meta. When its model fails, Codex says the error as a text and
 // answers the prompt with end_turn. Only this status tells the error from an answer.
-func (s *Scribe) noteStatus(meta json.RawMessage) {
+func (s *Scribe) readCodexStatus(meta json.RawMessage) {
 	var m struct {
 		Codex struct{ ThreadStatus struct{ Type string } }
 	}
@@ -62,19 +62,19 @@ func (s *Scribe) noteStatus(meta json.RawMessage) {
 // Fail ends the run with an error. An error from the agent is kept completely, for the client that waits for
 // the response.
 func (s *Scribe) Fail(code string, err error) []event.Event {
-	members := []any{"type", "RUN_ERROR", "message", err.Error(), "code", code}
-	var own *jsonrpc.Error
-	if errors.As(err, &own) {
-		members = []any{"type", "RUN_ERROR", "message", explain(own), "code", code, "rawEvent", own}
+	fields := []any{"type", "RUN_ERROR", "message", err.Error(), "code", code}
+	var agentErr *jsonrpc.Error
+	if errors.As(err, &agentErr) {
+		fields = []any{"type", "RUN_ERROR", "message", explain(agentErr), "code", code, "rawEvent", agentErr}
 	}
-	members = append(members, s.usageMembers(nil)...)
-	return append(s.Interrupt(code), event.Event{Raw: object(members...)})
+	fields = append(fields, s.usageFields(nil)...)
+	return append(s.Interrupt(code), event.Event{Raw: object(fields...)})
 }
 
 // explain returns the message of an agent's error. Many agents say only "Internal error" there, and put the cause
 // into the data.
 func explain(e *jsonrpc.Error) string {
-	data := membersOf(e.Data)
+	data := fieldsOf(e.Data)
 	cause := cmp.Or(text(e.Data), text(data["details"]), text(data["message"]))
 	if strings.Contains(e.Message, cause) {
 		return e.Message
@@ -105,6 +105,6 @@ func Handed(native string) event.Event {
 
 // IsHanded reports whether an event is that mark.
 func IsHanded(raw json.RawMessage) bool {
-	var e recorded
+	var e loggedEvent
 	return json.Unmarshal(raw, &e) == nil && e.Type == "CUSTOM" && e.Name == handedName
 }

@@ -12,19 +12,19 @@ import (
 type Reader struct {
 	session    string
 	connection string
-	asked      *Request // nil: the prompt did not come from a client of the host
-	silent     bool     // the run has no input, so its end answers nothing
+	prompt     *Request // nil: the prompt did not come from a client of the host
+	noInput    bool     // the run has no input, so its end answers nothing
 	fromUser   string   // the id of the last message that the run has taken from its inbox
 }
 
 // NewReader returns a reader for a connection. If reading begins inside a run, asked is the prompt that the
 // run answers.
-func NewReader(session, connection string, asked *Request) *Reader {
-	return &Reader{session: session, connection: connection, asked: asked}
+func NewReader(session, connection string, prompt *Request) *Reader {
+	return &Reader{session: session, connection: connection, prompt: prompt}
 }
 
-// recorded has the fields of an event that the reader needs.
-type recorded struct {
+// loggedEvent has the fields of an event that the reader needs.
+type loggedEvent struct {
 	Type         string          `json:"type"`
 	Role         string          `json:"role"`
 	Name         string          `json:"name"`
@@ -47,12 +47,12 @@ type recorded struct {
 		Cut         *int64 `json:"cut"`
 	} `json:"metadata"`
 	Outcome struct {
-		Type       string              `json:"type"`
-		Interrupts []recordedInterrupt `json:"interrupts"`
+		Type       string            `json:"type"`
+		Interrupts []loggedInterrupt `json:"interrupts"`
 	} `json:"outcome"`
 }
 
-type recordedInterrupt struct {
+type loggedInterrupt struct {
 	ID       string `json:"id"`
 	Metadata struct {
 		ACP json.RawMessage `json:"acp"`
@@ -61,7 +61,7 @@ type recordedInterrupt struct {
 
 // Message returns the JSON-RPC message for an event, or nil if there is none.
 func (r *Reader) Message(raw []byte) json.RawMessage {
-	var e recorded
+	var e loggedEvent
 	if json.Unmarshal(raw, &e) != nil {
 		return nil
 	}
@@ -87,7 +87,7 @@ func (r *Reader) notification(update json.RawMessage) json.RawMessage {
 // Replay returns the updates for an event of the earlier conversation, for a client that loads the session. They include
 // the user's messages, but neither questions nor responses.
 func (r *Reader) Replay(raw []byte) []json.RawMessage {
-	var e recorded
+	var e loggedEvent
 	if json.Unmarshal(raw, &e) != nil {
 		return nil
 	}
@@ -112,30 +112,30 @@ func (r *Reader) Replay(raw []byte) []json.RawMessage {
 
 // Question returns the request for the question of an interrupt, or nil if the question is not from the agent.
 func (r *Reader) Question(interrupt json.RawMessage) json.RawMessage {
-	var q recordedInterrupt
+	var q loggedInterrupt
 	_ = json.Unmarshal(interrupt, &q) // on an error, there is no question
 	return r.request(q)
 }
 
-func (r *Reader) request(q recordedInterrupt) json.RawMessage {
+func (r *Reader) request(q loggedInterrupt) json.RawMessage {
 	if absent(q.Metadata.ACP) {
 		return nil
 	}
-	return object("jsonrpc", "2.0", "id", q.ID, "method", "session/request_permission", "params", withMember(q.Metadata.ACP, "sessionId", encode(r.session)))
+	return object("jsonrpc", "2.0", "id", q.ID, "method", "session/request_permission", "params", withField(q.Metadata.ACP, "sessionId", encode(r.session)))
 }
 
 // started records which prompt the new run answers. If the run answers a question, the prompt stays the same.
 func (r *Reader) started(raw json.RawMessage) Input {
 	var in Input
 	_ = json.Unmarshal(raw, &in) // a run without input answers no prompt
-	if r.silent = absent(raw); !r.silent && (in.ForwardedProps.ACP != nil || len(in.Resume) == 0) {
-		r.asked = in.ForwardedProps.ACP
+	if r.noInput = absent(raw); !r.noInput && (in.ForwardedProps.ACP != nil || len(in.Resume) == 0) {
+		r.prompt = in.ForwardedProps.ACP
 	}
 	return in
 }
 
 // update is like updateOf, but knows the user's messages inside a run. An agent with steps can have taken them.
-func (r *Reader) update(e recorded) json.RawMessage {
+func (r *Reader) update(e loggedEvent) json.RawMessage {
 	switch {
 	case !absent(e.RawEvent):
 	case e.Type == "TEXT_MESSAGE_START" && e.Role == "user":
@@ -149,7 +149,7 @@ func (r *Reader) update(e recorded) json.RawMessage {
 }
 
 // updateOf returns the update in an event, or nil.
-func updateOf(e recorded) json.RawMessage {
+func updateOf(e loggedEvent) json.RawMessage {
 	if !absent(e.RawEvent) {
 		return e.RawEvent
 	}
@@ -159,7 +159,7 @@ func updateOf(e recorded) json.RawMessage {
 	case "REASONING_MESSAGE_CONTENT":
 		return object("sessionUpdate", "agent_thought_chunk", "content", object("type", "text", "text", e.Delta))
 	case "ACTIVITY_SNAPSHOT":
-		return object("sessionUpdate", "plan", "entries", membersOf(e.Content)["entries"])
+		return object("sessionUpdate", "plan", "entries", fieldsOf(e.Content)["entries"])
 	case "CUSTOM":
 		if e.Name == "acp.content" {
 			return e.Value
@@ -178,7 +178,7 @@ func updateOf(e recorded) json.RawMessage {
 
 // statusOf returns the status of a call whose result event has no update: the call was interrupted, or its
 // update was too large.
-func statusOf(e recorded) string {
+func statusOf(e loggedEvent) string {
 	switch {
 	case e.Metadata.Interrupted, e.Metadata.Cut != nil && e.Metadata.Failed:
 		return "failed"
@@ -188,56 +188,56 @@ func statusOf(e recorded) string {
 	return ""
 }
 
-// mine reports whether the run answers a prompt of this reader's client.
-func (r *Reader) mine() bool {
-	return !r.silent && r.asked != nil && r.asked.Connection == r.connection
+// isOwnPrompt reports whether the run answers a prompt of this reader's client.
+func (r *Reader) isOwnPrompt() bool {
+	return !r.noInput && r.prompt != nil && r.prompt.Connection == r.connection
 }
 
 // finished returns the response to the prompt, or a question for the client that sent the prompt.
-func (r *Reader) finished(e recorded) json.RawMessage {
+func (r *Reader) finished(e loggedEvent) json.RawMessage {
 	switch {
-	case e.Outcome.Type == "interrupt" && (r.mine() || r.asked != nil && r.asked.Unprompted):
+	case e.Outcome.Type == "interrupt" && (r.isOwnPrompt() || r.prompt != nil && r.prompt.Unprompted):
 		for _, q := range e.Outcome.Interrupts {
 			if m := r.request(q); m != nil {
 				return m
 			}
 		}
 		return nil
-	case !r.mine():
+	case !r.isOwnPrompt():
 		return nil
 	case absent(e.Result) && e.Outcome.Type == "cancelled":
 		e.Result = json.RawMessage(`{"stopReason":"cancelled"}`)
 	case absent(e.Result):
 		e.Result = json.RawMessage(`{"stopReason":"end_turn"}`)
 	}
-	return object("jsonrpc", "2.0", "id", r.asked.ID, "result", e.Result)
+	return object("jsonrpc", "2.0", "id", r.prompt.ID, "result", e.Result)
 }
 
 // failed returns the error that answers the prompt. An error from the agent keeps its code.
-func (r *Reader) failed(e recorded) json.RawMessage {
-	if !r.mine() {
+func (r *Reader) failed(e loggedEvent) json.RawMessage {
+	if !r.isOwnPrompt() {
 		return nil
 	}
 	failure := jsonrpc.Error{Code: jsonrpc.CodeInternal}
 	_ = json.Unmarshal(e.RawEvent, &failure) // only errors from the agent have it
-	return object("jsonrpc", "2.0", "id", r.asked.ID, "error", Failure(failure.Code, e.Code, e.Message, failure.Data))
+	return object("jsonrpc", "2.0", "id", r.prompt.ID, "error", Failure(failure.Code, e.Code, e.Message, failure.Data))
 }
 
 // Failure returns a JSON-RPC error that also has runlog's code, in the message and in data.code.
 func Failure(number int, code, message string, data json.RawMessage) *jsonrpc.Error {
-	members := []any{"code", code}
+	fields := []any{"code", code}
 	if !absent(data) {
-		members = append(members, "data", data)
+		fields = append(fields, "data", data)
 	}
 	if !strings.Contains(message, code) {
 		message += " (" + code + ")"
 	}
-	return &jsonrpc.Error{Code: number, Message: message, Data: object(members...)}
+	return &jsonrpc.Error{Code: number, Message: message, Data: object(fields...)}
 }
 
 // UpdateIn returns the agent's update that an event contains, or nil.
 func UpdateIn(raw json.RawMessage) json.RawMessage {
-	var e recorded
+	var e loggedEvent
 	if json.Unmarshal(raw, &e) != nil || e.Type == "RUN_ERROR" {
 		return nil
 	}

@@ -13,26 +13,26 @@ const maxKnownCalls = 1000
 
 // Scribe turns the agent's updates of one run into events. It remembers what is open, and the calls of the turn.
 type Scribe struct {
-	run     event.RunID
-	epoch   event.Epoch
-	ids     int
-	message speech
-	calls   map[string]*call // by the agent's id
-	waiting []*call          // calls without a result, in the order of their start
-	cut     []*call          // calls that were interrupted
-	asked   question
-	stopped bool  // the user has stopped the turn
-	used    usage // the sum of what the chunks of the turn have reported. Qwen Code reports its tokens only there
+	run           event.RunID
+	epoch         event.Epoch
+	ids           int
+	message       openMessage
+	calls         map[string]*call // by the agent's id
+	waiting       []*call          // calls without a result, in the order of their start
+	cut           []*call          // calls that were interrupted
+	lastInterrupt raisedInterrupt
+	stopped       bool  // the user has stopped the turn
+	used          usage // the sum of what the chunks of the turn have reported. Qwen Code reports its tokens only there
 
 	broken   bool            // the agent has reported an error outside its response
 	lastText json.RawMessage // the last chunk, which then describes the error
 }
 
-// speech is the open text or thought. Its id is empty if none is open.
-type speech struct {
-	kind string // TEXT_MESSAGE or REASONING_MESSAGE
-	id   string
-	of   string // the agent's own id for the message, if it has one
+// openMessage is the open text or thought. Its id is empty if none is open.
+type openMessage struct {
+	kind    string // TEXT_MESSAGE or REASONING_MESSAGE
+	id      string
+	agentID string // the agent's own id for the message, if it has one
 }
 
 // NewScribe returns a scribe for a run with that epoch.
@@ -44,7 +44,7 @@ func NewScribe(run event.RunID, epoch event.Epoch) *Scribe {
 // results there.
 func (s *Scribe) Continue(run event.RunID, epoch event.Epoch) *Scribe {
 	next := NewScribe(run, epoch)
-	next.calls, next.waiting, next.asked, next.stopped, next.used = s.calls, s.waiting, s.asked, s.stopped, s.used
+	next.calls, next.waiting, next.lastInterrupt, next.stopped, next.used = s.calls, s.waiting, s.lastInterrupt, s.stopped, s.used
 	return next
 }
 
@@ -104,7 +104,7 @@ func (s *Scribe) Update(raw json.RawMessage) []event.Event {
 	case "plan":
 		return events(s.plan(raw))
 	case "session_info_update":
-		s.noteStatus(u.Meta)
+		s.readCodexStatus(u.Meta)
 	}
 	return events(rawEvent(raw))
 }
@@ -142,16 +142,16 @@ func (s *Scribe) chunk(kind string, u update, raw json.RawMessage) []event.Event
 	}
 	var out []event.Event
 	s.lastText = content["text"]
-	if s.message.kind != kind || s.message.of != u.MessageID {
+	if s.message.kind != kind || s.message.agentID != u.MessageID {
 		out = s.EndSpeech()
-		s.message = speech{kind: kind, id: s.nextID(kind), of: u.MessageID}
+		s.message = openMessage{kind: kind, id: s.nextID(kind), agentID: u.MessageID}
 		out = append(out, event.Event{Raw: object("type", kind+"_START", "messageId", s.message.id, "role", role(kind))})
 	}
-	members := []any{"type", kind + "_CONTENT", "messageId", s.message.id, "delta", content["text"]}
-	if len(content) > 2 || len(membersOf(raw)) > 2 {
-		members = append(members, "rawEvent", raw)
+	fields := []any{"type", kind + "_CONTENT", "messageId", s.message.id, "delta", content["text"]}
+	if len(content) > 2 || len(fieldsOf(raw)) > 2 {
+		fields = append(fields, "rawEvent", raw)
 	}
-	return append(out, event.Event{Raw: object(members...)})
+	return append(out, event.Event{Raw: object(fields...)})
 }
 
 func role(kind string) string {
@@ -186,18 +186,18 @@ func (s *Scribe) EndSpeech() []event.Event {
 		return nil
 	}
 	end := object("type", s.message.kind+"_END", "messageId", s.message.id)
-	s.message = speech{}
+	s.message = openMessage{}
 	return events(end)
 }
 
 func (s *Scribe) plan(raw json.RawMessage) json.RawMessage {
-	members := membersOf(raw)
-	entries := members["entries"]
+	fields := fieldsOf(raw)
+	entries := fields["entries"]
 	if absent(entries) {
 		entries = json.RawMessage("[]")
 	}
 	out := []any{"type", "ACTIVITY_SNAPSHOT", "messageId", string(s.run) + "-plan", "activityType", "PLAN", "replace", true, "content", object("entries", entries)}
-	if len(members) != 2 || absent(members["entries"]) {
+	if len(fields) != 2 || absent(fields["entries"]) {
 		out = append(out, "rawEvent", raw)
 	}
 	return object(out...)
@@ -224,15 +224,15 @@ func events(raw ...json.RawMessage) []event.Event {
 	return out
 }
 
-func membersOf(raw json.RawMessage) map[string]json.RawMessage {
+func fieldsOf(raw json.RawMessage) map[string]json.RawMessage {
 	var m map[string]json.RawMessage
 	_ = json.Unmarshal(raw, &m) // a value that is not an object has no members
 	return m
 }
 
-// withMember returns the object with one member replaced.
-func withMember(raw json.RawMessage, name string, value json.RawMessage) json.RawMessage {
-	m := membersOf(raw)
+// withField returns the object with one member replaced.
+func withField(raw json.RawMessage, name string, value json.RawMessage) json.RawMessage {
+	m := fieldsOf(raw)
 	if m == nil {
 		return raw
 	}

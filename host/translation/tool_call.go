@@ -23,7 +23,7 @@ func (s *Scribe) toolCall(u update, raw json.RawMessage) []event.Event {
 		id = c.id
 	}
 	if id != u.ToolCallID {
-		raw = withMember(raw, "toolCallId", encode(id))
+		raw = withField(raw, "toolCallId", encode(id))
 	}
 	if c == nil || c.final {
 		return events(rawEvent(raw))
@@ -40,7 +40,7 @@ func (s *Scribe) toolCall(u update, raw json.RawMessage) []event.Event {
 func (s *Scribe) begin(u update, raw json.RawMessage) []event.Event {
 	c := &call{id: s.newCallID(u.ToolCallID)}
 	if c.id != u.ToolCallID {
-		raw = withMember(raw, "toolCallId", encode(c.id))
+		raw = withField(raw, "toolCallId", encode(c.id))
 	}
 	c.merge(u)
 	s.calls[u.ToolCallID], s.waiting = c, append(s.waiting, c)
@@ -63,8 +63,8 @@ func (s *Scribe) newCallID(id string) string {
 func finished(status string) bool { return status == "completed" || status == "failed" }
 
 func (c *call) start(raw json.RawMessage) event.Event {
-	c.open, c.loggedName = true, c.shownName()
-	return event.Event{Raw: carrying(raw, "type", "TOOL_CALL_START", "toolCallId", c.id, "toolCallName", c.loggedName)}
+	c.open, c.loggedName = true, c.displayName()
+	return event.Event{Raw: eventWithUpdate(raw, "type", "TOOL_CALL_START", "toolCallId", c.id, "toolCallName", c.loggedName)}
 }
 
 // progress writes the input when the call begins to run. With the status pending, the input can still grow.
@@ -79,7 +79,7 @@ func (c *call) progress() []event.Event {
 // starts again, which replaces them.
 func (c *call) writeInput() []event.Event {
 	var out []event.Event
-	name, input := c.shownName(), c.arguments()
+	name, input := c.displayName(), c.arguments()
 	switch {
 	case !c.open && name == c.loggedName && input == c.loggedInput:
 		return nil
@@ -127,11 +127,11 @@ func (s *Scribe) result(c *call, raw json.RawMessage) event.Event {
 	if s.stopped && c.mayHaveRun() { // agents also report a command that they have killed as completed
 		marks = append(marks, "interrupted", true)
 	}
-	members := []any{"type", "TOOL_CALL_RESULT", "messageId", s.resultID(c), "toolCallId", c.id, "role", "tool", "content", quoted(content)}
+	fields := []any{"type", "TOOL_CALL_RESULT", "messageId", s.resultID(c), "toolCallId", c.id, "role", "tool", "content", quoted(content)}
 	if marks != nil {
-		members = append(members, "metadata", object(marks...))
+		fields = append(fields, "metadata", object(marks...))
 	}
-	return event.Event{Raw: carrying(raw, members...)}
+	return event.Event{Raw: eventWithUpdate(raw, fields...)}
 }
 
 // resultID returns the message id of a call's result. The call then waits no longer.
@@ -171,10 +171,10 @@ func interrupted(call, message string, content json.RawMessage) json.RawMessage 
 		"content", string(content), "metadata", object("interrupted", true))
 }
 
-// carrying returns an event that contains an update for ACP clients, if there is one.
-func carrying(update json.RawMessage, members ...any) json.RawMessage {
+// eventWithUpdate returns an event that contains an update for ACP clients, if there is one.
+func eventWithUpdate(update json.RawMessage, fields ...any) json.RawMessage {
 	if update != nil {
-		members = append(members, "rawEvent", update)
+		fields = append(fields, "rawEvent", update)
 	}
-	return object(members...)
+	return object(fields...)
 }

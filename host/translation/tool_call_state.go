@@ -32,7 +32,7 @@ type consent uint8
 
 const (
 	notAsked consent = iota
-	unanswered
+	undecided
 	allowed
 	rejected
 )
@@ -42,10 +42,10 @@ func (c *call) mayHaveRun() bool {
 	return c.consent == notAsked || c.consent == allowed || len(c.output.terminal) > 0
 }
 
-// ask records a question about the call. A call that was allowed before may have run already.
-func (c *call) ask() {
+// awaitDecision records a question about the call. A call that was allowed before may have run already.
+func (c *call) awaitDecision() {
 	if c.consent != allowed {
-		c.consent = unanswered
+		c.consent = undecided
 	}
 }
 
@@ -69,7 +69,7 @@ func hasValue(raw json.RawMessage) bool {
 // partOf reports whether all members of an object are also in another one. Questions often repeat only the main
 // part of a call's input.
 func partOf(part, whole json.RawMessage) bool {
-	some, all := membersOf(part), membersOf(whole)
+	some, all := fieldsOf(part), fieldsOf(whole)
 	for name, value := range some {
 		if !bytes.Equal(value, all[name]) {
 			return false
@@ -91,9 +91,9 @@ func (c *call) arguments() string {
 	return "{}"
 }
 
-// shownName returns the name for the transcript. Without a name from the agent it is the title. A later title replaces
+// displayName returns the name for the transcript. Without a name from the agent it is the title. A later title replaces
 // the first one, unless it only repeats the input: then the first one usually names the tool.
-func (c *call) shownName() string {
+func (c *call) displayName() string {
 	switch {
 	case c.name != "" && (c.loggedInput == "" || c.loggedName == c.name): // a name alone is no reason to write the input again
 		return c.name
@@ -110,18 +110,18 @@ func contains(raw, text string) bool {
 
 // describe returns the call in words for the agent.
 func (c *call) describe() string {
-	text, input := c.shownName(), c.arguments()
+	text, input := c.displayName(), c.arguments()
 	if input != "{}" {
-		text = fmt.Sprintf("%s(%s)", text, start(input, describedInput))
+		text = fmt.Sprintf("%s(%s)", text, truncate(input, describedInput))
 	}
 	if !strings.Contains(text, c.title) && !contains(text, c.title) {
-		text += fmt.Sprintf(" (%s)", start(c.title, describedInput))
+		text += fmt.Sprintf(" (%s)", truncate(c.title, describedInput))
 	}
 	return text
 }
 
-// start returns the first characters of a text.
-func start(s string, chars int) string {
+// truncate returns the first characters of a text.
+func truncate(s string, chars int) string {
 	for i := range s {
 		if chars--; chars < 0 {
 			return s[:i] + "…"

@@ -32,7 +32,7 @@ type usage struct {
 // separately. Reasoning differs in the same way. The total shows which counts are separate.
 func (u *usage) add(object json.RawMessage) {
 	var t tokens
-	_ = json.Unmarshal(membersOf(object)["usage"], &t) // a count that is not a number stays 0
+	_ = json.Unmarshal(fieldsOf(object)["usage"], &t) // a count that is not a number stays 0
 	cached, base := t.CachedRead+t.CachedWrite, t.Input+t.Output
 	if t.Total == base+cached || t.Total == base+cached+t.Thought || cached > t.Input {
 		t.Input += cached
@@ -45,9 +45,9 @@ func (u *usage) add(object json.RawMessage) {
 	u.Reasoning, u.CachedRead, u.CachedWrite = u.Reasoning+t.Thought, u.CachedRead+t.CachedRead, u.CachedWrite+t.CachedWrite
 }
 
-// usageMembers returns the member `usage` for the end of a turn, or nil if the agent has reported no tokens. response is
+// usageFields returns the member `usage` for the end of a turn, or nil if the agent has reported no tokens. response is
 // the agent's response to the prompt, if there is one.
-func (s *Scribe) usageMembers(response json.RawMessage) []any {
+func (s *Scribe) usageFields(response json.RawMessage) []any {
 	var u usage
 	if u.add(response); u.Total == 0 {
 		u = s.used

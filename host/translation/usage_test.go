@@ -9,7 +9,7 @@ import (
 )
 
 func usageAtEnd(events []event.Event) string {
-	return string(membersOf(events[len(events)-1].Raw)["usage"])
+	return string(fieldsOf(events[len(events)-1].Raw)["usage"])
 }
 
 func TestUsageOfResponses(t *testing.T) {
