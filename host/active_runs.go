@@ -8,14 +8,14 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
-// activeRuns are the runs that this process works on or is about to acquire. They prevent that a run is acquired
-// twice, because a message was sent again or because the search for abandoned runs finds it.
+// activeRuns are the runs that this process works on or is about to acquire. The set keeps the process from acquiring
+// a run twice, for example when a client sends a message again, or when the search for abandoned runs finds the run.
 type activeRuns struct {
 	mu   sync.Mutex
 	runs map[event.RunID]*activeRun
 }
 
-// activeRun is the claim of one run.
+// activeRun is the entry of one run. It exists from before the acquisition until the work on the run ends.
 type activeRun struct {
 	id    event.RunID
 	ready chan struct{} // closed when it is known whether the run was acquired
@@ -35,7 +35,7 @@ func (entry *activeRun) wait(ctx context.Context) error {
 	}
 }
 
-// reserve claims a run. If the run is claimed already, it returns the existing claim and false.
+// reserve adds an entry for a run. If the run has one already, it returns that entry and false.
 func (a *activeRuns) reserve(id event.RunID) (*activeRun, bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -60,8 +60,8 @@ func (a *activeRuns) setAcquired(entry *activeRun, run *heldRun) {
 	close(entry.ready)
 }
 
-// remove removes a claim. err is the reason if the run could not be acquired. A second call does nothing, even if the run has
-// been claimed again.
+// remove removes an entry. err is the reason if the run could not be acquired. A second call does nothing, even if the
+// run has a new entry by then.
 func (a *activeRuns) remove(entry *activeRun, err error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -13,7 +13,7 @@ import (
 	"github.com/runlog/runlog/host/translation"
 )
 
-// agent starts the agent's process when it is needed and not running.
+// agent manages the process of the ACP agent. It starts one whenever a caller needs the agent and none is running.
 type agent struct {
 	cfg     *Config
 	handler jsonrpc.Handler

@@ -4,7 +4,6 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"errors"
-	"slices"
 	"strings"
 	"time"
 
@@ -14,17 +13,25 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
+// An agent can send updates and permission requests while no prompt is running, for example when a background command
+// ends. They wait in the session. If no prompt comes to take them, a recorder task writes them to a run of their own:
+//
+//   - Notices, such as a new title, become a run that is written in one append.
+//   - Anything else becomes a background turn, which has a lease like the turn of a prompt.
+//
+// Requests of clients come first. While one has reserved the session, no background turn begins, and a running one ends.
+
 const (
-	// backgroundIdleTimeout is the pause that ends a turn without a prompt. ACP has no message for that end.
+	// backgroundIdleTimeout is the silence that ends a background turn. ACP has no message for that end.
 	backgroundIdleTimeout = 2 * time.Second
 	// maxNotices and maxNoticeBytes limit a run that is written in one append.
 	maxNotices     = 100
 	maxNoticeBytes = event.MaxBatchBytes / 2
 )
 
-// reserveSession announces a request that needs the session for itself. A turn without a prompt then ends, and no other one
-// begins until done is called.
-func (h *Host) reserveSession(s *session) (done func()) {
+// reserveSession announces a request that needs the session for itself. A background turn then ends, and no other one
+// begins until release is called.
+func (h *Host) reserveSession(s *session) (release func()) {
 	s.mu.Lock()
 	s.reservations++
 	s.mu.Unlock()
@@ -43,65 +50,89 @@ func (s *session) isReserved() bool {
 	return s.reservations > 0
 }
 
-// wakeRecorder records the updates and questions that no turn has taken.
+// wakeRecorder starts the session's recorder task if there is something to record. If the task is running already, it
+// checks the session once more before it ends.
 func (h *Host) wakeRecorder(s *session) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.recheck = true; s.recording || !s.mustRecord() {
+	s.recheck = true
+	if s.recording || !s.mustRecord() {
 		return
 	}
 	s.recording = true
-	h.spawn(func() {
-		for s.continueRecording() {
-			err := h.recordBackgroundTurn(s)
-			if errors.Is(err, errNoSession) {
-				s.dropPending()
-			} else if err != nil && sleep.For(h.ctx, time.Second) == nil {
-				h.log.Warn("what the agent sent without a prompt is not recorded yet", "session", s.id, "error", err)
-				h.wakeRecorder(s)
-			}
+	h.spawn(func() { h.runRecorder(s) })
+}
+
+// runRecorder is the recorder task of a session. It makes one attempt for each time that it was woken.
+func (h *Host) runRecorder(s *session) {
+	for s.continueRecording() {
+		err := h.recordBackgroundTurn(s)
+		if err == nil {
+			continue
 		}
-	})
+		if errors.Is(err, errNoSession) {
+			s.dropPending()
+			continue
+		}
+		if sleep.For(h.ctx, time.Second) == nil { // otherwise the host has stopped
+			h.log.Warn("what the agent sent without a prompt is not recorded yet", "session", s.id, "error", err)
+			h.wakeRecorder(s)
+		}
+	}
 }
 
-// mustRecord reports whether something waits that no prompt will take. The caller holds s.mu.
+// mustRecord reports whether updates or permission requests wait, and no prompt will take them. The caller holds s.mu.
 func (s *session) mustRecord() bool {
-	return s.reservations == 0 && len(s.pendingUpdates)+len(s.permissionRequests) > 0
+	hasPending := len(s.pendingUpdates) > 0 || len(s.permissionRequests) > 0
+	return hasPending && s.reservations == 0
 }
 
+// continueRecording reports whether the recorder task must make another attempt. After false, the task must end.
 func (s *session) continueRecording() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.recording, s.recheck = s.recheck && s.mustRecord(), false
+	s.recording = s.recheck && s.mustRecord()
+	s.recheck = false
 	return s.recording
 }
 
-// dropPending drops the updates that wait, and cancels the questions.
+// dropPending drops the pending updates, and cancels the queued permission requests.
 func (s *session) dropPending() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, q := range s.permissionRequests {
-		q.respond(translation.CancelledAnswer)
+	for _, request := range s.permissionRequests {
+		request.respond(translation.CancelledAnswer)
 	}
 	s.pendingUpdates, s.pendingBytes, s.permissionRequests = nil, 0, nil
 }
 
-// takeNotices removes and returns the updates that wait, if they are only about the session: its commands, its title
-// or its settings.
-func (s *session) takeNotices() (notices []json.RawMessage) {
+// isNotice reports whether an update is only about the session: its commands, its title or its settings.
+func isNotice(update json.RawMessage) bool {
+	subject, _ := translation.SubjectOf(update)
+	return subject == translation.AboutSession
+}
+
+// takeNotices removes and returns the pending updates, if all are notices and fit into one append. Otherwise they need
+// a background turn, and the result is nil.
+func (s *session) takeNotices() []json.RawMessage {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.permissionRequests) > 0 || len(s.pendingUpdates) > maxNotices || s.pendingBytes > maxNoticeBytes || slices.ContainsFunc(s.pendingUpdates, func(u json.RawMessage) bool {
-		subject, _ := translation.SubjectOf(u)
-		return subject != translation.AboutSession
-	}) {
+	fitsOneAppend := len(s.pendingUpdates) <= maxNotices && s.pendingBytes <= maxNoticeBytes
+	if len(s.permissionRequests) > 0 || !fitsOneAppend {
 		return nil
 	}
-	notices, s.pendingUpdates, s.pendingBytes = s.pendingUpdates, nil, 0
+	for _, update := range s.pendingUpdates {
+		if !isNotice(update) {
+			return nil
+		}
+	}
+	notices := s.pendingUpdates
+	s.pendingUpdates, s.pendingBytes = nil, 0
 	return notices
 }
 
-// recordBackgroundTurn writes a run with what the agent sends without a prompt.
+// recordBackgroundTurn waits until no other turn is running. Then it writes a run with what the agent sends without a
+// prompt.
 func (h *Host) recordBackgroundTurn(s *session) error {
 	select {
 	case <-s.idle:
@@ -115,16 +146,17 @@ func (h *Host) recordBackgroundTurn(s *session) error {
 	}
 	agent, _ := s.inAgent()
 	t := h.newTurn(agent, run)
-	defer h.wakeRecorder(s) // for questions that the turn has left
+	defer h.wakeRecorder(s) // for permission requests that the turn leaves in the queue
 	defer t.end()
-	if err := t.conclude(nil, nil, t.awaitBackgroundEnd()); err != nil && h.ctx.Err() == nil {
+	agentErr := t.awaitBackgroundEnd()
+	if err := t.conclude(nil, nil, agentErr); err != nil && h.ctx.Err() == nil {
 		h.log.Warn("a run no longer belongs to this host", "run", run.id(), "error", err)
 	}
 	return nil
 }
 
-// startBackgroundRun creates the run for a turn without a prompt. It returns nil if no turn is needed, or if the thread is
-// busy. The end of each run wakes the session again.
+// startBackgroundRun creates the run of a background turn. If only notices are pending, it writes them and returns nil.
+// It also returns nil if the thread is busy. The end of each run then wakes the recorder again.
 func (h *Host) startBackgroundRun(s *session) (*heldRun, error) {
 	if _, err := h.records.load(h.ctx, s); err != nil {
 		return nil, err
@@ -135,26 +167,44 @@ func (h *Host) startBackgroundRun(s *session) (*heldRun, error) {
 	if err != nil {
 		return nil, err
 	}
-	// AG-UI clients forget an open question when another run ends.
-	if _, open := state.openInterrupt(s); open || state.ActiveRun != nil || s.isReserved() || h.stopping.Load() {
+	// An open interrupt counts as busy, because AG-UI clients forget it when another run ends.
+	_, hasOpenInterrupt := state.openInterrupt(s)
+	if hasOpenInterrupt || state.ActiveRun != nil || s.isReserved() || h.stopping.Load() {
 		return nil, nil
 	}
 	id := event.RunID(backgroundPrefix(s.id) + strings.ToLower(rand.Text()))
 	if notices := s.takeNotices(); notices != nil {
-		var events []event.Event
-		for _, u := range notices {
-			events = append(events, translation.NewScribe(id, 1).Update(u)...)
-		}
-		return nil, writeWhole(h.ctx, h.cfg.Client, id, translation.WholeRun(s.id, id, state.newest(), nil, false, events...))
+		return nil, h.writeNotices(s, id, state.newest(), notices)
 	}
-	entry, _ := h.activeRuns.reserve(id)
+	return h.createBackgroundRun(s, id, state.newest())
+}
+
+// writeNotices writes a run that has only notices, in one append.
+func (h *Host) writeNotices(s *session, id, parent event.RunID, notices []json.RawMessage) error {
+	var events []event.Event
+	for _, notice := range notices {
+		events = append(events, translation.NewScribe(id, 1).Update(notice)...)
+	}
+	return writeWhole(h.ctx, h.cfg.Client, id, translation.WholeRun(s.id, id, parent, nil, false, events...))
+}
+
+// createBackgroundRun creates a run with a lease. It returns nil if another run has made the thread busy meanwhile.
+func (h *Host) createBackgroundRun(s *session, id, parent event.RunID) (*heldRun, error) {
+	entry, _ := h.activeRuns.reserve(id) // the id is random, so it is free
 	handle, err := h.cfg.Client.Start(h.ctx, client.NewRun{
-		RunID: id, ThreadID: s.id, ParentRunID: state.newest(), OnBusy: "reject", Input: translation.UnpromptedInput(s.id, id, s.sign(id)),
-		Holder: h.cfg.Name, LeaseMs: h.cfg.LeaseMs, TakeoverMs: &h.cfg.TakeoverMs,
+		RunID:       id,
+		ThreadID:    s.id,
+		ParentRunID: parent,
+		OnBusy:      "reject",
+		Input:       translation.UnpromptedInput(s.id, id, s.sign(id)),
+		Holder:      h.cfg.Name,
+		LeaseMs:     h.cfg.LeaseMs,
+		TakeoverMs:  &h.cfg.TakeoverMs,
 	})
 	if err != nil {
-		if h.activeRuns.remove(entry, err); errors.Is(err, event.ErrThreadBusy) {
-			err = nil
+		h.activeRuns.remove(entry, err)
+		if errors.Is(err, event.ErrThreadBusy) {
+			return nil, nil
 		}
 		return nil, err
 	}
@@ -164,25 +214,26 @@ func (h *Host) startBackgroundRun(s *session) (*heldRun, error) {
 	return run, nil
 }
 
-// awaitBackgroundEnd waits for the end of a turn without a prompt: the agent is quiet and has no unfinished call, or somebody
-// needs the session. It returns an error if the agent has ended during its work.
+// awaitBackgroundEnd waits for the end of a background turn. It returns an error if the agent's process has ended in the
+// middle of its work.
 func (t *turn) awaitBackgroundEnd() error {
-	for quiet := false; ; {
+	agentIsSilent := false
+	for {
 		t.mu.Lock()
-		asking, over, busy := t.openRequest != nil, t.stopped || t.done, t.run.busy()
-		t.ending = over || !asking && (quiet && !busy || t.s.isReserved() || t.h.stopping.Load())
-		ending := t.ending
+		hasUnfinishedCall := t.run.busy()
+		ending := t.mustEndBackground(agentIsSilent && !hasUnfinishedCall)
+		t.ending = ending
 		t.mu.Unlock()
 		if ending {
 			return nil
 		}
 		select {
 		case <-t.s.activity:
-			quiet = false
+			agentIsSilent = false
 		case <-time.After(backgroundIdleTimeout):
-			quiet = true
+			agentIsSilent = true
 		case <-t.agent.Done():
-			if t.openInterrupt() == "" && !busy {
+			if t.openInterrupt() == "" && !hasUnfinishedCall {
 				return nil
 			}
 			return t.agent.Err()
@@ -190,4 +241,15 @@ func (t *turn) awaitBackgroundEnd() error {
 			return nil
 		}
 	}
+}
+
+// mustEndBackground reports whether a background turn must end now. The caller holds t.mu.
+func (t *turn) mustEndBackground(agentIsIdle bool) bool {
+	if t.stopped || t.done {
+		return true
+	}
+	if t.openRequest != nil { // the agent waits for a decision
+		return false
+	}
+	return agentIsIdle || t.s.isReserved() || t.h.stopping.Load()
 }

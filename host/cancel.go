@@ -10,10 +10,12 @@ import (
 	"github.com/runlog/runlog/host/translation"
 )
 
-// stopAttempts limits how often a stop looks at the thread. The turn can pass from one run to the next meanwhile.
+// This file stops the turn of a session, and closes the interrupts that a stopped turn leaves pending.
+
+// stopAttempts limits how often a stop reads the thread. The turn can pass from one run to the next meanwhile.
 const stopAttempts = 10
 
-// cancel ends the session's turn, on whichever host it runs. An open question gets the answer "cancelled".
+// cancel ends the session's turn, on whichever host it runs. An open interrupt gets the decision "cancelled".
 func (h *Host) cancel(ctx context.Context, s *session) error {
 	s.gate.Lock() // so the stop hits a prompt that has just arrived, and not the next one
 	defer s.gate.Unlock()
@@ -43,8 +45,8 @@ func (h *Host) cancel(ctx context.Context, s *session) error {
 	return nil
 }
 
-// cancelRequest ends the prompt that has this id on this connection. The id means nothing to the agent, which gets
-// the requests of all clients with ids of the host.
+// cancelRequest ends the prompt that has this JSON-RPC id on this connection. The host cannot forward the cancel,
+// because it replaces the ids of all clients with its own ids.
 func (h *endpoint) cancelRequest(ctx context.Context, connection string, id json.RawMessage) error {
 	joined, _ := h.connections.sessions(connection)
 	for thread := range joined {
@@ -68,7 +70,7 @@ func (h *endpoint) cancelRequest(ctx context.Context, connection string, id json
 	return nil
 }
 
-// afterStop closes the questions of a turn that has ended as cancelled.
+// afterStop closes the interrupts of a turn that has ended as cancelled.
 func (h *Host) afterStop(ctx context.Context, s *session) {
 	s.gate.Lock()
 	defer s.gate.Unlock()
@@ -81,8 +83,8 @@ func (h *Host) afterStop(ctx context.Context, s *session) {
 	}
 }
 
-// closeStaleInterrupts closes the pending questions of turns that have ended. The cluster makes a question pending again when
-// the run with its answer does not succeed. The caller holds s.gate.
+// closeStaleInterrupts closes the pending interrupts of turns that have ended. They exist because the cluster makes an
+// interrupt pending again when the run that resumes it does not succeed. The caller holds s.gate.
 func (h *Host) closeStaleInterrupts(ctx context.Context, s *session, state threadState) error {
 	open, _ := state.openInterrupt(s)
 	parent := state.newest()
@@ -96,9 +98,10 @@ func (h *Host) closeStaleInterrupts(ctx context.Context, s *session, state threa
 			err = writeWhole(ctx, h.cfg.Client, id, translation.WholeRun(s.id, id, parent, input, false, results...))
 		}
 		if errors.Is(err, event.ErrInterruptNotPending) {
-			continue // a client has answered meanwhile, and that run will end as cancelled
+			continue // a client has decided meanwhile, and that run will end as cancelled
 		}
-		// Only a run that succeeds can close a question. Readers that look at the newest run must still see the stop.
+		// Only a run that succeeds can close an interrupt. But readers of the newest run must still see the stop, so a
+		// cancelled run follows.
 		if parent = id; err == nil && stopped != "" && stopped == state.last().RunID {
 			parent = hashedRun(s.id, "stopped-", q.InterruptID)
 			err = writeWhole(ctx, h.cfg.Client, parent, translation.WholeRun(s.id, parent, id, nil, true))
@@ -110,8 +113,9 @@ func (h *Host) closeStaleInterrupts(ctx context.Context, s *session, state threa
 	return nil
 }
 
-// closingContent returns the content of the run that closes a question. It repeats the user's answer, if there was one. If the turn was
-// stopped, stopped is its last run, and results are for the calls that the cluster did not see in that run.
+// closingContent returns the content of the run that closes an interrupt. input repeats the user's decision, if there
+// was one. If the turn was stopped, stopped is its last run, and results has a result for each call that the cluster
+// did not see in that run.
 func (h *Host) closingContent(ctx context.Context, thread event.ThreadID, id event.RunID, q event.Interrupt) (input json.RawMessage, results []event.Event, stopped event.RunID, err error) {
 	runs, at, err := runsAround(ctx, h.cfg.Client, thread, q.RunID, endsTurn)
 	if err != nil {
@@ -120,7 +124,7 @@ func (h *Host) closingContent(ctx context.Context, thread event.ThreadID, id eve
 	status, payload := "cancelled", json.RawMessage(nil)
 	if next := slices.IndexFunc(runs[at+1:], func(r event.Run) bool { return !isBookkeeping(r) }); next >= 0 {
 		resuming := runs[at+1+next]
-		in, _ := inputOf(ctx, h.cfg.Client, resuming.RunID) // without the input, the question is closed as cancelled
+		in, _ := inputOf(ctx, h.cfg.Client, resuming.RunID) // without the input, the interrupt is closed as cancelled
 		givenStatus, givenPayload, ok := in.AnswerTo(q.InterruptID)
 		if ok {
 			status, payload = givenStatus, givenPayload

@@ -12,6 +12,8 @@ import (
 	"github.com/runlog/runlog/host/jsonrpc"
 )
 
+// This file handles the JSON-RPC messages of ACP clients. [endpoint.handle] routes each one by its method.
+
 // message is a message from a client, with the parameters that the host reads.
 type message struct {
 	jsonrpc.Message
@@ -108,7 +110,7 @@ func (h *endpoint) newSession(ctx context.Context, m message) (json.RawMessage, 
 }
 
 // joinSession adds a client to a session. After a load, the stream repeats the conversation. After a resume, it sends
-// only new events. In both cases it repeats an open question.
+// only new events. In both cases it repeats an open interrupt.
 func (h *endpoint) joinSession(ctx context.Context, s *session, m message) (json.RawMessage, error) {
 	if _, err := h.records.change(ctx, s, func(r *record) { r.Params = withChanges(r.Params, m.Params) }); err != nil {
 		return nil, err

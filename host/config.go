@@ -47,7 +47,7 @@ type Config struct {
 	Interrupted Interrupted
 	// LeaseMs is the lease time of the runs, and TakeoverMs is how long a run waits for another host.
 	LeaseMs, TakeoverMs int64
-	// AcceptRuns lets the agent answer runs that other clients have created in its sessions.
+	// AcceptRuns lets the agent execute runs that other clients have created in its sessions.
 	AcceptRuns bool
 	// Sweep ends processes that the agent has left behind. It is called each time the agent's process has
 	// ended. It can be nil.

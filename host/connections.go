@@ -22,7 +22,7 @@ type connections struct {
 // connection is the connection of one client.
 type connection struct {
 	joined  cursors                    // where the client's stream begins in each session
-	replays map[event.ThreadID]*replay // that no stream has begun yet
+	replays map[event.ThreadID]*replay // the replays that wait for a stream to send them
 	changed chan struct{}              // closed when the client joins another session
 	streams int
 	used    time.Time

@@ -7,16 +7,25 @@
 //
 // A prompt passes through these files:
 //
-//	http.go, client_messages.go      a client sends a message
-//	prompt.go             the message becomes a run
-//	turn_prepare.go            the host closes what earlier runs have left unfinished, and tells the agent about it
-//	session_restore.go             the agent loads the session, if necessary, from what session_record.go has stored
-//	turn.go               the agent works, and its updates become events
-//	permission_request.go           the agent asks for a permission, and the answer begins another run
-//	cancel.go               a client stops the turn
-//	run_writer.go           the events are written to the log
+//	http.go, client_messages.go         a client sends a message
+//	prompt.go                           the message becomes a run
+//	turn_prepare.go                     the host closes what earlier runs have left unfinished, and tells the agent
+//	session_restore.go                  the agent loads the session, if necessary, from the record in session_record.go
+//	turn.go                             the agent works, and its updates become events
+//	permission_request.go               the agent requests a permission, which ends the run with an interrupt
+//	permission_response.go              a client's decision begins the next run of the turn
+//	cancel.go                           a client stops the turn
+//	held_run.go, run_writer.go          the events are written to the log
 //	event_stream.go, session_follow.go  the clients receive the events from the log
 //
-// background_turn.go records what the agent sends between prompts. takeover.go finds runs that no host works on: those of a
-// dead host, and those that other clients have created. thread_runs.go lists the kinds of runs in a session.
+// background_turn.go records what the agent sends between prompts. takeover.go finds runs that no host works on: those
+// of a dead host, and those that other clients have created. thread_runs.go lists the kinds of runs in a session.
+//
+// # Words
+//
+//   - A turn is the agent's work from a prompt to its response. A background turn has no prompt.
+//   - The native id is the agent's own id for a session. Clients know only the id of the thread.
+//   - The mark is the event acp.handed. It says that the agent is about to get the run's input. Without it, the next
+//     host can safely send the input.
+//   - The scribe ([translation.Scribe]) translates the agent's updates of one run into AG-UI events.
 package host

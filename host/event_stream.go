@@ -13,6 +13,9 @@ import (
 	"github.com/runlog/runlog/internal/sse"
 )
 
+// This file serves the server-sent events of one client. A [follower] reads each of its sessions from the log, and
+// [endpoint.stream] merges their messages into one response.
+
 // heartbeat is the interval of comments in an idle stream. They keep proxies from closing it.
 const heartbeat = 15 * time.Second
 
@@ -46,7 +49,7 @@ func (h *endpoint) stream(w http.ResponseWriter, r *http.Request) {
 	deliveries := make(chan delivery, 64)
 	var following sync.WaitGroup
 	defer following.Wait()
-	defer cancel() // before the line above
+	defer cancel() // runs first, so that the followers end
 	followers := map[event.ThreadID]*follower{}
 	beat := time.NewTicker(heartbeat)
 	defer beat.Stop()

@@ -8,6 +8,8 @@ import (
 	"sync"
 )
 
+// This file passes on the client messages that the host does not handle itself.
+
 // forward sends the agent a message that is about no session.
 func (h *endpoint) forward(ctx context.Context, m message) (json.RawMessage, error) {
 	p, err := h.agent.ensureRunning(ctx)

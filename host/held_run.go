@@ -13,9 +13,9 @@ import (
 
 // heldRun is a run that this host has leased. The host writes the agent's output to it.
 type heldRun struct {
-	unreserve     func() // ends this host's claim of the run
+	unreserve     func() // removes the run from the host's activeRuns
 	session       *session
-	handle        *client.Handle // the lease; the recorder does the writing
+	handle        *client.Handle // the lease; the writer does the writing
 	input         translation.Input
 	writer        *runWriter
 	marked        <-chan error // result of writing the mark together with the new run; nil: the mark is not written that way
@@ -50,7 +50,7 @@ func (h *Host) newHeldRun(entry *activeRun, handle *client.Handle, in translatio
 func (r *heldRun) id() event.RunID        { return r.handle.Run().RunID }
 func (r *heldRun) thread() event.ThreadID { return r.handle.Run().ThreadID }
 
-// markHanded records that the agent is about to get the run's request, unless that is recorded already.
+// markHanded writes the mark that the agent is about to get the run's request, unless it is written already.
 func (r *heldRun) markHanded(native string) error {
 	if r.markedEarly() {
 		return nil

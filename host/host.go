@@ -27,9 +27,9 @@ type Host struct {
 	handler      http.Handler
 	activeRuns   activeRuns
 	runningTurns atomic.Int64  // number of running turns
-	unstuckTurns atomic.Int64  // the same without the stuck turns: nobody waits for their results
+	unstuckTurns atomic.Int64  // running turns, except those whose agent ignores a stop
 	stopping     atomic.Bool   // true: nothing new begins
-	cycle        atomic.Uint64 // of the last new run: see [event.EpochsPerCycle]
+	cycle        atomic.Uint64 // the cycle of the last new run, from which markEarly predicts an epoch: see [event.EpochsPerCycle]
 
 	spawning sync.Mutex // held while a task is added
 	tasks    sync.WaitGroup

@@ -119,7 +119,7 @@ func failureOf(err error) *jsonrpc.Error {
 		return rpcErr
 	case errors.As(err, &refusal):
 		return translation.Failure(jsonrpc.CodeInternal, refusal.Code(), refusal.Error(), nil)
-	case errors.As(err, &problem) && problem.Code != "": // without a code, it is the page of a proxy
+	case errors.As(err, &problem) && problem.Code != "": // without a code, it is a proxy response
 		return translation.Failure(jsonrpc.CodeInternal, problem.Code, problem.Error(), nil)
 	case errors.Is(err, errStopped):
 		return translation.Failure(jsonrpc.CodeInternal, "host_stopping", err.Error(), nil)

@@ -8,6 +8,8 @@ import (
 	"time"
 )
 
+// This file keeps the agent logged in across its processes, and across hosts.
+
 // loginTimeout is how long the agent can take for a repeated authenticate.
 const loginTimeout = time.Minute
 
@@ -67,7 +69,7 @@ func (a *agent) currentLogin() json.RawMessage {
 	return a.login
 }
 
-// repeatLogin gives a process the login, once. If that fails, the agent's answers tell the client to log in.
+// repeatLogin gives a process the login, once. If that fails, the agent's responses tell the client to log in.
 func (a *agent) repeatLogin(p *process) {
 	a.mu.Lock()
 	login, needed := a.login, a.login != nil && !p.loggedIn

@@ -14,16 +14,19 @@ import (
 	"github.com/runlog/runlog/host/translation"
 )
 
-// permissionRequest is a permission that the agent asks for. A question ends the run with an interrupt, and the run
-// that answers it continues. The agent's turn lasts during all of this.
+// This file handles ACP's session/request_permission. The request ends the open run with an interrupt. A client's
+// decision creates the next run (permission_response.go), and the agent then gets its response. For the agent, all
+// these runs are one turn.
+
+// permissionRequest is a request of the agent that waits for a decision.
 type permissionRequest struct {
 	params   json.RawMessage
 	response chan json.RawMessage
 	stored   chan struct{} // closed when the run that it ended is in the log
-	id       string        // of the interrupt: <run>-ask-<epoch>; empty until a turn poses it
+	id       string        // of the interrupt: <run>-ask-<epoch>; empty until a turn raises it
 }
 
-// respond gives the agent an answer. Only the first one counts.
+// respond gives the agent its response. Only the first one counts.
 func (q *permissionRequest) respond(response json.RawMessage) {
 	select {
 	case q.response <- response:
@@ -35,7 +38,7 @@ func interruptID(run event.RunID, epoch event.Epoch) string {
 	return fmt.Sprintf("%s-ask-%d", run, epoch)
 }
 
-// interruptedRun returns the run that asked the question.
+// interruptedRun returns the run that has ended with this interrupt. It is the reverse of interruptID.
 func interruptedRun(interrupt string) (event.RunID, bool) {
 	i := strings.LastIndex(interrupt, "-ask-")
 	if i < 0 {
@@ -44,8 +47,8 @@ func interruptedRun(interrupt string) (event.RunID, bool) {
 	return event.RunID(interrupt[:i]), true
 }
 
-// requestPermission sends a question to the client. If another question is open, it waits until that one is answered. The returned
-// function waits for the answer.
+// requestPermission queues a request of the agent. The turn raises an interrupt for it as soon as no other interrupt is
+// open. The returned function waits for the response.
 func (h *Host) requestPermission(s *session, params json.RawMessage) func(context.Context) json.RawMessage {
 	q := &permissionRequest{params: params, response: make(chan json.RawMessage, 1), stored: make(chan struct{})}
 	s.mu.Lock()
@@ -69,14 +72,14 @@ func (h *Host) requestPermission(s *session, params json.RawMessage) func(contex
 		case <-ctx.Done():
 		}
 		s.removePermissionRequests(func(other *permissionRequest) bool { return other == q })
-		if t := s.currentTurn(); t != nil && agent.Err() == nil { // the agent no longer wants the answer
+		if t := s.currentTurn(); t != nil && agent.Err() == nil { // the agent no longer wants the response
 			h.spawn(func() { t.cancelInterrupt(q) })
 		}
 		return translation.CancelledAnswer
 	}
 }
 
-// removePermissionRequests removes and returns the waiting questions for which take returns true.
+// removePermissionRequests removes and returns the queued requests that match.
 func (s *session) removePermissionRequests(matches func(*permissionRequest) bool) (removed []*permissionRequest) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -90,8 +93,8 @@ func (s *session) removePermissionRequests(matches func(*permissionRequest) bool
 	return removed
 }
 
-// nextPermissionRequest detaches the open run, and returns it with the first waiting question. If one of them is missing, it
-// does nothing.
+// nextPermissionRequest detaches the open run, and returns it with the first queued request and the other ones. If
+// there is no open run or no request, it does nothing.
 func (s *session) nextPermissionRequest() (q *permissionRequest, run *heldRun, others []*permissionRequest) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -103,7 +106,7 @@ func (s *session) nextPermissionRequest() (q *permissionRequest, run *heldRun, o
 	return q, run, slices.Clone(s.permissionRequests)
 }
 
-// raiseInterrupt ends the open run with the first waiting question, if it can. The caller holds t.mu.
+// raiseInterrupt ends the open run with an interrupt for the first queued request, if it can. The caller holds t.mu.
 func (t *turn) raiseInterrupt() {
 	if t.stopped {
 		t.dismissWaiting()
@@ -131,7 +134,7 @@ func (t *turn) raiseInterrupt() {
 	})
 }
 
-// dismiss answers all questions of a stopped turn, as ACP demands. The caller holds t.mu.
+// dismiss responds with "cancelled" to all requests of a stopped turn, as ACP demands. The caller holds t.mu.
 func (t *turn) dismiss() {
 	if t.openRequest != nil {
 		t.openRequest.respond(translation.CancelledAnswer)
@@ -146,7 +149,7 @@ func (t *turn) dismissWaiting() {
 	}
 }
 
-// openInterrupt returns the id of the interrupt whose answer the turn waits for, or "".
+// openInterrupt returns the id of the interrupt whose decision the turn waits for, or "".
 func (t *turn) openInterrupt() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -156,9 +159,9 @@ func (t *turn) openInterrupt() string {
 	return t.openRequest.id
 }
 
-// applyDecision gives the agent the answer from a run. The run then gets the agent's next updates. It returns false
-// if this turn does not wait for that answer. If the answer cannot be understood, the turn is stopped, and the run
-// ends with an error.
+// applyDecision gives the agent the decision in a run's input. The run then gets the agent's next updates. It returns
+// false if this turn does not wait for that decision. If the decision is invalid, the turn is stopped, and the run ends
+// with an error.
 func (t *turn) applyDecision(run *heldRun) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -176,7 +179,7 @@ func (t *turn) applyDecision(run *heldRun) bool {
 		return true
 	}
 	response, err := translation.Answer(status, payload, q.params)
-	if err != nil && !t.stopped { // the log has this answer, so there can be no other one
+	if err != nil && !t.stopped { // the log has this decision, so there can be no other one
 		t.invalid = err
 	}
 	if err != nil || run.ctx.Err() != nil {
@@ -197,6 +200,7 @@ func (t *turn) applyDecision(run *heldRun) bool {
 	return true
 }
 
+// signalResumed wakes the goroutines that wait while the turn has no open run.
 func (t *turn) signalResumed() {
 	t.s.signalActivity()
 	select {
@@ -205,7 +209,7 @@ func (t *turn) signalResumed() {
 	}
 }
 
-// cancelInterrupt answers an open question with "cancelled", because the agent does not wait for it any more.
+// cancelInterrupt resumes an open interrupt with "cancelled", because the agent no longer waits for it.
 func (t *turn) cancelInterrupt(q *permissionRequest) {
 	t.mu.Lock()
 	open := t.openRequest == q && !t.done
@@ -223,7 +227,7 @@ func (t *turn) cancelInterrupt(q *permissionRequest) {
 	}
 }
 
-// leave stops a turn whose question this host will not get an answer to, because the session continues elsewhere.
+// leave stops a turn whose session continues elsewhere. This host will never get the decision on its interrupt.
 func (t *turn) leave() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -233,14 +237,16 @@ func (t *turn) leave() {
 	t.signalResumed()
 }
 
-// withdrawInterrupt returns the run for the end of the agent's turn, if the turn ended while a question was open. If
-// the agent has ended, there is no such run: the question stays open, and the next agent gets the answer.
+// withdrawInterrupt is for a turn that the agent has ended while an interrupt was open. The end needs an open run, so
+// this cancels the interrupt, and returns the run that resumes it. If the agent's process has ended, it returns nil:
+// the interrupt stays open, and the next process gets the decision.
 func (t *turn) withdrawInterrupt(err error) *heldRun {
 	for {
 		t.mu.Lock()
 		q, left := t.openRequest, t.done
 		t.ending = true
-		t.done = t.done || errors.Is(err, jsonrpc.ErrClosed) && !t.stopped || t.h.ctx.Err() != nil
+		agentDied := errors.Is(err, jsonrpc.ErrClosed) && !t.stopped
+		t.done = t.done || agentDied || t.h.ctx.Err() != nil
 		over := t.done
 		run := t.s.detach()
 		t.mu.Unlock()
@@ -260,7 +266,7 @@ func (t *turn) withdrawInterrupt(err error) *heldRun {
 	}
 }
 
-// checkInterrupt leaves the turn if its question was answered by a run that this host does not get.
+// checkInterrupt leaves the turn if a run that this host does not get has resumed its interrupt.
 func (t *turn) checkInterrupt() {
 	interrupt := t.openInterrupt()
 	if interrupt == "" {
@@ -278,8 +284,8 @@ func (t *turn) checkInterrupt() {
 	}
 }
 
-// cancelledFor reports whether the cluster has cancelled the turn's question because a queued run has got its turn. The
-// input of that run has no answer.
+// cancelledFor reports whether the cluster has cancelled the turn's interrupt in order to start this queued run. The
+// input of such a run has no decision.
 func (t *turn) cancelledFor(run *heldRun) bool {
 	interrupt := t.openInterrupt()
 	if interrupt == "" {

@@ -14,11 +14,13 @@ import (
 	"github.com/runlog/runlog/host/translation"
 )
 
-// handlePermissionResponse handles a client's response to a question that the stream has sent.
+// This file turns a client's response to a permission request into the run that resumes the interrupt.
+
+// handlePermissionResponse handles a client's response. Its JSON-RPC id is the id of the interrupt.
 func (h *endpoint) handlePermissionResponse(ctx context.Context, m message) error {
 	var interrupt string
 	if json.Unmarshal(m.ID, &interrupt) != nil {
-		return nil // there is no such question
+		return nil // there is no such interrupt
 	}
 	if m.Error != nil {
 		return h.resumeInterrupt(ctx, interrupt, "cancelled", nil)
@@ -26,11 +28,11 @@ func (h *endpoint) handlePermissionResponse(ctx context.Context, m message) erro
 	return h.resumeInterrupt(ctx, interrupt, "resolved", m.Result)
 }
 
-// resumeInterrupt creates the run that answers an interrupt.
+// resumeInterrupt creates the run that resumes an interrupt.
 func (h *Host) resumeInterrupt(ctx context.Context, interrupt, status string, payload json.RawMessage) error {
 	interrupted, ok := interruptedRun(interrupt)
 	if !ok {
-		return nil // there is no such question
+		return nil // there is no such interrupt
 	}
 	run, err := h.cfg.Client.Run(ctx, interrupted, viewNow)
 	if err != nil {
@@ -55,12 +57,12 @@ func (h *Host) resumeInterrupt(ctx context.Context, interrupt, status string, pa
 	in := translation.AnswerInput(run.ThreadID, next, interrupt, status, payload, request)
 	_, err = h.start(client.NewRun{RunID: next, ThreadID: run.ThreadID, ParentRunID: interrupted, Input: in}, task{})
 	if errors.Is(err, event.ErrInterruptNotPending) {
-		return nil // another client has answered already
+		return nil // another client has decided already
 	}
 	return err
 }
 
-// resumingRunID returns the id of the run that continues after a question: <run>+1, then +2, and so on.
+// resumingRunID returns the id of the run that continues after an interrupt: <run>+1, then +2, and so on.
 func resumingRunID(interrupted event.RunID) event.RunID {
 	base, count, ok := strings.Cut(string(interrupted), "+")
 	n, err := strconv.Atoi(count)
@@ -70,8 +72,8 @@ func resumingRunID(interrupted event.RunID) event.RunID {
 	return event.RunID(fmt.Sprintf("%s+%d", base, n+1))
 }
 
-// promptRequestOf returns the prompt that a run answers, or nil if the prompt did not come from a client of this host.
-// A run that answers a question continues with the prompt of the run that asked.
+// promptRequestOf returns the prompt that a run executes, or nil if the prompt did not come from a client of this host.
+// A run that resumes an interrupt continues with the prompt of the interrupted run.
 func promptRequestOf(ctx context.Context, c *client.Client, id event.RunID) (*translation.Request, error) {
 	for {
 		in, err := inputOf(ctx, c, id)

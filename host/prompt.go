@@ -18,13 +18,15 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
+// This file turns a client's session/prompt into a run, and starts the work on it.
+
 // headStart is how long the first append waits, so that the creation of the run reaches the log first.
 const headStart = 1500 * time.Microsecond
 
-// backgroundTurnMaxWait is how long a prompt waits for the end of what the agent sends without a prompt.
+// backgroundTurnMaxWait is how long a prompt waits for the end of a background turn.
 const backgroundTurnMaxWait = 5 * time.Second
 
-// handlePrompt creates the run that answers a prompt.
+// handlePrompt creates the run that executes a prompt.
 func (h *endpoint) handlePrompt(ctx context.Context, s *session, m message) error {
 	prompt := fieldsOf(m.Params)["prompt"]
 	var blocks []json.RawMessage
@@ -56,7 +58,8 @@ func (h *endpoint) handlePrompt(ctx context.Context, s *session, m message) erro
 		n.ParentRunID = state.newest()
 	}
 	n.Input = translation.PromptInput(s.id, id, translation.Request{Connection: m.connection, ID: m.ID, Prompt: prompt, Signature: s.sign(id)})
-	// After a stop, only the process that got the stop knows which calls it has cut off.
+	// The last turn has left nothing unfinished if it has completed. After a stop, only the process that got the stop
+	// knows which calls it has cut off.
 	orderly := completesTurn(state.last()) || endsTurn(state.last()) && s.sawLastTurn(h.agent.running())
 	joined, err := h.start(n, task{prompt: prompt, record: &stored, orderly: orderly})
 	if !joined || err != nil {
@@ -65,11 +68,12 @@ func (h *endpoint) handlePrompt(ctx context.Context, s *session, m message) erro
 	return h.checkSameRequest(ctx, id, n.Input)
 }
 
-// prepareThread prepares the thread for the run of a prompt, and returns its state. It waits for the end of a turn without a
-// prompt, and closes the questions of earlier turns. The caller holds s.gate.
+// prepareThread prepares the thread for the run of a prompt, and returns its state. It waits for the end of a
+// background turn, and closes the interrupts of earlier turns. The caller holds s.gate.
 func (h *endpoint) prepareThread(ctx context.Context, s *session, id event.RunID) (threadState, error) {
 	state, err := readThreadState(ctx, h.cfg.Client, s.id)
-	for began, pause := time.Now(), time.Millisecond; err == nil && state.ActiveRun != nil && isBackgroundRun(*state.ActiveRun) && time.Since(began) < backgroundTurnMaxWait; {
+	began, pause := time.Now(), time.Millisecond
+	for err == nil && state.ActiveRun != nil && isBackgroundRun(*state.ActiveRun) && time.Since(began) < backgroundTurnMaxWait {
 		pause = min(2*pause, retryPause)
 		if err = sleep.For(ctx, pause); err == nil {
 			state, err = readThreadState(ctx, h.cfg.Client, s.id)
@@ -90,7 +94,7 @@ func (h *endpoint) prepareThread(ctx context.Context, s *session, id event.RunID
 	return readThreadState(ctx, h.cfg.Client, s.id)
 }
 
-// checkSameRequest checks that a run answers exactly this request. That is not so if a client uses the connection
+// checkSameRequest checks that a run executes exactly this request. That is not so if a client uses the connection
 // id of another client.
 func (h *endpoint) checkSameRequest(ctx context.Context, id event.RunID, wanted json.RawMessage) error {
 	existing, err := promptRequestOf(ctx, h.cfg.Client, id)
@@ -109,7 +113,7 @@ func wrapInput(in json.RawMessage) json.RawMessage {
 	return append(append([]byte(`{"input":`), in...), '}')
 }
 
-// runID returns the id of the run that answers a request. It is the same when the request is sent again. A
+// runID returns the id of the run that executes a request. It is the same when the request is sent again. A
 // string that looks like a number keeps its quotes.
 func runID(thread event.ThreadID, connection string, request json.RawMessage) event.RunID {
 	id := string(request)
@@ -120,7 +124,7 @@ func runID(thread event.ThreadID, connection string, request json.RawMessage) ev
 		}
 	}
 	run := fmt.Sprintf("%s.%s.%s", thread, connection, id)
-	if event.CheckID("", run) != nil || len(run) > event.MaxIDBytes-20 { // the run after a question has a slightly longer id
+	if event.CheckID("", run) != nil || len(run) > event.MaxIDBytes-20 { // the run after an interrupt has a slightly longer id
 		return hashedRun(thread, "", connection+"\x00"+id)
 	}
 	return event.RunID(run)
@@ -163,11 +167,15 @@ func (h *Host) start(n client.NewRun, job task) (joined bool, err error) {
 	return false, nil
 }
 
-// markEarly writes the mark of a new run directly after its creation, if the agent is ready for the run. Then
-// the log writes both together. If the append arrives before the creation or has the wrong epoch, it is
-// rejected, and the mark is written later.
+// markEarly saves a commit. If the agent is ready for a new run, it sends the run's mark directly after the request
+// that creates the run, so that the log writes both together. If the append arrives before the creation or has the
+// wrong epoch, it is rejected, and the mark is written later. The result is nil if no mark is sent.
 func (h *Host) markEarly(n client.NewRun, job task) <-chan error {
-	if s := h.sessions.get(n.ThreadID); !job.orderly || job.record.NeedsHistory || len(s.idle) == 0 || !s.isCurrentIn(h.agent.running(), *job.record, h.cfg.Name) {
+	s := h.sessions.get(n.ThreadID)
+	if !job.orderly || job.record.NeedsHistory {
+		return nil
+	}
+	if isIdle := len(s.idle) > 0; !isIdle || !s.isCurrentIn(h.agent.running(), *job.record, h.cfg.Name) {
 		return nil
 	}
 	marked := make(chan error, 1)

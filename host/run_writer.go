@@ -19,9 +19,9 @@ const (
 	// must wait.
 	maxWaiting      = 4 * event.MaxBatchEvents
 	maxWaitingBytes = 8 << 20
-	// linger is how long the first event waits for others, so that a short answer and its end are one append.
+	// linger is how long the first event waits for others, so that a short reply and its end are one append.
 	linger = 2 * time.Millisecond
-	// retryPause is the time between two attempts to write to a cluster that does not answer.
+	// retryPause is the time between two attempts to write to a cluster that does not respond.
 	retryPause = 200 * time.Millisecond
 )
 
@@ -139,12 +139,14 @@ func (r *runWriter) next() []event.Event {
 	for len(r.queue) == 0 && !r.ended && r.failed == nil {
 		r.changed.Wait()
 	}
-	for lingered := r.startLinger(); len(r.queue) < event.MaxBatchEvents && r.flushTarget <= r.written && !r.ended && r.failed == nil && !lingered.Load(); {
+	lingered := r.startLinger()
+	for len(r.queue) < event.MaxBatchEvents && r.flushTarget <= r.written && !r.ended && r.failed == nil && !lingered.Load() {
 		r.changed.Wait()
 	}
 	if r.failed != nil || len(r.queue) == 0 {
 		return nil
 	}
+	// size counts the JSON array: its two brackets, and a comma for each event.
 	n, size := 0, 2
 	for n < min(len(r.queue), event.MaxBatchEvents) && (n == 0 || size+len(r.queue[n].Raw) < event.MaxBatchBytes-1024) {
 		size += len(r.queue[n].Raw) + 1

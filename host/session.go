@@ -13,12 +13,13 @@ import (
 // maxPendingBytes limits the updates that wait for the next run. The oldest ones are dropped first.
 const maxPendingBytes = 32 << 20
 
-// session is a conversation with the agent. It is a thread with the agent's own session.
+// session is this process's state of one ACP session. In the log, the session is a thread. In the agent, it is a
+// session with another id, the native id.
 type session struct {
 	id event.ThreadID
 	// idle holds a token while no turn is running. A turn lasts from a prompt to the agent's response.
 	idle chan struct{}
-	// gate is held from a look at the thread to the run that this look leads to.
+	// gate is held from a read of the thread until the run that depends on this read is created.
 	gate requestLock
 	// activity signals that the agent has sent something, or that somebody wants to use the session.
 	activity chan struct{}
@@ -29,7 +30,7 @@ type session struct {
 	process      *process        // the last process that knew the session by that id; nil: none
 	params       json.RawMessage // with which that process has opened the session; nil: it has not
 	loading      *loading        // nil unless the host is restoring the session in the agent
-	openResponse json.RawMessage // the agent's answer when it opened the session, with the current modes and options
+	openResponse json.RawMessage // the agent's response when it opened the session, with the current modes and options
 
 	turn       *turn               // nil while no turn is running
 	lastTurnIn *process            // the process of the last turn
@@ -38,11 +39,11 @@ type session struct {
 
 	pendingUpdates     []json.RawMessage // updates that came while no run was open
 	pendingBytes       int
-	permissionRequests []*permissionRequest // that no client has got yet
+	permissionRequests []*permissionRequest // queued: no interrupt was raised for them yet
 
 	reservations int  // prompts and other requests that need the session for themselves
 	recording    bool // a task records what the agent sends without a prompt
-	recheck      bool // that task must look again
+	recheck      bool // that task must check again
 }
 
 func newSession(id event.ThreadID) *session {
@@ -82,7 +83,8 @@ func (s *session) update(raw json.RawMessage) (pending bool) {
 	}
 }
 
-// bufferUpdate stores an update for the next run, if it is new. The caller holds s.mu.
+// bufferUpdate stores an update for the next run, and reports whether it did. It drops what the agent only replays from
+// the earlier conversation. The caller holds s.mu.
 func (s *session) bufferUpdate(raw json.RawMessage) bool {
 	subject, kind := translation.SubjectOf(raw)
 	if s.loading != nil && kind != "available_commands_update" {
@@ -96,8 +98,10 @@ func (s *session) bufferUpdate(raw json.RawMessage) bool {
 		return false
 	}
 	s.pendingUpdates = append(s.pendingUpdates, raw)
-	for s.pendingBytes += len(raw); s.pendingBytes > maxPendingBytes && len(s.pendingUpdates) > 1; s.pendingUpdates = s.pendingUpdates[1:] {
+	s.pendingBytes += len(raw)
+	for s.pendingBytes > maxPendingBytes && len(s.pendingUpdates) > 1 {
 		s.pendingBytes -= len(s.pendingUpdates[0])
+		s.pendingUpdates = s.pendingUpdates[1:]
 	}
 	return true
 }
@@ -135,8 +139,8 @@ func (s *session) nextScribe(run event.RunID, epoch event.Epoch) *translation.Sc
 	return s.scribe.Next(run, epoch)
 }
 
-// isCurrentIn reports whether a process of this host has the session open as its record describes it. It has not if another
-// host has worked on the session since.
+// isCurrentIn reports whether a process of this host has the session open as its record describes it. That is not so if
+// another host has worked on the session since.
 func (s *session) isCurrentIn(p *process, stored record, self event.HolderID) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -206,7 +210,7 @@ func (s *session) currentTurn() *turn {
 	return s.turn
 }
 
-// fieldsOf returns the members of a JSON object. Other values have none.
+// fieldsOf returns the fields of a JSON object. Other values have none.
 func fieldsOf(raw json.RawMessage) map[string]json.RawMessage {
 	var fields map[string]json.RawMessage
 	if json.Unmarshal(raw, &fields) != nil || fields == nil {

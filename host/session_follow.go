@@ -13,10 +13,12 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
+// This file reads a session's thread from the log, and translates its events into the ACP messages for one client.
+
 // replay is what a client gets again when it loads or resumes a session.
 type replay struct {
 	until     event.ThreadCursor // the end of the thread at that moment
-	whole     bool               // the client gets the conversation, and not only the question
+	whole     bool               // the client gets the conversation, and not only the interrupt
 	interrupt json.RawMessage    // the open interrupt, or nil
 	sent      chan struct{}      // closed when the stream has sent everything
 }
@@ -49,7 +51,7 @@ func (f *follower) follow(from event.ThreadCursor, r *replay) {
 	f.read(from, func(record event.ThreadRecord) bool {
 		message := reader.Message(record.Raw)
 		if message != nil && bytes.Contains(message, []byte(`"stopReason":"cancelled"`)) {
-			f.h.afterStop(f.ctx, f.h.sessions.get(f.session)) // a client that has this response finds no pending question
+			f.h.afterStop(f.ctx, f.h.sessions.get(f.session)) // a client that has this response finds no pending interrupt
 		}
 		return message == nil || f.send(delivery{at: record.Cursor, message: message})
 	})
@@ -127,7 +129,7 @@ func isSessionGone(err error) bool {
 	return errors.Is(err, event.ErrOffsetOutOfRange) || errors.Is(err, event.ErrRunNotFound) || errors.Is(err, event.ErrRunDeleted)
 }
 
-// promptRequestAt returns the prompt that is being answered at a position inside a run. At the start of a run it
+// promptRequestAt returns the prompt that is being executed at a position inside a run. At the start of a run it
 // returns nil.
 func promptRequestAt(ctx context.Context, c *client.Client, session event.ThreadID, at event.ThreadCursor) (*translation.Request, error) {
 	if at.Offset == 0 {

@@ -13,6 +13,8 @@ import (
 	"github.com/runlog/runlog/host/translation"
 )
 
+// Each session has a secret key. Hosts use it to encrypt the session's record, and to sign the runs that they create.
+
 const keyBytes = 32
 
 // sessionKey is the secret of a session that its hosts share.
@@ -50,9 +52,9 @@ func (k sessionKey) open(sealed []byte, r *record) error {
 	return json.Unmarshal(raw, r)
 }
 
-// sign returns the signature of a run. The id is enough, because the input that carries the signature never changes.
-// It also fits a new run with a forgotten id. But [Host.accept] passes over a run without a lease, and a client that can
-// get a lease can read the key, too.
+// sign returns the signature of a run. It signs only the id, because the input that carries the signature never
+// changes. After the cluster has forgotten the id, the signature also fits a new run with that id. This is harmless:
+// [Host.accept] skips a run without a lease, and a client that can get a lease can read the key, too.
 func (k sessionKey) sign(run event.RunID) string {
 	mac := hmac.New(sha256.New, k.derive("run"))
 	mac.Write([]byte(run))

@@ -10,6 +10,9 @@ import (
 	"github.com/runlog/runlog/host/translation"
 )
 
+// An agent that loads a session replays the conversation. This file waits for the end of that replay, and checks that
+// it contains the last prompt. If it does not, the agent has lost a part of the conversation.
+
 const (
 	// replayQuiet is the pause after which the agent has finished its replay. ACP says that the response to session/load
 	// comes last, but some agents respond first.
@@ -23,13 +26,13 @@ const (
 )
 
 // loading is the state of a session while the host restores it in the agent. What the agent sends meanwhile is in the
-// log already, or only answers the host's own requests.
+// log already, or only responds to the host's own requests.
 type loading struct {
 	wanted   string // the start of the last request, without white space; empty once the agent has repeated it
 	replayed string // the end of what the agent has repeated of the user's messages
 }
 
-// observe notes a text of the user that the agent has repeated.
+// observe records a text of the user that the agent has repeated.
 func (l *loading) observe(text string) {
 	if l.replayed += withoutSpace(text); strings.Contains(l.replayed, l.wanted) {
 		l.wanted = ""
@@ -53,7 +56,7 @@ func (s *session) endLoading() {
 }
 
 // awaitQuiet waits until the agent has stopped sending, and reports whether it has repeated the last request. With
-// patient, it waits longer for that request.
+// waitForRequest, it waits longer for that request.
 func (s *session) awaitQuiet(ctx context.Context, waitForRequest bool) (repeated bool) {
 	for limit := time.After(loadTimeout); ; {
 		s.mu.Lock()
@@ -89,11 +92,13 @@ func lastRequest(ctx context.Context, c *client.Client, thread event.ThreadID) (
 			return false
 		}
 		var reached progress
-		if reached, failed = progressOf(ctx, c, run); !reached.handed || reached.input.Answers() {
+		reached, failed = progressOf(ctx, c, run)
+		if !reached.handed || reached.input.Answers() {
 			return failed != nil
 		}
 		if text := strings.TrimSpace(translation.LastText(reached.input.Prompt())); !strings.HasPrefix(text, "/") {
-			last = request{text, reached.silent && !run.Ended || run.Status == event.StatusFailed || run.Status == event.StatusLost}
+			endedBadly := run.Status == event.StatusFailed || run.Status == event.StatusLost
+			last = request{text: text, maybeUnsaved: reached.silent && !run.Ended || endedBadly}
 		}
 		return last.text != ""
 	})

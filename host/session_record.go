@@ -41,7 +41,7 @@ type record struct {
 	Revision int `json:"revision,omitempty"`
 }
 
-// origin is the value of a session's step record.
+// origin is the value of a session's step record: the session's key, and the first version of its record.
 type origin struct {
 	Key   sessionKey `json:"key"`
 	First record     `json:"first"`
@@ -57,8 +57,8 @@ type storedRecord struct {
 	newest record      // the newest version that this process has seen
 }
 
-// metadata is the member "acp" in the metadata of a session's first run. If the session has a key, hosts read only
-// Sealed. The other members are then for people, and for hosts of older versions.
+// metadata is the field "acp" in the metadata of a session's first run. If the session has a key, hosts read only
+// Sealed. The other fields are then for people, and for hosts of older versions.
 type metadata struct {
 	record
 	Sealed []byte `json:"sealed,omitempty"`
@@ -79,7 +79,7 @@ const abandonedMs = 60_000
 // originStep is the name of a session's step record.
 const originStep = "acp.session#1"
 
-// errNoSession is the answer to a request for a session that does not exist.
+// errNoSession is the response to a request for a session that does not exist.
 var errNoSession = &jsonrpc.Error{Code: jsonrpc.CodeInvalidParams, Message: "there is no such session"}
 
 // These reads see everything that any host has written.
@@ -241,7 +241,7 @@ func (r *records) change(ctx context.Context, s *session, edit func(*record)) (r
 	return after, nil
 }
 
-// patch changes members of a session's metadata. It is safe to repeat, because only the session's host writes them.
+// patch changes fields of a session's metadata. It is safe to repeat, because only the session's host writes them.
 func (r *records) patch(ctx context.Context, thread event.ThreadID, fields map[string]any) error {
 	for {
 		_, err := r.client.PatchRun(ctx, recordRun(thread), encode(map[string]any{"acp": fields}))

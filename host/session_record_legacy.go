@@ -165,7 +165,9 @@ func (h *Host) upgradeAll() (failed error) {
 		}
 		const plainTail = 2 // RUN_STARTED and RUN_FINISHED
 		m := metadataOf(run)
-		if !h.sessions.ours(run.ThreadID) || run.RunID != recordRun(run.ThreadID) || run.Status != event.StatusCompleted || run.Tail != plainTail || m.Sealed != nil || m.Params == nil {
+		isFirstRun := h.sessions.ours(run.ThreadID) && run.RunID == recordRun(run.ThreadID)
+		isPlain := run.Status == event.StatusCompleted && run.Tail == plainTail && m.Sealed == nil && m.Params != nil
+		if !isFirstRun || !isPlain {
 			continue
 		}
 		if _, err := h.records.originOf(h.ctx, run.ThreadID, m); errors.Is(err, client.ErrUpgradePending) {

@@ -53,8 +53,8 @@ func (h *Host) ensureLoaded(ctx context.Context, s *session) (*process, error) {
 	return h.restorer.restore(ctx, s, &stored)
 }
 
-// restore opens the session in the agent's current process, and keeps known up to date. The caller has the session's
-// token.
+// restore opens the session in the agent's current process, and keeps stored up to date. The caller has taken the token
+// from s.idle.
 func (r *sessionRestorer) restore(ctx context.Context, s *session, stored *record) (*process, error) {
 	r.agent.offerLogin(stored.Login)
 	p, err := r.agent.ensureRunning(ctx)
@@ -139,7 +139,7 @@ func closeNative(ctx context.Context, p *process, s *session) error {
 	return err
 }
 
-// openNative creates a session in the agent, and returns the agent's answer.
+// openNative creates a session in the agent, and returns the agent's response.
 func (r *sessionRestorer) openNative(ctx context.Context, p *process, s *session, params json.RawMessage) (json.RawMessage, error) {
 	defer r.sessions.beginOpening()()
 	named := false

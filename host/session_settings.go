@@ -12,6 +12,9 @@ import (
 	"github.com/runlog/runlog/host/translation"
 )
 
+// A new process of the agent has lost the settings of a session, such as its mode. This file stores each change in the
+// session's record, and repeats the settings after a restart.
+
 const (
 	methodSetMode   = "session/set_mode"
 	methodSetOption = "session/set_config_option"
@@ -65,7 +68,7 @@ func (r *record) forgetMode() {
 	r.Choices = slices.DeleteFunc(r.Choices, func(s setting) bool { return s.mode() != "" })
 }
 
-// changedBy notes the settings that the agent reports, and returns those that are changes. While the session is
+// changedBy records the settings that the agent reports, and returns those that are changes. While the session is
 // being restored, nothing is a change.
 func (s *session) changedBy(reported translation.Settings) []setting {
 	s.mu.Lock()
@@ -88,9 +91,9 @@ func (s *session) changedBy(reported translation.Settings) []setting {
 	return changes
 }
 
-// storeSettings stores the settings that a message of the agent has changed. If the message is the response to a client's
-// setting, that one comes first. Only the goroutine that reads from the agent calls storeSettings. So the record has the agent's order, and
-// has each change before a client sees it.
+// storeSettings stores the settings that a message of the agent has changed. If the message is the response to a
+// client's setting, that setting comes first. Only the goroutine that reads from the agent calls storeSettings. So the
+// record has the agent's order, and has each change before a client sees it.
 func (h *Host) storeSettings(s *session, raw json.RawMessage, chosen ...setting) error {
 	reported := translation.SettingsIn(raw)
 	if len(chosen) == 0 && reported.Mode == "" && len(reported.Options) == 0 {
@@ -105,7 +108,7 @@ func (h *Host) storeSettings(s *session, raw json.RawMessage, chosen ...setting)
 	}
 	_, err := h.records.change(h.ctx, s, func(r *record) {
 		for _, c := range changes {
-			// A text that a model could have written must not bring a mode with fewer questions.
+			// A text that a model could have written must not select a mode that needs fewer permissions.
 			if reported.Unsure && c.mode() != "plan" && c.mode() != "default" {
 				r.forgetMode()
 			} else {
@@ -117,7 +120,7 @@ func (h *Host) storeSettings(s *session, raw json.RawMessage, chosen ...setting)
 }
 
 // restoreSettings repeats the settings in a process that has just opened the session. It fails only if the agent
-// rejects the mode, because the mode decides what the agent may do without a question.
+// rejects the mode, because the mode decides what the agent may do without a permission.
 func (r *sessionRestorer) restoreSettings(ctx context.Context, p *process, s *session, all []setting) (failed error) {
 	for _, chosen := range all {
 		response, err := p.Call(ctx, chosen.Method, withSession(chosen.Params, s.nativeID()), nil)

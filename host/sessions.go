@@ -14,7 +14,7 @@ import (
 // maxEarly limits the updates about a new session that arrive before its id.
 const maxEarly = 1000
 
-// sessions are the sessions that this process uses.
+// sessions is the registry of the sessions that this process uses. It finds one by its thread id or by its native id.
 type sessions struct {
 	prefix string // the start of their ids, with the tenant, the agent and the workspace
 

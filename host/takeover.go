@@ -11,6 +11,9 @@ import (
 	"github.com/runlog/runlog/internal/sleep"
 )
 
+// This file finds the open runs of this agent that have no host, and takes them over. It follows the change feed, and
+// also lists the runs periodically.
+
 // maxEpochs is how many hosts can try a run before it ends with an error. The run's request may be what kills them.
 const maxEpochs = 10
 
@@ -32,8 +35,9 @@ const (
 	maxAttemptPause = 20 * time.Second
 )
 
-// recoverPeriodically regularly takes over the runs that still have no host. The cluster reports each lost host only once, and
-// the attempt that follows can fail. It reports no free place in the concurrency of an agent, and not all runs after a pause.
+// recoverPeriodically takes over the runs that still have no host. The change feed is not enough for that. It reports
+// each lost host only once, and the attempt that follows can fail. It does not report a free concurrency slot of an
+// agent, and does not report all runs after a pause.
 func (h *Host) recoverPeriodically() {
 	// If the runs of this host do not wait, released runs and those of other hosts still do.
 	window := time.Duration(cmp.Or(h.cfg.TakeoverMs, event.DefaultReleaseWindowMs)) * time.Millisecond
@@ -41,7 +45,7 @@ func (h *Host) recoverPeriodically() {
 	for sleep.For(h.ctx, every) == nil {
 		for _, state := range []event.LeaseState{event.LeaseStateLapsed, event.LeaseStateReleased} {
 			for run, err := range h.cfg.Client.Runs(h.ctx, event.RunQuery{Status: event.StatusRunning, Lease: state, Prefix: h.cfg.Prefix}) {
-				if err == nil { // otherwise recover reports that the cluster does not answer
+				if err == nil { // otherwise recover reports that the cluster does not respond
 					h.handleOpenRun(run)
 				}
 			}
@@ -93,7 +97,7 @@ func (h *Host) handleChange(c event.Change) {
 		h.activeRuns.stop(c.RunID)
 		if t != nil {
 			h.spawn(func() {
-				if interrupted, _ := interruptedRun(t.openInterrupt()); interrupted == c.RunID { // a question has ended the run meanwhile
+				if interrupted, _ := interruptedRun(t.openInterrupt()); interrupted == c.RunID { // an interrupt has ended the run meanwhile
 					t.stop()
 				}
 			})
@@ -189,8 +193,8 @@ func (h *Host) takeOver(id event.RunID) {
 	h.resume(entry, handle)
 }
 
-// reserveAfterOthers claims a run after the other attempts of this host have failed: they may have found the lease still held, a
-// moment before it expired. It returns nil if one of them has succeeded, or if the host stops.
+// reserveAfterOthers reserves a run as soon as the other attempts of this host have failed. Such an attempt may have
+// found the lease still held, a moment before it expired. The result is nil if one has succeeded, or if the host stops.
 func (h *Host) reserveAfterOthers(id event.RunID) *activeRun {
 	for !h.stopping.Load() && h.ctx.Err() == nil {
 		entry, free := h.activeRuns.reserve(id)
@@ -238,7 +242,8 @@ func (h *Host) resume(entry *activeRun, handle *client.Handle) {
 		err = h.mayExecute(run) // a client can also take the id that the next prompt will have
 	}
 	background := isBackgroundRun(run) && !reached.input.Answers()
-	if err == nil && !background && !(reached.handed && (h.cfg.Interrupted == Fail || run.Epoch.Leases() >= maxEpochs)) {
+	givesUp := reached.handed && (h.cfg.Interrupted == Fail || run.Epoch.Leases() >= maxEpochs)
+	if err == nil && !background && !givesUp {
 		h.log.Info("a run is continued", "run", run.RunID, "epoch", run.Epoch, "interrupted", reached.handed)
 		h.begin(held, task{handed: reached.handed})
 		return

@@ -6,8 +6,8 @@ package host
 //	<thread>.key                  the key of an older session
 //	<thread>.<connection>.<id>    a prompt; <thread>.<hash> if that is too long
 //	<thread>.agent-<random>       what the agent has sent without a prompt
-//	<run>+1, <run>+2, …           the same turn after each question
-//	<thread>.closed-<hash>        closes a question that is pending again
+//	<run>+1, <run>+2, …           the same turn after each interrupt
+//	<thread>.closed-<hash>        closes an interrupt that is pending again
 //	<thread>.stopped-<hash>       follows it after a stop
 //
 // Runs that other clients have created can have any id.
@@ -26,7 +26,7 @@ import (
 	"github.com/runlog/runlog/host/translation"
 )
 
-// recentRuns is how many runs a look at a thread shows.
+// recentRuns is how many runs a threadState has at least, if the thread has that many.
 const recentRuns = 8
 
 func recordRun(thread event.ThreadID) event.RunID { return event.RunID(thread) + ".0" }
@@ -52,7 +52,8 @@ func hostRunKind(thread event.ThreadID, run event.RunID) string {
 
 func isBackgroundRun(run event.Run) bool { return hostRunKind(run.ThreadID, run.RunID) == "agent" }
 
-// isBookkeeping reports whether a run says nothing about how the last turn ended.
+// isBookkeeping reports whether the host has written a run for its own needs, or for finished background work. Such a
+// run says nothing about how the last turn ended.
 func isBookkeeping(run event.Run) bool {
 	kind := hostRunKind(run.ThreadID, run.RunID)
 	return kind == "key" || kind == "closed" || kind == "agent" && run.Status == event.StatusCompleted && !strings.Contains(string(run.RunID), "+")
@@ -73,11 +74,11 @@ func isQueuedOrSkipped(run event.Run) bool {
 	return run.Skipped || run.Wait != nil && run.Wait.For == event.WaitThread
 }
 
-// threadState is the present state of a thread, with its newest runs. It has no run for which isQueuedOrSkipped is true.
+// threadState is the present state of a thread, with its newest runs. It leaves out the runs that are queued or skipped.
 type threadState struct{ client.Thread }
 
 func readThreadState(ctx context.Context, c *client.Client, thread event.ThreadID) (threadState, error) {
-	// If the newest runs are unheard, look reads again with a larger limit. So all of the outlook is from one moment.
+	// If the newest runs are queued or skipped, read again with a larger limit. So the whole state is from one moment.
 	for limit := recentRuns; ; limit = min(4*limit, event.MaxRunLimit) {
 		t, err := c.Thread(ctx, thread, client.ThreadQuery{Limit: limit, Messages: new(0), Read: linearizable})
 		t.Runs = slices.DeleteFunc(t.Runs, isQueuedOrSkipped)
@@ -93,7 +94,7 @@ func readThreadState(ctx context.Context, c *client.Client, thread event.ThreadI
 
 func (o threadState) newest() event.RunID { return o.Runs[0].RunID }
 
-// last returns the newest run that is not a remark, or the zero value if it is not among the newest runs.
+// last returns the newest run that is not bookkeeping, or the zero value if it is not among the newest runs.
 func (o threadState) last() event.Run {
 	if i := slices.IndexFunc(o.Runs, func(run event.Run) bool { return !isBookkeeping(run) }); i >= 0 {
 		return o.Runs[i]
@@ -101,7 +102,7 @@ func (o threadState) last() event.Run {
 	return event.Run{}
 }
 
-// pending returns the agent's questions that have no answer in the log.
+// pending returns the agent's interrupts that have no decision in the log.
 func (o threadState) pending() []event.Interrupt {
 	return slices.DeleteFunc(slices.Clone(o.Interrupts), func(q event.Interrupt) bool {
 		interrupted, _ := interruptedRun(q.InterruptID)
@@ -109,7 +110,7 @@ func (o threadState) pending() []event.Interrupt {
 	})
 }
 
-// openInterrupt returns the question whose answer the session waits for. Other pending questions belong to turns that
+// openInterrupt returns the interrupt whose decision the session waits for. Other pending interrupts belong to turns that
 // have ended.
 func (o threadState) openInterrupt(s *session) (event.Interrupt, bool) {
 	live := ""

@@ -15,7 +15,7 @@ import (
 )
 
 // turn is one piece of the agent's work: from a session/prompt to its response, or what the agent does without a prompt.
-// It writes to one run, and to one more run for each question that is answered during the turn.
+// It writes to one run, and to one more run for each interrupt that is resumed during the turn.
 type turn struct {
 	h      *Host
 	s      *session
@@ -30,10 +30,10 @@ type turn struct {
 
 	mu          requestLock
 	run         *heldRun           // the newest run
-	openRequest *permissionRequest // the question that the client sees; nil: none
+	openRequest *permissionRequest // the permission request that the client sees; nil: none
 	stopped     bool               // the agent was asked to end the turn
-	invalid     error              // a client's answer was invalid, so the turn was stopped; nil: none was
-	ending      bool               // the agent has finished, so the turn asks nothing more
+	invalid     error              // a client's decision was invalid, so the turn was stopped; nil: none was
+	ending      bool               // the agent has finished, so the turn raises no more interrupts
 	done        bool               // the turn takes no more runs
 	resumed     chan struct{}
 }
@@ -51,7 +51,7 @@ type task struct {
 	handed bool
 }
 
-// begin gives a run to the turn that waits for this answer, or to a new turn.
+// begin gives a run to the turn that waits for this decision, or to a new turn.
 func (h *Host) begin(run *heldRun, job task) {
 	if t := run.session.currentTurn(); t != nil {
 		if run.input.Answers() && t.applyDecision(run) {
@@ -60,7 +60,7 @@ func (h *Host) begin(run *heldRun, job task) {
 		if t.cancelledFor(run) {
 			t.leave()
 		}
-		if t.openInterrupt() != "" { // the turn ends only after somebody has answered
+		if t.openInterrupt() != "" { // the turn ends only after somebody has decided
 			_ = run.fail(event.CodeThreadBusy, errors.New("the session waits for a decision on an interrupt")) // if this fails, the run no longer belongs to this host
 			return
 		}
@@ -129,7 +129,7 @@ func (h *Host) prompt(agent *process, run *heldRun, prompt json.RawMessage) erro
 	return t.conclude(last.Load(), response, err)
 }
 
-// newTurn begins a turn with its first run. The caller has the session's token, and must end the turn.
+// newTurn begins a turn with its first run. The caller has taken the token from s.idle, and must end the turn.
 func (h *Host) newTurn(agent *process, run *heldRun) *turn {
 	t := &turn{h: h, s: run.session, agent: agent, native: run.session.nativeID(), mu: newRequestLock(), resumed: make(chan struct{}, 1)}
 	t.over, t.close = context.WithCancel(h.ctx)
@@ -241,7 +241,7 @@ func (t *turn) repeatCancel() {
 	for began := time.Now(); ; {
 		_ = t.agent.Notify("session/cancel", map[string]string{"sessionId": t.native}) // the agent may have ended
 		t.mu.Lock()
-		t.dismiss() // after the cancel, so that the agent does not take the answers for rejections
+		t.dismiss() // after the cancel, so that the agent does not take the responses for rejections
 		t.mu.Unlock()
 		t.s.signalActivity()
 		select {

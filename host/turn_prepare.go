@@ -11,6 +11,9 @@ import (
 	"github.com/runlog/runlog/host/translation"
 )
 
+// This file prepares the agent for a run. It closes what earlier runs have left unfinished, restores the session, and
+// builds the prompt.
+
 // failure is the reason why a run ends without the agent.
 type failure struct {
 	code string
@@ -47,7 +50,8 @@ func (h *Host) prepare(run *heldRun, job task) (*process, json.RawMessage, error
 	if err := p.capabilities.CheckPrompt(prompt); err != nil {
 		return nil, nil, &failure{translation.CodeUnsupportedContent, err}
 	}
-	if run.bringsHistory = stored.NeedsHistory; run.bringsHistory {
+	run.bringsHistory = stored.NeedsHistory
+	if run.bringsHistory {
 		conversation, err := h.restorer.conversation(ctx, run, job.handed)
 		if err != nil {
 			return nil, nil, err
@@ -66,7 +70,7 @@ func promptFor(run *heldRun, job task) (json.RawMessage, error) {
 	if run.input.Answers() {
 		interrupt, params := run.scribe.Asked()
 		status, payload, ok := run.input.AnswerTo(interrupt)
-		if !ok { // its turn has ended, and the question was only pending because of that
+		if !ok { // its turn has ended, and the interrupt was only pending because of that
 			return nil, client.ErrCancelRequested
 		}
 		var err error
@@ -93,11 +97,11 @@ func promptFor(run *heldRun, job task) (json.RawMessage, error) {
 }
 
 // recall reads what is unfinished before a run continues or begins: the run itself, the runs of its turn before each
-// question, and turns that have failed or were stopped.
+// interrupt, and turns that have failed or were stopped.
 // It closes what they have left open, and gives each of their calls a result.
 func (h *Host) recall(run *heldRun) error {
 	isEnd := completesTurn
-	if run.input.Answers() { // an answer must not find the question of a stopped turn
+	if run.input.Answers() { // a decision must not find the interrupt of a stopped turn
 		isEnd = endsTurn
 	}
 	runs, at, err := runsAround(h.ctx, h.cfg.Client, run.thread(), run.id(), isEnd)
@@ -112,7 +116,7 @@ func (h *Host) recall(run *heldRun) error {
 			return fmt.Errorf("read the unfinished runs: %w", err)
 		}
 	}
-	// A stop can arrive just before the question that ends its run.
+	// A stop can arrive just before the interrupt that ends its run.
 	if interrupt, _ := run.scribe.Asked(); run.input.Answers() && slices.ContainsFunc(runs, func(r event.Run) bool {
 		return r.CancelRequested && interrupt == interruptID(r.RunID, r.Epoch)
 	}) {
@@ -123,7 +127,7 @@ func (h *Host) recall(run *heldRun) error {
 			run.writer.add(translation.EndMessage(run.id(), id))
 		}
 	}
-	run.session.flush(run, false) // an agent that has ended during a question may have sent more
+	run.session.flush(run, false) // an agent that has ended during an interrupt may have sent more
 	run.write((*translation.Scribe).Restart)
 	return nil
 }

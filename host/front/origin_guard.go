@@ -38,7 +38,7 @@ func loopbackName(host string) bool {
 	return host == "localhost" || strings.HasSuffix(host, ".localhost") || ip != nil && ip.IsLoopback()
 }
 
-// isCrossOrigin reports whether a browser sends the request for a page of another origin. Other programs do not send
+// isCrossOrigin reports whether a browser sends the request for a web page of another origin. Other programs do not send
 // an origin.
 func isCrossOrigin(r *http.Request) bool {
 	switch r.Header.Get("Sec-Fetch-Site") {

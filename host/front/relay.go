@@ -25,7 +25,8 @@ const (
 	maxDeaths = 50
 )
 
-// Relay passes requests to the current worker.
+// Relay is a reverse proxy in front of the current worker. If a worker dies during a request, the relay sends the
+// request to the next worker.
 type Relay struct {
 	worker *http.Client
 	login  atomic.Pointer[string] // the last LoginHeader of a worker
@@ -40,7 +41,7 @@ func NewRelay(dial func(ctx context.Context, network, addr string) (net.Conn, er
 	return &Relay{worker: &http.Client{Transport: &http.Transport{DialContext: dial, DisableCompression: true, MaxIdleConnsPerHost: 32}}}
 }
 
-// ServeHTTP passes the request to a worker and returns its answer.
+// ServeHTTP passes the request to a worker and returns its response.
 func (l *Relay) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.Method == http.MethodGet && strings.HasPrefix(r.URL.Path, "/v1/acp/") {
 		l.stream(w, r)
@@ -123,8 +124,8 @@ func (l *Relay) send(r *http.Request, body []byte, lastEventID string) (*http.Re
 	return l.worker.Do(req)
 }
 
-// respondError answers a JSON-RPC request that no worker can answer. It looks for the request's id in the part
-// of the body that was read.
+// respondError sends the error for a JSON-RPC request that no worker can serve. It looks for the request's id in the
+// part of the body that was read.
 func respondError(w http.ResponseWriter, body []byte, why string) {
 	w.Header().Set("Content-Type", "application/json")
 	fmt.Fprintf(w, `{"jsonrpc":"2.0","id":%s,"error":{"code":-32603,"message":%q}}`, idOf(body), why)

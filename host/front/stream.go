@@ -8,7 +8,9 @@ import (
 	"net/http"
 )
 
-// StreamHeader prepares an answer with server-sent events that is not chunked and ends when the connection
+// This file relays a stream of server-sent events, so that it continues when its worker dies.
+
+// StreamHeader prepares a response with server-sent events that is not chunked and ends when the connection
 // closes. If the sending process dies, the client sees a normal end of the stream and reconnects. It does not
 // see an error.
 func StreamHeader(h http.Header) {
@@ -63,7 +65,7 @@ func (c *client) copy(from io.Reader) {
 		if value, ok := bytes.CutPrefix(whole, []byte("id: ")); ok {
 			id = string(bytes.TrimRight(value, "\n"))
 		}
-		if len(whole) > 1 {
+		if len(whole) > 1 { // only an empty line ends an event
 			continue
 		}
 		if _, c.err = c.w.Write(event.Bytes()); c.err != nil {

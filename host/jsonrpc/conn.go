@@ -30,7 +30,7 @@ type Handler interface {
 	Asked(method string, params json.RawMessage) func(ctx context.Context) (any, *Error)
 }
 
-// Conn is a connection. Its methods can be called from any goroutine.
+// Conn is a JSON-RPC connection. Both sides can send requests. Its methods can be called from any goroutine.
 type Conn struct {
 	handler Handler
 	out     io.Writer
@@ -105,7 +105,7 @@ func (c *Conn) dispatch(m Message) {
 	}
 }
 
-// serve begins to answer a request.
+// serve begins to handle a request.
 func (c *Conn) serve(m Message) {
 	ctx, cancel := context.WithCancel(c.ctx)
 	c.mu.Lock()

@@ -11,8 +11,10 @@ import (
 	"regexp"
 )
 
+// This file reads the lines of the other side, and separates the messages in them from other text.
+
 // errDamaged ends a connection whose other side has sent a message that cannot be read. To continue without the
-// message could change the meaning of an answer, or leave a call waiting for ever.
+// message could change the meaning of a reply, or leave a call waiting for ever.
 var errDamaged = fmt.Errorf("%w after a message that is not valid JSON", ErrClosed)
 
 // readLine returns the next line. It fails when the line is longer than MaxMessageBytes.
@@ -47,7 +49,7 @@ func split(line []byte) (messages []Message, rest []byte, err error) {
 		return []Message{whole.message()}, nil, nil
 	}
 	todo := line
-	for budget := 16 * len(line); budget > 0; { // each attempt can read to the end of the line
+	for budget := 16 * len(line); budget > 0; { // limits the work, because each attempt can read to the end of the line
 		at := bytes.IndexByte(todo, '{')
 		if at < 0 {
 			break

@@ -50,7 +50,7 @@ func (e *Error) Error() string { return fmt.Sprintf("%s (%d)", e.Message, e.Code
 // IsRequest reports whether the message asks for a response.
 func (m *Message) IsRequest() bool { return m.Method != "" && m.hasID() }
 
-// IsResponse reports whether the message answers a request.
+// IsResponse reports whether the message is the response to a request.
 func (m *Message) IsResponse() bool { return m.Method == "" && m.hasID() }
 
 func (m *Message) hasID() bool { return len(m.ID) > 0 && string(m.ID) != "null" }

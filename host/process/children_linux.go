@@ -16,6 +16,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// This file finds and kills the processes that an agent leaves behind, on Linux.
+
 // adoptOrphans makes this process the parent of all orphaned processes below it. Agents start commands in
 // their own sessions, and a signal to a process group does not reach those.
 func adoptOrphans() { _ = unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) } // exists since Linux 3.4
@@ -124,8 +126,10 @@ func startOf(pid int) string {
 		return ""
 	}
 	fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:])) // the name before it can contain any character
-	if len(fields) < 20 || fields[0] == "Z" || fields[0] == "X" {
+	// The indexes count from the field after the name: see proc(5).
+	const state, startTime = 0, 19
+	if len(fields) <= startTime || fields[state] == "Z" || fields[state] == "X" {
 		return ""
 	}
-	return fields[19]
+	return fields[startTime]
 }

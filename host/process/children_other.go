@@ -12,6 +12,9 @@ import (
 	"time"
 )
 
+// This file finds and kills the processes that an agent leaves behind, on systems other than Linux. It finds them with
+// ps, by the mark in their environment (see markVariable).
+
 // adoptOrphans does nothing. Only Linux can give orphaned processes to this process. endChildren finds them by
 // their environment.
 func adoptOrphans() {}

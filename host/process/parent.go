@@ -94,13 +94,13 @@ func (p *Parent) Run(ctx context.Context) error {
 	return err
 }
 
-// private reports whether only this machine can reach the nodes. Then the agent may also answer runs of other
+// private reports whether only this machine can reach the nodes. Then the agent may also execute runs of other
 // clients.
 func private(cluster client.Cluster) bool {
 	return !slices.ContainsFunc(cluster.Nodes, func(n client.ClusterNode) bool { return !address.Loopback(n.HTTP) })
 }
 
-// leaderFirst puts the current leader before the other servers, because it can answer without another node.
+// leaderFirst puts the current leader before the other servers, because it can respond without another node.
 func leaderFirst(servers []string, cluster client.Cluster) []string {
 	for _, n := range cluster.Nodes {
 		isLeader := func(server string) bool {

@@ -46,7 +46,7 @@ func has(capability json.RawMessage) bool {
 	return !absent(capability) && string(capability) != "false"
 }
 
-// pickFields returns the members of an object that have these names.
+// pickFields returns the fields of an object that have these names.
 func pickFields(raw json.RawMessage, names ...string) map[string]json.RawMessage {
 	all, some := fieldsOf(raw), map[string]json.RawMessage{}
 	for _, name := range names {

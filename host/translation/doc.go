@@ -2,6 +2,8 @@
 // and these events back into messages for an ACP client. The events contain everything: [Reader] returns the
 // same updates that the agent sent, in the same order and each once.
 //
+// Begin with [Scribe] in to_agui.go, which translates from ACP to AG-UI. [Reader] in to_acp.go translates back.
+//
 // The package only computes. It uses neither the log nor the agent.
 //
 // The arguments of a call are its last rawInput, or else its diffs or locations. Its result is made from rawOutput, the

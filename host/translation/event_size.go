@@ -8,6 +8,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// This file shortens events and prompts that are too large for the log, or that a proxy rejects.
+
 const (
 	// MaxEvent is the largest size of an event. The log adds a few bytes.
 	MaxEvent = event.MaxEventBytes - 64<<10
@@ -49,9 +51,9 @@ func Fit(e event.Event, limit int) event.Event {
 // omittedText stands for a text that cannot be stored.
 const omittedText = "… (cut: a proxy has rejected this text)"
 
-// Reduce returns the next form of an event that was rejected for its size or by a firewall. It is cut to half its size,
-// or loses its text, or becomes a note. The end of a run becomes an error. ok is false if
-// nothing can take the event's place.
+// Reduce returns the next form of an event that was rejected for its size or by a firewall. The event is cut to half its
+// size, or loses its text, or becomes a placeholder. The end of a run becomes an error. ok is false if nothing can
+// replace the event.
 func Reduce(e event.Event) (_ event.Event, ok bool) {
 	const reason = "a proxy has rejected it"
 	fields := fieldsOf(e.Raw)

@@ -8,6 +8,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// This file builds and reads the input of a run. The input carries either an ACP prompt or a decision on an interrupt.
+
 // Input has the parts of a run's input (AG-UI's RunAgentInput) that the host reads.
 type Input struct {
 	Messages []struct {
@@ -24,14 +26,14 @@ type Input struct {
 	} `json:"forwardedProps"`
 }
 
-// Request is the session/prompt that a run answers.
+// Request is the session/prompt that a run executes.
 type Request struct {
 	Connection string          `json:"connection"`
 	ID         json.RawMessage `json:"id"`
 	Prompt     json.RawMessage `json:"prompt,omitempty"` // its content blocks
 	// Signature shows that a host has created the run.
 	Signature string `json:"signature,omitempty"`
-	// Unprompted means that the agent began the turn by itself. All clients of the session then get its questions.
+	// Unprompted means that the agent began the turn by itself. All clients of the session then get its permission requests.
 	Unprompted bool `json:"unprompted,omitempty"`
 }
 
@@ -44,7 +46,7 @@ func InputOf(started json.RawMessage) (Input, error) {
 	return e.Input, err
 }
 
-// PromptInput returns the input of the run that answers a prompt.
+// PromptInput returns the input of the run that executes a prompt.
 func PromptInput(thread event.ThreadID, run event.RunID, r Request) json.RawMessage {
 	r.Prompt = promptForLog(r.Prompt, maxPrompt)
 	message := object("id", string(run)+"-user", "role", "user", "content", promptText(r.Prompt))
@@ -57,8 +59,8 @@ func UnpromptedInput(thread event.ThreadID, run event.RunID, signature string) j
 	return object("threadId", string(thread), "runId", string(run), "messages", []string{}, "forwardedProps", object("acp", r))
 }
 
-// AnswerInput returns the input of the run that answers an interrupt. asked is the prompt that the turn
-// answers. It is nil if no client of the host sent one.
+// AnswerInput returns the input of the run that resumes an interrupt. request is the prompt of the turn. It is nil if no
+// client of the host sent one.
 func AnswerInput(thread event.ThreadID, run event.RunID, interrupt, status string, payload json.RawMessage, request *Request) json.RawMessage {
 	decision := []any{"interruptId", interrupt, "status", status}
 	if len(payload) > 0 {
@@ -71,14 +73,14 @@ func AnswerInput(thread event.ThreadID, run event.RunID, interrupt, status strin
 	return object(fields...)
 }
 
-// Answers reports whether the run answers a question. Other messages in the input are the earlier
+// Answers reports whether the run resumes an interrupt. Other messages in the input are the earlier
 // conversation.
 func (in Input) Answers() bool {
 	r := in.ForwardedProps.ACP
 	return len(in.Resume) > 0 && (r == nil || absent(r.Prompt))
 }
 
-// AnswerTo returns the answer to an interrupt. An AG-UI client answers all open interrupts at once.
+// AnswerTo returns the decision on an interrupt. An AG-UI client resumes all open interrupts at once.
 func (in Input) AnswerTo(interrupt string) (status string, payload json.RawMessage, ok bool) {
 	for _, r := range in.Resume {
 		if r.InterruptID == interrupt {
@@ -131,7 +133,7 @@ func UserText(raw json.RawMessage) string {
 }
 
 // Prompt returns the content blocks for the agent. They come from the prompt of an ACP client, or from the
-// messages that an AG-UI client has sent after the agent's last answer.
+// messages that an AG-UI client has sent after the agent's last reply.
 func (in Input) Prompt() json.RawMessage {
 	if r := in.ForwardedProps.ACP; r != nil && !absent(r.Prompt) {
 		return r.Prompt

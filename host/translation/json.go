@@ -32,7 +32,7 @@ func encode(v any) json.RawMessage {
 	return raw
 }
 
-// absent reports whether a member is missing or null.
+// absent reports whether a field is missing or null.
 func absent(raw json.RawMessage) bool { return len(raw) == 0 || string(raw) == "null" }
 
 // text returns the string in raw, or "" if raw is not a string.

@@ -9,6 +9,9 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// This file translates the agent's session/request_permission into an AG-UI interrupt, and a decision on that
+// interrupt into the response for the agent.
+
 // permission has the parts of a session/request_permission that the host reads.
 type permission struct {
 	ToolCall update   `json:"toolCall"`
@@ -21,24 +24,24 @@ type option struct {
 	Kind     string `json:"kind"`
 }
 
-// raisedInterrupt is the last question of a turn.
+// raisedInterrupt is the last interrupt of a turn.
 type raisedInterrupt struct {
 	id       string // of the interrupt
 	params   json.RawMessage
-	call     *call           // nil if the question names none
-	decision json.RawMessage // while a turn is recalled: the answer in the input of the present run
+	call     *call           // nil if the permission request names none
+	decision json.RawMessage // while a turn is recalled: the decision in the input of the present run
 }
 
-// Announce records the call that a question is about. An agent need not have sent an update about it.
+// Announce records the call that a permission request is about. An agent need not have sent an update about it.
 func (s *Scribe) Announce(params json.RawMessage) []event.Event {
 	var p permission
-	_ = json.Unmarshal(params, &p) // an invalid question is left to the client
+	_ = json.Unmarshal(params, &p) // an invalid permission request is left to the client
 	u := p.ToolCall
 	if u.ToolCallID == "" {
 		return nil
 	}
 	var out []event.Event
-	u.Status = "pending" // whatever the agent says, the call waits for the answer
+	u.Status = "pending" // whatever the agent says, the call waits for the decision
 	if c := s.calls[u.ToolCallID]; c == nil || c.result != "" {
 		out = s.begin(u, nil)
 	} else {
@@ -48,12 +51,12 @@ func (s *Scribe) Announce(params json.RawMessage) []event.Event {
 	return out
 }
 
-// Ask ends the run with a question. It closes everything that is open, and the outcome is an interrupt with
+// Ask ends the run with an interrupt. It closes everything that is open, and the outcome is an interrupt with
 // that id.
 func (s *Scribe) Ask(thread event.ThreadID, interrupt string, params json.RawMessage) []event.Event {
 	out := s.Announce(params)
 	var p permission
-	_ = json.Unmarshal(params, &p) // an invalid question is left to the client
+	_ = json.Unmarshal(params, &p) // an invalid permission request is left to the client
 	fields := []any{"id", interrupt, "reason", "tool_call"}
 	c := s.calls[p.ToolCall.ToolCallID]
 	if c != nil {
@@ -79,12 +82,12 @@ func (s *Scribe) Ask(thread event.ThreadID, interrupt string, params json.RawMes
 	return append(append(out, s.Close()...), event.Event{Raw: object("type", "RUN_FINISHED", "threadId", string(thread), "runId", string(s.run), "outcome", outcome)})
 }
 
-// Asked returns the turn's last question: the id of its interrupt, and the agent's request.
+// Asked returns the turn's last interrupt: the id of its interrupt, and the agent's request.
 func (s *Scribe) Asked() (interrupt string, params json.RawMessage) {
 	return s.lastInterrupt.id, s.lastInterrupt.params
 }
 
-// Answered records that the agent gets this response to its last question.
+// Answered records that the agent gets this response to its last permission request.
 func (s *Scribe) Answered(decision json.RawMessage) {
 	o, ok := chosen(decision, s.lastInterrupt.params)
 	if c := s.lastInterrupt.call; ok && c != nil && c.result == "" {
@@ -108,10 +111,10 @@ func AskedBy(outcome json.RawMessage, interrupt string) json.RawMessage {
 	return nil
 }
 
-// CancelledAnswer is the answer to a question that nobody will answer.
+// CancelledAnswer is the response to a permission request on which nobody will decide.
 var CancelledAnswer = json.RawMessage(`{"outcome":{"outcome":"cancelled"}}`)
 
-// errInvalidDecision describes the form of an answer.
+// errInvalidDecision describes the form of a decision.
 var errInvalidDecision = errors.New(`the payload must name one of the options: {"optionId":"…"}, or say {"approved":true} or {"approved":false}`)
 
 var errContradiction = errors.New("the payload refuses the call, but names an option that allows it")
@@ -124,7 +127,7 @@ type response struct {
 	} `json:"outcome"`
 }
 
-// Answer returns the response to the session/request_permission of an answered interrupt. The payload can be
+// Answer returns the response to the session/request_permission of a resumed interrupt. The payload can be
 // that response. Clients that do not know ACP send the option's id, or whether the call is approved. In each form,
 // the option must be one that the agent has offered.
 func Answer(status string, payload, params json.RawMessage) (json.RawMessage, error) {
@@ -136,7 +139,7 @@ func Answer(status string, payload, params json.RawMessage) (json.RawMessage, er
 		OptionID string          `json:"optionId"`
 		Approved *bool           `json:"approved"`
 	}
-	_ = json.Unmarshal(payload, &given) // another payload has none of these members
+	_ = json.Unmarshal(payload, &given) // another payload has none of these fields
 	denied := deniesCall(payload)
 	if absent(given.Outcome) {
 		if given.Approved != nil && given.OptionID == "" {
@@ -154,7 +157,7 @@ func Answer(status string, payload, params json.RawMessage) (json.RawMessage, er
 	return payload, nil
 }
 
-// deniesCall reports whether no tool may run after an answer. Forms and databases turn false into the other values.
+// deniesCall reports whether no tool may run after a decision. Forms and databases turn false into the other values.
 func deniesCall(payload json.RawMessage) bool {
 	var approved any
 	return json.Unmarshal(fieldsOf(payload)["approved"], &approved) == nil && slices.Contains([]any{false, nil, 0.0, "", "false"}, approved)
@@ -191,13 +194,13 @@ func chosen(decision, params json.RawMessage) (option, bool) {
 	return p.Options[i], true
 }
 
-// IsCancelled reports whether a response says that the turn was cancelled before the user answered.
+// IsCancelled reports whether a response says that the turn was cancelled before the user decided.
 func IsCancelled(decision json.RawMessage) bool {
 	var r response
 	return json.Unmarshal(decision, &r) == nil && r.Outcome.Outcome == "cancelled"
 }
 
-// decisionText returns an answer in words.
+// decisionText returns a decision in words.
 func decisionText(decision, params json.RawMessage) string {
 	if o, ok := chosen(decision, params); ok {
 		return strings.TrimSpace(o.Name + " (" + o.Kind + ")")
@@ -205,8 +208,8 @@ func decisionText(decision, params json.RawMessage) string {
 	return "cancelled"
 }
 
-// Told returns an answer as a text, for an agent that was restarted after it had asked. It knows only what the
-// question says about the call. [Scribe.Continuation] knows the whole turn.
+// Told returns a decision as a text, for an agent that was restarted after it had asked. It knows only what the
+// permission request says about the call. [Scribe.Continuation] knows the whole turn.
 func Told(decision, params json.RawMessage) string {
 	s := NewScribe("", 1)
 	s.Ask("", "", params)

@@ -9,11 +9,14 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// After a restart, the agent does not know how far its turn had come. This file rebuilds the state of the turn from
+// the log, and writes the text that tells the agent about it.
+
 // describedCalls is how many interrupted calls the agent is told about.
 const describedCalls = 20
 
 // Recall reads an event that an earlier scribe has written. After all events of a turn, the scribe knows the turn's
-// calls as that scribe did, also those of the runs before a question.
+// calls as that scribe did, also those of the runs before an interrupt.
 func (s *Scribe) Recall(raw json.RawMessage) {
 	var e loggedEvent
 	if json.Unmarshal(raw, &e) != nil {
@@ -31,10 +34,10 @@ func (s *Scribe) Recall(raw json.RawMessage) {
 	switch c := s.recalled(e.ToolCallID); {
 	case e.Type == "RUN_STARTED":
 		var in Input
-		_ = json.Unmarshal(e.Input, &in) // a run without input answers nothing
+		_ = json.Unmarshal(e.Input, &in) // a run without input resumes nothing
 		s.lastInterrupt.decision = nil
 		if status, payload, ok := in.AnswerTo(s.lastInterrupt.id); ok {
-			s.lastInterrupt.decision, _ = Answer(status, payload, s.lastInterrupt.params) // an invalid answer allows nothing
+			s.lastInterrupt.decision, _ = Answer(status, payload, s.lastInterrupt.params) // an invalid decision allows nothing
 		}
 	case e.Type == "CUSTOM" && e.Name == handedName:
 		s.Answered(s.lastInterrupt.decision)
@@ -120,8 +123,8 @@ func (s *Scribe) CutOff() string {
 	return text + ". "
 }
 
-// Continuation returns the prompt for an agent that was restarted during its turn. answer is the answer to the turn's
-// last question, or nil. late means that no process of the agent has got this answer.
+// Continuation returns the prompt for an agent that was restarted during its turn. decision is the decision on the
+// turn's last interrupt, or nil. undelivered means that no process of the agent has got this decision.
 func (s *Scribe) Continuation(decision json.RawMessage, undelivered bool) string {
 	about, c := "", s.lastInterrupt.call
 	if c != nil {

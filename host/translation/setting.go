@@ -10,7 +10,7 @@ import (
 type Settings struct {
 	// Mode is the current mode. It is empty if the message does not name it.
 	Mode string
-	// Unsure means that the mode stands only in the text of an answer, where Gemini CLI reports it. A model can
+	// Unsure means that the mode stands only in the text of a reply, where Gemini CLI reports it. A model can
 	// write such a text, too.
 	Unsure bool
 	// Options are the current values of all options, in the agent's order.
@@ -37,7 +37,7 @@ func SettingsIn(raw json.RawMessage) Settings {
 	if !bytes.Contains(raw, []byte("mode_update")) && !bytes.Contains(raw, []byte("MODE_UPDATE")) && !bytes.Contains(raw, []byte("configOptions")) {
 		return Settings{} // most updates are chunks of text
 	}
-	_ = json.Unmarshal(raw, &m) // members of another form report nothing
+	_ = json.Unmarshal(raw, &m) // fields of another form report nothing
 	switch m.Kind {
 	case "agent_message_chunk":
 		if mode, ok := strings.CutPrefix(m.Content.Text, "[MODE_UPDATE] "); ok {

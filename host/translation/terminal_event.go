@@ -11,6 +11,8 @@ import (
 	"github.com/runlog/runlog/host/jsonrpc"
 )
 
+// This file builds the events that end a run: RUN_FINISHED and RUN_ERROR. It also has the mark acp.handed.
+
 // Finish ends the run with the agent's response to session/prompt.
 func (s *Scribe) Finish(thread event.ThreadID, response json.RawMessage) []event.Event {
 	var r struct {
@@ -44,8 +46,8 @@ func (s *Scribe) Finish(thread event.ThreadID, response json.RawMessage) []event
 	return append(out, event.Event{Raw: object(fields...)})
 }
 
-// readCodexStatus reads the status that Codex sends in _meta. When its model fails, Codex says the error as a text and
-// answers the prompt with end_turn. Only this status tells the error from an answer.
+// readCodexStatus reads the status that Codex sends in _meta. When its model fails, Codex sends the error as a text and
+// responds to the prompt with end_turn. Only this status tells the error from a reply.
 func (s *Scribe) readCodexStatus(meta json.RawMessage) {
 	var m struct {
 		Codex struct{ ThreadStatus struct{ Type string } }

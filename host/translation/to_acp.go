@@ -8,17 +8,17 @@ import (
 )
 
 // Reader turns the events of a session into messages for one client. It only remembers which prompt the
-// current run answers, and which message is the user's.
+// current run executes, and which message is the user's.
 type Reader struct {
 	session    string
 	connection string
 	prompt     *Request // nil: the prompt did not come from a client of the host
-	noInput    bool     // the run has no input, so its end answers nothing
+	noInput    bool     // the run has no input, so its end is no response to a prompt
 	fromUser   string   // the id of the last message that the run has taken from its inbox
 }
 
 // NewReader returns a reader for a connection. If reading begins inside a run, asked is the prompt that the
-// run answers.
+// run executes.
 func NewReader(session, connection string, prompt *Request) *Reader {
 	return &Reader{session: session, connection: connection, prompt: prompt}
 }
@@ -85,7 +85,7 @@ func (r *Reader) notification(update json.RawMessage) json.RawMessage {
 }
 
 // Replay returns the updates for an event of the earlier conversation, for a client that loads the session. They include
-// the user's messages, but neither questions nor responses.
+// the user's messages, but neither permission requests nor responses.
 func (r *Reader) Replay(raw []byte) []json.RawMessage {
 	var e loggedEvent
 	if json.Unmarshal(raw, &e) != nil {
@@ -110,10 +110,10 @@ func (r *Reader) Replay(raw []byte) []json.RawMessage {
 	return out
 }
 
-// Question returns the request for the question of an interrupt, or nil if the question is not from the agent.
+// Question returns the permission request of an interrupt, or nil if the interrupt is not from the agent.
 func (r *Reader) Question(interrupt json.RawMessage) json.RawMessage {
 	var q loggedInterrupt
-	_ = json.Unmarshal(interrupt, &q) // on an error, there is no question
+	_ = json.Unmarshal(interrupt, &q) // on an error, there is no request
 	return r.request(q)
 }
 
@@ -124,11 +124,12 @@ func (r *Reader) request(q loggedInterrupt) json.RawMessage {
 	return object("jsonrpc", "2.0", "id", q.ID, "method", "session/request_permission", "params", withField(q.Metadata.ACP, "sessionId", encode(r.session)))
 }
 
-// started records which prompt the new run answers. If the run answers a question, the prompt stays the same.
+// started records which prompt the new run executes. If the run resumes an interrupt, the prompt stays the same.
 func (r *Reader) started(raw json.RawMessage) Input {
 	var in Input
-	_ = json.Unmarshal(raw, &in) // a run without input answers no prompt
-	if r.noInput = absent(raw); !r.noInput && (in.ForwardedProps.ACP != nil || len(in.Resume) == 0) {
+	_ = json.Unmarshal(raw, &in) // a run without input has no prompt
+	r.noInput = absent(raw)
+	if !r.noInput && (in.ForwardedProps.ACP != nil || len(in.Resume) == 0) {
 		r.prompt = in.ForwardedProps.ACP
 	}
 	return in
@@ -188,12 +189,12 @@ func statusOf(e loggedEvent) string {
 	return ""
 }
 
-// isOwnPrompt reports whether the run answers a prompt of this reader's client.
+// isOwnPrompt reports whether the run executes a prompt of this reader's client.
 func (r *Reader) isOwnPrompt() bool {
 	return !r.noInput && r.prompt != nil && r.prompt.Connection == r.connection
 }
 
-// finished returns the response to the prompt, or a question for the client that sent the prompt.
+// finished returns the response to the prompt, or a permission request for the client that sent the prompt.
 func (r *Reader) finished(e loggedEvent) json.RawMessage {
 	switch {
 	case e.Outcome.Type == "interrupt" && (r.isOwnPrompt() || r.prompt != nil && r.prompt.Unprompted):
@@ -213,7 +214,7 @@ func (r *Reader) finished(e loggedEvent) json.RawMessage {
 	return object("jsonrpc", "2.0", "id", r.prompt.ID, "result", e.Result)
 }
 
-// failed returns the error that answers the prompt. An error from the agent keeps its code.
+// failed returns the error response to the prompt. An error from the agent keeps its code.
 func (r *Reader) failed(e loggedEvent) json.RawMessage {
 	if !r.isOwnPrompt() {
 		return nil

@@ -11,7 +11,8 @@ import (
 // maxKnownCalls is how many calls of earlier turns a scribe remembers.
 const maxKnownCalls = 1000
 
-// Scribe turns the agent's updates of one run into events. It remembers what is open, and the calls of the turn.
+// Scribe translates the ACP updates of one run into AG-UI events. It keeps track of the open message, and of the tool
+// calls of the turn.
 type Scribe struct {
 	run           event.RunID
 	epoch         event.Epoch
@@ -60,7 +61,7 @@ func (s *Scribe) Next(run event.RunID, epoch event.Epoch) *Scribe {
 	return next
 }
 
-// Stop records that the user has stopped the turn. It then ends as cancelled, whatever the agent answers.
+// Stop records that the user has stopped the turn. It then ends as cancelled, whatever the agent responds.
 func (s *Scribe) Stop() { s.stopped = true }
 
 // Busy reports whether a call has no result yet.
@@ -148,6 +149,7 @@ func (s *Scribe) chunk(kind string, u update, raw json.RawMessage) []event.Event
 		out = append(out, event.Event{Raw: object("type", kind+"_START", "messageId", s.message.id, "role", role(kind))})
 	}
 	fields := []any{"type", kind + "_CONTENT", "messageId", s.message.id, "delta", content["text"]}
+	// The event has the update's kind, and the content's type and text. Any other field needs the whole update.
 	if len(content) > 2 || len(fieldsOf(raw)) > 2 {
 		fields = append(fields, "rawEvent", raw)
 	}
@@ -226,11 +228,11 @@ func events(raw ...json.RawMessage) []event.Event {
 
 func fieldsOf(raw json.RawMessage) map[string]json.RawMessage {
 	var m map[string]json.RawMessage
-	_ = json.Unmarshal(raw, &m) // a value that is not an object has no members
+	_ = json.Unmarshal(raw, &m) // a value that is not an object has no fields
 	return m
 }
 
-// withField returns the object with one member replaced.
+// withField returns the object with one field replaced.
 func withField(raw json.RawMessage, name string, value json.RawMessage) json.RawMessage {
 	m := fieldsOf(raw)
 	if m == nil {

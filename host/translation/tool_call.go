@@ -8,6 +8,8 @@ import (
 	"github.com/runlog/runlog/event"
 )
 
+// This file translates ACP's tool_call and tool_call_update into the TOOL_CALL_* events of AG-UI.
+
 // toolCall returns the events of a tool_call or a tool_call_update.
 func (s *Scribe) toolCall(u update, raw json.RawMessage) []event.Event {
 	c := s.calls[u.ToolCallID]
@@ -36,7 +38,7 @@ func (s *Scribe) toolCall(u update, raw json.RawMessage) []event.Event {
 }
 
 // begin starts a call. The START event contains the update, even if the update has more than the start. raw is nil
-// for a call that the agent has only named in a question.
+// for a call that the agent has only named in a permission request.
 func (s *Scribe) begin(u update, raw json.RawMessage) []event.Event {
 	c := &call{id: s.newCallID(u.ToolCallID)}
 	if c.id != u.ToolCallID {

@@ -27,7 +27,7 @@ type call struct {
 	final                   bool   // the agent has reported its end; otherwise that report corrects the result
 }
 
-// consent is what the agent has heard from the user about a call.
+// consent is the user's decision on a call, as far as the agent has received it.
 type consent uint8
 
 const (
@@ -42,7 +42,7 @@ func (c *call) mayHaveRun() bool {
 	return c.consent == notAsked || c.consent == allowed || len(c.output.terminal) > 0
 }
 
-// awaitDecision records a question about the call. A call that was allowed before may have run already.
+// awaitDecision records a permission request about the call. A call that was allowed before may have run already.
 func (c *call) awaitDecision() {
 	if c.consent != allowed {
 		c.consent = undecided
@@ -66,7 +66,7 @@ func hasValue(raw json.RawMessage) bool {
 	return !absent(raw) && string(raw) != "{}" && string(raw) != "[]" && string(raw) != `""`
 }
 
-// partOf reports whether all members of an object are also in another one. Questions often repeat only the main
+// partOf reports whether all fields of an object are also in another one. Permission requests often repeat only the main
 // part of a call's input.
 func partOf(part, whole json.RawMessage) bool {
 	some, all := fieldsOf(part), fieldsOf(whole)

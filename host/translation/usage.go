@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 )
 
+// This file converts the token counts that agents report into the usage of AG-UI.
+
 // tokens are the token counts of ACP.
 type tokens struct {
 	Input       uint64 `json:"inputTokens"`
@@ -45,7 +47,7 @@ func (u *usage) add(object json.RawMessage) {
 	u.Reasoning, u.CachedRead, u.CachedWrite = u.Reasoning+t.Thought, u.CachedRead+t.CachedRead, u.CachedWrite+t.CachedWrite
 }
 
-// usageFields returns the member `usage` for the end of a turn, or nil if the agent has reported no tokens. response is
+// usageFields returns the field `usage` for the end of a turn, or nil if the agent has reported no tokens. response is
 // the agent's response to the prompt, if there is one.
 func (s *Scribe) usageFields(response json.RawMessage) []any {
 	var u usage
